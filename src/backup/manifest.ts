@@ -2,8 +2,8 @@ import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';
 
 /**
- * Name of the manifest file. It is renamed into place last, so its presence marks a complete
- * backup.
+ * File name of the backup manifest. A backup writes this file last and atomically, so a directory
+ * that contains it holds a complete backup.
  */
 export const MANIFEST_FILE_NAME = 'backup.json';
 
@@ -29,7 +29,10 @@ const manifestSchema = z.strictObject({
   /** Name of the cluster, from `METAD_CLUSTER`. */
   cluster: z.string().min(1),
   clusterId: z.string().min(1),
-  /** Incarnation of the cluster to which the entries belong. Each restore starts a new one. */
+  /**
+   * Id of the cluster incarnation that was backed up. A cluster gets a new incarnation id each time
+   * it is restored from a backup.
+   */
   incarnation: z.string().min(1),
   featureLevel: z.int().min(1),
   /** Version of metad that wrote the backup. */
@@ -49,7 +52,7 @@ export type BackupErrorCode =
   | 'NO_BACKUP'
   /** Backup files are corrupt or missing. */
   | 'BACKUP_DAMAGED'
-  /** The backup belongs to another cluster or to another incarnation of this one. */
+  /** The backup belongs to another cluster, or was taken before this cluster was last restored. */
   | 'BACKUP_FOREIGN'
   /** The object store rejected the request or did not respond. */
   | 'BACKUP_UNREACHABLE'
@@ -78,15 +81,19 @@ export function restorableTimeRange({ partitions }: Pick<BackupManifest, 'partit
 }
 
 /**
- * Serializes a manifest as one line of JSON followed by a line with its seal. With a secret, the
- * seal is an HMAC that prevents forgery. Without one, it is a hash that only detects corruption.
+ * Serializes a backup manifest as two lines: the JSON text and its checksum. With a secret, the
+ * checksum is an HMAC, which prevents forgery. Without a secret, it is a plain SHA-256 hash, which
+ * only detects corruption.
  */
 export function sealManifest(manifest: BackupManifest, secret = ''): string {
   const text = JSON.stringify(manifest);
   return `${text}\n${sealOf(text, secret)}\n`;
 }
 
-/** Verifies the seal of a manifest and parses it. Throws `BackupFault` if either step fails. */
+/**
+ * Verifies the checksum or HMAC of a backup manifest and parses the manifest. Throws `BackupFault`
+ * if either step fails.
+ */
 export function openManifest(sealed: string, secret = ''): BackupManifest {
   const [text = '', seal = ''] = sealed.split('\n');
   const wanted = Buffer.from(sealOf(text, secret));

@@ -16,13 +16,16 @@ export interface ContiguousLogSpan {
    * Index of the snapshot that the entries follow, or 0 if they start at the beginning of the log.
    */
   readonly after: number;
-  /** Index of the last entry, or `after` if the span is empty. */
+  /** Index of the last log entry in the range. Equals `after` if the range is empty. */
   readonly last: number;
   /** Archive files that contain the entries, in order. Their ranges may overlap. */
   readonly files: readonly BackupArchiveFile[];
 }
 
-/** Returns the longest contiguous span after index `after`, using as few files as possible. */
+/**
+ * Returns the longest gap-free range of log entries after index `after` that the archive files
+ * cover, using as few files as possible.
+ */
 export function longestSpanAfter(
   files: readonly BackupArchiveFile[],
   after: number,
@@ -42,22 +45,26 @@ export function longestSpanAfter(
   }
 }
 
-/** Returns one span for each possible starting point of a restore, earliest first. */
+/**
+ * Returns the gap-free range of log entries that follows each possible starting point of a restore:
+ * the beginning of the log and each snapshot. The ranges are sorted by starting point.
+ */
 export const findRestorableSpans = (
   files: readonly BackupArchiveFile[],
   snapshots: readonly number[],
 ): ContiguousLogSpan[] =>
   [0, ...snapshots].sort((a, b) => a - b).map((after) => longestSpanAfter(files, after));
 
-/** Minimum number of small files at the end of a span that are worth merging. */
+/** The newest small archive files of a backup are merged only when there are at least this many. */
 const joinedMin = 8;
 /** Maximum size of an archive file produced by merging. */
 export const archiveFileBytesMax = 64 * 1024 * 1024;
 
 /**
- * Returns the newest files of a span if they are worth merging. Only adjacent small files are
- * merged, so each entry is rewritten only a few times and the number of files grows with the total
- * size.
+ * Selects the newest archive files of a partition for merging into one file, or none if there are
+ * too few. An older file is included only if it is at most twice as large as the newer files
+ * together. Each entry is therefore rewritten only a few times, and frequent backups do not
+ * accumulate small files.
  */
 export function selectFilesToMerge({
   files,

@@ -45,7 +45,8 @@ export class ServiceRequester implements Requester {
       restored: () => undefined,
       refused: (subject) => this.wire.refuse(subject),
     });
-    void follower.follow(); // The follower stops when the connection closes.
+    // This promise resolves when the NATS connection closes, so it is not awaited.
+    void follower.follow();
   }
 
   /**
@@ -74,8 +75,9 @@ export class ServiceRequester implements Requester {
   }
 
   /**
-   * Creates a `MetadClient` that shares this connection and closes with it. By default it sends to
-   * any node, because an operator may lack permission for the leaders' subjects.
+   * Creates a `MetadClient` that uses this NATS connection and is closed with it. By default the
+   * client sends requests to any node, because the operator's NATS permissions may not allow
+   * addressing partition leaders directly.
    */
   async client(
     namespace: string,
@@ -102,8 +104,8 @@ export class ServiceRequester implements Requester {
 }
 
 /**
- * Returns `user@host` for this process, which the audit log and history record as the claimed
- * actor.
+ * Returns `user@host` for this process. metactl sends it as the unauthenticated actor name, which
+ * appears in the audit log and in the change history of records.
  */
 export function currentUserAtHost(): string {
   const printable = (text: string): string => text.replace(/[^\x21-\x7e]/g, '_').slice(0, 100);

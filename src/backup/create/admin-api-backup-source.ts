@@ -7,8 +7,8 @@ import type { BackedUpCluster, BackupSource, PartitionBackupPosition } from './b
 import { BackupFault } from '../manifest.js';
 
 /**
- * Sends one admin request to a node, or to `_any`. Returns null if the node does not respond, and
- * throws a `MetadError` if it replies with an error.
+ * Sends one admin request to the named node, or to any node if the name is `_any`. Returns null if
+ * the node does not respond. Throws a `MetadError` if the node replies with an error.
  */
 export type SendAdminRequest = (node: string, act: string, body: object) => Promise<object | null>;
 
@@ -18,8 +18,9 @@ interface AdminApiBackupSourceOptions {
   /** The node to read from. By default, any available node is used, with failover to the others. */
   readonly node?: string | undefined;
   /**
-   * For a recovery without a majority: maps each partition to the node whose log is used. All
-   * entries of that log are copied, whether or not they were committed.
+   * Maps each partition to the surviving node whose log is copied. Set only when recovering a
+   * cluster that has lost its Raft majority. The backup then also includes the uncommitted entries
+   * of those logs.
    */
   readonly survivors?: ReadonlyMap<number, string>;
   readonly signal?: AbortSignal;
@@ -103,10 +104,12 @@ export class AdminApiBackupSource implements BackupSource {
   }
 
   /**
-   * Reads entries from any node that has them. A node that installed a snapshot lacks the earlier
-   * entries, but others may have them. An unresponsive node may have the only copy, so entries
-   * count as lost only after every node has replied. In a recovery, only the chosen survivor
-   * supplies uncommitted entries, and the other survivors need not reply.
+   * Reads log entries from any node that has them. A node that installed a snapshot lacks the
+   * earlier entries, so the other nodes are asked too. An unresponsive node may have the only copy,
+   * so entries count as lost only after every node has replied.
+   *
+   * When recovering from the loss of a majority, only the node chosen for the partition must reply,
+   * and only that node supplies uncommitted entries.
    */
   async entries(partition: PartitionId, from: LogIndex): Promise<readonly Entry[]> {
     const { survivors } = this.options;
@@ -126,7 +129,8 @@ export class AdminApiBackupSource implements BackupSource {
   }
 
   async note(until: number): Promise<void> {
-    // Without a majority, the cluster cannot record the backup.
+    // Do not report the backup to a cluster that has lost its majority, because such a cluster
+    // cannot commit the report.
     if (this.options.survivors !== undefined) return;
     await this.ask(z.looseObject({}), this.node, 'backup.note', { until });
   }
@@ -136,8 +140,8 @@ export class AdminApiBackupSource implements BackupSource {
   }
 
   /**
-   * Request field that asks for uncommitted entries. It is sent only in a recovery, because older
-   * releases do not know it.
+   * Request field that asks a node to include uncommitted log entries. Older releases do not know
+   * the field, so it is sent only when recovering a cluster that has lost its majority.
    */
   private get uncommittedOption(): object {
     return this.options.survivors === undefined ? {} : { unconfirmed: true };
@@ -194,8 +198,8 @@ export class AdminApiBackupSource implements BackupSource {
 }
 
 /**
- * True if another node, or the same one later, may succeed: for example, the node is starting or
- * runs an older release.
+ * True if a failed request may succeed on another node, or on the same node later. For example, the
+ * node is still starting or runs an older release.
  */
 const isNodeSpecificError = ({ code }: MetadError): boolean =>
   ERROR_CODES[code].retryable || code === 'UNKNOWN_COMMAND';

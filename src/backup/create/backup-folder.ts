@@ -34,8 +34,8 @@ export interface BackupFolderOptions {
 }
 
 /**
- * File that identifies the cluster to which the directory belongs, until the first manifest is
- * written.
+ * Name of the file that records which cluster a backup directory belongs to. The file is needed
+ * only until the first backup manifest has been written.
  */
 const OWNER = 'cluster.json';
 const FOLDERS = ['archive', 'snapshots'] as const;
@@ -70,8 +70,9 @@ export class BackupFolder {
   }
 
   /**
-   * Locks the directory for this run. Throws `LockedError` if it is in use, or `BackupFault` if it
-   * belongs to another cluster or contains other data.
+   * Opens and locks the backup directory. Throws `LockedError` if another process is using the
+   * directory. Throws `BackupFault` if the directory holds another cluster's backup or unrelated
+   * files.
    */
   static async open(
     options: BackupFolderOptions,
@@ -168,8 +169,8 @@ export const snapshotPath = (partition: PartitionId, index: number): string =>
   `snapshots/${snapshotFileName(partition, index)}`;
 
 /**
- * Rejects a non-empty directory that is not a backup. Otherwise the cleanup could delete files
- * from, for example, a node's data directory.
+ * Rejects a non-empty directory that is not a backup. A backup deletes files that its manifest does
+ * not list, so it could otherwise destroy other data, such as a node's data directory.
  */
 function mustBeFree(fileSystem: FileSystem, directory: string): void {
   const names = fileSystem.list(directory).filter((name) => !name.startsWith('lock'));

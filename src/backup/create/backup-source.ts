@@ -17,7 +17,10 @@ export interface BackedUpCluster extends BackupClusterInfo {
 
 /** Position of a partition's log at the time of a backup request. */
 export interface PartitionBackupPosition {
-  /** Log index that covers every command acknowledged before the request. */
+  /**
+   * Log index up to which the backup must copy in order to include every command that was
+   * acknowledged before the backup request.
+   */
   readonly index: LogIndex;
   /** Time of the request, in milliseconds since the epoch. */
   readonly time: number;
@@ -33,18 +36,18 @@ export interface BackupSource {
   cluster(): Promise<BackedUpCluster>;
   mark(partition: PartitionId): Promise<PartitionBackupPosition>;
   /**
-   * Returns some chunks of a snapshot, starting at `first`, or none if the snapshot has been
-   * deleted.
+   * Returns the next batch of a snapshot's chunks, starting at chunk number `first`. Returns an
+   * empty list if the node has deleted the snapshot.
    */
   chunks(partition: PartitionId, index: LogIndex, first: number): Promise<readonly Uint8Array[]>;
   /**
-   * Returns some consecutive committed entries starting at `from`, or none if no node has that
-   * entry.
+   * Returns the next batch of committed log entries, starting at index `from`. Returns an empty
+   * list if no node has the entry at that index.
    */
   entries(partition: PartitionId, from: LogIndex): Promise<readonly Entry[]>;
   /**
-   * Tells the cluster that everything committed up to `until` is backed up, so that it can report
-   * this in its status.
+   * Tells the cluster that everything committed up to the time `until` is backed up. The cluster
+   * shows this time in its status.
    */
   note(until: number): Promise<void>;
 }

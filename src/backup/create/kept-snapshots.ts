@@ -1,12 +1,13 @@
 /**
- * Maximum number of snapshots kept per partition. They limit how much history a restore to any
- * point in time must replay.
+ * Maximum number of snapshots that a backup keeps per partition. A point-in-time restore starts
+ * from the nearest earlier snapshot, so more snapshots mean fewer log entries to replay.
  */
 const snapshotsMax = 6;
 
 /**
- * Selects the snapshots to keep: the one at the start of the history, the latest, and those in
- * between that leave the smallest gaps. `indexes` must be in ascending order.
+ * Selects the snapshots that a backup keeps for a partition. The oldest usable snapshot and the
+ * latest one are always kept; the others are thinned out so that they are spaced as evenly as
+ * possible. `indexes` lists the snapshots' log indexes in ascending order.
  */
 export function selectSnapshotsToKeep(
   indexes: readonly number[],

@@ -17,7 +17,9 @@ export interface MakeBackupOptions
   extends BackupFolderOptions, Omit<PartitionCopyOptions, 'onEntries'> {
   /** S3 destination of the backup. If it is set, the local directory is only used for staging. */
   readonly remote?: S3BackupLocation | null;
-  /** Reports the number of entries copied, out of those that were missing at the start. */
+  /**
+   * Reports backup progress: the number of log entries copied so far, and the total number to copy.
+   */
   readonly onProgress?: (done: number, total: number) => void;
 }
 
@@ -40,8 +42,8 @@ export async function makeBackup(options: MakeBackupOptions): Promise<BackupMani
     let done = 0;
     const onEntries = (count: number): void => onProgress?.((done += count), Math.max(done, total));
     const pull = new PartitionCopier(folder, { ...options, onEntries });
-    // Fix the end of every partition first. Otherwise later partitions would grow while earlier
-    // ones are copied.
+    // Read the current end position of every partition's log before copying any partition.
+    // Otherwise the partitions that are copied last would end at a later time than the first ones.
     const marks: PartitionBackupPosition[] = [];
     for (const { partition } of cluster.partitions) marks.push(await source.mark(partition));
     const pulled: CopiedPartition[] = [];
@@ -65,8 +67,9 @@ export async function makeBackup(options: MakeBackupOptions): Promise<BackupMani
 }
 
 /**
- * Builds the manifest's partition list. A partition with its complete history is restorable from
- * the cluster's start, even if it was empty then.
+ * Builds the partition list of the backup manifest. If the backup has a partition's log from its
+ * first entry, that partition is listed as restorable from the time the cluster was created, even
+ * if its first command came later.
  */
 function partitionsOf(pulled: readonly CopiedPartition[]): BackedUpPartition[] {
   const began = pulled.find(({ about }) => about.partition === 0)?.about.from ?? '';

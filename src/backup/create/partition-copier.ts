@@ -15,7 +15,7 @@ import {
 
 export interface CopiedPartition {
   readonly about: BackedUpPartition;
-  /** True if the backup has the partition's history from its first entry. */
+  /** True if the backup contains the partition's log from the very first entry. */
   readonly isWhole: boolean;
   /** Paths of all backup files that belong to the partition. */
   readonly files: readonly string[];
@@ -25,29 +25,33 @@ export interface PartitionCopyOptions {
   readonly source: BackupSource;
   readonly clock: Clock;
   /**
-   * If false, a partition that is new to the backup starts at its latest snapshot instead of its
-   * first entry.
+   * If false, the first backup of a partition starts at the partition's latest snapshot and omits
+   * the earlier log entries.
    */
   readonly withHistory?: boolean;
   /**
-   * Minimum number of entries after a snapshot before a newer snapshot is fetched. Large snapshots
-   * require more.
+   * Minimum number of log entries between two snapshots in a backup. The backup copies a node's
+   * snapshot only if it is at least this far ahead of the last snapshot copied. For large
+   * snapshots, the required distance grows with the snapshot's size.
    */
   readonly snapshotEntries?: number;
   readonly onEntries: (count: number) => void;
 }
 
 /**
- * Maximum number of attempts per partition. A copy restarts if a snapshot is pruned or the log is
- * compacted during the read.
+ * Maximum number of attempts to copy one partition into a backup. A new attempt is needed when the
+ * node deletes a snapshot or compacts its log while the backup is reading it.
  */
 const attemptsMax = 5;
 /**
- * Ratio of pause time to read time. The pauses leave the node time to serve commands, and grow when
- * it is busy and reads are slower.
+ * The backup pauses between reads for this multiple of the time that the reads took. The pauses
+ * leave the node time to serve commands. A busy node answers more slowly and so gets longer pauses.
  */
 const pauseShare = 2;
-/** Minimum length of a pause. Shorter pauses are accumulated until they reach it. */
+/**
+ * Minimum length of a pause between backup reads. Shorter pauses are added up and taken together
+ * once their sum reaches this length.
+ */
 const pauseMsMin = 20;
 const pauseMsMax = 100;
 /**
@@ -56,8 +60,9 @@ const pauseMsMax = 100;
  */
 const snapshotEntriesUsual = 200_000;
 /**
- * A large snapshot is fetched only after one entry per this many of its bytes, when the entries add
- * up to about half its size.
+ * Limits how often large snapshots are backed up. A snapshot of N bytes is copied only if at least
+ * N / 512 log entries have been written since the previous backed-up snapshot. That many entries
+ * take about half as much space as the snapshot.
  */
 const snapshotBytesPerEntry = 512;
 
@@ -81,8 +86,9 @@ export class PartitionCopier {
   ) {}
 
   /**
-   * Copies a partition up to the mark `first`, or up to a later mark if that data has been deleted
-   * in the meantime. Throws `BackupFault` if the cluster deletes entries faster than they are read.
+   * Copies a partition into the backup, up to the log position `first`. If the cluster deletes the
+   * required data during the copy, tries again with the partition's current position. Throws
+   * `BackupFault` if the cluster keeps deleting entries faster than the backup reads them.
    */
   async run(partition: PartitionId, first: PartitionBackupPosition): Promise<CopiedPartition> {
     for (let attempt = 1; attempt <= attemptsMax; attempt += 1) {
@@ -98,7 +104,10 @@ export class PartitionCopier {
     throw new BackupFault(message, { code: 'BACKUP_INCOMPLETE' });
   }
 
-  /** Fetches the missing data and returns the longest contiguous history that reaches the mark. */
+  /**
+   * Copies the log entries and snapshots that the backup lacks. Returns the longest gap-free range
+   * of backed-up entries that reaches the target log position `mark`.
+   */
   private async reach(
     partition: PartitionId,
     mark: PartitionBackupPosition,
@@ -107,8 +116,8 @@ export class PartitionCopier {
     const isHeld = (): boolean =>
       snapshot === null || this.folder.snapshotsOf(partition).includes(snapshot.meta.index);
     if (snapshot !== null && !isHeld() && this.isWorthIt(partition, snapshot)) {
-      // Ignore a snapshot that is pruned during the copy. It is needed only if the log does not
-      // reach back far enough.
+      // It is not an error if the node deletes this snapshot during the copy. The backup needs the
+      // snapshot only if the earlier log entries are no longer available.
       await this.takeSnapshot(partition, snapshot).catch(rethrowUnlessDeleted);
     }
     const span = await this.extendHistory(partition, mark.index);
@@ -143,7 +152,10 @@ export class PartitionCopier {
     return null;
   }
 
-  /** Copies a range of entries into the backup. Returns false if no node has the first one. */
+  /**
+   * Copies a range of log entries into the backup. Returns false if no node has the first entry of
+   * the range.
+   */
   private async takeEntries(partition: PartitionId, from: number, to: number): Promise<boolean> {
     const reading = { next: from, run: await this.read(partition, from, to) };
     if (reading.run.length === 0) return false;

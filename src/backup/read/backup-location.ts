@@ -17,8 +17,8 @@ export interface BackupLocation {
 }
 
 /**
- * Opens a backup location, which is a path or `s3://bucket/prefix`. Files from S3 are kept in a
- * temporary directory until it is closed.
+ * Opens a backup location, which is a path or `s3://bucket/prefix`. Files from S3 are downloaded to
+ * a temporary directory, which is deleted when the location is closed.
  */
 export async function openBackupLocation(
   place: string,

@@ -5,16 +5,22 @@ import { findRestorableSpans, type BackupArchiveFile } from '../span.js';
 /** The range of entries and the snapshots that a backup contains for one partition. */
 export interface BackedUpHistory {
   /**
-   * Index of the snapshot after which the entries start, or 0 if they start with the first entry of
-   * the log.
+   * Log index of the snapshot that precedes the first backed-up entry, or 0 if the backup starts
+   * with the first entry of the log.
    */
   readonly after: number;
   readonly last: number;
-  /** Indexes of the partition's snapshots within this history, in ascending order. */
+  /**
+   * Log indexes of the partition's snapshots that lie within the backed-up range, in ascending
+   * order.
+   */
   readonly snapshots: readonly number[];
 }
 
-/** Returns the backed-up history of a partition. Throws `BackupFault` if entries are missing. */
+/**
+ * Returns the range of log entries and the snapshots that a backup holds for a partition. Throws
+ * `BackupFault` if the range has a gap.
+ */
 export function backedUpHistory(manifest: BackupManifest, partition: number): BackedUpHistory {
   const last = manifest.partitions.find((each) => each.partition === partition)?.last ?? 0;
   const files: BackupArchiveFile[] = [];

@@ -5,7 +5,7 @@ import { backedUpHistory } from './history.js';
 import { openBackupLocation, type BackupLocation } from './backup-location.js';
 
 export interface ReadBackupOptions {
-  /** Secret with which the manifest was sealed. */
+  /** Secret with which the backup manifest was signed. */
   readonly secret?: string;
   readonly fileSystem?: FileSystem;
   readonly onProgress?: (bytes: number, total: number) => void;
@@ -22,7 +22,10 @@ export interface OpenedBackup {
   close(): Promise<void>;
 }
 
-/** A running backup deletes files after merging them, so a read may need a retry. */
+/**
+ * Maximum number of attempts to read a backup. A concurrent backup run may merge archive files and
+ * delete the originals during the read.
+ */
 const attemptsMax = 5;
 
 /**
@@ -65,8 +68,8 @@ export async function readManifest(
 }
 
 /**
- * Verifies the backup and runs `work`. Starts again after a failure if the manifest was replaced in
- * the meantime.
+ * Verifies a backup's files and runs `work` on them. If either step fails and a concurrent backup
+ * run has replaced the manifest, starts again with the new manifest.
  */
 async function readConsistently<Result>(
   origin: BackupLocation,

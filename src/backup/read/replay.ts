@@ -12,14 +12,14 @@ const SYSTEM = partitionId(0);
 
 export interface ReplayOptions extends Pick<ReadBackupOptions, 'fileSystem' | 'onProgress'> {
   readonly clock: Clock;
-  /** Kinds of the application that wrote the log. Defaults to the built-in kinds. */
+  /** Record kinds defined by the application that wrote the log. Defaults to the built-in kinds. */
   readonly program?: CompiledKinds;
 }
 
 /**
- * Replays every entry of a backup through the state machines and compares the state with each
- * snapshot along the way. The state machines themselves check the entries that record replica
- * digests. Throws `BackupFault`.
+ * Verifies a backup by replaying all its log entries through the state machines. At the index of
+ * each backed-up snapshot, the replayed state must equal the snapshot. The state machines also
+ * check any state hashes that are recorded in the log. Throws `BackupFault` on a mismatch.
  */
 export async function replayBackup(
   { directory, manifest }: OpenedBackup,
@@ -46,7 +46,10 @@ class Replay {
     private readonly snapshots: SnapshotStore,
   ) {}
 
-  /** Replays the history and yields the number of entries applied in each batch. */
+  /**
+   * Replays the backed-up log entries of the partition, and yields the number of entries applied in
+   * each batch.
+   */
   async *run({ after, last, snapshots }: BackedUpHistory): AsyncGenerator<number> {
     const { partition, archive } = this;
     const machine = after === 0 ? this.machine() : await this.restored(after);

@@ -10,8 +10,8 @@ export interface ReplicaReport {
   /** Voters of the partition, according to this node. */
   readonly voters: readonly string[];
   /**
-   * State of the replica. Only `running` and `quiet` replicas are readable; the others have lost
-   * data or have none yet.
+   * State of the replica. A recovery can read only replicas that are `running` or `quiet` (idle). A
+   * replica in any other state has lost data or has none yet.
    */
   readonly state: string;
 }
@@ -39,8 +39,8 @@ export const recoveryPlanSchema = z.strictObject({
         /** Index of the last surviving entry. Any acknowledged commands after it are lost. */
         lastIndex: count,
         /**
-         * Last index that the node knows to be committed. Later entries may also have been
-         * committed.
+         * Highest log index that the surviving node knows to be committed. Later entries in its log
+         * may have been committed without its knowledge.
          */
         commitIndex: count,
       }),
@@ -72,7 +72,8 @@ export function partitionsWithoutMajority(
 }
 
 /**
- * Returns the voters that sent no report, and the partitions that have no majority without them.
+ * Returns the voters that did not report their status, and the partitions whose responding voters
+ * do not form a majority.
  */
 export function findUnresponsiveVoters(reports: readonly ReplicaReport[]) {
   const silent = new Set<string>();
@@ -86,8 +87,9 @@ export function findUnresponsiveVoters(reports: readonly ReplicaReport[]) {
 }
 
 /**
- * Chooses the most up-to-date surviving log for each partition. By Raft's election rule, that log
- * contains every acknowledged entry that any survivor has. Throws `NoRecovery`.
+ * Plans a recovery by choosing, for each partition, the surviving node with the most up-to-date
+ * log. By Raft's election rule, that log contains every acknowledged entry that any surviving node
+ * has. Throws `NoRecovery` if recovery is unnecessary or impossible.
  */
 export function planRecovery(
   about: Pick<RecoveryPlan, 'cluster' | 'incarnation'>,

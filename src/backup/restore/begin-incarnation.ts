@@ -13,27 +13,37 @@ import type { PartitionStores } from '../read/stores.js';
 import type { LogEnd } from './replayed-partition.js';
 
 /**
- * Upper bound on the record versions that a partition uses per millisecond: thousands of commands
- * per second, each a batch of up to 100.
+ * Upper bound on how many record version numbers a partition can assign per millisecond. A restore
+ * uses this bound to skip all version numbers that may have been assigned after the restore point.
+ * It allows for thousands of commands per second with up to 100 changes each.
  */
 const versionsPerMsMax = 1_000;
-/** Allowance for clock error when estimating the duration of the lost history. */
+/**
+ * Safety margin for clock error. It is added to the estimated time between the restore point and
+ * now, during which the original cluster may have accepted writes.
+ */
 const clocksOffMs = 86_400_000;
 
-/** Parameters of the incarnation that a restore starts. */
+/**
+ * Settings of the restored cluster, which are recorded in the first log entry that a restore adds
+ * to the system partition.
+ */
 interface NewIncarnation {
   readonly clusterId: string;
   readonly disks: DiskIdsByNode;
   readonly expected: readonly string[];
-  /** The latest kind declarations that any partition has adopted. */
+  /** The newest record kind declarations found in any restored partition. */
   readonly kinds: KindsState;
-  /** Fingerprints of the application's custom kinds. */
+  /** Hashes of the record kinds that the application defines in code, keyed by kind name. */
   readonly rules: Readonly<Record<string, string>>;
 }
 
 type IncarnationCommand = Extract<SystemCommand, { type: 'BeginIncarnation' }>;
 
-/** Builds the `BeginIncarnation` command for partition 0. */
+/**
+ * Builds the `BeginIncarnation` command for the system partition. The command gives the restored
+ * cluster a new incarnation id, which distinguishes it from the cluster before the restore.
+ */
 export function incarnationCommand(state: SystemState, after: NewIncarnation): IncarnationCommand {
   const { clusterId, disks, expected, kinds, rules } = after;
   const isNewer = kinds.generation > state.kinds.generation;
@@ -51,8 +61,8 @@ export function incarnationCommand(state: SystemState, after: NewIncarnation): I
 }
 
 /**
- * Encodes the first log entries of a new incarnation, which may have lost everything after
- * `lostSince`.
+ * Encodes the log entries that a restore appends to each partition to mark the start of the
+ * restored cluster. `lostSince` is the restore point: writes after that time may have been lost.
  */
 export class IncarnationEntryEncoder {
   constructor(
@@ -70,7 +80,8 @@ export class IncarnationEntryEncoder {
   }
 
   /**
-   * Timestamp of the first entries. The monotonic time is 0 because no process leads their term.
+   * Timestamp for the log entries that a restore appends. The monotonic clock reading is 0, because
+   * no running leader wrote these entries.
    */
   private get stamp() {
     return { time: this.now, monotonic: 0, level: FEATURE_LEVELS.length };
@@ -80,15 +91,16 @@ export class IncarnationEntryEncoder {
 interface IncarnationTarget {
   readonly partition: PartitionId;
   readonly end: LogEnd;
-  /** Disk identities of the nodes that may vote in the new incarnation. */
+  /** Data directory ids of the nodes that may vote in the restored cluster, keyed by node name. */
   readonly disks: DiskIdsByNode;
   readonly to: PartitionStores;
 }
 
 /**
- * Appends the first entry of the new incarnation to a partition, in a new term, and writes a
- * snapshot after it. A node that receives this snapshot never takes part in the old incarnation.
- * Returns the metadata of the snapshot, from which the log continues.
+ * Appends the entry that marks a restore to a partition's log, in a new Raft term, and then writes
+ * a snapshot that includes the entry. Nodes that join by installing this snapshot therefore never
+ * act on the state from before the restore. Returns the snapshot's metadata, from which the new log
+ * continues.
  */
 export async function beginPartitionIncarnation(
   machine: StateMachine,
@@ -111,7 +123,10 @@ async function* only<T>(item: T): AsyncGenerator<T> {
   yield item;
 }
 
-/** Initializes each partition of a new log to continue after its snapshot. */
+/**
+ * Initializes the Raft log of a restored node, so that each partition continues after the snapshot
+ * that the restore wrote for it.
+ */
 export async function initializeRestoredLogs(
   log: NodeLog,
   begun: ReadonlyMap<PartitionId, SnapshotMeta>,

@@ -5,12 +5,16 @@ import { realFileSystem } from '@metad/raft';
 import { RestoreRefused } from './restore-time.js';
 
 /**
- * Staging directory for an incomplete restore. It is inside the data directory, because that may be
- * a mount point.
+ * Name of the staging directory in which a restore builds its files. It lies inside the data
+ * directory, because the data directory may be a mount point and files cannot be renamed across
+ * file systems.
  */
 const WORK = 'restoring';
 const STAMP = 'metad.stamp';
-/** True for names that may exist in an empty directory: `lost+found` and the lock files. */
+/**
+ * True for file names that are ignored when checking whether a directory is empty: `lost+found` and
+ * lock files.
+ */
 const isNothing = (name: string): boolean => /^(lost\+found|lock(\..*)?)$/.test(name);
 
 /**
@@ -47,8 +51,8 @@ export async function createDataDirectory<Result>(
 export async function checkRestoreTarget(directory: string): Promise<void> {
   const found = existsSync(directory) ? await readdir(directory) : [];
   const held = found.filter((name) => !isNothing(name));
-  // The stamp file is moved into place last. Without it, the other files are from an interrupted
-  // attempt.
+  // A restore moves `metad.stamp` into place last. If that file is missing and the staging
+  // directory exists, the files are leftovers of an interrupted restore.
   if (held.length === 0 || (held.includes(WORK) && !held.includes(STAMP))) return;
   const what = held.slice(0, 3).join(', ');
   throw new RestoreRefused(
@@ -64,7 +68,9 @@ async function clear(directory: string): Promise<void> {
 }
 
 /**
- * Orders the log first and the stamp file last, so that a node rejects a partially moved directory.
+ * Sorts restored files into the order in which they are moved into the data directory: the log
+ * first and `metad.stamp` last. If the move is interrupted, a node then finds a log without that
+ * file and refuses to start.
  */
 function inOrder(names: readonly string[]): readonly string[] {
   const rank = (name: string): number => (name === 'log' ? 0 : name.startsWith(STAMP) ? 2 : 1);

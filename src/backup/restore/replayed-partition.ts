@@ -5,19 +5,22 @@ import type { PartitionStores } from '../read/stores.js';
 import { entriesBeforeCutoff } from './restore-time.js';
 
 /**
- * Entries per archive file, as on a running node. Files are kept small because each read starts at
- * the beginning of a file.
+ * Maximum number of log entries per restored archive file, the same as on a running node. Files are
+ * kept small because reading any entry requires scanning its file from the beginning.
  */
 const fileEntriesMax = 10_000;
 
 export interface ReplayOptions {
   readonly partition: PartitionId;
   readonly history: BackedUpHistory;
-  /** Time to restore to, or null to restore the whole history. */
+  /** Point in time to restore to, or null to restore all backed-up entries. */
   readonly moment: LogTime | null;
   readonly from: PartitionStores;
   readonly to: PartitionStores;
-  /** Called with the number of entries copied, and again with the number applied. */
+  /**
+   * Reports progress after each batch of log entries is copied, and after each batch is applied.
+   * The argument is the size of the batch.
+   */
   readonly onProgress: (entries: number) => void;
 }
 

@@ -26,7 +26,10 @@ export interface RestorationOptions {
   readonly cluster: string | null;
   /** Nodes that will join the restored cluster with empty data directories. */
   readonly expected: readonly string[];
-  /** The kinds that this binary supports, and the fingerprints of its custom kinds. */
+  /**
+   * The record kinds that this binary supports, and hashes of the kinds that the application
+   * defines in code.
+   */
   readonly program: {
     readonly registry: KindRegistry;
     readonly fingerprint: Readonly<Record<string, string>>;
@@ -51,8 +54,9 @@ export class Restoration {
   private readonly stepsMax: number;
   private steps = 0;
   /**
-   * The latest kind declarations that any partition has adopted. By its own clock, a partition may
-   * have adopted them before partition 0.
+   * The newest record kind declarations found in any restored partition. Each partition is cut off
+   * by its own leader's clock, so a user partition may have newer declarations than the system
+   * partition.
    */
   private kinds: KindsState = { generation: 0, applied: [] };
 
@@ -70,10 +74,7 @@ export class Restoration {
     this.stepsMax = [...this.histories.values()].reduce((sum, one) => sum + stepsOf(one), 0);
   }
 
-  /**
-   * Restores all partitions and returns the state of partition 0 at the start of the new
-   * incarnation.
-   */
+  /** Restores all partitions and returns the resulting state of the system partition. */
   async run(): Promise<SystemState> {
     const { options, disks, manifest } = this;
     const system = new SystemMachine(() => undefined);
@@ -112,8 +113,8 @@ export class Restoration {
     const end = await replayPartition(machine, options).catch((fault: unknown) => {
       throw faultOf(partition, fault);
     });
-    // Also count the entries that were skipped because they are covered by a snapshot or follow the
-    // requested time.
+    // Advance the progress count to the end of this partition. Some entries were never counted,
+    // because a snapshot covers them or they are later than the restore time.
     this.steps = steps + stepsOf(history);
     return end;
   }
@@ -145,8 +146,8 @@ function faultOf(partition: PartitionId, fault: unknown): unknown {
 }
 
 /**
- * Throws unless the backup contains all partitions and this binary has the same custom kinds as the
- * cluster.
+ * Throws unless the backup contains every partition, and this binary defines the same
+ * application-specific record kinds as the backed-up cluster.
  */
 function checkCluster(
   { began, rules }: SystemState,

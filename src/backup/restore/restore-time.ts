@@ -12,8 +12,8 @@ export class RestoreRefused extends Error {
 }
 
 /**
- * Limits of a restored history, which ends before the first entry that exceeds the index or the
- * time.
+ * The point at which a restore stops reading a partition's log. The restore stops before the first
+ * entry whose index is above `last` or whose timestamp is after `moment`.
  */
 export interface RestoreCutoff {
   readonly last: LogIndex;

@@ -17,7 +17,7 @@ import { Restoration, type RestorationOptions } from './restoration.js';
 export interface RestoreOptions extends RestorationOptions {
   /** Location of the backup: a path or `s3://bucket/prefix`. */
   readonly backup: string;
-  /** Secret with which the manifest was sealed, or an empty string if there is none. */
+  /** Secret with which the backup manifest was signed, or an empty string if it is unsigned. */
   readonly secret: string;
   readonly directory: string;
   /**
@@ -38,9 +38,9 @@ export interface RestoreResult {
 }
 
 /**
- * Creates a node's data directory from a backup. The directory contains the partitions as of the
- * requested time and starts a new incarnation, in which only this node has data. Nothing is changed
- * until the backup has been verified. Throws `BackupFault` or `RestoreRefused`.
+ * Creates a node's data directory from a backup, with all partitions as of the requested time. The
+ * restored cluster gets a new incarnation id, and initially only this node has its data. Nothing is
+ * written until the backup has been verified. Throws `BackupFault` or `RestoreRefused`.
  */
 export async function restore(options: RestoreOptions): Promise<RestoreResult> {
   const { backup, secret, moment, directory, onChecked } = options;
@@ -80,8 +80,9 @@ async function fill(
     const { incarnation } = await restoration.run();
     const { begun, records, moment } = restoration;
     await initializeRestoredLogs(log, begun);
-    // Store the disk identities without a log position. If a node of the old incarnation still
-    // responds, its list takes precedence and this node does not start alongside it.
+    // Store the member list without a log position, so that any other node's list counts as newer.
+    // If a node from before the restore is still running, the restored node then defers to that
+    // node's list and does not start a second cluster.
     await identity.remember(unversionedMemberList(disks));
     return { cluster, incarnation, records, moment };
   } finally {

@@ -11,9 +11,9 @@ import { BackupFault, MANIFEST_FILE_NAME, openManifest, type BackupManifest } fr
 import { S3Objects, type S3Environment } from './s3-objects.js';
 
 /**
- * Returns the directory in which a backup is assembled. For a path, this is the path itself. For
- * `s3://bucket/prefix`, it is a directory under METAD_BACKUP_STAGING or the user's cache, which
- * later runs reuse.
+ * Returns the local directory in which a backup is assembled. A backup to a local path is assembled
+ * in that path. A backup to `s3://bucket/prefix` is assembled under METAD_BACKUP_STAGING or the
+ * user's cache directory, and later runs reuse those files.
  */
 export function resolveStagingDirectory(
   place: string,
@@ -34,7 +34,7 @@ export function resolveStagingDirectory(
  */
 export class S3BackupLocation {
   private readonly objects: S3Objects;
-  /** The remote manifest as last read, or null if there was none. */
+  /** Text of the manifest as last read from S3, or null if S3 had no manifest. */
   private seen: string | null = null;
 
   /** Returns the S3 location for an `s3://` URL, or null for a local path. */
@@ -57,8 +57,8 @@ export class S3BackupLocation {
   }
 
   /**
-   * Updates a local directory from the remote backup. A newer local backup, from a run whose upload
-   * failed, is kept. Throws `BackupFault`.
+   * Updates the local staging directory from the backup in S3. Does nothing if the local backup is
+   * newer, which happens after a failed upload. Throws `BackupFault`.
    */
   async fetch(folder: string): Promise<void> {
     const sealed = await this.readManifestText();

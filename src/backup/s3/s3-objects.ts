@@ -5,9 +5,12 @@ import { BackupFault } from '../manifest.js';
 /** The environment variables that AWS tools read. */
 export type S3Environment = Readonly<Record<string, string | undefined>>;
 
-/** Maximum number of objects per listing. Any others are left for the next listing. */
+/**
+ * Maximum number of S3 objects that `list` returns. The list is used to delete obsolete backup
+ * files, so any beyond this limit are deleted by a later run.
+ */
 const listedMax = 10_000;
-/** Size limit for reading a manifest. A larger object cannot be one. */
+/** Maximum size of a backup manifest in S3. Larger objects are rejected. */
 const textBytesMax = 64 * 1024 * 1024;
 
 /**

@@ -53,7 +53,7 @@ export class MemoryCluster implements BackupSource {
       return () => undefined;
     },
   };
-  /** End time of the latest backup that was reported to the cluster. */
+  /** Time up to which the latest backup covers the log, as reported through `note`. */
   noted = 0;
   private sent = 0;
 

@@ -31,8 +31,9 @@ const SETTINGS = [
 ];
 
 /**
- * The environment variable that marks an installation started by `prepare()`. The package's own
- * `prepare` script then does nothing, because its caller holds the lock and builds afterwards.
+ * Environment variable that `prepare()` sets when it runs npm to install dependencies. npm in turn
+ * runs the package's `prepare` script, which sees this variable and does nothing. The outer
+ * `prepare()` call already holds the lock and builds the project afterwards.
  */
 export const NESTED_INSTALL = 'METAD_NESTED_INSTALL';
 
@@ -119,8 +120,8 @@ export function fingerprint(root) {
 }
 
 /**
- * Excludes Markdown files, benchmark results and built packages, which are stored among the
- * sources.
+ * True if a file or folder counts as a build input. Markdown files, benchmark results and `dist`
+ * folders are in the source tree but do not affect the build.
  */
 const isSource = (name) => !['results', 'dist'].includes(name) && !name.endsWith('.md');
 
@@ -183,8 +184,9 @@ function npm(root, args) {
 }
 
 /**
- * npm passes its flags to scripts as environment variables. Those of an outer command such as
- * `npm install --global` or `npm pack --dry-run` must not apply to the checkout's own installation.
+ * Returns the environment for installing the checkout's dependencies. npm passes its flags to
+ * scripts as environment variables. Flags of an outer command, such as `npm install --global` or
+ * `npm pack --dry-run`, are removed so that they do not affect this installation.
  */
 function installEnvironment() {
   const outerFlags = /^npm_config_(global|location|dry_run|allow_scripts)$/i;

@@ -6,8 +6,9 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 
 /**
- * Runs `program`, a path below `dist`. A source checkout is first installed and built, either
- * 'always' or only 'if missing', as `when` says. An installed package is never modified.
+ * Runs `program`, a path below `dist`. In a source checkout, first installs dependencies and
+ * updates the build. If `when` is 'if missing', this happens only if the program has not been built
+ * yet. An installed package is never modified.
  */
 export async function run(program, when) {
   const file = join(root, 'dist', program);

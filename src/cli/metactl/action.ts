@@ -91,7 +91,7 @@ export const NAMESPACE_FLAG = stringFlag(
   'namespace, such as a tenant or environment (default: METAD_NAMESPACE)',
   'n',
 );
-/** The `--namespace` flag of subcommands that can cover all namespaces. */
+/** The `--namespace` flag for subcommands that also accept `_all`, meaning all namespaces. */
 export const NAMESPACE_OR_ALL_FLAG = stringFlag(
   '<name>',
   `${NAMESPACE_FLAG.about}; _all selects all namespaces`,

@@ -23,8 +23,8 @@ export async function metactl(): Promise<void> {
 const isNoFlag = (word: string): boolean => !word.startsWith('-');
 
 /**
- * True unless the arguments name an unknown subcommand. The caller then drops the flags, so that
- * `--help` cannot hide the error.
+ * Returns false if the arguments name an unknown subcommand. The caller then removes all flags,
+ * because with `--help` Commander would print the help instead of reporting the unknown subcommand.
  */
 function isKnown({ commands }: Command, [word = '-', ...rest]: readonly string[]): boolean {
   if (commands.length === 0 || !isNoFlag(word)) return true;

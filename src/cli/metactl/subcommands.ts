@@ -1,8 +1,9 @@
 import type { SubcommandAction } from './action.js';
 
 /**
- * A subcommand with its arguments, or a group of subcommands. A subcommand without an action is
- * forwarded to the admin API, with its arguments as the fields of the request.
+ * Definition of a metactl subcommand or of a group of subcommands. The third element is either a
+ * loader for the subcommand's implementation or the members of the group. If it is absent, metactl
+ * forwards the subcommand's arguments to the admin API.
  */
 export type SubcommandDefinition = readonly [
   words: string,
@@ -34,7 +35,7 @@ const applying = () => import('./kinds/apply.js');
 const backup = () => import('./cluster/backup.js');
 const recover = () => import('./cluster/recover.js');
 
-/** Help text for the id argument, which also identifies records that have been deleted. */
+/** Help text for the record id argument. */
 const ID = 'its full id, such as <tenant>/<resource>, <service>/<instance> or <map>';
 
 /** The subcommands of metactl, in the order in which the help lists them. */

@@ -21,7 +21,10 @@ const pairs = z.array(
 interface Reading {
   readonly index: number;
   readonly entries: readonly SourceKeyEntry[];
-  /** Consul 1.11 and later report that ACLs have hidden keys, except to anonymous callers. */
+  /**
+   * True if Consul reported that ACLs hid some keys from the listing. Only Consul 1.11 and later
+   * report this, and never to anonymous callers.
+   */
   readonly isFiltered: boolean;
 }
 
@@ -33,12 +36,14 @@ interface ConsulOptions {
 }
 
 /**
- * Reads keys from Consul. Consul reports that something has changed under a prefix but not which
- * keys, so every batch is a full listing.
+ * Reads keys from Consul for mirroring. Consul signals that something changed under a prefix, but
+ * not which keys changed, so each update lists all keys again.
  *
- * A listing silently omits the keys that the token may not read, and is a 404 if none is left, just
- * as for an empty prefix. A read of a single key distinguishes the two cases with 403 and 404, so
- * every mirrored key that a listing omits is read before it counts as deleted.
+ * A key can be missing from a listing because it was deleted or because the token may not read it.
+ * If no readable key is left, the listing returns 404, just as for an empty prefix. Reading a
+ * single key tells the cases apart: 404 means deleted and 403 means forbidden. Each previously
+ * copied key that is missing from a listing is therefore read individually before its record is
+ * deleted.
  */
 export class ConsulSource implements KeySource {
   readonly name: string;
@@ -76,8 +81,8 @@ export class ConsulSource implements KeySource {
   }
 
   /**
-   * Reads each key that a listing omitted and returns those that still exist. Throws unless all
-   * others were deleted.
+   * Reads each key that was missing from a Consul listing, and returns the keys that still exist.
+   * Throws if it cannot confirm that the remaining keys were deleted.
    */
   private async stillPresent(
     missing: readonly (readonly [key: string, revision: string])[],
@@ -96,8 +101,9 @@ export class ConsulSource implements KeySource {
   }
 
   /**
-   * If the URL or a proxy leads into a folder of the store, Consul itself answers 404 for every
-   * key. Only at the root of the store does it reject a read without a key, with 400.
+   * Throws unless the URL points to the root of Consul's key-value API. With a wrong URL or proxy
+   * path, Consul answers 404 for every key, which looks as if all keys were deleted. The check
+   * sends a read without a key, which Consul rejects with 400 only at the root.
    */
   private async checkRoot(signal: AbortSignal): Promise<void> {
     const { url } = this.options;

@@ -84,7 +84,9 @@ export class EtcdSource implements KeySource {
         }
         const current = BigInt(result.header?.revision ?? reached);
         if (result.created === true && current < reached) {
-          // etcd accepts a watch on a future revision, and would skip the changes until then.
+          // etcd's revision is lower than the one already copied, for example after a restore. etcd
+          // would accept the watch anyway and silently omit all changes up to the requested
+          // revision.
           throw new SourceFault(
             `${this.name} has gone back from revision ${reached} to ${current}`,
           );
@@ -92,8 +94,9 @@ export class EtcdSource implements KeySource {
         const changes = (result.events ?? []).map(({ type, kv }) => entryOf(kv, type === 'DELETE'));
         const last = changes.at(-1);
         if (last === undefined) continue;
-        // The header holds the store's current revision, which is ahead of the events while etcd
-        // sends a backlog. The events of one revision always arrive in one message.
+        // Track progress by the revision of the last event. The revision in the response header is
+        // etcd's current one, which is ahead of the events while etcd sends a backlog. Resuming
+        // after this event is safe, because all events of one revision arrive in one message.
         reached = BigInt(last.revision);
         yield { standing: `revision ${reached}`, isWhole: false, entries: changes };
       }

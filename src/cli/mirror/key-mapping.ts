@@ -28,8 +28,8 @@ export const keyMappingsSchema = z.array(mapping).min(1).max(100);
 type KeyMapping = z.infer<typeof mapping>;
 
 /**
- * The command that a key maps to. `place` is the index of its mapping; puts of earlier mappings are
- * sent first.
+ * The metad command that mirrors a change to an etcd or Consul key. `place` is the position of the
+ * matching rule in the mapping file, which determines the order in which commands are sent.
  */
 export interface MappedCommand {
   readonly place: number;

@@ -11,8 +11,8 @@ export interface SourceKeyBatch {
   /** Position of the source store after this batch, for display, such as `revision 42`. */
   readonly standing: string;
   /**
-   * True if the batch lists all keys; false if it contains only the changes since the previous
-   * batch.
+   * True if `entries` lists all keys in the source store. False if it contains only the changes
+   * since the previous batch.
    */
   readonly isWhole: boolean;
   readonly entries: readonly SourceKeyEntry[];
@@ -28,10 +28,12 @@ export interface KeySource {
   /** Display name of the store. */
   readonly name: string;
   /**
-   * Yields all keys, and then changes as they occur, until `signal` aborts. Throws if the store
-   * rejects a request or is unreachable; the next call starts with all keys again. A full batch
-   * removes the record of every `mirrored` key that it omits, so a source first checks that the key
-   * was deleted.
+   * Yields a full listing of the store's keys, and then batches of changes, until `signal` aborts.
+   * Throws if the store is unreachable or rejects a request. Each call starts with a new full
+   * listing.
+   *
+   * `mirrored` holds the keys copied so far. The caller deletes the record of any such key that a
+   * full listing omits, so implementations must first confirm that the key was really deleted.
    */
   follow(signal: AbortSignal, mirrored: MirroredKeys): AsyncGenerator<SourceKeyBatch>;
 }
@@ -42,8 +44,10 @@ export class SourceFault extends Error {
 }
 
 /**
- * A deletion has a higher revision than the value that it deletes. Throws `SourceFault` if the
- * store lacks a key and has not reached such a revision, because it cannot have deleted the key.
+ * Checks that a key missing from etcd or Consul can have been deleted. A deletion raises the
+ * store's revision above the revision at which the key was copied. If the current revision is not
+ * higher, the store has lost data or is a different cluster, and this function throws
+ * `SourceFault`.
  */
 export function assertKeyCouldBeDeleted(
   store: string,
@@ -59,7 +63,10 @@ export function assertKeyCouldBeDeleted(
   );
 }
 
-/** Throws `SourceFault` unless the status is 2xx or one of `alsoStatuses`. */
+/**
+ * Sends an HTTP request to etcd or Consul. Throws `SourceFault` unless the response status is 2xx
+ * or one of `alsoStatuses`.
+ */
 export async function fetchFromSource(
   url: string,
   options: RequestInit,

@@ -2,8 +2,9 @@ import { appendFile, readFile, rename, writeFile } from 'node:fs/promises';
 import type { MirrorState } from './mirror.js';
 
 /**
- * State file of a mirror. The first line identifies the source. Each later line records the copied
- * revision of a key, or null if the key was deleted.
+ * File in which `metactl mirror` stores its progress. The first line identifies the etcd or Consul
+ * source. Each later line holds a key and the revision that was copied, or null if the key was
+ * deleted.
  */
 export class MirrorStateFile implements MirrorState {
   private readonly keys = new Map<string, string>();

@@ -3,7 +3,10 @@ import type { SourceKeyBatch, SourceKeyEntry, KeySource, MirroredKeys } from './
 
 /** Maximum number of commands in flight. */
 const underWayMax = 64;
-/** Maximum number of rejected keys that are retried after each batch, oldest first. */
+/**
+ * Maximum number of keys that the mirror retries after each batch of changes, if metad rejected
+ * their commands earlier. The keys that have waited longest are retried first.
+ */
 const againMax = 100;
 
 /** A key that could not be mirrored, and the reason. */
@@ -23,13 +26,16 @@ interface MirrorCounts {
 interface MirrorEvents {
   /** Reports progress through the changes of one batch. */
   onProgress(done: number, total: number): void;
-  /** Called after each batch, when all its keys except the rejected ones have been copied. */
+  /**
+   * Called after each batch of changes from the source store has been copied. Keys whose commands
+   * metad rejected may still be outstanding.
+   */
   onLevel(standing: string, changes: number, counts: MirrorCounts): void;
 }
 
 /**
- * Sends one command and waits for its outcome. Returns the reason for a rejection, or null on
- * success.
+ * Sends the metad command for one mirrored key and waits for the reply. Returns the reason if metad
+ * rejects the command, or null on success.
  */
 type SendMappedCommand = (meant: MappedCommand) => Promise<string | null>;
 
@@ -41,7 +47,10 @@ export interface MirrorState extends MirroredKeys {
   get(key: string): string | undefined;
   /** Records the copied revision of a key. A null revision means that the key was deleted. */
   set(key: string, revision: string | null): void;
-  /** Persists the changes. Called after each batch. */
+  /**
+   * Writes the recorded key revisions to storage. Called after each batch of changes from the
+   * source store.
+   */
   save(): Promise<void>;
 }
 
@@ -82,8 +91,8 @@ export class Mirror {
     for await (const batch of source.follow(signal, this.known)) {
       const changes = this.changesIn(batch);
       await this.applyChanges(changes);
-      // Retry rejected keys, because this batch may have created or removed the records that
-      // blocked them.
+      // Retry the keys whose commands metad rejected earlier. The changes just applied may have
+      // removed the cause, for example by creating a missing parent record.
       const refused = Array.from(this.refusals.values(), ({ entry }) => entry);
       await this.applyChanges(refused.slice(0, againMax));
       await this.known.save();
@@ -93,8 +102,8 @@ export class Mirror {
   }
 
   /**
-   * Returns the changed and deleted keys of a batch. Omits keys already rejected at the same
-   * revision, which are retried separately.
+   * Returns the keys that a batch from the source store changes or deletes. Omits a key if metad
+   * has already rejected that revision of it, because rejected keys are retried separately.
    */
   private changesIn({ isWhole, entries }: SourceKeyBatch): SourceKeyEntry[] {
     const isNews = ({ key, revision }: SourceKeyEntry): boolean =>
@@ -112,8 +121,9 @@ export class Mirror {
   }
 
   /**
-   * Sends the commands for the changes. Parents must be created before their children and removed
-   * after them, so puts follow the order of the mappings and removals the reverse order.
+   * Sends the metad commands for changed keys. Parent records must be created before their children
+   * and deleted after them. Writes are therefore sent in the order of the rules in the mapping
+   * file, and deletions in the reverse order.
    */
   private async applyChanges(changes: readonly SourceKeyEntry[]): Promise<void> {
     const steps = new Map<number, (readonly [SourceKeyEntry, MappedCommand])[]>();

@@ -5,13 +5,21 @@ export interface ChangedRecord {
   readonly kind: string;
   readonly namespace: string;
   readonly id: string;
-  /** The record before the first change to undo, or null if it did not exist. */
+  /**
+   * State of the record before the first of the changes being undone, or null if the record did not
+   * exist then.
+   */
   readonly before: RecordBody | null;
-  /** True if the earlier state is unknown, because the history begins with a later snapshot. */
+  /**
+   * True if the record's earlier state is unknown, because its stored change history does not reach
+   * back that far.
+   */
   readonly isUnknown?: true;
   readonly now: RecordBody | null;
   readonly last: ChangeSummary;
-  /** A later change to the record by a different actor. */
+  /**
+   * A later change to the record by someone other than the actor whose changes are being undone.
+   */
   readonly other?: ChangeSummary;
 }
 

@@ -3,12 +3,15 @@ import type { ChangedRecord } from './changed-record.js';
 import type { UndoConflict, UndoPlan } from './plan.js';
 
 /**
- * Reverts one record. Returns the error if the change was permanently rejected, or null on success.
- * A thrown error aborts the whole undo.
+ * Reverts one record to its earlier state. Returns null on success, or the error if the cluster
+ * permanently rejects the revert. If this function throws, `metactl undo` stops reverting records.
  */
 export type RevertRecord = (record: ChangedRecord) => Promise<MetadError | null>;
 
-/** Maximum number of concurrent reverts, chosen so that the audit log can keep up. */
+/**
+ * Maximum number of records that are reverted concurrently. Each revert writes an audit event, and
+ * this limit lets the audit log keep up.
+ */
 const atOnceMax = 8;
 
 interface Refused {
@@ -17,8 +20,9 @@ interface Refused {
 }
 
 /**
- * Executes an undo plan and returns the records that were rejected. Calls `onSettled` once per
- * record.
+ * Reverts records to their earlier state for `metactl undo`, one group of records after another.
+ * Returns the records that the cluster refused to revert, each with the reason. Calls `onSettled`
+ * after the first attempt on each record, to report progress.
  */
 export async function executeUndoPlan(
   { rounds }: Pick<UndoPlan, 'rounds'>,
@@ -27,7 +31,8 @@ export async function executeUndoPlan(
 ): Promise<readonly UndoConflict[]> {
   const refused: Refused[] = [];
   for (const round of rounds) refused.push(...(await oneRound(round, attempt, onSettled)));
-  // Retry rule violations, because reverting another record may have freed a unique value.
+  // Retry the reverts that violated a constraint such as uniqueness, because reverting another
+  // record may have freed the conflicting value.
   let [waiting, final] = parted(refused);
   for (let before = Infinity; waiting.length < before && waiting.length > 0;) {
     before = waiting.length;

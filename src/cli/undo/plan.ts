@@ -14,14 +14,18 @@ export interface UndoPlan {
    */
   readonly rounds: readonly (readonly ChangedRecord[])[];
   readonly conflicts: readonly UndoConflict[];
-  /** Records whose owner has changed. An undo never reverts ownership. */
+  /**
+   * Records whose owner has changed since the time being reverted to. They keep their current
+   * owner, because `metactl undo` never reverts ownership.
+   */
   readonly owners: readonly ChangedRecord[];
 }
 
 /**
- * Plans an undo. Newly created records are deleted first, children before parents. Then changed and
- * deleted records are restored, parents before children. Records that are already in their earlier
- * state are skipped, so an undo can be repeated.
+ * Determines which records `metactl undo` reverts, and in which order. Newly created records are
+ * deleted first, children before parents. Then changed and deleted records are restored, parents
+ * before children. Records that are already in their earlier state are skipped, so the command can
+ * safely be repeated.
  */
 export function planUndo(
   changed: readonly ChangedRecord[],

@@ -4,33 +4,36 @@ import type { UndoConflict, UndoPlan } from './plan.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** One record in the report of an undo. */
+/** One row in the output of `metactl undo`, which describes one record. */
 export interface UndoReportRow extends Data {
   readonly kind: string;
   readonly namespace: string;
   readonly id: string;
   /**
-   * Current values of the fields that differ (`then` has the earlier ones), or null if the record
-   * does not exist.
+   * Current values of the fields that the undo would revert, or null if the record does not exist
+   * now.
    */
   readonly now: Data | null;
   readonly then: Data | null;
   /** Reason why the record is not reverted. */
   readonly conflict?: string;
-  /** Note that the record keeps its current owner. */
+  /**
+   * Message saying that the record keeps its current owner. Present only if the owner has changed.
+   */
   readonly owner?: string;
 }
 
 /**
- * Builds the report of an undo: the reverted records in order, followed by the conflicts and the
- * `refused` records.
+ * Builds the output rows of `metactl undo`. The records to revert come first, in execution order.
+ * They are followed by the records that cannot be reverted, including those in `refused`, which the
+ * cluster rejected.
  */
 export function buildUndoReport(
   { rounds, conflicts, owners }: UndoPlan,
   refused: readonly UndoConflict[] = [],
 ): readonly UndoReportRow[] {
   const [stay, owned] = [new Set(refused.map(({ record }) => record)), new Set(owners)];
-  // The set keeps this order and removes duplicates.
+  // A record can be in both lists. The set removes duplicates and preserves the order.
   const all = new Set([...rounds.flat(), ...owners]);
   const changing = [...all].filter((record) => !stay.has(record));
   return [

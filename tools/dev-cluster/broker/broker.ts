@@ -7,9 +7,10 @@ import { DeliveryFaultInjector } from './link-faults.js';
 import { Router } from './router.js';
 
 /**
- * An embedded NATS broker for development and tests. It runs in one process and has no
- * authentication, TLS, clustering, JetStream or persistence. The features that it has behave as in
- * nats-server: `test/contract/broker.spec.ts` runs the same tests against both, with both clients.
+ * Options of the embedded NATS broker, which is used for development and tests. The broker runs in
+ * one process and has no authentication, TLS, clustering, JetStream or persistence. Its other
+ * features behave as in nats-server, which `test/contract/broker.spec.ts` verifies by running the
+ * same tests against both servers.
  */
 export interface BrokerOptions {
   /** Port to listen on. 0 selects a free port. */

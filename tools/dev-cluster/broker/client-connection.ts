@@ -20,7 +20,10 @@ export interface MessageExchange {
   subscribe(subscription: Subscription): void;
   unsubscribe(subscription: Subscription): void;
   publish(from: ClientConnection, message: PublishedMessage): void;
-  /** Schedules a flush of the client's outbox at the end of this event loop iteration. */
+  /**
+   * Schedules the client's buffered output to be written to its socket at the end of this event
+   * loop iteration.
+   */
   flushLater(client: ClientConnection): void;
   onClosed(client: ClientConnection, reason: string): void;
 }
@@ -98,7 +101,7 @@ export class ClientConnection implements ProtocolHandler {
     this.close(text);
   }
 
-  /** Closes the connection immediately and discards any data still in the outbox. */
+  /** Closes the connection immediately and discards any buffered output. */
   close(reason: string): void {
     if (!this.isOpen) return;
     this.isOpen = false;
@@ -107,8 +110,8 @@ export class ClientConnection implements ProtocolHandler {
     }
     this.subscriptions.clear();
     this.socket.destroySoon();
-    // A client that has stopped reading would otherwise keep the socket in its closing state
-    // forever.
+    // Destroy the socket of a slow consumer outright. A graceful close waits for unsent data, so it
+    // would never finish if the client has stopped reading.
     if (this.outbox.isOverLimit) this.socket.destroy();
     this.exchange.onClosed(this, reason);
   }

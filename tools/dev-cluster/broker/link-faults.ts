@@ -15,8 +15,8 @@ export interface Delivery {
 }
 
 /**
- * Action for a delivery. `hold` keeps the message until `releaseHeld`; a number delays it by that
- * many milliseconds.
+ * What a test's fault rule does with a message: deliver it, drop it, hold it until `releaseHeld` is
+ * called, or delay it by the given number of milliseconds.
  */
 export type DeliveryAction = 'deliver' | 'drop' | 'hold' | number;
 

@@ -2,8 +2,8 @@ import type { Socket } from 'node:net';
 import type { PublishedMessage } from './protocol-parser.js';
 
 /**
- * Up to this size, a flush copies the data and reuses the buffer. Larger flushes pass the buffer
- * itself to the socket.
+ * Size up to which buffered output is copied for the socket, so that the output buffer can be
+ * reused. For larger output, the socket receives the buffer itself and a new buffer is allocated.
  */
 const copyBytesMax = 8 * 1024;
 const bufferBytes = 64 * 1024;

@@ -1,8 +1,9 @@
 import { ProtocolViolation } from './protocol-violation.js';
 
 /**
- * Parses a client's byte stream into NATS operations, chunk by chunk. Payloads are never converted
- * to strings, and a message that fits in one chunk is passed on as a range of that chunk.
+ * Callbacks for the NATS operations that `ProtocolParser` finds in a client's byte stream. Payloads
+ * are never converted to strings. A message that arrives in a single chunk is passed as a range of
+ * that chunk, without copying.
  */
 export interface ProtocolHandler {
   onConnect(json: string): void;
@@ -18,7 +19,10 @@ export interface ProtocolHandler {
 export interface PublishedMessage {
   subject: string;
   reply: string;
-  /** Length of the header block at the start, 0 for PUB. */
+  /**
+   * Length in bytes of the NATS headers that precede the payload. It is 0 for PUB, which has no
+   * headers.
+   */
   headerBytes: number;
   source: Buffer;
   start: number;
@@ -87,7 +91,10 @@ export class ProtocolParser {
     this.carry = Buffer.from(bytes.subarray(at));
   }
 
-  /** Handles the operation at [at, end) and returns where the next one begins. */
+  /**
+   * Handles the NATS protocol line between the offsets `at` and `end`, and returns the offset of
+   * the next operation.
+   */
   private onLine(bytes: Buffer, at: number, end: number, next: number): number {
     const first = (bytes[at] ?? 0) | SPACE;
     const second = (bytes[at + 1] ?? 0) | SPACE;
@@ -160,7 +167,10 @@ export class ProtocolParser {
     this.handler.onPublish(this.message);
   }
 
-  /** Finds the arguments after the operation's name; returns their number. */
+  /**
+   * Records the start and end offsets of each argument in a NATS protocol line, and returns the
+   * number of arguments.
+   */
   private split(bytes: Buffer, at: number, end: number, name: string): number {
     let cursor = at + name.length;
     let count = 0;

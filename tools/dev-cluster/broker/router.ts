@@ -44,8 +44,8 @@ export class Router implements MessageExchange {
   }
 
   /**
-   * Schedules one flush per event loop iteration, so that its messages are combined into few
-   * writes.
+   * Schedules a client's buffered output to be written at the end of this event loop iteration, so
+   * that many messages share one socket write.
    */
   flushLater(client: ClientConnection): void {
     if (!client.awaitsFlush) {

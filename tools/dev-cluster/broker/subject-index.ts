@@ -1,8 +1,8 @@
 import type { Subscription } from './subscription.js';
 
 /**
- * Subscriptions that match a subject. A message goes to each of `plain` and to one member of each
- * queue group.
+ * Subscriptions that match a subject. A message is delivered to every subscription in `plain`, and
+ * to one member of each queue group in `groups`.
  */
 export interface MatchingSubscriptions {
   readonly plain: readonly Subscription[];
@@ -10,8 +10,8 @@ export interface MatchingSubscriptions {
 }
 
 /**
- * Maximum number of cached matches. A full cache is cleared, because reply inboxes keep adding new
- * subjects.
+ * Maximum number of subjects whose matching subscriptions are cached. The cache is cleared when it
+ * is full. Without a limit it would grow forever, because every request uses a new reply subject.
  */
 const cachedMatchesMax = 4_096;
 
@@ -109,8 +109,8 @@ function collect(
   if (tail !== undefined) take(tail, plain, groups);
   const any = node.children.get('*');
   if (any !== undefined) collect(any, tokens, at + 1, plain, groups);
-  // In a published subject, `*` and `>` are literal tokens and must not match the wildcard branch
-  // twice.
+  // If the published subject itself contains `*` or `>`, skip the exact lookup. It would find the
+  // wildcard branch that was already visited above and deliver the message twice.
   if (token === '*' || token === '>') return;
   const exact = node.children.get(token);
   if (exact !== undefined) collect(exact, tokens, at + 1, plain, groups);

@@ -103,8 +103,9 @@ export class LocalCluster {
   }
 
   /**
-   * Starts a node process. `written` resolves when its pid file is written, which must precede the
-   * restart notice.
+   * Starts a node process. The returned promise `written` resolves when the node's pid file has
+   * been written. Callers await it before announcing a restart, so that the file is current when
+   * the user sees the announcement.
    */
   private launch(plan: NodeLaunchConfig): { node: NodeProcess; written: Promise<void> } {
     const node = new NodeProcess(plan, (line) => this.events.onLine(plan.name, line));
@@ -146,8 +147,9 @@ export class LocalCluster {
   }
 
   /**
-   * Writes the pid file, for use in `kill -9 $(cat data/n1/pid)`. Waits until the node is ready,
-   * because the node must create its own data directory.
+   * Writes a node's pid file, for use in commands such as `kill -9 $(cat data/n1/pid)`. The file is
+   * inside the node's data directory, which the node must create itself, so this method first waits
+   * until the node is ready.
    */
   private async writePid({ plan, pid, ready }: NodeProcess): Promise<void> {
     const isReady = await ready.then(
@@ -170,7 +172,8 @@ export class LocalCluster {
     given: { infrastructure: Infrastructure; env: NodeJS.ProcessEnv; port: number; secret: string },
   ): NodeLaunchConfig {
     const own: Record<string, string> = {
-      // The launcher has already read the secret files.
+      // Clear the variables that name secret files. The launcher has already read those files and
+      // passes their contents to the node.
       ...Object.fromEntries(SECRET_FILE_VARIABLES.map((file) => [file, ''])),
       METAD_NODE: name,
       METAD_MEMBERS: this.names.join(','),
@@ -178,7 +181,8 @@ export class LocalCluster {
       METAD_NODE_SECRET: given.secret,
       METAD_PARTITIONS: String(this.options.partitions),
       METAD_HTTP_PORT: String(given.port),
-      // Each node picks a free port, because consecutive ports may belong to another cluster.
+      // Let each node pick any free port for health probes, because fixed ports may be in use by
+      // another local cluster.
       METAD_PROBE_PORT: '0',
       NATS_URL: given.infrastructure.natsUrl,
       DATABASE_URL: given.infrastructure.databaseUrl,

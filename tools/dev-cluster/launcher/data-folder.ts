@@ -5,8 +5,8 @@ import { UsageError } from './launch-options.js';
 
 /**
  * Locks the data folder so that two launchers cannot run the same cluster, and returns the function
- * that unlocks it. A lock whose process has exited is taken over. A folder with data of release
- * 12c62f1d is rejected before anything is written.
+ * that unlocks the folder. A stale lock from a process that has exited is replaced. Throws before
+ * writing anything if the folder holds data in the format of the first release (12c62f1d).
  */
 export async function lockDataFolder(folder: string): Promise<() => Promise<void>> {
   await mkdir(folder, { recursive: true });

@@ -3,20 +3,31 @@ import { join } from 'node:path';
 import { findPostgres, NoPostgres } from '../postgres/binaries.js';
 import type { LaunchOptions } from './launch-options.js';
 
-/** A database that the launcher can start. Its files are in the subfolder of the same name. */
+/**
+ * A database that the launcher can start. Each database stores its files in a subfolder of the data
+ * folder, named `postgres` or `pglite`.
+ */
 type Database = Exclude<LaunchOptions['database'], 'auto'>;
 
 interface DatabaseChoice {
   readonly database: Database;
-  /** Why PGlite is used although it was not requested. */
+  /**
+   * Reason why the launcher chose PGlite automatically, to be shown to the user. Null in all other
+   * cases.
+   */
   readonly reason: string | null;
-  /** The database that is not used, if the data folder has files of it. */
+  /**
+   * The database that was not chosen, if the data folder contains its files from an earlier run.
+   * Otherwise null.
+   */
   readonly other: Database | null;
 }
 
 /**
- * Prefers PostgreSQL, except in a data folder that has only been used with PGlite. Installing
- * PostgreSQL must not hide the audit rows and the user's tables, which the log cannot rebuild.
+ * Chooses between PostgreSQL and PGlite for the development cluster. PostgreSQL is preferred if it
+ * is installed. A data folder that has only been used with PGlite stays on PGlite, because
+ * switching would leave behind the audit rows and user-created tables, which cannot be rebuilt from
+ * the Raft log.
  */
 export async function chooseDatabase(
   { database: requested, dataDir }: Pick<LaunchOptions, 'database' | 'dataDir'>,

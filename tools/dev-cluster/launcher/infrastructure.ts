@@ -11,10 +11,13 @@ import { chooseDatabase } from './database-choice.js';
 import { displayPath } from './terminal.js';
 import type { LaunchOptions } from './launch-options.js';
 
-/** The broker and the database that the nodes use, either given or started by the launcher. */
+/**
+ * The NATS broker and the database that the nodes use. Each is either an existing server named in
+ * the environment or a server that the launcher started.
+ */
 export interface Infrastructure {
   readonly natsUrl: string;
-  /** Empty if the nodes run without tables. */
+  /** Connection URL of the database, or an empty string if the nodes run without a database. */
   readonly databaseUrl: string;
   stop(): Promise<void>;
 }
@@ -23,7 +26,10 @@ type Notice = (text: string) => void;
 
 const external = (url: string): RunningServer => ({ url, stop: async () => undefined });
 
-/** Starts the servers that are not given, and reports through `onNotice` which ones are used. */
+/**
+ * Starts a NATS broker and a database, unless the environment names existing ones. Tells the user
+ * through `onNotice` which servers are used.
+ */
 export async function startInfrastructure(
   options: LaunchOptions,
   env: NodeJS.ProcessEnv,
@@ -96,7 +102,7 @@ async function bringUpDatabase(
     onNotice(`PostgreSQL in ${displayPath(postgres.folder)}`);
     return postgres;
   }
-  // This notice comes first because creating the database takes several seconds.
+  // Print the notice before starting PGlite, because creating the database takes several seconds.
   onNotice(`PGlite in ${displayPath(dataDir)}${reason === null ? '' : ` (${reason})`}`);
   return startPglite({ dataDir, onNotice });
 }

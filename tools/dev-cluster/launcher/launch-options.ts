@@ -12,12 +12,15 @@ export interface LaunchOptions {
   /** Path of a custom server program to run instead of `metad`, or null. */
   readonly program: string | null;
   /**
-   * First HTTP port to try; if it is taken, the next free one is used, as for `natsPort`. With 0,
-   * each node picks any free port.
+   * First HTTP port to try. If it is taken, a node uses the next free port. With 0, each node picks
+   * any free port.
    */
   readonly httpPort: number;
   readonly natsPort: number;
-  /** With `auto`, a server given in the environment is used, or else the best one available. */
+  /**
+   * NATS broker to use. `auto` selects the server in NATS_URL if that is set, else an installed
+   * nats-server, else the embedded broker.
+   */
   readonly broker: (typeof BROKERS)[number];
   readonly database: (typeof DATABASES)[number];
   readonly restart: boolean;

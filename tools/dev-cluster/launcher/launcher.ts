@@ -20,9 +20,9 @@ const leadersMsMax = 120_000;
 
 const metactlFile = fileURLToPath(new URL('../../../../src/cli/bin/metactl.mjs', import.meta.url));
 /**
- * Command that the printed hints use to run `metactl`. They avoid `npx`, which outside an
- * installation would download any package with that name. `@metad/server` does not contain the
- * script.
+ * Shell command for `metactl` in the usage hints that the launcher prints. It runs the script by
+ * path if the script exists; the `@metad/server` package does not include it. The hints avoid `npx
+ * metactl`, which outside an installation would download an unrelated package of that name.
  */
 const metactl = existsSync(metactlFile) ? `node ${displayPath(metactlFile)}` : 'metactl';
 

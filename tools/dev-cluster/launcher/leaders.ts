@@ -42,8 +42,9 @@ async function readLeadership(
 }
 
 /**
- * Waits until every partition has a leader and returns the number of user partitions. A new cluster
- * must reach the requested number; an existing cluster keeps its own, regardless of the flags.
+ * Waits until every partition has a leader, and returns the number of user partitions. For a new
+ * cluster, also waits until the `expected` number of partitions exists. For an existing cluster
+ * `expected` is null, because its partition count does not depend on the launcher's flags.
  */
 export async function waitForAllLeaders(
   requester: Requester,

@@ -6,18 +6,30 @@ import type { LocalCluster } from './cluster.js';
 
 const requestMs = 10_000;
 const pollMs = 100;
-/** Delay before the first notice. A normal start finishes sooner. */
+/**
+ * How long the launcher waits for list queries to work before it tells the user why it is waiting.
+ * A normal start takes less time.
+ */
 const firstNoticeMs = 3_000;
-/** The shortest interval between two notices. An unchanged reason is not repeated. */
+/**
+ * Minimum interval between two messages that explain why the launcher is still waiting. An
+ * identical message is not repeated.
+ */
 const noticeIntervalMs = 10_000;
 
-/** A paused or halted projection serves its rows, and only an operator can make it continue. */
+/**
+ * Projection states in which list queries work. The launcher does not wait for a paused or halted
+ * projection, because it still serves its existing rows and only an operator can resume it.
+ */
 const SERVING: ReadonlySet<ProjectionStatus['state']> = new Set(['live', 'paused', 'halted']);
 
 interface ListsOptions {
   /** The subject prefix of the cluster. */
   readonly prefix: string;
-  /** True if HTTP requires a token. A request without one would be audited as a failed login. */
+  /**
+   * True if the HTTP API requires a token. The launcher then sends no HTTP request, because it has
+   * no token and the node would record a failed login in the audit log.
+   */
   readonly requiresToken: boolean;
   readonly onNotice: (text: string) => void;
 }
@@ -74,7 +86,8 @@ async function checkLists(
   }
   if (late) throw new Error(`the projection ${late.name} is ${late.state} (${late.reason})`);
   if (!http?.startsWith('http:')) return;
-  // A linearizable list also waits until tables that are behind the log have caught up.
+  // If all projections are live, use a linearizable query, which also waits until the tables have
+  // caught up with the log.
   const isLive = projections.every(({ state }) => state === 'live');
   const response = await fetch(`${http}/api/v1/queries/${ALL_NAMESPACES}/ListResources`, {
     method: 'POST',
@@ -83,8 +96,9 @@ async function checkLists(
     signal: AbortSignal.timeout(requestMs),
   });
   const body = await response.text();
-  // Accept any status below 500: an application's guard may reject the launcher, or the built-in
-  // kinds may be disabled, and waiting would change neither.
+  // Treat any status below 500 as ready. A 4xx status means that an application's guard rejected
+  // the launcher or that the built-in record kinds are disabled. Waiting longer would not change
+  // either.
   if (response.status < 500) return;
   throw new Error((JSON.parse(body) as ErrorBody).error.message);
 }

@@ -9,8 +9,8 @@ import {
 import { Terminal } from './terminal.js';
 
 /**
- * Signals within this interval count as one, because npm forwards a signal that the launcher also
- * received directly.
+ * Stop signals that arrive within this interval are treated as a single signal. One Ctrl-C reaches
+ * the launcher twice: directly, and forwarded by npm.
  */
 const sameSignalMs = 500;
 const parentPollMs = 500;

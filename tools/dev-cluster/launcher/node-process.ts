@@ -21,12 +21,15 @@ export interface NodeExit {
 }
 
 /**
- * V8 flags for a node. Most objects of a command live for one consensus round trip, so a semi-space
- * of up to 16 MiB lets them die young; a much smaller one costs 30 to 50% more CPU time. By default
- * V8 runs a full collection after about 10 MiB of growth, which is every few seconds under load and
- * delays commands and watches. These flags start the old generation at 64 MiB and let it grow to
- * twice its live size. A larger heap costs about 100 MB more per node for at most 10% more
- * throughput. The Dockerfile and the first line of `bin/metad.mjs` repeat the flags.
+ * V8 flags for a node process. The Dockerfile and the first line of `bin/metad.mjs` repeat them.
+ *
+ * Most objects allocated for a command live for one Raft round trip. A semi-space of up to 16 MiB
+ * lets V8 collect them in the young generation; a much smaller one costs 30 to 50% more CPU time.
+ *
+ * By default V8 runs a full collection after about 10 MiB of heap growth. Under load that happens
+ * every few seconds and delays commands and watches. These flags therefore start the old generation
+ * at 64 MiB and let it grow to twice its live size. A larger heap would cost about 100 MB more per
+ * node for at most 10% more throughput.
  */
 export const NODE_FLAGS = [
   '--enable-source-maps',

@@ -28,11 +28,13 @@ try {
 
 async function open(): Promise<PGlite> {
   const cluster = join(dataDir, 'cluster');
-  // This file exists while the database is being created, so an interrupted attempt is discarded.
+  // This marker file exists only while the database is being created. If it is found at startup,
+  // the previous creation was interrupted and its files are deleted.
   const incomplete = join(dataDir, 'incomplete');
   if (existsSync(incomplete)) await rm(cluster, { recursive: true, force: true });
   if (!existsSync(cluster)) await writeFile(incomplete, '');
-  // PGlite ignores the options of a connection, so psql could not choose the schema with PGOPTIONS.
+  // Set the search path for the whole server. PGlite ignores per-connection options, so psql users
+  // could not set it with PGOPTIONS.
   const startParams = [...PGlite.defaultStartParams, '-c', 'search_path=metad,public'];
   const database = await PGlite.create(cluster, { startParams }).catch((error: unknown) => {
     throw new Error(

@@ -13,17 +13,24 @@ export interface PgliteOptions extends Pick<ServerProcessOptions, 'onNotice'> {
   readonly dataDir: string;
   /** Port to listen on. Defaults to a free port. */
   readonly port?: number;
-  /** How long a client may be idle in a transaction while others wait. Default: one minute. */
+  /**
+   * How long a client may be idle in a transaction while other clients wait, before it is
+   * disconnected. Defaults to one minute.
+   */
   readonly idleTransactionMs?: number;
-  /** The built `main.js` of this folder. Needed only by callers that run from the sources. */
+  /**
+   * Path of the compiled PGlite server script (`main.js`). Needed only when the caller runs from
+   * the TypeScript sources.
+   */
   readonly program?: string;
 }
 
 export const PGLITE_READY = 'PGlite accepts connections';
 
 /**
- * Starts PGlite, which is PostgreSQL compiled to WebAssembly, on 127.0.0.1. It gets its own process
- * because a statement blocks the event loop, which the embedded broker needs for Raft's heartbeats.
+ * Starts PGlite, which is PostgreSQL compiled to WebAssembly, on 127.0.0.1. PGlite runs in a
+ * separate process because each SQL statement blocks the event loop. In the launcher's process,
+ * that would stall the embedded NATS broker and delay Raft heartbeats.
  */
 export async function startPglite({
   dataDir,

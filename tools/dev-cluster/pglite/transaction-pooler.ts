@@ -22,7 +22,10 @@ const READY_FOR_QUERY = 'Z'.charCodeAt(0);
 const IDLE = 'I'.charCodeAt(0);
 const NOTHING = new Uint8Array();
 
-/** PGlite exits when a statement waits for data from the client, as psql's `\copy` does. */
+/**
+ * Matches `COPY … FROM STDIN`, which psql's `\copy` sends. The pooler rejects such statements,
+ * because PGlite exits when a statement waits for data from the client.
+ */
 const COPY_IN = /(?:^|;)\s*COPY\s[^;]*\sFROM\s+STDIN\b/i;
 const REJECT_COPY_IN = protocol.serialize.query(
   `DO $$ BEGIN RAISE feature_not_supported
@@ -31,12 +34,14 @@ const REJECT_COPY_IN = protocol.serialize.query(
 
 /**
  * Shares PGlite's single session among many connections, as PgBouncer does in transaction mode. A
- * client owns the session from its first message until the server reports that it is idle.
+ * client has exclusive use of the session from its first message until the server reports that no
+ * transaction is open.
  *
- * pglite-socket's handler splits the bytes of a connection into messages. This class replaces the
- * queue of that package, which reserves the session only between BEGIN and COMMIT. There, the Parse
- * and Bind messages of different clients interleave outside transactions, and a client that dies
- * before its Sync leaves the server ignoring everyone else's messages.
+ * The pglite-socket package splits each connection's bytes into protocol messages. This class
+ * replaces that package's query queue, which reserves the session only between BEGIN and COMMIT.
+ * With that queue, Parse and Bind messages of different clients can interleave outside
+ * transactions. Also, if a client dies before sending Sync, the server can ignore the messages of
+ * all other clients.
  */
 export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
   private readonly sockets = new Map<number, Socket>();
@@ -71,7 +76,8 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
       socket.destroy();
       return;
     }
-    // The handler's type names a class that the package does not export.
+    // The cast is needed because pglite-socket types this option as its own queue class, which it
+    // does not export.
     const queryQueue = this as unknown as QueryQueue;
     const handler = new PGLiteSocketHandler({ queryQueue, closeOnDetach: true });
     this.sockets.set(handler.handlerId, socket);
@@ -120,7 +126,10 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
     return this.drain();
   }
 
-  /** Executes every message that may run now. Calls do not overlap. */
+  /**
+   * Executes the queued protocol messages, except those that must wait for another client's
+   * transaction. Concurrent calls run one after another.
+   */
   private drain(): Promise<void> {
     this.draining = this.draining.then(() => this.executePending()).catch(this.onFailure);
     return this.draining;
@@ -141,8 +150,9 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
   }
 
   private async rollBack(): Promise<void> {
-    // The first ROLLBACK discards statements that a Sync would commit. After an error the server
-    // ignores everything before the next Sync, so that case needs the second one.
+    // Send ROLLBACK, Sync, ROLLBACK. The first ROLLBACK discards pending statements that the Sync
+    // would otherwise commit. After an error, PostgreSQL ignores all messages until the next Sync,
+    // so the second ROLLBACK covers that case.
     const rollback = protocol.serialize.query('ROLLBACK');
     for (const message of [rollback, protocol.serialize.sync(), rollback]) {
       await execute(this.database, message);
@@ -150,7 +160,10 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
     this.owner = null;
   }
 
-  /** PGlite has no timers, so `idle_in_transaction_session_timeout` has no effect there. */
+  /**
+   * Disconnects a client that has been idle in a transaction for too long while other clients wait.
+   * This replaces `idle_in_transaction_session_timeout`, which has no effect in PGlite.
+   */
   private disconnectIdleOwner(): void {
     if (this.owner === null || this.pending.length === 0) return;
     if (performance.now() - this.ownerActiveAt < this.idleTransactionMs) return;
@@ -172,7 +185,10 @@ function isCopyIn(message: Uint8Array): boolean {
   return message[0] === QUERY && COPY_IN.test(Buffer.from(message).toString('utf8', 5));
 }
 
-/** Returns whether a response ends with ReadyForQuery (type, length 5, status) and is idle. */
+/**
+ * True if a PostgreSQL response ends with a ReadyForQuery message whose status says that no
+ * transaction is open.
+ */
 function endsIdle(response: Buffer): boolean {
   const at = response.length - 6;
   return (

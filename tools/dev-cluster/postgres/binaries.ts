@@ -7,7 +7,10 @@ import { unprivilegedUser } from './unprivileged-user.js';
 /** PostgreSQL is not installed. The message says how to get it. */
 export class NoPostgres extends Error {}
 
-/** Returns the first of `folders` whose `postgres` runs. Rejects with `NoPostgres` if none does. */
+/**
+ * Returns the first folder in `folders` that contains a working `postgres` executable. Rejects with
+ * `NoPostgres` if there is none.
+ */
 export async function findPostgres(folders: readonly string[] = usualFolders()): Promise<string> {
   const found = folders.find((bin) => canRunProgram(join(bin, 'postgres'), unprivilegedUser()));
   if (found !== undefined) return found;
@@ -29,7 +32,8 @@ export function programCacheDirectory(): string {
 function usualFolders(): string[] {
   const onPath = (process.env['PATH'] ?? '').split(':').filter((folder) => folder !== '');
   const homebrew = ['/opt/homebrew/opt', '/usr/local/opt'].flatMap(versionsIn);
-  // Earlier releases installed PostgreSQL here, and the data folders that it wrote still need it.
+  // Also search the cache folder, where earlier releases of metad installed PostgreSQL. Databases
+  // created with that installation still need the same major version.
   const cached = join(programCacheDirectory(), 'postgresql', 'bin');
   return [...versionsIn('/usr/lib/postgresql'), ...onPath, ...homebrew, cached];
 }

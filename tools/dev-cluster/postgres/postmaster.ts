@@ -47,7 +47,10 @@ export async function reclaimDataDirectory(dataDir: string, ownerFile: string): 
   }
 }
 
-/** Sends SIGINT to a server. It may already have exited because of its parent-death signal. */
+/**
+ * Sends SIGINT to a PostgreSQL server. A missing process is not an error, because the server may
+ * have exited when its parent died.
+ */
 function interrupt(pid: number): void {
   try {
     process.kill(pid, 'SIGINT');

@@ -9,7 +9,10 @@ export interface ProcessUserIds {
   readonly gid?: number;
 }
 
-/** Fallback location for the data, which survives reboots and is accessible to all users. */
+/**
+ * Parent directory for the PostgreSQL data if the database user cannot access the requested folder.
+ * It survives reboots and is accessible to all users.
+ */
 const sharedFolder = '/var/tmp';
 
 /**

@@ -29,8 +29,8 @@ const pollMs = 20;
 const logTailLines = 12;
 
 /**
- * A server in a child process. It is restarted when it ends unexpectedly, and it ends with this
- * process, however this process ends.
+ * Runs a server such as nats-server in a child process. The server is restarted if it exits
+ * unexpectedly. It is also terminated when the parent process exits, even if the parent is killed.
  */
 export class ServerProcess {
   private child: ChildProcess | null = null;
@@ -59,7 +59,8 @@ export class ServerProcess {
     const { name, program, args, logFile, readyText } = this.plan;
     const output = openSync(logFile, 'a', 0o600);
     const logStart = statSync(logFile).size;
-    // In its own session the server does not receive Ctrl-C, so it can be stopped after the nodes.
+    // Start the server in its own session so that Ctrl-C does not reach it. The launcher can then
+    // stop the metad nodes first and this server afterwards.
     const child = spawn(program, args, {
       stdio: ['ignore', output, output],
       detached: process.platform !== 'win32',
@@ -105,9 +106,11 @@ function exitOf(child: ChildProcess): Promise<string> {
 }
 
 /**
- * Kills the child when this process dies. A shell waits on a pipe that the kernel closes at that
- * moment, which also works where `withDeathSignal` does not, such as on macOS. On Windows, Node ends
- * its children itself. Resolves when the shell has ended, which it does after the child.
+ * Ensures that the child process is killed when this process dies. A watchdog shell reads from a
+ * pipe to this process, and kills the child when the kernel closes the pipe. Unlike
+ * `withDeathSignal`, this also works on macOS. Windows needs no watchdog, because Node.js
+ * terminates its children there. Resolves when the watchdog has exited, which happens after the
+ * child exits.
  */
 async function watchParent(child: ChildProcess): Promise<void> {
   if (process.platform === 'win32' || child.pid === undefined) return;

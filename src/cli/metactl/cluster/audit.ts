@@ -21,8 +21,9 @@ const timeOf = ({ at }: Row): string => (typeof at === 'string' ? at : '');
 const COLUMNS: readonly Column[] = [
   timeColumn('at'),
   fieldColumn('node'),
-  // Both names can share a column, because a client cannot claim a name that looks like an
-  // authenticated identity.
+  // One column shows the authenticated identity or, if there is none, the actor name that the
+  // client supplied. The two cannot be confused, because the server rejects actor names that look
+  // like authenticated identities.
   { title: 'by', of: ({ provedBy, actor }) => provedBy ?? actor },
   ...fieldColumns('action', 'namespace', 'outcome'),
   truncatedFirst(fieldColumn('details')),
@@ -61,7 +62,10 @@ const VERIFYING = {
   node: NODE_FLAG,
 };
 
-/** Fields that identify a saved audit row: its node, chain, position and hash. */
+/**
+ * Fields of an audit event saved from earlier output: the node, the event category (each has its
+ * own hash chain), the position in the chain, and the hash.
+ */
 type SavedAuditRow = Pick<AuditChainVerification, 'kind' | 'place' | 'hash'> & {
   readonly node: string;
 };
@@ -73,8 +77,8 @@ export const verifyAuditLog = requestSubcommand(VERIFYING, async (session, { nod
   for (const { node: each, error } of await session.each(node, 'audit', 'list', { limit: 1 })) {
     const read = (): Promise<Row[]> => verifyChains(session, each, known);
     const found = error === null ? await read() : [{ node: each, fault: error }];
-    // Read again after a failure, because retention may have deleted the oldest rows during the
-    // first read.
+    // Repeat a failed verification once. The node may have deleted its oldest audit rows during the
+    // first read, which would look like a broken hash chain.
     verdicts.push(...(error === null && found.some(isFaulty) ? await read() : found));
   }
   const columns = fieldColumns('node', 'kind', 'rows', 'place');

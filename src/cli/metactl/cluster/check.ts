@@ -74,8 +74,8 @@ export const checkDigests = requestSubcommand({}, async (session) => {
   const compared = new Set<number>();
   const faults: string[] = [];
   let missed = 0;
-  // Under load, replicas are rarely at the same index, so retry until every partition has been
-  // compared once.
+  // State hashes can be compared only when all replicas of a partition have applied the same log
+  // index. That is rare under load, so poll until every partition has been compared once.
   for (let attempt = 0; attempt < comparisonsMax; attempt += 1) {
     if (attempt > 0) await sleep(comparisonPauseMs);
     const { partitions } = await fetchClusterOverview(session);

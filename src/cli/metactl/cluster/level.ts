@@ -22,8 +22,9 @@ const COLUMNS = [
 ];
 
 /**
- * `metactl cluster level` shows the feature level. With `--raise`, it performs the last step of an
- * upgrade.
+ * Implements `metactl cluster level`, which shows the cluster's feature level (the version that
+ * determines which features nodes may use). `--raise` increases the feature level after all nodes
+ * have been upgraded.
  */
 export const showOrRaiseFeatureLevel = requestSubcommand(
   FLAGS,

@@ -43,8 +43,9 @@ const WAIT = { wait: booleanFlag('show progress and wait until the change is com
 const countReplicas = ({ votes = 0, learns = 0 }: MemberRow): number => votes + learns;
 
 /**
- * Polls a member until its change is complete in every partition. `countDone` returns the number of
- * finished partitions.
+ * Displays the progress of adding, removing or replacing a node, until the membership change is
+ * complete in every partition. `countDone` returns the number of partitions that have completed the
+ * change.
  */
 async function follow(
   session: Session,

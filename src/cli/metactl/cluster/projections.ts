@@ -146,9 +146,10 @@ interface JobRequest {
 }
 
 /**
- * Runs a projection job on one node at a time. Verification runs on every node, because each
- * compares its own state machine with the rows. Other jobs run once per schema. Meanwhile, nodes
- * that use other schemas keep serving from their unchanged tables.
+ * Runs a projection job on one node at a time. A verification runs on every node, because each node
+ * compares the tables with its own state machine. Other jobs run on only one node per database
+ * schema, because nodes that share a schema share its tables. Nodes that use other schemas keep
+ * serving queries in the meantime.
  */
 async function runJobOnEachNode(session: Session, { node, ...work }: JobRequest): Promise<void> {
   const all = () => (work.verb === 'verify' ? session.nodes() : session.writers());
@@ -165,7 +166,8 @@ async function runJobOnEachNode(session: Session, { node, ...work }: JobRequest)
     try {
       await runJobOnNode(session, each, work);
     } catch (error) {
-      // Skip a node that lacks this projection version; other nodes may have it.
+      // Skip a node that does not have the projection or the required version of its tables,
+      // because the job may still succeed on other nodes.
       if (!(error instanceof MetadError) || error.status !== 404) throw error;
       refusals.push(error);
     }
@@ -203,7 +205,10 @@ async function runJobOnNode(
 /** The part of a job's report that shows whether the rebuilt projection is correct. */
 interface Report {
   readonly activated?: boolean;
-  /** True if the new version equals the live one, or null if the two were not compared. */
+  /**
+   * True if the rebuilt tables have the same content as the tables in use, or null if they were not
+   * compared.
+   */
   readonly equalsLive?: boolean | null;
   readonly verification?: {
     readonly version: number;

@@ -93,8 +93,8 @@ const APPLYING = {
 };
 
 /**
- * Creates a backup from the surviving replicas. `metad restore` then starts a new incarnation of
- * the cluster from it.
+ * Implements `metactl recover apply`, which creates a backup from the replicas on the surviving
+ * nodes. The operator then recreates the cluster from that backup with `metad restore`.
  */
 export const applyRecoveryPlan = connectedSubcommand(
   APPLYING,
@@ -117,7 +117,7 @@ export const applyRecoveryPlan = connectedSubcommand(
     await backUpWithProgress(session, place, { ...values, survivors });
     const [first = ''] = [...new Set(survivors.values())].sort();
     printer.text(
-      `${place} contains the surviving data of cluster ${now.cluster}. Now stop all nodes.`,
+      `Backed up cluster ${now.cluster} from its remaining nodes to ${place}. Stop all nodes before you restore this backup.`,
     );
     printer.text(
       `Move the data directory of ${first} elsewhere and keep it. Then run on that machine:`,
@@ -142,8 +142,8 @@ function planIn(file: string): RecoveryPlan {
 }
 
 /**
- * Requires a location without a backup, because an ordinary backup may contain entries that the
- * surviving nodes never received.
+ * Throws if the location already contains a backup. A recovery must not extend an earlier backup,
+ * which may contain log entries that the surviving nodes never received.
  */
 async function mustBeNew(place: string): Promise<void> {
   try {

@@ -24,8 +24,8 @@ export interface CsvMapping {
   readonly command: string;
   readonly namespace: string;
   /**
-   * Maps each field of the command's data to a CSV column. Dots in a field name denote nesting. An
-   * empty cell omits the field.
+   * Maps each field of the command's data to a CSV column. Dots in a field name denote nested
+   * fields. If a row has no value in the column, the field is omitted.
    */
   readonly columns: Readonly<Record<string, string>>;
   readonly constants: Readonly<Record<string, unknown>>;

@@ -21,7 +21,8 @@ interface SourceOptions {
   /** Mapping from columns to commands. Required for CSV input. */
   readonly mapping: CsvMapping | null;
   /**
-   * Kind that the CSV command applies to, if known. Cells are converted to the types of its fields.
+   * Declaration of the record kind that the CSV rows describe, or null if unknown. CSV values are
+   * converted to the field types in this declaration.
    */
   readonly kind: KindDeclaration | null;
 }
@@ -38,8 +39,8 @@ export function openImportSource(options: SourceOptions): AsyncGenerator<ImportL
 }
 
 /**
- * Counts the lines of a file for the progress bar, including line breaks in quoted fields. Returns
- * null for stdin.
+ * Counts the lines of an input file, as the total for the progress bar. A CSV row with line breaks
+ * in a quoted field counts as several lines. Returns null for stdin.
  */
 export async function countLines(path: string): Promise<number | null> {
   if (path === '-') return null;

@@ -72,7 +72,8 @@ export const importFile = connectedSubcommand(FLAGS, async (session, values, pat
   const header = format === 'csv' ? 1 : 0;
   const total = ((await countLines(path)) ?? header) - header;
   const progress = new ProgressBar(`import ${path}`, 'lines');
-  // This namespace is a placeholder: each line specifies its own.
+  // The client requires a namespace, but this one is never used: each imported line specifies its
+  // own namespace.
   const client = await session.client({ namespace: 'metactl' });
   const { concurrency = concurrencyDefault, patience = patienceMsDefault, label = '' } = values;
   const importer = new Importer(
@@ -158,8 +159,8 @@ function noteOf({ duplicate, rejected }: ImportCounts): string {
 }
 
 /**
- * Handles Ctrl-C: the first one lets the commands in flight finish, and the second ends the
- * process.
+ * Installs the Ctrl-C handler of an import. The first Ctrl-C stops the import after the commands in
+ * flight have finished. A second Ctrl-C ends the process immediately.
  */
 function onInterrupt(stop: () => void): () => boolean {
   let isInterrupted = false;

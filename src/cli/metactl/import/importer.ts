@@ -8,14 +8,15 @@ import type { ImportCounts, ImportState } from './import-state.js';
 import type { ImportCommand, ImportLine } from './import-line.js';
 import { ImportConflictTracker, recordPath } from './line-order.js';
 
-/** Sends one command and retries until its outcome is known. */
+/** Sends one command and retries until the cluster has either accepted or rejected it. */
 type Send = (namespace: string, command: string, request: CommandRequest) => Promise<CommandReply>;
 
 interface ImportOptions {
   /** Maximum number of commands in flight. */
   readonly concurrency: number;
   /**
-   * The label is hashed into every command id, so a different label imports the same lines again.
+   * Label of the import, which is hashed into every command id. The server deduplicates commands by
+   * id, so importing the same file with a different label applies its lines again.
    */
   readonly label: string;
   /** True to stop the import at the first rejected line. */
@@ -45,7 +46,10 @@ const saveIntervalMs = 1_000;
 export class Importer {
   private readonly order = new ImportConflictTracker();
   private readonly counts: ImportCounts;
-  /** Lines after the contiguous finished prefix of the file, keyed by line number. */
+  /**
+   * Status of each line from the first unfinished line onward, keyed by line number. Lines can
+   * finish out of order, and the saved progress advances only up to the first unfinished line.
+   */
   private readonly pending = new Map<number, Pending>();
   private readonly underWay = new Set<Promise<void>>();
   private head: number;

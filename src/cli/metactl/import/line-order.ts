@@ -5,10 +5,14 @@ import type { ImportCommand } from './import-line.js';
 type Data = ImportCommand['data'];
 
 /**
- * Tracks the commands in flight to keep conflicting ones in order. Each record has a path, and two
- * commands conflict if one path equals or contains the other. For example, `EvictTenant acme` waits
- * for the commands on acme's resources, and later ones wait for it. A command whose record is
- * unknown waits for all commands in its namespace.
+ * Tracks the commands that an import has in flight, so that commands on related records run in file
+ * order.
+ *
+ * Each record has a path made of its namespace, kind and key. A child record's path extends its
+ * parent's path. A command must wait while a command on the same path, an ancestor or a descendant
+ * is in flight. For example, `EvictTenant acme` waits for earlier commands on the resources of
+ * tenant acme. A command whose target record cannot be determined waits for all commands in its
+ * namespace.
  */
 export class ImportConflictTracker {
   /** Number of commands in flight for exactly this record path. */

@@ -58,7 +58,8 @@ export const mirrorStore = connectedSubcommand(
     await until(interrupted, async () => {
       await carried.run(source, interrupted, values.once).catch(async (error: unknown) => {
         if (!(error instanceof SourceFault)) throw error;
-        // Do not retry before the first successful sync, because the URL is probably wrong.
+        // Do not retry if the source store fails before the first successful sync, because its URL
+        // is then probably wrong.
         if (!isLevel) throw new CannotConnect(error.message);
         printer.note(`${error.message}; trying again …`);
         await sleep(againAfterMs, undefined, { signal: interrupted }).catch(() => undefined);
@@ -111,8 +112,9 @@ function sourceOf(store: string, url: string, prefix: string): KeySource {
 }
 
 /**
- * Returns the function that sends the command for a mirrored key. A key that is sent again after a
- * crash changes nothing. Removing a record that does not exist counts as success.
+ * Returns the function that sends the metad command for a changed etcd or Consul key. Sending the
+ * same change again after a crash is harmless, because the record already has that content.
+ * Deleting a record that does not exist counts as success.
  */
 async function createCommandSender(session: Session, from: string) {
   const client = await session.client();

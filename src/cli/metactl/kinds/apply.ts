@@ -24,7 +24,10 @@ interface Applied {
    */
   readonly outcome: 'created' | 'changed' | 'unchanged' | 'changing';
   readonly changes: readonly FieldChange[];
-  /** True if the change takes effect only if all existing records satisfy the new declaration. */
+  /**
+   * True if the cluster must validate all existing records against the new declaration before the
+   * change takes effect.
+   */
   readonly checksRecords?: boolean;
   /** Nodes that have not confirmed the new declaration. */
   readonly silent?: readonly string[];
@@ -37,7 +40,8 @@ interface FieldChange {
 }
 
 /**
- * Default timeout of a kind change, which must validate existing records and then reach every node.
+ * Default timeout for changing the declaration of a record kind. It is long because the cluster
+ * must validate the existing records and then distribute the change to every node.
  */
 export const kindChangeTimeoutMs = 30_000;
 
@@ -131,7 +135,10 @@ function textOf(path: string): string {
 async function plan(session: Session, sources: readonly Source[]): Promise<readonly Applied[]> {
   const planned: Applied[] = [];
   const faults: string[] = [];
-  /** Maps each kind that is new or invalid to whether it can be applied. */
+  /**
+   * Maps the name of each new kind in the input to true, and the name of each kind with an invalid
+   * declaration to false.
+   */
   const coming = new Map<unknown, boolean>();
   for (const source of sources) {
     const parent = coming.get(source.parent?.kind);
@@ -155,8 +162,8 @@ const submit = async (session: Session, { written }: Source, dryRun: boolean): P
   (await session.admin('_any', 'kind', 'apply', { written, dryRun })) as unknown as Applied;
 
 /**
- * Validates a declaration locally if its parent kind is also new, because the cluster would not
- * find the parent.
+ * Validates a kind declaration in metactl instead of on the server. Used when the parent kind is
+ * declared in the same input and does not exist yet, so a dry run on the server would fail.
  */
 async function validateLocally(
   session: Session,

@@ -27,10 +27,7 @@ export const listKinds = requestSubcommand({}, async ({ kinds, printer }) =>
   printer.rows(await kinds.list(), COLUMNS),
 );
 
-/**
- * Prints the declaration of a kind. Piping the output into `metactl kind apply -f -` changes
- * nothing.
- */
+/** Prints the declaration of a record kind, in the format that `metactl kind apply` accepts. */
 export const showKind = requestSubcommand({}, async (session, _values, kind) => {
   const { printer } = session;
   const shown = await session.admin('_any', 'kind', 'show', { kind });

@@ -12,7 +12,8 @@ export function sortParentsFirst<K extends MayHaveParent>(kinds: readonly K[]): 
   const sorted: K[] = [];
   const add = (one: K): void => {
     if (seen.has(one)) return;
-    seen.add(one); // This also stops the recursion on a cycle, which the server rejects.
+    // Marking the kind as visited also prevents infinite recursion if kinds form a cycle.
+    seen.add(one);
     const parent = kinds.find(({ kind }) => kind !== undefined && kind === one.parent?.kind);
     if (parent !== undefined) add(parent);
     sorted.push(one);

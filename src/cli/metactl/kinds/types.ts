@@ -9,7 +9,10 @@ const FLAGS = {
   language: enumFlag('<name>', 'output language: typescript (default) or json-schema', LANGUAGES),
 };
 
-/** Generates types for dynamic kinds: `metactl kind types > src/metad-kinds.ts`. */
+/**
+ * Generates types for the record kinds that were created with `metactl kind apply`. Example:
+ * `metactl kind types > src/metad-kinds.ts`.
+ */
 export const generateKindTypes = requestSubcommand(
   FLAGS,
   async ({ kinds, printer }, { language }, ...words) => {

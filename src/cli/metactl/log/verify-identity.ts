@@ -8,12 +8,15 @@ import {
 import { SYSTEM_PARTITION } from '../../../consensus/system-partition.js';
 import { SystemMachine, UnreadableEntry } from '@metad/state-machine';
 
-/** Result of verifying a data directory, covering both its log and its identity file. */
+/**
+ * Result of verifying a node's data directory. It covers the log and the `identity` file, which
+ * holds the directory's unique id.
+ */
 export interface DataDirectoryReport extends DirectoryVerificationResult {
   readonly identity: 'sound' | 'missing' | 'damaged' | 'mismatched';
   /**
-   * Disk identity that this directory's copy of partition 0 has registered for the node, or null if
-   * unknown.
+   * Data directory id that the cluster has registered for this node, as read from the local copy of
+   * the system partition. Null if it cannot be determined.
    */
   readonly registered: string | null;
   /** Error code with which the node would fail to start, or null if it would start. */
@@ -22,8 +25,9 @@ export interface DataDirectoryReport extends DirectoryVerificationResult {
 }
 
 /**
- * Compares the `identity` file with the identity registered in this directory's copy of partition
- * 0.
+ * Checks that the unique id in a data directory's `identity` file matches the id that the cluster
+ * has registered for the node. The registered id is read from the directory's own copy of the
+ * system partition.
  */
 export async function addIdentityCheck(
   verdict: DirectoryVerificationResult,
@@ -86,7 +90,8 @@ function identityIn(
 }
 
 /**
- * Returns the disk identity registered for the node, or null if partition 0 is missing or damaged.
+ * Returns the data directory id that the cluster has registered for the node, or null if the local
+ * copy of the system partition is missing or damaged.
  */
 async function registeredIn(directory: string, node: string): Promise<string | null> {
   const stored = readPartition({ directory, partition: SYSTEM_PARTITION });
@@ -95,7 +100,8 @@ async function registeredIn(directory: string, node: string): Promise<string | n
     const state = await stateOf(stored);
     return state?.members.find((member) => member.node === node)?.disk ?? null;
   } catch (fault) {
-    // A newer version wrote this entry, so the identity cannot be determined.
+    // A newer release of metad wrote a log entry that this release cannot read, so the registered
+    // id is unknown.
     if (fault instanceof UnreadableEntry) return null;
     throw fault;
   }

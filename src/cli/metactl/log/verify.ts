@@ -61,8 +61,8 @@ function printVerdict(printer: Printer, verdict: DataDirectoryReport): void {
 }
 
 /**
- * Prints JSON or YAML output for a directory that the node would reject, with the result fields
- * that are known.
+ * Prints, as JSON or YAML, the error code and reason for which a node would refuse to start with
+ * this data directory.
  */
 function printRefusal(printer: Printer, fault: unknown): void {
   const isOtherFormat = fault instanceof UnknownLogFormat;

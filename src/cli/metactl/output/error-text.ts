@@ -15,8 +15,8 @@ const HINTS: Partial<Record<ErrorCode, string>> = {
 };
 
 /**
- * Error details that are not printed because they are meant for programs. The message already
- * suggests the `nearest` name.
+ * Error details that metactl does not print, because they are meant for programs. `nearest` is a
+ * spelling suggestion that the error message already includes.
  */
 const HIDDEN_DETAILS: ReadonlySet<string> = new Set(['nearest', 'position']);
 
@@ -54,7 +54,7 @@ export function formatCliError(error: unknown): string {
 const detailText = (key: string, value: unknown): string =>
   key === 'record' ? formatRecordSummary(value as Row) : formatCell(value);
 
-/** A record that prevents a change, and the reason. */
+/** An existing record that caused a change to be rejected, and the reason. */
 interface Offending {
   readonly namespace: string;
   readonly id: string;
@@ -74,7 +74,8 @@ function exitCodeOf(error: unknown): ExitCode {
   if (!(error instanceof MetadError)) return EXIT_CODES.serverFault;
   if (error.code === 'OUTCOME_UNKNOWN') return EXIT_CODES.outcomeUnknown;
   if (error.code === 'UNAUTHENTICATED' || error.code === 'FORBIDDEN') return EXIT_CODES.notAllowed;
-  // An expired deadline is a definite rejection of the command, although its HTTP status is 504.
+  // `DEADLINE_EXCEEDED` guarantees that the command was not applied, so it counts as a rejection
+  // even though its HTTP status is 504.
   if (error.code === 'DEADLINE_EXCEEDED') return EXIT_CODES.rejected;
   return error.status >= 500 ? EXIT_CODES.serverFault : EXIT_CODES.rejected;
 }

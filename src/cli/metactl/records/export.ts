@@ -27,8 +27,8 @@ const FLAGS = {
 };
 
 /**
- * Returns all exportable kinds. Parents come first, because an import must create them before their
- * children.
+ * Returns all record kinds that can be exported. Parent kinds come first, because an import must
+ * create parent records before their children.
  */
 async function allKinds({ kinds, printer }: Session): Promise<readonly KindDeclaration[]> {
   const listed = await kinds.list().catch((error: unknown) => {
@@ -103,7 +103,7 @@ const columnsOf = (kind: KindDeclaration): readonly string[] => [
   'version',
 ];
 
-/** Formats a CSV cell. A missing value, which tables show as `-`, becomes an empty cell. */
+/** Formats a value as a CSV field. A missing value becomes an empty field. */
 function csvCell(value: unknown): string {
   const text = formatCell(value);
   const cell = text === '-' && typeof value !== 'string' ? '' : text;

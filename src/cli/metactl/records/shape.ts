@@ -3,7 +3,10 @@ import { UsageError } from '../../errors.js';
 import { fieldColumn, truncatedFirst, type Column, type Row } from '../output/table.js';
 import { singular } from '../session/kinds.js';
 
-/** List queries whose items are not records, keyed by the name that the user types. */
+/**
+ * Maps list names such as `shard` in `metactl list shards` to their queries. These queries return
+ * derived items, such as the shards of a shard map, instead of whole records.
+ */
 const LISTS: Readonly<Record<string, string>> = {
   service: 'ListServices',
   shard: 'ListShards',
@@ -19,8 +22,8 @@ interface Listing {
 }
 
 /**
- * Returns the list query and columns for `word`, which names either the kind or items in its
- * records, such as shards.
+ * Returns the query and table columns for `metactl list <word>`. `word` is either a record kind or
+ * the name of a derived list, such as `shards`.
  */
 export function resolveListQuery(kind: KindDeclaration, word = kind.kind): Listing {
   const query = LISTS[singular(word)];
@@ -29,8 +32,8 @@ export function resolveListQuery(kind: KindDeclaration, word = kind.kind): Listi
 }
 
 /**
- * Flattens a record and its data into one row. Names cannot collide, because kinds may not use the
- * reserved field names.
+ * Flattens a record's metadata and data fields into one table row. The names cannot collide,
+ * because data fields may not use the names of metadata fields.
  */
 export const flattenRecord = ({ data, ...rest }: Row): Row => ({
   ...rest,

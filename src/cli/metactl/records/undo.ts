@@ -100,8 +100,8 @@ async function executeWithProgress(session: Session, plan: UndoPlan, reason: str
 }
 
 /**
- * Fetches the changed records that match the flags. Throws `UsageError` if there are too many for
- * one undo.
+ * Fetches the records that changed since `--since` and match the other flags. Throws `UsageError`
+ * if there are more than one run of `metactl undo` can revert.
  */
 async function fetchChangedRecords(
   session: Session,

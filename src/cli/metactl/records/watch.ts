@@ -40,7 +40,10 @@ export const watchChanges = connectedSubcommand(
   },
 );
 
-/** Tells the user if the watch is not open yet, because the client library retries silently. */
+/**
+ * Prints a note if no node has accepted the watch yet. Without the note the user would see nothing,
+ * because the client library retries silently.
+ */
 function sayIfNotLive(watching: Watch, printer: Printer): void {
   if (!watching.standing().live) printer.note('no node has accepted the watch yet; still trying');
 }

@@ -33,8 +33,8 @@ export async function sendCommand(
 }
 
 /**
- * Converts errors of the client library into CLI errors. Only the library's own errors, not a
- * node's replies, have `details.reason`.
+ * Converts an error of the client library into a CLI error. `details.reason` is set only on errors
+ * that the library raises itself, which distinguishes them from errors that a node returned.
  */
 function toCliError(error: MetadError, commandId: string): Error {
   if (error.code === 'OUTCOME_UNKNOWN') {

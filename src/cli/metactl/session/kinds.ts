@@ -19,7 +19,8 @@ const builtIn = (kind: string): KindDeclaration | undefined =>
   BUILT_IN.find((one) => one.kind === kind);
 
 /**
- * Extracts the kind from the command name of a dynamic kind: `PutGpuPool` belongs to `gpu-pool`.
+ * Matches the command names of user-defined record kinds and captures the kind. For example,
+ * `PutGpuPool` is a command of the kind `gpu-pool`.
  */
 const NAMED_AFTER = /^(?:Put|Patch|Delete|Claim|Transfer|Release)([A-Z].*)$/;
 const kindIn = (name: string): string =>
@@ -32,7 +33,7 @@ const kindIn = (name: string): string =>
 export class KindResolver {
   private readonly asked = new Map<string, Promise<KindDeclaration | null>>();
 
-  /** `ask` sends a `kind` admin request to any node. */
+  /** `ask` sends an admin request about record kinds, such as `list` or `show`, to any node. */
   constructor(private readonly ask: (verb: string, body: object) => Promise<Row>) {}
 
   /**
@@ -52,8 +53,8 @@ export class KindResolver {
   }
 
   /**
-   * Returns the kind that a command applies to, or null if it is unknown or the user may not read
-   * it.
+   * Returns the declaration of the record kind that a command operates on. Returns null if the kind
+   * is unknown or the user may not read kind declarations.
    */
   async ofCommand(command: string): Promise<KindDeclaration | null> {
     const known = BUILT_IN.find(({ commands }) => Object.hasOwn(commands, command));

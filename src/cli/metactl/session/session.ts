@@ -15,7 +15,7 @@ interface SessionValues {
   readonly timeout?: number;
 }
 
-/** The reply of one node, or the error that prevented it. */
+/** One node's reply to an admin request, or the error message if the request failed. */
 interface NodeAnswer {
   readonly node: string;
   readonly reply: Row;
@@ -23,8 +23,8 @@ interface NodeAnswer {
 }
 
 /**
- * Admin resources that are stored in the database schema, and so are shared by all nodes that write
- * to it.
+ * Admin API resources that are stored in PostgreSQL. Nodes that write to the same database schema
+ * share them, so metactl asks only one node per schema.
  */
 const OF_SCHEMA: ReadonlySet<string> = new Set(['job', 'dead-letter']);
 
@@ -112,8 +112,8 @@ export class Session {
   }
 
   /**
-   * Returns the sorted names of the nodes that replicate the system partition. Any node can report
-   * them.
+   * Returns the sorted names of the nodes that have a replica of the system partition. `by` selects
+   * the node to ask; by default any node answers.
    */
   async nodes(by = '_any'): Promise<string[]> {
     const [system] = replyRows(await this.admin(by, 'partition', 'describe', { partition: 0 }));
@@ -122,8 +122,8 @@ export class Session {
   }
 
   /**
-   * Returns one node per database schema. Nodes that write the same tables share their jobs and
-   * dead letters.
+   * Returns the name of one node for each database schema in use. Nodes that write to the same
+   * schema share their jobs and dead letters, so asking one of them is enough.
    */
   async writers(): Promise<string[]> {
     const answers = await this.each(undefined, 'schema', 'show');
@@ -185,8 +185,8 @@ export const replyRows = ({ items }: Row): readonly Row[] =>
   Array.isArray(items) ? (items as readonly Row[]) : [];
 
 /**
- * Converts the replies of several nodes into table rows, each with the node's name and an item, the
- * whole reply or an error.
+ * Converts the admin replies of several nodes into table rows that start with the node name. A list
+ * reply gives one row per item. Any other reply, or an error, gives a single row.
  */
 export const rowsByNode = (answers: readonly NodeAnswer[]): readonly Row[] =>
   answers.flatMap(({ node, reply, error }): readonly Row[] => {
