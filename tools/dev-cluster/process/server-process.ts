@@ -108,7 +108,7 @@ function exitOf(child: ChildProcess): Promise<string> {
 /**
  * Ensures that the child process is killed when this process dies. A watchdog shell reads from a
  * pipe to this process, and kills the child when the kernel closes the pipe. Unlike
- * `withDeathSignal`, this also works on macOS. Windows needs no watchdog, because Node.js
+ * `withParentDeathSignal`, this also works on macOS. Windows needs no watchdog, because Node.js
  * terminates its children there. Resolves when the watchdog has exited, which happens after the
  * child exits.
  */

@@ -28,7 +28,10 @@ export const emptyImportCounts = (): ImportCounts => ({
   rejected: 0,
 });
 
-/** Digest of an empty input. `continueDigest` extends it with each line. */
+/**
+ * Initial value of the hash over an import's input lines. `addLineToImportDigest` extends the hash
+ * with each line.
+ */
 export const initialImportDigest = '';
 export function continueDigest(digest: string, text: string): string {
   return createHash('sha256').update(digest).update('\n').update(text).digest('base64url');

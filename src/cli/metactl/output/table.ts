@@ -55,7 +55,8 @@ const columnCharsMin = 6;
 
 /**
  * Renders a table at most `width` characters wide. To fit, it first drops empty columns, then
- * truncates the columns marked with `truncatedFirst`, and finally truncates the widest ones.
+ * truncates the columns marked with `markColumnToTruncateFirst`, and finally truncates the widest
+ * columns.
  */
 export function renderTable(rows: readonly Row[], all: readonly Column[], width: number): string {
   const columns = fitting(rows, all, width);
