@@ -14,7 +14,10 @@ export class Arrivals {
   count!: number;
 }
 
-/** Counts each assignment exactly once, by saving the count and checkpoint in one transaction. */
+/**
+ * Counts how often resources are assigned to each node. The count and the event subscription's
+ * checkpoint are saved in one transaction, so each event is counted exactly once.
+ */
 @EventsHandler(ResourceAssigned)
 export class CountArrivals implements IEventHandler<ResourceAssigned> {
   constructor(@InjectRepository(Arrivals) private readonly arrivals: Repository<Arrivals>) {}
@@ -27,7 +30,10 @@ export class CountArrivals implements IEventHandler<ResourceAssigned> {
   }
 }
 
-/** Resets the counts when events were missed, because they would be wrong from then on. */
+/**
+ * Resets the per-node assignment counts after this service has missed events, because the counts
+ * can no longer be correct.
+ */
 @EventsHandler(HistoryLost)
 export class ForgetArrivals implements IEventHandler<HistoryLost> {
   constructor(@InjectRepository(Arrivals) private readonly arrivals: Repository<Arrivals>) {}

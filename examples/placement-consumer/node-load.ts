@@ -3,7 +3,7 @@ import { InjectRepository } from '@nestjs/typeorm';
 import { ResourceView, type ResourceRow } from '@metad/client/typeorm';
 import type { Repository } from 'typeorm';
 
-/** Answers questions about many records at once, using SQL on the resource view. */
+/** Counts and lists the resources on a node by querying metad's SQL view of resources. */
 @Injectable()
 export class NodeLoad {
   constructor(

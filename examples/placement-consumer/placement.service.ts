@@ -7,7 +7,10 @@ import { InjectMetadataClient } from '@metad/client/nest';
 /** The node on which a resource runs, and how fresh that information is. */
 export interface ResourceLocation {
   readonly node: string;
-  /** `cache`: read from the local cache, at most `staleMs` old. `cluster`: just queried. */
+  /**
+   * `cache` if the location came from the local cache, which is at most `staleMs` old. `cluster` if
+   * the location was just queried from metad.
+   */
   readonly from: 'cache' | 'cluster';
   readonly staleMs: number;
 }
@@ -73,7 +76,10 @@ export class PlacementService implements OnModuleInit, OnModuleDestroy {
     }
   }
 
-  /** Assigns a resource to a node unless it is already assigned. Returns its actual node. */
+  /**
+   * Assigns a resource to a node unless the resource is already assigned. Returns the node that the
+   * resource is on afterwards.
+   */
   async place(tenantId: string, resourceId: string, node: string): Promise<string> {
     const data = { tenantId, resourceId, node };
     try {

@@ -12,8 +12,9 @@ import { HttpRequest } from './http-request.js';
 const JSON_TYPE = /^application\/json\s*(;|$)/i;
 
 /**
- * Reads the body of a POST to the API. It replaces Express's JSON parser, because the log stores
- * the exact bytes of a command, and an oversized body must be rejected without being read.
+ * Reads the raw body of a POST request to the API. Express's JSON parser is not used for two
+ * reasons: the Raft log stores the exact bytes of a command, and an oversized body must be rejected
+ * without reading all of it.
  */
 @Injectable()
 export class ApiBodyMiddleware implements NestMiddleware {
@@ -25,7 +26,8 @@ export class ApiBodyMiddleware implements NestMiddleware {
 
   async use(request: Request, _response: Response, next: NextFunction): Promise<void> {
     if (request.method !== 'POST') return next();
-    // A page from another origin cannot send this type without a preflight, which is never granted.
+    // Requiring `application/json` blocks cross-site requests. A browser sends that content type to
+    // another origin only after a CORS preflight, which this server never approves.
     if (!JSON_TYPE.test(request.headers['content-type'] ?? '')) {
       throw invalidField('content-type', 'must be application/json');
     }
@@ -37,9 +39,9 @@ export class ApiBodyMiddleware implements NestMiddleware {
 }
 
 /**
- * Resolves with the body, or with null if the client disconnects first. Rejects with TOO_LARGE as
- * soon as the limit is exceeded. It uses events, because leaving an async iterator early would
- * destroy the socket that the error reply needs.
+ * Reads an HTTP request body. Resolves with null if the client disconnects first, and rejects with
+ * TOO_LARGE as soon as the size limit is exceeded. The function uses stream events instead of `for
+ * await`, because leaving that loop early would destroy the socket before the error is sent.
  */
 function readBody(request: IncomingMessage, bytesMax: number): Promise<Uint8Array | null> {
   return new Promise((resolve, reject) => {

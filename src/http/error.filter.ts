@@ -16,8 +16,8 @@ import { sendJson, pathNotFound } from './http-answer.js';
 import { HttpRequest } from './http-request.js';
 
 /**
- * The node's global exception filter: it turns every exception into the protocol's error reply. It
- * is registered first, so an application's own global filters take precedence over it.
+ * The node's global exception filter, which converts exceptions to metad's JSON error replies. This
+ * filter is registered first, so global filters added by an embedding application take precedence.
  */
 @Catch()
 export class ErrorFilter extends BaseExceptionFilter {

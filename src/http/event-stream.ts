@@ -7,14 +7,18 @@ type Message = { readonly event: string; readonly more?: boolean; readonly posit
 const retryMs = 1_000;
 
 /**
- * Writes a watch's messages as server-sent events. Each event id contains the positions of all
- * partitions, because the id is all that a browser sends when it reconnects. For flow control, a
- * mark is acknowledged once the response's buffer has drained.
+ * Writes a watch's messages to an HTTP response as server-sent events. Each event id contains the
+ * log positions of all partitions, because a reconnecting browser sends only the last event id. For
+ * flow control, messages are acknowledged to the watch only after the response's buffer has
+ * drained, so a slow client slows the watch down.
  */
 export class EventStream implements WatchSink {
   private watcher: Watcher | null = null;
   private incarnation = '';
-  /** The last log index sent per partition. Empty until there is a position to resume from. */
+  /**
+   * The last log index sent to the client for each partition. Empty until the watch has a position
+   * from which the client could resume.
+   */
   private readonly indexes = new Map<number, number>();
   private early: (readonly [Uint8Array, number | null])[] = [];
 

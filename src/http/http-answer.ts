@@ -12,10 +12,12 @@ export function sendJson(response: Response, body: string, status = 200): void {
   response.send(body);
 }
 
-/** Rejects a request before it reaches Nest. */
+/**
+ * Sends a JSON error response directly, for middleware that rejects a request before Nest sees it.
+ */
 export const sendJsonError = (response: Response, error: MetadError): void =>
   sendJson(response, JSON.stringify(error.toBody()), error.status);
 
-/** Returns the error for a path that nothing serves. */
+/** Returns the NOT_FOUND error for a request whose method and path match no route. */
 export const pathNotFound = ({ method, path }: Request): MetadError =>
   new MetadError('NOT_FOUND', `no ${method} on ${path.slice(0, pathCharsMax)}; see /docs`);

@@ -7,17 +7,23 @@ import { sendJsonError } from './http-answer.js';
 
 /** Time allowed at shutdown for the last responses to reach their clients, in milliseconds. */
 const flushMsMax = 300;
-/** A client that does not read its response is disconnected after one to two of these intervals. */
+/**
+ * Interval between checks for clients that are not reading their responses. A client that is found
+ * stalled in two consecutive checks is disconnected.
+ */
 const unreadMsMax = 30_000;
 
 /**
- * Drains HTTP connections at shutdown, so that clients with open connections or streams cannot
- * delay it, and a failed node serves no more requests. Also disconnects clients that do not read
- * their responses.
+ * Closes HTTP connections gracefully at shutdown, so that idle connections and open streams cannot
+ * delay the shutdown. Once the node has stopped or failed, new requests are rejected. During normal
+ * operation, this class also disconnects clients that do not read their responses.
  */
 export class HttpDrain {
   private readonly open = new Set<Response>();
-  /** Responses that were already waiting for the client to read them at the last `review`. */
+  /**
+   * The responses that were blocked at the previous periodic check because the client was not
+   * reading them.
+   */
   private unread = new Set<Response>();
   private readonly reviewing: NodeJS.Timeout;
   private isLeaving = false;
@@ -52,9 +58,10 @@ export class HttpDrain {
   };
 
   /**
-   * Stops accepting connections, and closes the existing ones after their pending responses.
-   * Resolves when those responses are sent, or after `timeoutMs`. Streams stay open until their own
-   * lifecycle hooks end them.
+   * Stops accepting HTTP connections, and closes each existing connection after its pending
+   * response is sent. Resolves when all those responses are sent, or after `timeoutMs`. This method
+   * does not wait for server-sent event streams, which are closed later by the shutdown hooks of
+   * their modules.
    */
   async drain(timeoutMs: number): Promise<void> {
     this.refuseConnections();

@@ -19,7 +19,9 @@ export class HttpRequest extends IncomingRequest {
     apiRequests.set(request, this);
   }
 
-  /** Returns the instance that `ApiBodyMiddleware` has created for an Express request, if any. */
+  /**
+   * Returns the `HttpRequest` that `ApiBodyMiddleware` has created for an Express request, if any.
+   */
   static of(request: Request): HttpRequest | undefined {
     return apiRequests.get(request);
   }

@@ -21,7 +21,10 @@ export const HTTP_LIMITS = {
   /** Interval at which the header and request timeouts are checked, in milliseconds. */
   checkEveryMs: 1_000,
   keepAliveMs: 65_000,
-  /** Maximum number of connections; more are closed at once. One address may use 25% of them. */
+  /**
+   * Maximum number of open HTTP connections. Further connections are closed immediately. A single
+   * client IP address may use at most 25% of this limit.
+   */
   connectionsMax: 1_024,
   probeConnectionsMax: 64,
   headerBytesMax: 16 * 1024,
@@ -54,9 +57,9 @@ export class LimitedExpressAdapter extends ExpressAdapter {
   }
 
   /**
-   * Serves only health probes and metrics on a separate port that clients cannot exhaust. If client
-   * certificates are required, they are required there for metrics but not for probes. Resolves
-   * with the port number.
+   * Opens a separate port for health probes and metrics, so that they keep working when API clients
+   * use up the main port's connections. If the node requires client certificates, this port
+   * requires them for metrics but not for health probes. Resolves with the port number.
    */
   async listenForProbes(port: number, host: string): Promise<number> {
     const serve = this.getInstance<Listener>();

@@ -12,7 +12,10 @@ import { ErrorFilter } from './error.filter.js';
 import { OpenApiController } from './openapi/openapi.controller.js';
 import { WatchStreamController } from './watch-stream.controller.js';
 
-/** Returns null if no provider is configured. Discovery starts at once and is not awaited. */
+/**
+ * Creates the client for the configured OpenID provider, or returns null if there is none. The
+ * provider's discovery document is fetched in the background.
+ */
 function createOpenIdProvider({ http }: Configuration, logger: Logger): OpenIdProvider | null {
   if (http.openId === null) return null;
   const provider = new OpenIdProvider(http.openId, (reason) => {
@@ -24,7 +27,10 @@ function createOpenIdProvider({ http }: Configuration, logger: Logger): OpenIdPr
   return provider;
 }
 
-/** The HTTP API. Its controllers use the same buses and services as those for NATS. */
+/**
+ * The HTTP API. Its controllers use the same command bus, query bus and services as the NATS
+ * controllers.
+ */
 @Module({
   imports: [AdminModule, WatchModule],
   controllers: [ApiController, WatchStreamController, OpenApiController],

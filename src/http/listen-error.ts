@@ -1,6 +1,9 @@
 import type { HttpSettings } from '../config/configuration.js';
 
-/** For each system error code of `listen`, the setting to fix and an explanation. */
+/**
+ * Maps each system error code that `listen` can report to the environment variable to correct and
+ * an explanation for the operator.
+ */
 const MEANINGS: Readonly<Record<string, readonly [variable: string, what: string]>> = {
   EADDRINUSE: ['METAD_HTTP_PORT', 'the port is already in use'],
   EACCES: ['METAD_HTTP_PORT', 'permission denied'],
@@ -14,7 +17,10 @@ interface ListenErrorReport {
   readonly about: { readonly variable: string; readonly code: string };
 }
 
-/** Explains a failure to listen and names the setting at fault. Rethrows unrelated errors. */
+/**
+ * Converts an error from the HTTP server's `listen` call into a message for the operator, with the
+ * environment variable to correct. Rethrows errors that it does not recognize.
+ */
 export function explainListenError(
   error: unknown,
   { host, port: main }: HttpSettings,

@@ -9,7 +9,10 @@ interface Log {
   warn(fields: object, message: string): void;
 }
 
-/** Counts rejected and dropped connections, and logs at most one per minute for each reason. */
+/**
+ * Counts the HTTP connections that the node has rejected or dropped. For each reason, at most one
+ * warning is logged per minute.
+ */
 export class DroppedConnectionCounter {
   readonly counts = new Map<Reason, number>();
   private readonly logLimiter = new FailedAttemptCounter(Date.now, 1);

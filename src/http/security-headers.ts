@@ -1,6 +1,9 @@
 import type { Response } from 'express';
 
-/** The Content Security Policy: pages may use only this node, and no inline scripts or styles. */
+/**
+ * The default Content Security Policy. Pages may load resources only from this node, and may not
+ * use inline scripts or styles.
+ */
 const POLICY = [
   "default-src 'self'",
   "img-src 'self' data:",

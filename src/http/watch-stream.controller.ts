@@ -5,11 +5,13 @@ import { WatchService } from '../watch/index.js';
 import { EventStream } from './event-stream.js';
 
 /**
- * Serves a watch as server-sent events: `GET
- * /api/v1/watch/<namespace>?kind=resource&node=n1&from=now`. `from` has the same meaning as over
- * NATS. Every other parameter is a filter field, compared as a string; alternatively, `filter`
- * holds the whole filter as JSON. An `EventSource` that reconnects sends `Last-Event-ID` and
- * resumes without a gap.
+ * Streams record changes as server-sent events, for example:
+ *
+ *     GET /api/v1/watch/<namespace>?kind=resource&node=n1&from=now
+ *
+ * `from` is `now`, `snapshot` or a log position. Every other parameter filters on a record field,
+ * compared as a string. Alternatively, the `filter` parameter holds the whole filter as JSON. A
+ * reconnecting `EventSource` sends `Last-Event-ID` and resumes without missing events.
  */
 @Controller('api/v1/watch')
 export class WatchStreamController {

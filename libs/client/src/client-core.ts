@@ -64,7 +64,10 @@ export class ClientCore {
     this.caller = this.newCaller(options);
   }
 
-  /** Loads the hash function that routing needs, and starts tracking the connection's status. */
+  /**
+   * Creates the shared client state. Loads the hash function that maps keys to partitions, and
+   * starts tracking the status of the NATS connection.
+   */
   static async start(connection: WireConnection, options: ClientOptions): Promise<ClientCore> {
     await loadHasher();
     const core = new ClientCore(connection, options);

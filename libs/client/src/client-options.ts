@@ -11,9 +11,10 @@ export interface ClientOptions<
   /** The namespace for all calls. `client.in(other)` returns a client for another namespace. */
   readonly namespace: string;
   /**
-   * Declarations of dynamic kinds, as returned by `kind.show`. Requests for these kinds are sent
-   * directly to the partition leader, and are typed if the declaration is `as const`. Requests for
-   * unlisted kinds are sent through any node.
+   * Declarations of the application's own record kinds, as returned by the `kind.show` operation.
+   * The client uses them to send requests directly to the partition leader. A declaration written
+   * `as const` also gives those requests TypeScript types. Requests for other non-built-in kinds go
+   * to an arbitrary node, which forwards them.
    */
   readonly kinds?: readonly Kind[];
   /** Prefix of the cluster's NATS subjects. Default `metad.v1`. */
@@ -34,12 +35,16 @@ export interface ClientOptions<
   /** The name sent as `meta.actor` with every command that does not set its own. */
   readonly actor?: string;
   /**
-   * The NATS user to send commands as. Commands are published to `….by.<user>.…`, where the broker
-   * lets only this user publish, so the history records an authenticated sender. These commands are
-   * sent through any node, not directly to the leader.
+   * The NATS user name under which commands are sent. The client puts the name into the subject
+   * (`….by.<user>.…`), and the broker's permissions let only that user publish there. metad can
+   * therefore record the name as the authenticated sender. Such commands go to an arbitrary node
+   * instead of directly to the partition leader.
    */
   readonly user?: string;
-  /** If true, session queries never return older data than this client has read. Default false. */
+  /**
+   * If true, a query with `session` consistency never returns data older than what this client has
+   * already read. Default false.
+   */
   readonly monotonicReads?: boolean;
   /** Called once at the end of every call. Must not throw. */
   readonly onCall?: (report: CallReport) => void;
@@ -57,7 +62,7 @@ export interface CommandOptions {
    */
   readonly commandId?: string;
   readonly expect?: Expectation;
-  /** The command is rejected if its log timestamp would be later than this time. */
+  /** The command is rejected if it reaches the partition's log later than this time. */
   readonly deadline?: Date;
   readonly meta?: CommandMeta;
   readonly dryRun?: boolean;
@@ -69,7 +74,10 @@ export interface CommandOptions {
 export interface QueryOptions {
   /** Read consistency. The default, `linearizable`, reflects every acknowledged write. */
   readonly consistency?: Consistency;
-  /** The log position that the reply must reflect. Overrides the client's session position. */
+  /**
+   * The reply must include all writes up to this log position. If set, it is used instead of the
+   * position of the client's own latest writes.
+   */
   readonly position?: string;
   readonly maxLagMs?: number;
   readonly limit?: number;

@@ -54,19 +54,26 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     return new MetadClient(core, options.namespace, new SessionPositions(), async () => {});
   }
 
-  /** Returns a client for another namespace, sharing this session. `_all` reads all namespaces. */
+  /**
+   * Returns a client for another namespace. Both clients share one read-your-writes session. Pass
+   * `_all` to read from all namespaces.
+   */
   in(namespace: string): MetadClient<K> {
     return new MetadClient(this.core, namespace, this.session, this.closeConnection);
   }
 
-  /** Returns a client on the same connection with a separate session, for example per end user. */
+  /**
+   * Returns a client that shares this connection but tracks its own writes for read-your-writes
+   * (`session`) queries. An application can create one per end user, for example.
+   */
   newSession(): MetadClient<K> {
     return new MetadClient(this.core, this.namespace, new SessionPositions(), this.closeConnection);
   }
 
   /**
-   * Sends a command. Throws a MetadError on failure; only after OUTCOME_UNKNOWN may the command
-   * have taken effect.
+   * Sends a command and returns the reply. Throws a MetadError on failure. If the error code is
+   * OUTCOME_UNKNOWN, the command may have taken effect. With any other code, the command had no
+   * effect.
    */
   async command<Name extends string>(
     name: Name,
@@ -75,7 +82,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   ): Promise<CommandReply> {
     const reply = await this.core.caller.run(this.commandCall(name, data, options));
     const { position } = reply;
-    // A dry run writes nothing, so it does not advance the session position.
+    // A dry run writes nothing, so later read-your-writes queries need not wait for its position.
     const wrote = options.dryRun !== true && typeof position === 'string' && position !== '';
     if (wrote) this.session.note(position);
     return reply as unknown as CommandReply;
@@ -100,9 +107,9 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
       if (this.core.options.monotonicReads === true) this.session.note(reply.position);
       return reply as AnswerOf<Name, K>;
     } catch (error) {
-      // The cluster's incarnation changed, so the session's positions are invalid. Drop them, so
-      // that the caller sees this error only once. An error about an explicit `position` option
-      // says nothing about the session.
+      // The cluster was restored from a backup, so the log positions of this client's earlier
+      // writes are invalid. Discard them, so that the next query does not fail in the same way.
+      // Keep them if the error is about a `position` option that the caller passed explicitly.
       if (isIncarnationChanged(error) && options.position === undefined) {
         this.session.forget(error.details['incarnation']);
       }
@@ -141,15 +148,18 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     } while (cursor !== undefined);
   }
 
-  /** Opens an endless stream of this namespace's committed events, optionally after a snapshot. */
+  /**
+   * Opens a stream of the events committed in this namespace. The stream can begin with a snapshot
+   * of the existing records, and runs until it is closed.
+   */
   watch(filter: WatchFilter = {}, options: WatchOptions = {}): Watch {
     return new Watch(createWatchPorts(this.core, this.namespace), filter, options);
   }
 
   /**
-   * Returns a local cache of one kind's records, which a watch keeps current and which stays
-   * readable while the cluster is unreachable. Await `ready()` before concluding that a record does
-   * not exist.
+   * Returns a local cache of all records of one kind. The cache follows the cluster's change stream
+   * and stays readable while the cluster is unreachable. The cache starts empty, so await `ready()`
+   * before concluding that a record does not exist.
    */
   cache<Name extends keyof KindRecords>(
     kind: Name,
@@ -161,13 +171,17 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   }
 
   /**
-   * Returns the log position that session queries must reflect. Undefined before the first write.
+   * Returns the log position of this client's latest writes, which queries with `session`
+   * consistency must reflect. Returns undefined before the first write.
    */
   position(): string | undefined {
     return this.session.position();
   }
 
-  /** Adds a position from another client to this session, so that its writes are visible here. */
+  /**
+   * Takes a log position from another client's `position()`. Later `session` queries of this client
+   * then also reflect the other client's writes.
+   */
   continueFrom(position: string): void {
     this.session.continueFrom(position);
   }
@@ -177,8 +191,8 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   }
 
   /**
-   * Ends pending calls, whose outcome is then unknown, and closes the connection if the client owns
-   * it.
+   * Closes the client. Pending calls fail, although their commands may still take effect. The NATS
+   * connection is closed only if the client opened it.
    */
   async close(): Promise<void> {
     this.core.close();
@@ -239,7 +253,8 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
       name,
       payload: JSON.stringify(body),
       subject: core.subjects.query(namespace, name),
-      // Only linearizable lookups benefit from the leader. Other queries are spread over all nodes.
+      // Only a linearizable read needs the partition leader. Queries with weaker consistency go to
+      // an arbitrary node, which spreads the load.
       point: consistency === undefined || consistency === 'linearizable' ? point : null,
       timeoutMs: options.timeoutMs ?? core.options.timeoutMs ?? timeoutMsDefault,
       signal: options.signal,

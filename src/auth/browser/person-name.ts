@@ -1,9 +1,9 @@
 const nameCharsMax = 128;
 
 /**
- * Returns a user's display name for the audit log and the dashboard. If the provider has not
- * verified the email address, anyone could have claimed it or a username derived from it, so the
- * `sub` claim is used instead.
+ * Returns a user's display name for the audit log and the dashboard, from the claims of an OpenID
+ * token. The email address or username is preferred. If the token says that the email address is
+ * unverified, the `sub` claim is used instead, because anyone could have entered that address.
  */
 export function userDisplayName(claims: Readonly<Record<string, unknown>>): string {
   const { email, email_verified: verified, preferred_username: username, sub } = claims;

@@ -21,7 +21,10 @@ interface PageLocation {
   readonly hash: string;
 }
 
-/** The parts of `sessionStorage` that sign-in uses. It survives the redirect to the provider. */
+/**
+ * The `sessionStorage` methods that sign-in uses to keep its state while the browser visits the
+ * OpenID provider.
+ */
 interface TabStore {
   getItem(key: string): string | null;
   setItem(key: string, value: string): void;
@@ -45,7 +48,10 @@ const toBase64Url = (bytes: Uint8Array): string =>
 
 const randomToken = (): string => toBase64Url(crypto.getRandomValues(new Uint8Array(32)));
 
-/** Returns the redirect URI. It is just the origin, because providers require an exact match. */
+/**
+ * Returns the OAuth redirect URI, which is always the dashboard's root URL. OpenID providers accept
+ * only a URI that exactly matches a registered one.
+ */
 const returnTo = ({ origin }: PageLocation): string => `${origin}/`;
 
 /**

@@ -4,7 +4,10 @@ import { z } from 'zod';
 import { isHttpsOrLoopbackUrl } from '../../config/loopback.js';
 import { fetchJsonWithLimits } from './bounded-json.js';
 
-/** Minimum interval between requests to the provider, however many unknown keys are presented. */
+/**
+ * Minimum interval between refreshes of the OpenID provider's signing keys. The limit keeps tokens
+ * with unknown key ids from flooding the provider with requests.
+ */
 const refreshIntervalMsMin = 10_000;
 /** Age at which cached signing keys are refreshed, so that withdrawn keys stop being accepted. */
 const keysAgeMsMax = 600_000;
@@ -57,7 +60,10 @@ export class OpenIdProvider {
     return this.known?.signIn ?? null;
   }
 
-  /** Returns the signing key for a token. An unknown key may be new, so it triggers a refresh. */
+  /**
+   * Returns the public key that verifies a token. If the key is not cached, the keys are fetched
+   * again, because the OpenID provider may have added one.
+   */
   readonly keyOf: JWTVerifyGetKey = async (header, token) => {
     if (this.known === null) await this.refresh();
     else if (this.now() - this.known.at > keysAgeMsMax) void this.refresh();

@@ -3,7 +3,8 @@ import { jwtVerify } from 'jose';
 import type { OpenIdProvider } from './open-id-provider.js';
 
 /**
- * Only asymmetric algorithms are accepted. With `none` or an HMAC, a public key could forge tokens.
+ * The signature algorithms accepted for ID tokens, all asymmetric. Accepting `none` would allow
+ * unsigned tokens. Accepting HMAC would let an attacker sign tokens with the provider's public key.
  */
 const ALGORITHMS = [
   'RS256',
@@ -31,8 +32,9 @@ interface AuthenticatedUser {
 }
 
 /**
- * Verifies an ID token and returns its user. The reason for a rejection must only be logged,
- * because it would help an attacker to forge tokens.
+ * Verifies an OpenID ID token and returns its user. Throws if the token is invalid. Callers may log
+ * the error but must not send it to the client, because the details would help an attacker to forge
+ * tokens.
  */
 export async function verifyIdToken(
   token: string,

@@ -21,7 +21,10 @@ export class BearerTokenAuthenticator {
     private readonly now: () => number,
   ) {}
 
-  /** Returns the holder of a token. The reason for a rejection must be logged, never sent. */
+  /**
+   * Returns the API token or signed-in user that a bearer token identifies. Throws if the token is
+   * invalid. Callers may log the error but must not send it to the client.
+   */
   async find(given: string): Promise<TokenHolder> {
     const { book, provider, now } = this;
     const entry = book.find(given);
@@ -29,7 +32,7 @@ export class BearerTokenAuthenticator {
       const rights = () => [book.find(given)].filter((found) => found !== null);
       return { kind: 'token', name: entry.name, rights };
     }
-    if (provider === null || !signed.test(given)) throw new Error('no entry matches');
+    if (provider === null || !signed.test(given)) throw new Error('the tokens file has no valid entry for this token');
     const { name, groups, expiresAt } = await verifyIdToken(given, provider, now());
     const rights = () => (now() < expiresAt ? book.rightsOf(groups) : []);
     return { kind: 'person', name, rights };

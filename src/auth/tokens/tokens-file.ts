@@ -71,11 +71,12 @@ const fileSchema = z
     tokens: z.array(bounded(tokenSchema)).max(entriesMax).optional(),
     groups: z.array(bounded(groupSchema)).max(entriesMax).optional(),
   })
-  .refine(({ tokens, groups }) => tokens ?? groups, 'has neither tokens nor groups');
+  .refine(({ tokens, groups }) => tokens ?? groups, 'must have a tokens list or a groups list');
 
 /**
- * Parses a YAML or JSON file with `tokens: [{name, role, namespaces?, sha256, expires?}]` and
- * `groups: [{group, role, namespaces?}]`. Reports all errors at once, without quoting the file.
+ * Parses the YAML or JSON file that configures HTTP access. The file has `tokens: [{name, role,
+ * namespaces?, sha256, expires?}]` and `groups: [{group, role, namespaces?}]`. The result lists all
+ * validation errors together. Syntax errors do not quote the file's contents.
  */
 export function parseTokensFile(text: string): TokensFile {
   if (text.length > fileCharsMax) return invalidFile(['is too large']);
@@ -118,8 +119,9 @@ const toRight = ({ role, namespaces }: RawRight): AccessRight => ({
 });
 
 /**
- * Returns a new token with 256 random bits. It cannot be guessed, so storing an unsalted hash is
- * safe. The prefix lets secret scanners find a token that was committed by mistake.
+ * Returns a new API token with 256 random bits. Such a token cannot be guessed, so the server can
+ * safely store its hash without a salt. The `metad_` prefix lets secret scanners find a token that
+ * was committed to a repository by mistake.
  */
 export const newToken = (): string => `${PREFIX}${randomBytes(32).toString('base64url')}`;
 

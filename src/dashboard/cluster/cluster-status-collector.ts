@@ -14,16 +14,23 @@ import { partitionViews } from './partition-views.js';
 import { projectionViews } from './projection-views.js';
 import type { ClusterSnapshot, JoiningNodeView, NodeView } from './snapshot.js';
 
-/** Maximum number of commands in one snapshot. Rejected commands have their own limit. */
+/**
+ * Maximum number of recent successful commands in one status update for the dashboard. Rejected
+ * commands are counted separately, against `refusalsMax`.
+ */
 const commandsMax = 150;
 const refusalsMax = 100;
 /** A node that does not return its report within this time is shown as not responding. */
 const reportTimeoutMs = 800;
-/** Maximum age of a cached node report. It is shorter than the polling interval. */
+/**
+ * Maximum age of a cached node status report that the dashboard accepts. It is shorter than the
+ * polling interval, so that each poll gets fresh data.
+ */
 const ageMsMax = 400;
 
 /**
- * Builds cluster snapshots from the nodes' reports, and tracks how long each node has been down.
+ * Collects a status report from every node and combines the reports into the cluster status that
+ * the dashboard shows. Also tracks how long each node has been down.
  */
 @Injectable()
 export class ClusterStatusCollector {
@@ -42,7 +49,10 @@ export class ClusterStatusCollector {
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
-  /** Requests a report from every node, and builds a snapshot from those that arrive in time. */
+  /**
+   * Requests a status report from every node, and builds the cluster status from the reports that
+   * arrive before the timeout.
+   */
   async look(): Promise<ClusterSnapshot> {
     const members = this.machines.system.state()?.members;
     const here = members?.flatMap(({ node, disk }) => (disk === null ? [] : [node]));
@@ -51,7 +61,7 @@ export class ClusterStatusCollector {
     const reports = heard.flatMap(({ report }) => report ?? []);
     const partitions = partitionViews(reports);
     const committed = partitions.reduce((sum, { commit }) => sum + commit, 0);
-    // Nodes that share their tables report the same jobs, so deduplicate by job id.
+    // Nodes that share a PostgreSQL schema report the same projection jobs. Keep one copy of each.
     const jobs = new Map(reports.flatMap((report) => report.jobs.map((job) => [job.jobId, job])));
     return {
       at: this.clock.now(),
@@ -83,7 +93,10 @@ export class ClusterStatusCollector {
     ];
   }
 
-  /** Clears rates and node states when the last viewer leaves, because they would become stale. */
+  /**
+   * Discards the stored counter samples and node states. Called when the last dashboard
+   * disconnects, because polling then stops and the values would become stale.
+   */
   forget(): void {
     this.known.clear();
     this.measured.clear();

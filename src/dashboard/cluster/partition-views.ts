@@ -6,7 +6,10 @@ import {
   type ReplicaView,
 } from './snapshot.js';
 
-/** Lag up to this many entries is not flagged, because nodes report at slightly different times. */
+/**
+ * The dashboard shows a replica as lagging only if it is more than this many log entries behind.
+ * Small differences are normal, because nodes report at slightly different times.
+ */
 const lagEntriesMax = 1_000;
 
 /** The status of a replica as reported by its own node. */
@@ -61,7 +64,8 @@ function viewOf(
   const quorum = Math.floor(voters.length / 2) + 1;
   if (voters.length > 2 && working <= quorum && working < voters.length) {
     problems.add('no-quorum-margin');
-    problems.delete('replica-away'); // `no-quorum-margin` already implies it.
+    // The `no-quorum-margin` problem already implies that a replica is unreachable.
+    problems.delete('replica-away');
   }
   const worstFirst = PARTITION_PROBLEMS.filter((problem) => problems.has(problem));
   return { partition, leader, term, commit, voters, learners, replicas, problems: worstFirst };

@@ -3,10 +3,16 @@ import type { ProjectionView } from './snapshot.js';
 
 type Tables = ProjectionView['tables'][number];
 
-/** Returns a projection's rate on a node, measured against that node's previous report. */
+/**
+ * Returns the number of log entries per second that a projection has applied on a node since the
+ * node's previous status report.
+ */
 type RateOf = (node: string, projection: string, absorbed: number) => number | null;
 
-/** Combines the nodes' reports into one view per projection. Shared tables are listed once. */
+/**
+ * Combines the nodes' status reports into one dashboard entry per projection. Tables that several
+ * nodes share are listed only once.
+ */
 export function projectionViews(reports: readonly NodeReport[], rateOf: RateOf): ProjectionView[] {
   const byName = new Map<string, Tables[]>();
   for (const { node, writers, projections, jobs } of reports) {
@@ -29,8 +35,9 @@ export function projectionViews(reports: readonly NodeReport[], rateOf: RateOf):
 }
 
 /**
- * Returns true if `one` is the better report on shared tables: it shows a problem, or has applied
- * more entries.
+ * Chooses between two nodes' status reports about the same projection tables. Returns true if the
+ * dashboard should show `one` instead of `other`. A report of a problem is preferred. If the states
+ * are equal, the report with more applied log entries is preferred.
  */
 function isBetterReport(one: Tables, other: Tables): boolean {
   if (one.state !== other.state) return other.state === 'live';
@@ -38,8 +45,9 @@ function isBetterReport(one: Tables, other: Tables): boolean {
 }
 
 /**
- * Returns the verification result for the active table version, from each node's latest job. A
- * mismatch on any node takes precedence. `jobs` must be sorted newest first.
+ * Returns the latest result of comparing a projection's active tables with the state machine, or
+ * null if they were never compared. Only each node's newest verification job counts, and a mismatch
+ * on any node takes precedence. `jobs` must be sorted newest first.
  */
 function verifiedBy(
   jobs: readonly JobSummary[],

@@ -1,6 +1,9 @@
 import type { ClusterSnapshot } from './snapshot.js';
 
-/** The JSON last sent to a viewer for each partition (by number) and command (by key). */
+/**
+ * The JSON that was last sent to a dashboard for each partition (by number) and each recent command
+ * (by key). It is used to send only what has changed.
+ */
 export type SentSnapshotState = ReadonlyMap<number | string, string>;
 
 export const serializeSnapshotParts = ({
@@ -13,7 +16,8 @@ export const serializeSnapshotParts = ({
   ]);
 
 /**
- * Returns the snapshot without the partitions and commands that are equal in `now` and `before`.
+ * Returns a cluster status update for a dashboard, leaving out the partitions and commands that
+ * have not changed since the previous update.
  */
 export function snapshotDelta(
   snapshot: ClusterSnapshot,

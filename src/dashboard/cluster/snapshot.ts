@@ -11,9 +11,12 @@ export type { CommandSummary, JobSummary, NodeMetricsReport };
 
 /** The state of the cluster as one node sees it at one moment. The dashboard displays it. */
 export interface ClusterSnapshot {
-  /** When the snapshot was taken, in milliseconds since 1970 on the reporting node's clock. */
+  /**
+   * When this cluster status was collected, in milliseconds since 1970 on the collecting node's
+   * clock.
+   */
   readonly at: number;
-  /** The name of the node that took the snapshot. */
+  /** The name of the node that collected this cluster status. */
   readonly by: string;
   readonly cluster: string;
   readonly nodes: readonly NodeView[];
@@ -27,8 +30,8 @@ export interface ClusterSnapshot {
   /** Recent commands, newest first. */
   readonly commands: readonly CommandSummary[];
   /**
-   * Partitions that no longer exist. Set only in a delta, which omits unchanged partitions and
-   * commands.
+   * The partitions that have been removed since the previous update. Set only in an incremental
+   * update, which omits unchanged partitions and commands.
    */
   readonly removedPartitions?: readonly number[];
 }
@@ -36,8 +39,8 @@ export interface ClusterSnapshot {
 export interface JoiningNodeView {
   readonly node: string;
   /**
-   * True if the node has an empty disk and is asking to join. False if it has been accepted but has
-   * not joined yet.
+   * True if the node has an empty data directory and is waiting for an operator to accept it into
+   * the cluster. False if the node has been accepted but has not joined yet.
    */
   readonly asks: boolean;
 }
@@ -46,7 +49,10 @@ export interface NodeView {
   readonly node: string;
   /** True if the node is being removed from the cluster, permanently or to replace its disk. */
   readonly leaving: boolean;
-  /** `absent`: nothing is subscribed to the node's subject. `silent`: the request timed out. */
+  /**
+   * Whether the node answered the status request. `absent` means that nothing is subscribed to the
+   * node's NATS subject. `silent` means that the request timed out or failed.
+   */
   readonly state: 'up' | 'silent' | 'absent';
   /** When the node was first seen in this state, in milliseconds since 1970. */
   readonly since: number;
@@ -91,7 +97,10 @@ export interface ReplicaView {
 
 export interface ProjectionView {
   readonly name: string;
-  /** True if separate copies of the tables have different digests at the same log position. */
+  /**
+   * True if two nodes' copies of this projection's tables have different content hashes at the same
+   * log position, which means that the copies have diverged.
+   */
   readonly differs: boolean;
   /** One entry per database schema that holds this projection's tables. */
   readonly tables: readonly (ProjectionSummary & {

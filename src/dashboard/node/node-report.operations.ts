@@ -5,7 +5,10 @@ import type { NodeReport } from './node-report.js';
 import { NodeReporter } from './node-reporter.js';
 
 const reportBody = z.strictObject({
-  /** Maximum age of a cached report. It lets several dashboards share one report. */
+  /**
+   * The node may return a cached status report up to this many milliseconds old, so that several
+   * open dashboards do not each cause a new report.
+   */
   ageMsMax: z.int().min(0).max(10_000).default(0),
 });
 

@@ -3,7 +3,10 @@ import { z } from 'zod';
 /** Makes a type deeply read-only. */
 type Frozen<T> = { readonly [K in keyof T]: Frozen<T[K]> };
 
-/** A string that is truncated instead of rejected if too long, because reports quote user input. */
+/**
+ * A schema for a string that is truncated, not rejected, when it is too long. Status reports quote
+ * user input, and long input must not invalidate a whole report.
+ */
 const text = (charsMax: number) => z.string().transform((given) => given.slice(0, charsMax));
 const name = text(64);
 const why = text(240).nullable();
@@ -13,7 +16,10 @@ const count = z.number().min(0);
 
 export const replicasMax = 8_192;
 
-/** The metrics of one node. Field names match their sources, and durations are in milliseconds. */
+/**
+ * The metrics in a node's status report. Each field has the same name as in the component that
+ * measures it. Durations are in milliseconds.
+ */
 const figures = z.object({
   version: name,
   http: id,
@@ -35,7 +41,10 @@ const figures = z.object({
   cleaningFault: why,
   memoryBytes: count,
   disk: z.object({ freeBytes: count, totalBytes: count }).nullable(),
-  /** The time up to which the newest backup reaches. 0 if there is no backup, null if unknown. */
+  /**
+   * The newest backup contains all writes up to this time, in milliseconds since 1970. 0 if there
+   * is no backup, null if unknown.
+   */
   backedUpUntil: count.nullable().default(null),
 });
 
@@ -49,7 +58,7 @@ const replica = z.tuple([
   count,
   count,
   z.enum(['running', 'quiet', 'joining', 'corrupt', 'stopped', 'installing']),
-  /** Digest of the state at the applied index; null for partition 0. */
+  /** Hash of the replica's state at its applied index. Null for the system partition (number 0). */
   name.nullable(),
   /** Index of the replica's membership in the report's `memberships` array. */
   count,
@@ -73,11 +82,20 @@ const projection = z.object({
     'foreign',
     'paused',
   ]),
-  /** Sum of the checkpoint indexes of all partitions. Two samples give the projection's rate. */
+  /**
+   * Sum over all partitions of the last log index applied to the projection. The dashboard computes
+   * the projection's rate from two successive values.
+   */
   absorbed: count,
-  /** Hash of all partitions' checkpoint indexes. It is equal on nodes at the same log position. */
+  /**
+   * Hash of the last log index that the projection has applied in each partition. Two nodes report
+   * the same hash if their projections are at the same log position.
+   */
   pointHash: name,
-  /** Hash of the checkpoints' digests. It must be equal on nodes whose `pointHash` is equal. */
+  /**
+   * Combined hash of the projection's contents in all partitions. Two nodes whose projections are
+   * at the same log position (equal `pointHash`) must report the same value.
+   */
   digestHash: name,
   reason: why.default(null),
 });
@@ -97,16 +115,23 @@ const job = z.object({
   reason: why,
   createdAt: name,
   finishedAt: name.nullable(),
-  /** True if verification found the tables equal to the state machine. Null if none was run. */
+  /**
+   * True if the job verified that the projection's tables match the state machine, and false if
+   * they differ. Null if the job has run no verification.
+   */
   equal: z.boolean().nullable(),
 });
 
 /** One recently applied or rejected command. */
 const command = z.object({
-  /** Identifies the command. For a log entry, the key is the same on all nodes. */
+  /**
+   * A key that identifies the command in the dashboard's list. If the command reached the log, all
+   * nodes report the same key.
+   */
   key: id,
   /**
-   * Milliseconds since 1970: log time for an applied command, the node's clock for a rejected one.
+   * When the command was processed, in milliseconds since 1970. This is the log entry's timestamp
+   * for an applied command, and the node's clock time for a rejected command.
    */
   at: count,
   command: name,
@@ -124,17 +149,24 @@ const command = z.object({
 });
 
 /**
- * The reply to `node.report`: a node's status, requested once per second while a dashboard is open.
- * The receiver validates it with this schema, and the sender uses it to select the fields.
+ * The schema of a node's status report, which the `node.report` operation returns once per second
+ * while a dashboard is open. The sending node uses the schema to strip other fields, and the
+ * receiving node uses it to validate the report.
  */
 export const nodeReportSchema = z.object({
   node: name,
   facts: figures,
-  /** The distinct Raft memberships. Replicas refer to them by array index. */
+  /**
+   * The distinct Raft configurations (voters and learners) of this node's replicas. To save space,
+   * each replica refers to its configuration by index in this array.
+   */
   memberships: z.array(z.object({ voters: names, learners: names })).max(replicasMax),
   replicas: z.array(replica).max(replicasMax),
   projections: z.array(projection).max(256),
-  /** The nodes that write to this node's projection tables. Empty if this node writes to none. */
+  /**
+   * The nodes that write to the PostgreSQL schema with this node's projection tables. Empty if this
+   * node does not write projections.
+   */
   writers: names.default([]),
   jobs: z.array(job).max(64),
   /** Recent commands, newest first. */

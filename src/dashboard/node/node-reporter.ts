@@ -36,7 +36,8 @@ export class NodeReporter {
   private disk: NodeMetricsReport['disk'] = null;
   private jobs: readonly Job[] = [];
   /**
-   * True while disk usage and jobs are being read in the background. A report never waits for them.
+   * True while the disk usage and the projection jobs are being read in the background. A status
+   * report uses the previous values instead of waiting.
    */
   private reading = false;
   private readAt = -Infinity;
@@ -111,8 +112,8 @@ export class NodeReporter {
     void Promise.allSettled([statfs(this.configuration.dataDir), jobs]).then(([disk, found]) => {
       this.reading = false;
       this.disk = disk.status === 'fulfilled' ? sizesOf(disk.value) : null;
-      // If the database is unreachable, keep the last job list. The projection state shows the
-      // outage.
+      // If PostgreSQL is unreachable, keep the previous list of jobs. The dashboard already shows
+      // the outage in each projection's state.
       if (found.status === 'fulfilled') this.jobs = found.value;
     });
   }

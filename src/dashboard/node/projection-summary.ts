@@ -3,7 +3,10 @@ import type { VerificationReport } from '@metad/projection';
 import type { Job } from '../../projection/jobs/job-store.js';
 import type { ProjectionStatus } from '../../projection/projection-status.js';
 
-/** Summarizes a projection's status, replacing its per-partition checkpoints with two hashes. */
+/**
+ * Summarizes a projection's status for the dashboard. The per-partition checkpoints are condensed
+ * into one hash of their log indexes and one hash of their content digests.
+ */
 export function summarizeProjection(status: ProjectionStatus) {
   const points = createHash('sha256');
   const digests = createHash('sha256');

@@ -5,13 +5,16 @@ import type { KindRegistry } from '@metad/kinds/rules';
 import type { CommandSummary } from './node-report.js';
 
 /**
- * Maximum number of applied commands in a report. Rejections have a separate limit, so that heavy
- * traffic cannot push them out.
+ * Maximum number of recently applied commands in a node's status report. Rejected commands are
+ * counted separately, so that they stay visible when many commands succeed.
  */
 export const commandsMax = 100;
 const refusalsMax = 50;
 
-/** Returns false for entries that the command list omits, such as no-ops and membership changes. */
+/**
+ * Returns true if a log entry belongs in the dashboard's list of recent commands. Raft no-ops and
+ * membership changes, for example, do not.
+ */
 export const isCommandOrChangeEntry = (entry: AppliedEntry): boolean =>
   entry.command !== null || entry.changes.length > 0;
 
@@ -78,8 +81,9 @@ function factOfRefusal(refusal: RecentRejection, kinds: KindRegistry): CommandSu
 }
 
 /**
- * Returns the record that an error refers to. The kind is taken from the command, because a record
- * may have its own field named `kind`.
+ * Returns the kind and id of the record that a command's error refers to, or null. The kind is
+ * taken from the command and not from the error details, where `kind` could be one of the record's
+ * own fields.
  */
 function recordOf(
   details: Readonly<Record<string, unknown>>,

@@ -75,7 +75,10 @@ export function PageLayout(parts: FrameParts) {
   );
 }
 
-/** Moves the focus to the content without changing the URL fragment, which selects the view. */
+/**
+ * Handles the "skip to content" link by moving the focus directly. Following the link would change
+ * the URL fragment, and the dashboard would then switch to another view.
+ */
 function skip(event: Event): void {
   event.preventDefault();
   document.getElementById('main')?.focus();
@@ -101,7 +104,10 @@ function Header({ seen, live }: FrameParts) {
   );
 }
 
-/** The banner shown while disconnected. Screen readers announce it, but not its countdown. */
+/**
+ * Renders the banner shown while the dashboard is disconnected. Screen readers announce the
+ * banner's message but not its reconnection countdown.
+ */
 function Banner({ live }: FrameParts) {
   const { link } = live;
   if (link.kind !== 'lost') return null;

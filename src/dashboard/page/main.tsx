@@ -30,7 +30,8 @@ function draw(): void {
 applyTheme();
 setAccessDeniedListener(({ message }) => openAccessDialog(live, toSentence(message)));
 /**
- * Identifies the current view, ignoring filters, so that a filter change keeps scroll and focus.
+ * Returns a key for the displayed view that ignores search filters. The page resets the scroll
+ * position and focus only when this key changes, so changing a filter preserves both.
  */
 const shownIn = ([, view, kind, , id]: readonly string[]): string => [view, kind, id].join('/');
 window.addEventListener('hashchange', () => {
@@ -43,7 +44,8 @@ window.addEventListener('hashchange', () => {
   window.scrollTo(0, 0);
   document.getElementById('main')?.focus({ preventScroll: true });
 });
-// No events trigger a redraw while disconnected, so redraw every second for the countdown.
+// While the dashboard is disconnected, no server events trigger a redraw. Redraw every second to
+// update the reconnection countdown.
 setInterval(() => live.link.kind === 'lost' && draw(), 1_000);
 draw();
 if (fault !== undefined) openAccessDialog(live, toSentence(fault));

@@ -14,7 +14,10 @@ import {
 } from '../cluster/snapshot-delta.js';
 import type { ClusterSnapshot } from '../cluster/snapshot.js';
 
-/** Maximum number of open dashboards per node, to limit their load. More get OVERLOADED. */
+/**
+ * Maximum number of dashboards that can be connected to one node, to limit the load on the node.
+ * Further connections are rejected with OVERLOADED.
+ */
 export const viewersMax = 32;
 const intervalMs = 1_000;
 const closing = 'event: closing\ndata: {}\n\n';
@@ -22,10 +25,12 @@ const closing = 'event: closing\ndata: {}\n\n';
 const NOTHING: SentSnapshotState = new Map();
 
 /**
- * Streams the cluster state to all open dashboards as server-sent events: one `snapshot`, then
- * `delta`s. The cluster is polled once per second for all viewers together, and not at all without
- * viewers. Each viewer gets the changes since its own last event, so a slow reader misses only
- * intermediate states. The route is under `admin` because it shows records of every namespace.
+ * Streams the cluster status to all open dashboards as server-sent events. A dashboard first
+ * receives a full `snapshot` event and then `delta` events with the changes since its previous
+ * event. A slow dashboard therefore skips intermediate states but still reaches the current state.
+ *
+ * While any dashboard is connected, the node polls the cluster once per second. The route is under
+ * `admin` because the status includes records from every namespace.
  */
 @Controller('api/v1/admin/dashboard')
 export class DashboardStreamController implements OnModuleDestroy {
@@ -52,7 +57,8 @@ export class DashboardStreamController implements OnModuleDestroy {
   }
 
   /**
-   * Starts streaming to a new viewer. Throws OVERLOADED if the node is stopping or at its limit.
+   * Starts streaming the cluster status to a newly connected dashboard. Throws OVERLOADED if the
+   * node is stopping or already serves the maximum number of dashboards.
    */
   add(response: Response): void {
     if (this.closed || this.viewers.size >= viewersMax) {
@@ -100,7 +106,10 @@ export class DashboardStreamController implements OnModuleDestroy {
   private sendUpdates(responses: Iterable<Response>): void {
     if (this.last === null) return;
     const { snapshot, told } = this.last;
-    /** Caches the serialized delta, because most viewers have the same previous state. */
+    /**
+     * Caches each serialized status update by the previous state that it was computed from. Most
+     * dashboards have the same previous state and can receive the same text.
+     */
     const texts = new Map<SentSnapshotState, string>();
     for (const response of responses) {
       if (response.writableNeedDrain) continue;

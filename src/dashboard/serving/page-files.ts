@@ -10,7 +10,10 @@ export const PAGES: Readonly<Record<string, string>> = {
   '/docs': '/dashboard/docs.html',
 };
 
-/** The page's own files and the shared modules that it imports, by URL path. */
+/**
+ * The directories with the dashboard's browser files and the shared modules that they import, by
+ * URL path.
+ */
 const FOLDERS = {
   dashboard: '../page',
   'libs/kinds/src': '../../../libs/kinds/src',
@@ -18,9 +21,9 @@ const FOLDERS = {
 } as const;
 
 /**
- * Reads the dashboard's files once at startup. Returns them by URL path, with the text of the
- * import map. Requests are looked up in this map by exact name, so a request path never reaches the
- * file system.
+ * Reads the dashboard's static files into memory at startup. Returns a map from URL path to file,
+ * and the text of the page's JavaScript import map. The server answers requests only from memory,
+ * so a crafted request path cannot reach the file system.
  */
 export function readPageFiles() {
   const files = new Map<string, Buffer>();

@@ -9,7 +9,8 @@ import { PAGES, readPageFiles } from './page-files.js';
 
 const headersFor = (importMap: string, provider: string | null) => ({
   /**
-   * The page may load only its own files, and connect only to this node and the OpenID provider.
+   * Builds the dashboard's Content Security Policy header. The page may load only its own files,
+   * and may connect only to this node and the OpenID provider.
    */
   'Content-Security-Policy': [
     "default-src 'none'",
@@ -35,7 +36,8 @@ export class PageController {
   constructor(@Inject(OpenIdProvider) private readonly provider: OpenIdProvider | null) {}
 
   /**
-   * Returns the sign-in options. It never waits for the provider, so that the page loads at once.
+   * Returns the dashboard's sign-in options from cached data. The handler does not wait for the
+   * OpenID provider, so an unreachable provider cannot delay loading the page.
    */
   @Get('dashboard/sign-in.json')
   signIn(): SignInOptions {

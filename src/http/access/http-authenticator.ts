@@ -33,13 +33,20 @@ export interface AccessDenial {
 
 export interface HttpAuthenticatorOptions {
   /**
-   * The valid tokens. If null, anyone who can connect has full access, which suits a loopback
-   * address or required client certificates.
+   * The valid API tokens. If null, tokens are not checked and anyone who can connect has full
+   * access. That is appropriate if the server listens only on loopback or requires client
+   * certificates.
    */
   readonly tokens: TokenStore | null;
-  /** The OpenID provider that authenticates users. The tokens file gives their groups' rights. */
+  /**
+   * The OpenID provider that authenticates users. A user's permissions are those that the tokens
+   * file grants to the user's groups.
+   */
   readonly provider?: OpenIdProvider | null;
-  /** Additional allowed `Host` names if the port is bound to loopback. Null disables the check. */
+  /**
+   * Host names that are accepted in the `Host` header, besides the standard loopback names, when
+   * the server listens on a loopback address. If null, the header is not checked.
+   */
   readonly loopbackNames: readonly string[] | null;
   readonly isTls: boolean;
   readonly onlyReads: IsReadOnlyOperation;
@@ -47,7 +54,10 @@ export interface HttpAuthenticatorOptions {
   readonly now?: () => number;
 }
 
-/** The access granted to a request, kept while its response is open so that it can be rechecked. */
+/**
+ * The token and required permission of an authorized request. They are kept while the response is
+ * open, so that a stream can be closed if the token expires or is revoked.
+ */
 interface GrantedAccess {
   readonly request: Request;
   readonly holder: TokenHolder;
@@ -72,7 +82,10 @@ export class HttpAuthenticator {
   private readonly holders: BearerTokenAuthenticator | null;
   /** Number of rejected requests by error code since the node started. */
   readonly refused = new Map<string, number>();
-  /** Open responses. They are tracked because a stream can outlive its token. */
+  /**
+   * The responses that are still open. Their tokens are rechecked periodically, because a token can
+   * expire while a response is streaming.
+   */
   private readonly allowed = new Map<Response, GrantedAccess>();
 
   constructor(private readonly options: HttpAuthenticatorOptions) {
@@ -133,7 +146,10 @@ export class HttpAuthenticator {
     throw new MetadError('FORBIDDEN', `this request is refused: ${fault}`);
   }
 
-  /** Throws unless the request is authorized. Returns null if no revocable token was involved. */
+  /**
+   * Throws unless the request is authorized. Returns the token holder and the required permission
+   * for later rechecks, or null if the request was allowed without a token.
+   */
   private async mustBeAllowed(request: Request): Promise<GrantedAccess | null> {
     const { holders } = this;
     if (holders === null) {
@@ -159,7 +175,8 @@ export class HttpAuthenticator {
   }
 
   /**
-   * Records a failed authentication and returns its error. `reason` is sent; `why` is only logged.
+   * Records a failed authentication attempt and returns the error for the client. The client sees
+   * `reason`. The more detailed `why` is only logged.
    */
   private authenticationError(request: Request, reason: string, why = reason): MetadError {
     const retryAfterMs = this.attempts.fail(request.socket.remoteAddress ?? '');

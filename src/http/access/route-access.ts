@@ -10,19 +10,27 @@ export type RequiredPermission =
   | { readonly kind: 'read' | 'write'; readonly namespace: string | null }
   | { readonly kind: 'operate' };
 
-/** Returns true if an admin operation is read-only. All others require the operator role. */
+/**
+ * Returns true if an admin operation is read-only. Operations that are not read-only require the
+ * operator role.
+ */
 export type IsReadOnlyOperation = (noun: string, verb: string) => boolean;
 
 export const HEALTH_PROBE_PATHS = new Set(['/livez', '/readyz', '/startupz']);
 /**
- * Static pages need no token, because browsers cannot send one when navigating. They contain no
- * data; their API requests do need a token.
+ * Paths of the static pages, which are served without a token because a browser cannot send one
+ * when it navigates to a page. The pages contain no cluster data. They fetch data through the API,
+ * which does require a token.
  */
 const PAGES = new Set(['/', '/docs', '/openapi.json', '/favicon.ico', '/favicon.svg']);
 const PAGE_FOLDERS = ['/dashboard/', '/auth/browser/', '/libs/', '/assets/'];
 const OPERATE: RequiredPermission = { kind: 'operate' };
 
-/** Returns the permission that a method and raw path require. Unknown paths need an operator. */
+/**
+ * Returns the permission that an HTTP request requires, given its method and undecoded path. An
+ * unknown path requires the operator role, except that reading one under `/api/v1` requires read
+ * access to all namespaces.
+ */
 export function requiredPermissionOf(
   method: string,
   path: string,
@@ -34,7 +42,8 @@ export function requiredPermissionOf(
   if (isRead && (path === '/metrics' || path === '/api/v1/access')) return { kind: 'token' };
   const [, api, version, area, ...rest] = path.split('/');
   if (api !== 'api' || version !== 'v1') return OPERATE;
-  // Decode segments as the router does. An undecodable segment matches no namespace.
+  // Decode the path segments in the same way as Express, so that the permission is checked for the
+  // namespace that the controller will see. An undecodable segment matches no namespace.
   const [first = '', second = '', third = ''] = rest.map((segment) =>
     decodeUrlComponent(segment, ''),
   );
@@ -62,7 +71,10 @@ export function summarizePermissions(rights: readonly AccessRight[]): CallerPerm
 
 type Guarded = Exclude<RequiredPermission, { readonly kind: 'nothing' }>;
 
-/** Returns true if one right grants the permission. A writer may also read its namespaces. */
+/**
+ * Returns true if a role, limited to its namespaces, grants the required permission. The writer
+ * role also grants read access in the same namespaces.
+ */
 function isEnough({ role, namespaces }: AccessRight, need: Guarded): boolean {
   if (need.kind === 'token' || role === 'operator') return true;
   if (need.kind === 'operate') return false;

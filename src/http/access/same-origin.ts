@@ -4,9 +4,10 @@ const LOOPBACK_NAMES = ['localhost', '127.0.0.1', '[::1]'];
 const hostHeader = /^(\[[0-9a-f:.]+\]|[a-z0-9_.-]{1,253})(:\d{1,5})?$/i;
 
 /**
- * Protects against cross-site request forgery. Returns the reason if a page from another site
- * appears to have sent the request, and null otherwise. Pages cannot forge these headers, and
- * non-browser clients send only `Host`.
+ * Protects against cross-site request forgery by checking the `Sec-Fetch-Site` and `Origin`
+ * headers. Returns the reason for rejecting the request if a page from another site appears to have
+ * sent it, and null otherwise. Web pages cannot forge these headers. Clients other than browsers do
+ * not send them and pass the check.
  */
 export function checkSameOrigin(method: string, headers: IncomingHttpHeaders): string | null {
   const site = headers['sec-fetch-site'];

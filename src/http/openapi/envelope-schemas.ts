@@ -1,4 +1,7 @@
-/** Hand-written JSON schemas for messages, mostly replies, that have no validation schema. */
+/**
+ * JSON schemas for the API messages, mostly replies, that have no Zod schema from which the OpenAPI
+ * document could be generated.
+ */
 const TEXT = { type: 'string' };
 const WHOLE = { type: 'integer', format: 'int64' };
 const ANYTHING = { type: 'object' };

@@ -34,8 +34,10 @@ export class NamedSchemas {
   }
 
   /**
-   * Removes constructs that code generators handle badly: unions, defaults (which make a field
-   * required), and patterns that use Unicode classes or accompany a format.
+   * Simplifies a JSON schema by removing constructs that OpenAPI code generators handle badly:
+   * - unions;
+   * - default values, which cause generators to treat the field as required;
+   * - patterns that use Unicode classes or appear together with a `format`.
    */
   portable({ allOf, anyOf, oneOf, ...schema }: JsonSchema, join: Join = mergeSchemas): JsonSchema {
     if (schema['$ref'] !== undefined) return {}; // A recursive schema becomes "any value".
@@ -101,7 +103,7 @@ function mergeSchemas(one: JsonSchema, other: JsonSchema): JsonSchema {
 
 function isUnportableKeyword(word: string, value: unknown, { format }: JsonSchema): boolean {
   if (word === 'pattern') return format !== undefined || String(value).includes('\\p{');
-  // An empty schema is the default.
+  // `additionalProperties: {}` is the default in JSON Schema, so it can be omitted.
   if (word === 'additionalProperties') return isDeepStrictEqual(value, {});
   if (word !== 'minimum' && word !== 'maximum') return word === 'default';
   return Math.abs(value as number) === Number.MAX_SAFE_INTEGER;

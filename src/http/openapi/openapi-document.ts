@@ -79,7 +79,8 @@ class DescribedKinds {
   private recordOf({ declaration, form }: KindDefinition): JsonSchema {
     const schema = this.schemas.portable(recordSchema(declaration));
     const properties = schema['properties'] as Schemas;
-    // Some kinds define their record fields in code instead of in their declaration.
+    // Some record kinds declare no fields and validate their data in code. For those kinds, derive
+    // the OpenAPI schema from the validation schema.
     const isDeclared = Object.keys(declaration.fields).length > 0;
     const said = isDeclared ? (properties['data'] as JsonSchema) : this.schemas.of(form.schema());
     const data = this.schemas.add(`${toPascalCase(declaration.kind)}RecordData`, said);
@@ -101,7 +102,8 @@ class DescribedKinds {
     const isList = mode === 'list' || mode === 'events';
     const found = isList ? { items: { type: 'array', items: item } } : { item };
     const reply = this.schemas.add(`${name}Reply`, queryReplySchema(found));
-    // Parameters are also accepted as strings. The first alternative of a union has the real type.
+    // Query parameters may also be sent as strings, so their schemas are unions with the string
+    // type. Document only the first alternative, which is the parameter's actual type.
     const schema = this.schemas.of(params, (first) => first);
     const own = { params: this.schemas.add(`${name}Params`, schema) };
     const required = schema['required'] === undefined ? {} : { required: ['params'] };
@@ -113,7 +115,10 @@ class DescribedKinds {
 
 const queryPath = (name: string): string => `/api/v1/queries/{namespace}/${name}`;
 
-/** Adds the properties of a command or query to the envelope schema, listing them first. */
+/**
+ * Returns the schema of a request body: the properties specific to one command or query, followed
+ * by the properties that all requests share.
+ */
 function withProperties(envelope: JsonSchema, own: Schemas): JsonSchema {
   return { ...envelope, properties: { ...own, ...(envelope['properties'] as object), ...own } };
 }

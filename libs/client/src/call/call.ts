@@ -10,12 +10,16 @@ export interface PreparedCall {
   /** The NATS subject on which any node accepts this call. */
   readonly subject: string;
   /**
-   * The hash point that selects the partition leader to call. Null if any node should be called.
+   * The hash of the record's partition key, which the client uses to find the partition leader.
+   * Null if the call should be sent to an arbitrary node.
    */
   readonly point: HashPoint | null;
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
-  /** Returns true if a normally final error came from a lagging node and is worth a retry. */
+  /**
+   * Returns true if the error came from a node that has not yet learned of a cluster restore. The
+   * client retries such an error even if its code is normally not retried.
+   */
   readonly isOfLaggard?: (error: MetadError) => boolean;
 }
 
@@ -62,17 +66,21 @@ const PRE_LOG_ERROR_CODES: ReadonlySet<MetadError['code']> = new Set<MetadError[
   'DEADLINE_EXCEEDED',
   'QUOTA_EXCEEDED',
   'TOO_LARGE',
-  'NO_LEADER', // NO_LEADER is final only if the connection is closed.
+  'NO_LEADER', // A call stops retrying on NO_LEADER only if the NATS connection is closed.
 ]);
 
-/** Returns true if the error proves that no earlier attempt of the command took effect either. */
+/**
+ * Returns true if the error proves that the command had no effect, neither in this attempt nor in
+ * any earlier attempt.
+ */
 export const isDefiniteRejection = ({ code }: MetadError): boolean =>
   !ERROR_CODES[code].retryable && !PRE_LOG_ERROR_CODES.has(code);
 
 /**
- * Returns the error to throw after the last attempt. If an earlier attempt may have been received,
- * the result is OUTCOME_UNKNOWN unless the command itself was rejected. An error such as NO_LEADER
- * applies only to the last attempt.
+ * Returns the error that a call throws after its last attempt has failed. An error such as
+ * NO_LEADER describes only the last attempt. If an earlier attempt may have reached the server,
+ * such an error is therefore replaced with OUTCOME_UNKNOWN. A rejection of the command itself is
+ * returned unchanged.
  */
 export function finalCallError(
   last: MetadError,

@@ -34,7 +34,7 @@ interface Progress {
   attempts: number;
   /** The partition whose leader the last attempt called, or null if it was sent to any node. */
   partition: PartitionId | null;
-  /** True if the server may have received an attempt whose outcome is unknown. */
+  /** True if an earlier attempt may have taken effect without the client receiving its result. */
   inDoubt: boolean;
   /** True if calling the leader directly failed, so that the next attempt is sent to any node. */
   avoidsLeader: boolean;
@@ -44,7 +44,10 @@ const DISCONNECTED: RequestOutcome = { kind: 'noResponders', reason: 'disconnect
 const CLOSED: RequestOutcome = { kind: 'noResponders', reason: 'closed' };
 const FULL: RequestOutcome = { kind: 'noResponders', reason: 'full' };
 
-/** Error codes for an unreachable or former leader. A retry through any node may work at once. */
+/**
+ * Error codes that mean that the called partition leader is unreachable or no longer the leader.
+ * The client then retries immediately through an arbitrary node.
+ */
 const LEADER_UNAVAILABLE_CODES: ReadonlySet<string> = new Set([
   'NO_LEADER',
   'NOT_LEADER',
@@ -119,10 +122,13 @@ export class Caller {
   }
 
   /**
-   * Fetches the full reply to a command whose reply was shortened to fit into a batched message.
-   * Resending the command alone returns its original outcome in full. If that fails, the shortened
-   * reply is returned. Rejected commands are never resent this way, because one that never reached
-   * the log might be executed the second time.
+   * Fetches the full reply to a successful command, after the server has shortened the reply to fit
+   * several replies into one NATS message. The client resends the command on its own, and the
+   * server recognizes the duplicate and returns the original result. If resending fails, this
+   * method returns the shortened reply.
+   *
+   * Rejected commands are never resent this way. A rejected command may not have reached the log,
+   * so the server might execute it the second time.
    */
   private async fetchFullReply(
     call: PreparedCall,
@@ -191,7 +197,8 @@ export class Caller {
     const wasLeader = progress.partition !== null;
     if (error.code === 'PARTITION_MOVED') void this.parts.routes.refresh();
     const { reason, limit } = error.details;
-    // A lookup whose reply did not fit into a batched message is retried alone.
+    // The server reports this limit when a query result does not fit into a NATS message shared
+    // with other replies. The client retries such a query in a message of its own.
     const isCrowded = limit === 'listReplyBytesMax';
     const away = LEADER_UNAVAILABLE_CODES.has(error.code) || reason === 'forbidden' || isCrowded;
     progress.avoidsLeader = wasLeader && away;
@@ -220,8 +227,9 @@ export class Caller {
 }
 
 /**
- * Returns true if the reply was shortened to fit into a batched message. A brief reply to a
- * duplicate does not count: the server has stored no more than that, so a retry would not help.
+ * Returns true if the server shortened a reply to fit several replies into one NATS message.
+ * Returns false for the short reply to a duplicate command: the server has stored only that
+ * summary, so resending the command would not return more.
  */
 const isShortenedReply = (reply: ReplyValue): boolean =>
   reply['brief'] === true && reply['outcome'] !== 'duplicate';

@@ -4,15 +4,17 @@ const replacedIncarnationsMax = 8;
 const partitionsMax = 4_096;
 
 /**
- * Tracks the highest log index per partition that this client has written (and, with
- * `monotonicReads`, read). A `session` query must reflect at least these positions. All positions
- * belong to one cluster incarnation. The first reply from another incarnation replaces them, and
- * late replies from a replaced incarnation are ignored.
+ * Tracks, per partition, the highest log index that this client has written (or read, with
+ * `monotonicReads`). A query with `session` consistency must reflect at least these indexes.
  *
- * Incarnation ids are not ordered, so an incarnation that this session has not seen before is
- * assumed to be the newest. A node that lags behind a restore can break this assumption, and the
- * newer incarnation is then wrongly marked as replaced. The mark is removed when a query keeps
- * failing with that incarnation's id until the query times out.
+ * Log indexes are valid only within one cluster incarnation, and restoring a backup starts a new
+ * incarnation. The first reply from a new incarnation replaces the stored indexes. Late replies
+ * from a replaced incarnation are ignored.
+ *
+ * Incarnation ids are not ordered, so the client assumes that an unfamiliar id is the newest. A
+ * node that has not yet learned of a restore can break this assumption, and the client then wrongly
+ * treats the newer incarnation as replaced. The client corrects this mistake when a query keeps
+ * failing with the newer incarnation's id until the query times out.
  */
 export class SessionPositions {
   private incarnation = '';
@@ -22,8 +24,8 @@ export class SessionPositions {
   private joined: string | null = null;
 
   /**
-   * Records the position of a reply. Beyond 4,096 partitions, the least recently updated partition
-   * is dropped.
+   * Stores the log position from a reply. At most 4,096 partitions are tracked; beyond that, the
+   * least recently updated partition is dropped.
    */
   note(position: string): void {
     const { incarnation, indexes } = parsePosition(position);
@@ -33,9 +35,10 @@ export class SessionPositions {
   }
 
   /**
-   * Adopts a position that the application supplied. A position of another incarnation replaces the
-   * stored positions. That position may itself be outdated, so the previous incarnation is not
-   * marked as replaced.
+   * Merges a log position that the application supplied into this session. If the position belongs
+   * to another cluster incarnation (each restore starts a new one), the stored positions are
+   * discarded. Replies from the previous incarnation are still accepted, because the supplied
+   * position may be the outdated one.
    */
   continueFrom(position: string): void {
     const { incarnation, indexes } = parsePosition(position);
@@ -45,21 +48,26 @@ export class SessionPositions {
   }
 
   /**
-   * Returns true if a newer incarnation has replaced this one. A node that reports it is lagging.
+   * Returns true if the cluster has been restored since the given incarnation (the period between
+   * two restores). A node that still reports that incarnation is out of date.
    */
   isReplaced(incarnation: unknown): boolean {
     return this.left.includes(incarnation as string);
   }
 
-  /** Returns the position to send with a session query, or undefined if nothing was written. */
+  /**
+   * Returns the log position that a read-your-writes (`session`) query must reflect. Returns
+   * undefined if the session has not recorded a position yet.
+   */
   position(): string | undefined {
     this.joined ??= formatPositions(this.incarnation, this.indexes);
     return this.joined === '' ? undefined : this.joined;
   }
 
   /**
-   * Drops the stored positions if the cluster reports a different `incarnation`, in which they are
-   * meaningless. Neither incarnation is marked as replaced; the next reply shows which is newer.
+   * Discards the session's log positions if the cluster reports another incarnation id, because
+   * positions are not valid across a restore. The client does not yet know which incarnation is
+   * newer, so it accepts the next reply from either.
    */
   forget(incarnation: unknown): void {
     if (incarnation === this.incarnation) return;
@@ -68,7 +76,10 @@ export class SessionPositions {
     this.begin(this.incarnation);
   }
 
-  /** Switches to a new incarnation and marks the previous one as replaced. */
+  /**
+   * Switches to a new cluster incarnation after a restore, and remembers the previous incarnation
+   * id so that late replies with that id are ignored.
+   */
   private enter(incarnation: string): void {
     if (this.incarnation !== '') this.left.push(this.incarnation);
     if (this.left.length > replacedIncarnationsMax) this.left.shift();

@@ -14,7 +14,7 @@ const hex = (byte: number | undefined): string => HEX[(byte ?? 0) & 0xff] as str
  */
 export function uuidV7(nowMs: number): string {
   if (used === poolIds) {
-    randomFillSync(pool); // One system call fills many ids.
+    randomFillSync(pool); // One system call provides the random bytes for many UUIDs.
     used = 0;
   }
   const at = used * randomBytesEach;

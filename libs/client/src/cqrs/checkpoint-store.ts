@@ -14,8 +14,9 @@ export interface CheckpointStore {
    */
   save(name: string, position: string, before: string | null): Promise<boolean>;
   /**
-   * Runs the event handlers and the following `save` atomically. Inside the transaction, `load`
-   * blocks other instances until `work` is done.
+   * Runs `work` in one transaction, so that the event handlers' writes and the saved checkpoint
+   * commit together. Calling `load` inside the transaction locks the checkpoint against other
+   * instances of the application until `work` finishes.
    */
   transaction?(work: () => Promise<void>): Promise<void>;
 }
@@ -36,7 +37,8 @@ export class MemoryCheckpointStore implements CheckpointStore {
 }
 
 /**
- * Stores each checkpoint in its own file, replaced atomically. For single-instance applications.
+ * Stores each event subscription's checkpoint in its own file, which is replaced atomically. Use
+ * this store only if a single instance of the application runs.
  */
 export class FileCheckpointStore implements CheckpointStore {
   constructor(private readonly folder: string) {}

@@ -23,8 +23,9 @@ export type BusCommandOptions = CommandOptions & NamespaceOverride;
 export type BusQueryOptions = QueryOptions & NamespaceOverride;
 
 /**
- * Carries the result type that `execute` of `@nestjs/cqrs` infers from its `Command` and `Query`
- * classes. Version 10 lacks those classes, so there the caller must name the result type.
+ * Lets `CommandBus.execute` and `QueryBus.execute` infer their result type, by imitating the
+ * `Command` and `Query` base classes of `@nestjs/cqrs`. Version 10 of that package has no such
+ * classes, so its users must specify the result type themselves.
  */
 type ResultCarrier<Base extends 'Command' | 'Query', Result> = typeof Cqrs extends {
   readonly [Name in Base]: abstract new () => infer Carrier;

@@ -7,16 +7,20 @@ import type { ChangeMessage, RestartMessage, SnapshotMessage } from '../watch/wa
 const EVENTS_HANDLER_METADATA = '__eventsHandler__';
 
 /**
- * Signals that events may have been missed, because the checkpoint is older than the retained
- * history or the cluster was restored. The application must discard state built from events. A
- * `RecordFound` follows for every existing record.
+ * An event that tells the application that it may have missed events. Either metad no longer
+ * retains the events after the application's checkpoint, or the cluster was restored from a backup.
+ * The application must discard any state that it built from events. It then receives a
+ * `RecordFound` event for every existing record.
  */
 export class HistoryLost {
   static readonly happens = 'restart';
   constructor(readonly reason: string) {}
 }
 
-/** Delivers the current state of one record, from a snapshot instead of from its events. */
+/**
+ * An event that carries the current state of one record. A subscription delivers one for each
+ * existing record when it starts from a snapshot.
+ */
 export class RecordFound {
   static readonly happens = 'snapshot';
   constructor(readonly record: RecordBody) {}

@@ -101,7 +101,8 @@ export class EventSubscription {
       } else if (message.event === 'restart' || message.event === 'snapshot') {
         if (message.event === 'restart') cursor.forget();
         entry = [];
-        // No position is saved during a snapshot, because it would cover records not yet received.
+        // The checkpoint is not saved while a snapshot is being delivered. After a crash, the
+        // subscription would otherwise resume past records that it never received.
         isSnapshot = true;
         await this.deliver([message], null);
       } else {
@@ -113,8 +114,8 @@ export class EventSubscription {
   }
 
   /**
-   * Runs the handlers and saves the position. If the events have no handlers, the position is saved
-   * with the next progress message instead.
+   * Passes events to the application's handlers and then saves the checkpoint. If no handler exists
+   * for the events, nothing is saved until the server's next progress message.
    */
   private async deliver(occurrences: readonly SubscriptionMessage[], position: string | null) {
     const isAtomic = this.options.checkpoints.transaction !== undefined;

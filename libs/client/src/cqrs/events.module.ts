@@ -71,8 +71,9 @@ export class MetadataEventsModule implements OnApplicationBootstrap, OnModuleDes
   }
 
   /**
-   * Stops the subscription before connections are closed. Runs on signals only if the application
-   * calls `app.enableShutdownHooks()`.
+   * Stops the event subscription before Nest closes the application's connections. On a signal such
+   * as SIGTERM, Nest calls this hook only if the application has called
+   * `app.enableShutdownHooks()`.
    */
   async onModuleDestroy(): Promise<void> {
     await this.subscription?.stop();

@@ -22,8 +22,8 @@ import type {
 } from './routing-table.js';
 import type { ShardMapCommands, ShardMapQueries, ShardMapRecord } from './shard-map.js';
 
-// Types of dynamic kinds are merged into the interfaces below: `metactl kind types` generates a
-// `declare module '@metad/client/kinds'` block for them.
+// An application can add the types of its own record kinds to the interfaces below. The command
+// `metactl kind types` generates a `declare module '@metad/client/kinds'` block that does so.
 
 /** Helper types used by the declarations that `metactl kind types` generates. */
 export type { CommandsOf, RecordDataOf } from '@metad/kinds';
@@ -65,7 +65,8 @@ export type EventDataOf<
 type OrPlain<T> = [T] extends [never] ? Plain : T;
 
 /**
- * The types of a query of a built-in kind or of a kind in `K`. `never` for an unknown query name.
+ * The parameter and result types of the query called `Name`. Resolves to `never` unless a built-in
+ * record kind or one of the kinds in `K` has that query.
  */
 type QueryOf<Name extends string, K extends KindDeclaration> = Name extends keyof Queries
   ? Queries[Name]

@@ -11,7 +11,10 @@ import { MetadClient } from '../metad-client.js';
 import type { OpenOptions } from '../wire/open-connection.js';
 import type { WireConnection } from '../wire/wire-connection.js';
 
-/** Client options with either servers to connect to or a `connection` that the application owns. */
+/**
+ * Options of `MetadataClientModule`. They specify either the NATS servers to connect to, or an
+ * existing `connection` that the application opens and closes itself.
+ */
 export type MetadataClientOptions = ClientOptions &
   OpenOptions & {
     readonly connection?: WireConnection;
@@ -61,12 +64,14 @@ export class MetadataClientModule implements OnApplicationShutdown {
         open(await useFactory(...(dependencies as never[]))),
     };
     const module = { module: MetadataClientModule, global, imports };
-    // No variable may be named `exports`: the package is CommonJS.
+    // A local variable named `exports` would shadow the CommonJS `exports` object in the compiled
+    // package, so the module definition sets that property directly.
     return { ...module, providers: [provider], exports: [METADATA_CLIENT] };
   }
 
   /**
-   * Closes the client. Runs on signals only if the application calls `app.enableShutdownHooks()`.
+   * Closes the metad client at shutdown. On a signal such as SIGTERM, Nest calls this hook only if
+   * the application has called `app.enableShutdownHooks()`.
    */
   async onApplicationShutdown(): Promise<void> {
     await this.client.close();

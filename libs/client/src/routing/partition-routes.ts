@@ -37,8 +37,8 @@ export class PartitionRoutes {
   ) {}
 
   /**
-   * Returns the partition that owns a hash point. Returns null if the map is not loaded yet or the
-   * broker forbids calling leaders directly.
+   * Returns the partition whose hash range contains the given key hash. Returns null if the
+   * partition map is not loaded yet, or if the broker forbids calling partition leaders directly.
    */
   partitionOf(point: HashPoint): PartitionId | null {
     if (this.map === null) {
@@ -62,12 +62,18 @@ export class PartitionRoutes {
     return this.fetching;
   }
 
-  /** Disables direct calls to leaders for a minute, after the broker has denied one. */
+  /**
+   * Stops sending requests directly to partition leaders for one minute. Called when the NATS
+   * broker denies such a request.
+   */
   leadersDenied(): void {
     this.leadersDeniedUntil = this.clock.monotonic() + deniedWaitMs;
   }
 
-  /** Clears the pauses after a reconnect, because another broker may allow what was denied. */
+  /**
+   * Allows partition map fetches and direct requests to leaders again. Called after a reconnect,
+   * because the new NATS server may permit what the previous server denied.
+   */
   reconsider(): void {
     this.notBefore = 0;
     this.leadersDeniedUntil = 0;
@@ -85,14 +91,17 @@ export class PartitionRoutes {
     if (reply instanceof Error || typeof reply['map'] !== 'object') return false;
     try {
       const map = PartitionMap.from(reply['map'] as PartitionMapData);
-      // A lagging node may return an older map. After a restore, generation numbers start again.
+      // Keep the current partition map if a lagging node returns an older generation. After a
+      // cluster restore, accept any map, because generation numbers start again.
       const older = this.map !== null && map.generation < this.map.generation;
       if (!older || reply['incarnation'] !== this.incarnation) this.map = map;
       this.incarnation = reply['incarnation'];
       this.refreshes += 1;
       return true;
     } catch {
-      return false; // The map has a newer format. Requests go to any node, which forwards them.
+      // This client cannot parse the partition map, which may have a newer format. Without a map,
+      // requests go to an arbitrary node, which forwards them.
+      return false;
     }
   }
 }

@@ -5,13 +5,17 @@ type Fields = Readonly<Record<string, unknown>>;
 type Kinds = ReadonlyMap<string, KindDeclaration>;
 
 /**
- * Computes the hash point in the partition map that a request addresses, from the declaration of
- * its kind. A request with an unknown name or a missing key field has no point. It is sent to any
- * node, which validates and forwards it.
+ * Computes the hash of a request's partition key, so that the client can send the request directly
+ * to the partition leader. The record kind's declaration says which fields form the key. No hash
+ * can be computed if the request name is unknown or a key field is missing. The client sends such a
+ * request to an arbitrary node, which validates and forwards it.
  */
 export class HashPointResolver {
   private readonly byCommand: Kinds;
-  /** The kind of each lookup by key. Only these queries can be answered by a single partition. */
+  /**
+   * Maps the name of each single-record query to its record kind. Only these queries can be routed
+   * to one partition.
+   */
   private readonly byQuery: Kinds;
 
   constructor(kinds: readonly KindDeclaration[]) {
@@ -22,8 +26,9 @@ export class HashPointResolver {
   }
 
   /**
-   * Returns the hash point of a command. A batch is routed by its first command; the leader rejects
-   * the batch if the others belong to another partition.
+   * Returns the hash of a command's partition key, or null if it cannot be computed. A batch uses
+   * the key of its first command. The leader rejects the batch if any other command belongs to a
+   * different partition.
    */
   ofCommand(namespace: string, command: string, data: Fields): HashPoint | null {
     if (command !== 'Batch') return pointOf(this.byCommand, command, namespace, data);

@@ -15,7 +15,8 @@ export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration>
   /** Kinds in addition to the built-in ones, in the same form as the client's `kinds` option. */
   readonly kinds?: readonly K[];
   /**
-   * Number of partitions. Default 8, as in a real cluster. A batch across partitions is rejected.
+   * Number of partitions. Default 8, as in a real cluster. A batch of
+   * commands is rejected if its records are in different partitions.
    */
   readonly partitions?: number;
   /** The initial time. Default: the current time. Afterwards only `advance` moves the clock. */
@@ -25,8 +26,9 @@ export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration>
 type Answer = (names: readonly string[], data: Uint8Array) => object;
 
 /**
- * An in-memory metad for application tests. It runs the server's real validation and rules and is
- * used through the real client, but needs no cluster, disk or network.
+ * An in-memory replacement for a metad cluster, for application tests. Tests connect to it with the
+ * real client, and it runs the server's real validation and command logic. It needs no disk or
+ * network.
  */
 export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   private readonly broker = new MemoryBroker(false);
@@ -52,8 +54,8 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   }
 
   /**
-   * Client options that connect to this instance: `MetadataClientModule.forRoot({ namespace,
-   * ...wire })`.
+   * Client options that connect to this in-memory cluster. Spread them into the options of
+   * `MetadataClientModule.forRoot`.
    */
   get wire(): { connection: WireConnection; clock: Clock; kinds: readonly K[] } {
     const clock = { ...systemClock, now: () => this.state.time };

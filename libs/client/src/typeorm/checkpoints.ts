@@ -18,8 +18,9 @@ export const EventCheckpoint = new EntitySchema<CheckpointRow>({
 const current = new AsyncLocalStorage<EntityManager>();
 
 /**
- * Binds a repository to the transaction that saves the checkpoint, so that a handler's writes
- * happen exactly once per event. Outside that transaction, returns the repository unchanged.
+ * Returns a TypeORM repository that writes inside the transaction in which the event subscription
+ * saves its checkpoint. An event handler's writes then take effect exactly once per event. Outside
+ * that transaction, the given repository is returned unchanged.
  */
 export function withCheckpoint<Entity extends object>(
   repository: Repository<Entity>,
@@ -37,8 +38,9 @@ const dataSourceOf = (manager: EntityManager): unknown =>
   (manager as unknown as { readonly connection: unknown }).connection;
 
 /**
- * Stores checkpoints in a table of the application's database. Several instances may share a
- * subscription name: each event is handled by one of them, and another takes over if it stops.
+ * Stores event subscription checkpoints in a table of the application's database. Several instances
+ * of the application may share a subscription name. Only one instance handles each event, and
+ * another instance takes over if the active instance stops.
  */
 export class TypeOrmCheckpointStore implements CheckpointStore {
   constructor(private readonly dataSource: DataSource) {}

@@ -40,7 +40,10 @@ interface OwnerCells {
   readonly ownedUntil: Date | null;
 }
 
-/** Converts `bigint` columns, which the driver returns as strings. All values are below 2⁵³. */
+/**
+ * Converts `bigint` columns from the driver's strings to numbers. No precision is lost, because
+ * metad stores only values below 2⁵³.
+ */
 const NUMBER = {
   from: (value: string | null): number | null => (value === null ? null : Number(value)),
   to: (value: unknown): unknown => value,
@@ -80,7 +83,7 @@ function viewOf<Row extends object>(
     },
   ]);
   return new EntitySchema<Row>({
-    // The cluster owns the view, so the application's `synchronize` and migrations skip it.
+    // metad creates the SQL view, so TypeORM's `synchronize` and migrations must not change it.
     name: `${schema}.${name}`,
     tableName: name,
     schema,
@@ -129,7 +132,10 @@ export interface BuiltInViews {
   readonly RouteView: EntitySchema<RouteRow>;
 }
 
-/** Returns the views of the built-in kinds for a cluster that uses a non-default schema. */
+/**
+ * Returns the TypeORM entities for the SQL views of the built-in record kinds, in the given
+ * PostgreSQL schema. Use it if the cluster's schema is not the default `metad`.
+ */
 export const viewsIn = (schema: string): BuiltInViews => ({
   TenantView: recordView(tenant, schema),
   ResourceView: recordView(resource, schema),

@@ -18,11 +18,14 @@ export interface CacheOptions<R extends RecordBody> {
 export interface CacheStatus {
   /** True once the cache has received a complete snapshot. */
   readonly ready: boolean;
-  /** True while the cache's watch is open. Otherwise the cache is frozen and `staleMs` grows. */
+  /**
+   * True while the cache is receiving changes from a node. While false, the cached records are not
+   * updated and `staleMs` grows.
+   */
   readonly live: boolean;
   /**
-   * Milliseconds since the cache last received a message from its node. Null until the cache is
-   * ready.
+   * Milliseconds since the cache last received a message from the cluster. Null until the initial
+   * records have been loaded.
    */
   readonly staleMs: number | null;
   readonly position: string;
@@ -78,9 +81,10 @@ class Copy<R extends RecordBody> {
 }
 
 /**
- * A local copy of the records of one kind, kept up to date by a watch. Reads are synchronous and do
- * not contact the cluster, so they can be stale; `standing()` reports by how much. After the watch
- * restarts, the old copy serves reads until the new snapshot is complete.
+ * A local copy of the records of one kind, kept up to date by a watch (a stream of changes). Reads
+ * are synchronous and do not contact the cluster, so they can be stale; `standing()` reports how
+ * stale. If the watch has to reload all records, reads use the old copy until the reload is
+ * complete.
  */
 export class RecordCache<R extends RecordBody> {
   private copy: Copy<R>;
@@ -151,7 +155,7 @@ export class RecordCache<R extends RecordBody> {
         else if (message.event === 'snapshot-end') this.complete();
         else if (message.event === 'change') this.change(message);
       }
-      this.settle(new Error('the cache was closed before it was complete'));
+      this.settle(new Error('the cache was closed before it finished loading its records'));
     } catch (error) {
       this.settle(error instanceof Error ? error : new Error(String(error)));
     }

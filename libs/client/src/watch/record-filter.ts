@@ -2,8 +2,9 @@ import type { RecordBody } from '@metad/contract';
 import type { WatchFilter } from './watch-types.js';
 
 /**
- * Returns true if a record matches a watch filter, by the server's rules. A watch also receives a
- * change if only the old record matched, so the cache uses this to detect records that leave.
+ * Returns true if a record matches a watch filter, using the same logic as the server. The server
+ * also sends a change after which the record no longer matches. The cache calls this function to
+ * recognize such records and remove them.
  */
 export function passesFilter(filter: WatchFilter, record: RecordBody): boolean {
   return Object.entries(filter).every(([name, wanted]) => {

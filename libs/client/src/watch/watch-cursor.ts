@@ -12,9 +12,10 @@ interface OpenEntry {
 export type ChangeSequenceCheck = 'new' | 'repeated' | 'gap';
 
 /**
- * Tracks the position that a watch has reached in each partition, and detects duplicates and gaps.
- * Each change carries `previous`, the position of the last event that matched the filter. An event
- * is missing if `previous` is beyond the tracked position.
+ * Tracks the log position that a watch has reached in each partition, and detects duplicate and
+ * lost events. Each change message has a `previous` field with the position of the preceding event
+ * that matched the watch's filter. If `previous` is later than the tracked position, an event was
+ * lost.
  */
 export class WatchCursor {
   private incarnation = '';
@@ -31,8 +32,8 @@ export class WatchCursor {
   }
 
   /**
-   * Marks everything up to `position` as received. Called for the reply that opens a watch, the end
-   * of a snapshot, and progress messages.
+   * Records that the watch has received all events up to `position`. The position comes from the
+   * reply that opens the watch, from the end of a snapshot, or from a progress message.
    */
   reach(position: string): void {
     const { incarnation, indexes } = parsePosition(position);
@@ -46,8 +47,8 @@ export class WatchCursor {
 
   /** Records the next change, and returns whether it is new, a duplicate, or follows a gap. */
   accept(position: string, previous: string, more: boolean): ChangeSequenceCheck {
-    // The position is parsed inline for speed, because this runs for every event. Positions from
-    // users go through the validating parser.
+    // This code runs for every event, so it parses the server's position string without validation,
+    // for speed. Positions that users supply are validated elsewhere.
     const indexAt = position.lastIndexOf('.');
     const partitionAt = position.lastIndexOf('.', indexAt - 1);
     const partition = Number(position.slice(partitionAt + 1, indexAt));
@@ -58,13 +59,16 @@ export class WatchCursor {
     const known = this.complete.get(partition);
     if (known !== undefined && index <= known) return 'repeated';
     if (before === index) {
-      // The entry's first event is missing.
+      // This event continues a log entry. If no earlier event of the entry arrived, one was lost.
       if (this.open.get(partition)?.index !== index) return 'gap';
     } else if (known !== undefined && before > known) return 'gap';
     return this.take(partition, index, more);
   }
 
-  /** Prepares for a reopened watch, which resends a partly received entry from its first event. */
+  /**
+   * Resets the count of received events for each partly received log entry. When a watch is
+   * reopened, the server resends such an entry from its first event.
+   */
   reopened(): void {
     for (const entry of this.open.values()) entry.received = 0;
   }

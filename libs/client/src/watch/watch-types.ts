@@ -34,18 +34,20 @@ export interface ChangeMessage {
   /** The timestamp of the log entry, in ISO 8601 format. */
   readonly time: string;
   readonly commandId: string | null;
-  /** The name that the command's sender gave for itself. It is not verified. */
+  /** The name that the command's sender supplied to identify itself. metad does not verify it. */
   readonly actor: string | null;
   /** The authenticated identity of the command's sender, such as `token:billing` or `nats:ann`. */
   readonly provedBy?: string;
   /**
-   * Set if more events of the same log entry follow. Resume from `position` only after the last.
+   * Set if more events of the same log entry follow. Save `position` as a resume point only from
+   * the entry's last event, which does not have this flag.
    */
   readonly more?: true;
 }
 
 /**
- * Confirms that all events up to `position` were delivered. Sent only with the `progress` option.
+ * A watch message that confirms that all events up to `position` have been delivered. The consumer
+ * receives it only if the watch was opened with the `progress` option.
  */
 export interface ProgressMessage {
   readonly event: 'progress';
@@ -90,7 +92,10 @@ export interface WatchPorts {
   answer(reply: string): void;
   /** Sends the request that opens a watch. Resolves with the reply or throws a MetadError. */
   open(request: object): Promise<Plain>;
-  /** Sends the close request without waiting. The node ends an unacknowledged watch anyway. */
+  /**
+   * Asks the node to close a watch, without waiting for a reply. A lost request does no harm,
+   * because the node also closes a watch whose messages are not acknowledged.
+   */
   close(watchId: string): void;
   newId(): string;
   /** Waits for the backoff delay before attempt number `attempt`. */

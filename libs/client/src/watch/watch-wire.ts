@@ -11,8 +11,8 @@ const openTimeoutMs = 5_000;
 const backoff = { baseMs: 50, capMs: 2_000 };
 
 /**
- * Connects a `Watch` to NATS. An open request is never resent, because each attempt opens a
- * separate watch on the server.
+ * Creates the functions through which a `Watch` communicates over NATS. These functions never
+ * resend a request to open a watch, because the server would open a second watch.
  */
 export function createWatchPorts(core: ClientCore, namespace: string): WatchPorts {
   const subject = core.subjects.watch(namespace);
@@ -54,7 +54,8 @@ async function open(core: ClientCore, namespace: string, request: object) {
 }
 
 /**
- * Publishes on a best-effort basis. If the connection is gone, the node ends the watch by itself.
+ * Publishes a watch's acknowledgement or close request, and ignores failures. If the connection is
+ * gone, the node closes the watch by itself.
  */
 function publish(core: ClientCore, subject: string, payload: string): void {
   if (core.connection.isClosed()) return;

@@ -10,36 +10,48 @@ import type {
   WatchStatus,
 } from './watch-types.js';
 
-/** Maximum number of buffered messages. The watch fails if a node ignores flow control this far. */
+/**
+ * Maximum number of messages buffered for the consumer. Flow control normally keeps the buffer
+ * smaller. If a node sends more, the watch fails.
+ */
 const bufferMax = 8_192;
-/** Silence after which the watch is reopened. A live node sends progress at least every 5 s. */
+/**
+ * The client reopens a watch that has received no message for this long. A healthy node sends a
+ * progress message at least every 5 seconds.
+ */
 const silenceMs = 15_000;
 const checkMs = 1_000;
 
 type Wire = { readonly event: string } & Readonly<Record<string, unknown>>;
 interface Buffered {
   readonly message: WatchMessage;
-  /** Reply subject for flow control. It is acknowledged once the consumer has taken the message. */
+  /**
+   * The NATS subject on which the client acknowledges this message for flow control, after the
+   * consumer has processed the message. Empty if no acknowledgement is needed.
+   */
   readonly reply: string;
   /**
-   * True for a progress message that the consumer does not see. It is buffered only so that it is
-   * acknowledged in order.
+   * True for a progress message that is not passed to the consumer. The message is buffered anyway,
+   * so that the client acknowledges it only after the messages before it.
    */
   readonly hidden: boolean;
 }
 
 /**
- * Number of consecutive POSITION_COMPACTED errors after which the watch restarts from a snapshot.
- * One error is not enough: a node that caught up from a snapshot lacks older events that other
- * nodes still have, and each attempt may reach a different node.
+ * Number of consecutive POSITION_COMPACTED errors after which a watch gives up resuming and reloads
+ * all records. The error means that the contacted node no longer has the requested events. Another
+ * node may still have them, and each attempt may reach a different node, so the watch tries several
+ * times.
  */
 const compactedErrorsMax = 5;
 
 /**
- * A watch as an endless async iterable: `for await (const message of watch)`. After a lost
- * connection, a stopped node, a reset or a lost message, the watch reopens from the last received
- * position, on another node if necessary. Only if it cannot resume does the consumer see a
- * `restart` message, followed by a snapshot.
+ * A stream of committed events, read with `for await (const message of watch)`.
+ *
+ * The watch reopens itself from the last received position, on another node if necessary, when the
+ * connection drops, a message is lost, or the node stops or ends the stream. If no node can resume
+ * from that position, the consumer receives a `restart` message followed by a snapshot of all
+ * matching records.
  *
  *     opening ──reply──▶ receiving ──gap, reset, silence, reconnect──▶ opening
  *
@@ -124,7 +136,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
       }
       if (this.failure !== null) throw this.failure;
       if (this.ended) return null;
-      // After a reset, the watch reopens only once the buffer is empty.
+      // If the node has ended the stream, reopen it now that the consumer has read all buffered
+      // messages.
       if (this.session === null && !this.opening) this.start();
       await new Promise<void>((resolve) => (this.wake = resolve));
     }
@@ -231,7 +244,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private onProgress(wire: Wire, reply: string): void {
     const { messages, position } = wire;
     if (typeof messages === 'number' && messages !== this.received - 1) {
-      // The message count differs, so a message was lost without a later change revealing the gap.
+      // The node has sent a different number of messages than the client has received, so a message
+      // was lost. Reopen the watch to receive the missing events.
       this.reopen();
       return;
     }
@@ -247,7 +261,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.endSession();
     this.reopened += 1;
     if (this.isLost(reason)) this.restart(reason);
-    // A slow consumer drains the buffer first. Its next read then reopens the watch.
+    // If messages are still buffered, the watch is reopened only after the consumer has read them.
     if (this.buffer.length === 0) this.start();
     else this.opening = false;
   }

@@ -28,7 +28,10 @@ export class ConnectionFollower {
     return this.up && !this.closed;
   }
 
-  /** The error that has prevented the first connection so far. Undefined once connected. */
+  /**
+   * The error from the latest failed attempt to establish the first NATS connection. Undefined once
+   * the client has connected.
+   */
   get failure(): unknown {
     return this.connection.failure;
   }

@@ -8,8 +8,9 @@ import type { WireConnection, WireMessage, WireSubscription } from './wire-conne
 
 export interface InboxOptions {
   /**
-   * Prefix of the reply subjects, which the broker must let this user subscribe to. If it ends with
-   * `.{namespace}`, each namespace gets its own prefix; nodes can require that with
+   * Prefix of the NATS subjects on which the client receives replies. The client's NATS user needs
+   * permission to subscribe to them. If the prefix ends with `.{namespace}`, the client substitutes
+   * each request's namespace. Nodes can be configured to require such a prefix with
    * METAD_INBOX_PREFIX. Default `_INBOX.{namespace}`.
    */
   readonly inboxPrefix?: string;
@@ -23,7 +24,10 @@ interface Inbox {
   readonly subscription: WireSubscription;
 }
 
-/** Maximum number of open inboxes. The least recently used one is closed and reopened on demand. */
+/**
+ * Maximum number of open NATS reply subscriptions. At the limit, the client closes the least
+ * recently used subscription, and subscribes again when a request needs it.
+ */
 const openedMax = 1_024;
 
 /** Manages the subscriptions that receive replies: one wildcard inbox, or one per namespace. */

@@ -31,14 +31,18 @@ interface WireError {
 
 function asError(error: WireError): MetadError {
   const details = typeof error.details === 'object' && error.details !== null ? error.details : {};
-  const message = typeof error.message === 'string' ? error.message : 'no message was given';
+  const message = typeof error.message === 'string' ? error.message : 'the server returned an error without a description';
   if (typeof error.code === 'string' && Object.hasOwn(ERROR_CODES, error.code)) {
     return new MetadError(error.code as ErrorCode, message, details as ReplyValue);
   }
   return new MetadError(nearestCode(error), message, { ...details, code: error.code });
 }
 
-/** Maps an unknown error code from a newer server to a known code with the same guarantees. */
+/**
+ * Maps an error code that this client does not know, sent by a newer server, to a known code. The
+ * chosen code preserves whether the command may have taken effect and, if it did not, whether it
+ * can be retried.
+ */
 function nearestCode({ definite, retryable }: WireError): ErrorCode {
   if (definite !== true) return 'OUTCOME_UNKNOWN';
   return retryable === true ? 'OVERLOADED' : 'RULE_VIOLATED';

@@ -1,16 +1,21 @@
 import { LIMITS } from '@metad/contract';
 
 /**
- * Maximum total payload characters per message. Far below broker limits even for multibyte text.
+ * Maximum number of payload characters in one NATS message of batched requests. Even with multibyte
+ * characters, the message stays far below the broker's size limit.
  */
 const charsMax = 64 * 1024;
-/** Target size of a batched reply: half the limit, in case replies are larger than recent ones. */
+/**
+ * Target size in bytes of the combined reply to a batch of requests. The client estimates reply
+ * sizes from recent replies, so it aims for half the server's limit to leave a margin.
+ */
 const answersBytes = LIMITS.listReplyBytesMax / 2;
 
 /**
- * Batches requests to one subject that accepts lists. If nothing is in flight, a request is sent at
- * once. Otherwise the requests of one event loop iteration are sent together at its end. Batches
- * therefore grow with the load, without a timer that would add latency.
+ * Combines requests for one NATS subject into batched messages. If no request is in flight, a new
+ * request is sent at once. Otherwise all requests made during one event loop iteration are sent
+ * together at the end of the iteration. Batches therefore grow with the load, without a timer that
+ * would add latency.
  */
 export class RequestQueue<Request extends { readonly payload: string }> {
   private waiting: Request[] = [];
@@ -19,7 +24,10 @@ export class RequestQueue<Request extends { readonly payload: string }> {
   private underWay = 0;
   private leaving: NodeJS.Immediate | null = null;
 
-  /** `send` must publish the requests as one message, and call `ended` once all have an outcome. */
+  /**
+   * The `send` callback must publish the given requests as one NATS message. It must call `ended`
+   * once every request has received a reply or failed.
+   */
   constructor(private readonly send: (requests: readonly Request[]) => void) {}
 
   add(request: Request): void {

@@ -20,7 +20,7 @@ export type UnsentReason = 'nobody' | 'full' | 'closed' | 'disconnected' | 'forb
 
 interface Pending {
   dueAt: number;
-  /** Resolves the request's promise. Null once the request has an outcome. */
+  /** Resolves the request's promise. Null once the request has received a reply or failed. */
   resolve: ((outcome: RequestOutcome) => void) | null;
 }
 
@@ -32,11 +32,17 @@ interface BatchedRequest extends Pending {
 interface Sent {
   readonly subject: string;
   readonly at: number;
-  /** The requests in the message. Several are sent as a JSON array, and so is their reply. */
+  /**
+   * The requests that the NATS message carries. Several requests are sent as a JSON array, and the
+   * reply is then a JSON array too.
+   */
   readonly requests: readonly Pending[];
   /** The queue that batched the requests, or null if they were not queued. */
   readonly queue: RequestQueue<BatchedRequest> | null;
-  /** True if the message went to a partition leader's subject, which can be probed for liveness. */
+  /**
+   * True if the message was sent to a partition leader's subject. If the reply is slow, the client
+   * sends a probe to that subject to check that the leader is alive.
+   */
   readonly isToLeader: boolean;
 }
 
@@ -50,21 +56,30 @@ export interface RequesterOptions extends InboxOptions {
 const sweepMs = 50;
 /** Time to wait for late replies after a subject has lost its last subscriber. */
 const lastAnswersMs = 250;
-/** A leader is probed when one of its replies has been outstanding for this long. */
+/**
+ * If a request to a partition leader has had no reply for this long, the client sends a probe to
+ * check that the leader is alive.
+ */
 const probeAfterMs = 300;
-/** Allowance for a request taking longer to reach the leader than the probe did. */
+/**
+ * Safety margin for network delay, used when the client concludes from a liveness probe that the
+ * leader never received a request. The request may have been in transit longer than the probe.
+ */
 const transitAllowanceMs = 100;
 const PROBE_PAYLOAD = '[]';
 const pendingMaxDefault = 16_384;
 
-/** The timeout outcome is a shared object, because many requests tend to time out together. */
+/**
+ * The result of every request that times out. One object is shared to avoid allocations, because
+ * many requests tend to time out together.
+ */
 const TIMEOUT: RequestOutcome = { kind: 'timeout' };
 const unsent = (reason: UnsentReason): RequestOutcome => ({ kind: 'noResponders', reason });
 
 /**
- * Implements NATS request-reply over wildcard inboxes, with one periodic sweep for all timeouts.
- * The NATS client's own `request` creates a promise, a timer and a stack trace per request, which
- * costs ten times as much.
+ * Implements NATS request-reply with wildcard reply subscriptions and a single periodic timer for
+ * all timeouts. It replaces the NATS library's `request` method, which is ten times as expensive
+ * because it creates a promise, a timer and a stack trace for each request.
  */
 export class NatsRequester {
   private readonly inboxes: ReplyInboxes;
@@ -93,14 +108,15 @@ export class NatsRequester {
     this.inboxes = new ReplyInboxes(connection, inboxName, options, onReply);
   }
 
-  /** Number of requests that have no outcome yet. */
+  /** Number of requests that are still waiting for a reply. */
   get size(): number {
     return this.pending;
   }
 
   /**
-   * Sends a request and resolves with its outcome; never rejects. The timeout is accurate to 50 ms.
-   * `namespace` selects the reply inbox.
+   * Sends a request and resolves with the reply, a timeout or a delivery failure. The promise never
+   * rejects. The timeout is accurate to 50 ms. `namespace` selects the subject prefix on which the
+   * reply is received.
    */
   request(
     subject: string,
@@ -111,7 +127,10 @@ export class NatsRequester {
     return this.ask(subject, payload, timeoutMs, false, namespace);
   }
 
-  /** Sends a request to a leader's subject. Times out early if the receiving leader is gone. */
+  /**
+   * Sends a request to a partition leader's subject. The request times out early if the client
+   * detects that the leader has stopped or been replaced.
+   */
   askLeader(subject: string, payload: Uint8Array, timeoutMs: number): Promise<RequestOutcome> {
     return this.ask(subject, payload, timeoutMs, true);
   }
@@ -133,7 +152,10 @@ export class NatsRequester {
     });
   }
 
-  /** Sends a request like `askLeader`, but batches requests into shared messages under load. */
+  /**
+   * Sends a request to a partition leader's subject. Under load, several requests to the same
+   * leader are combined into one NATS message.
+   */
   gather(subject: string, payload: string, timeoutMs: number): Promise<RequestOutcome> {
     const refusal = this.refusal();
     if (refusal !== null) return Promise.resolve(refusal);
@@ -145,7 +167,8 @@ export class NatsRequester {
   }
 
   /**
-   * Fails all requests to `subject` as undelivered, after the broker has denied a publish to it.
+   * Fails all pending requests to a subject. Called when the NATS broker reports that this client
+   * may not publish to that subject.
    */
   refuse(subject: string): void {
     this.clearQueue(subject, 'forbidden');
@@ -233,8 +256,8 @@ export class NatsRequester {
   }
 
   /**
-   * Shortens the timeouts of requests to a subject that has no subscriber left. The leader may have
-   * been killed, in which case it will never answer them.
+   * Shortens the timeouts of pending requests to a NATS subject that has lost its last subscriber.
+   * The node that received the requests may have been killed, and would then never reply.
    */
   private shortenTimeouts(subject: string): void {
     const now = this.clock.monotonic();
@@ -249,13 +272,14 @@ export class NatsRequester {
   }
 
   /**
-   * Handles a leader's reply to a probe, and times out the requests that this leader cannot have:
-   * - Requests sent before it subscribed went to a previous leader, which is gone.
-   * - Requests older than its oldest pending one went to a stalled former leader, to which the
-   *   broker still delivers some requests for a while.
+   * Handles the current partition leader's reply to a liveness probe. Pending requests that this
+   * leader cannot have received are timed out at once, so that they can be retried:
+   * - A request sent before the leader subscribed went to a previous leader.
+   * - A request older than the oldest request that the leader is processing went to a stalled
+   *   former leader. The broker keeps delivering some requests to such a node for a while.
    *
-   * The second rule applies only if the probe was answered quickly. Otherwise this leader may
-   * itself have been stalled and only just have started on its requests.
+   * The second rule applies only if the probe was answered quickly. After a slow answer, the
+   * current leader may itself have been stalled and may still be reading its requests.
    */
   private onProbeReply({ subject, at: askedAt }: Sent, message: WireMessage): void {
     const reply = readReply(message.data);
@@ -272,8 +296,9 @@ export class NatsRequester {
   }
 
   /**
-   * Probes a leader's subject. The broker replies at once if there is no subscriber, and a leader
-   * replies with how long it has been subscribed.
+   * Sends an empty request to a partition leader's subject to check that the leader is alive. If
+   * nothing is subscribed, the broker reports that at once. Otherwise the leader replies with how
+   * long it has been subscribed.
    */
   private probe(subject: string, now: number): void {
     if (now - (this.probedAt.get(subject) ?? -probeAfterMs) < probeAfterMs) return;
@@ -320,7 +345,8 @@ export class NatsRequester {
     const doubtful = new Set<string>();
     for (const [token, sent] of this.sent) {
       const isOld = now - sent.at >= probeAfterMs;
-      // A recent probe stays pending although it carries no requests.
+      // A liveness probe carries no requests. Count a recent probe as pending anyway, so that its
+      // reply is still handled.
       let open = sent.requests.length === 0 && !isOld ? 1 : 0;
       for (const request of sent.requests) {
         if (request.dueAt <= now) this.end(request, TIMEOUT);

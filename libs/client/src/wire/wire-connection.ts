@@ -8,7 +8,8 @@ export interface WireConnection {
   isClosed(): boolean;
   status(): AsyncIterable<WireStatus>;
   /**
-   * False until the first connection succeeds, which a `reconnect` status reports. Default true.
+   * False until the first connection to NATS succeeds. That success is reported as a `reconnect`
+   * status event. If the property is absent, the connection is assumed to be up.
    */
   readonly isUp?: boolean;
   /** The last connection error while `isUp` is false. */

@@ -62,7 +62,10 @@ async function post<Reply>(path: string, body: object): Promise<Reply> {
   return (await response.json()) as Reply;
 }
 
-/** The log position of this page's latest command, kept until a query has reflected it. */
+/**
+ * The log position of the latest command that the dashboard sent. The next query passes this
+ * position to the node, so that the result includes the command's changes.
+ */
 let lastWritePosition: string | undefined;
 
 export async function query<Reply>(namespace: string, name: string, body: object): Promise<Reply> {
@@ -79,7 +82,10 @@ export interface CommandReply {
   readonly record: { readonly id: string } | null;
 }
 
-/** Sends a command. The next query reflects its effect, and `commandId` makes a retry safe. */
+/**
+ * Sends a command from the dashboard. The dashboard's next query will include the command's
+ * changes. Retrying with the same `commandId` is safe.
+ */
 export async function sendCommand(
   namespace: string,
   command: string,
@@ -119,8 +125,9 @@ async function errorOf(response: Response): Promise<ApiError> {
 }
 
 /**
- * Returns a user-friendly message for status 401, whose API message is about HTTP headers. Also
- * discards a rejected ID token.
+ * Returns a user-friendly message for HTTP status 401, or null to use the API's own message, which
+ * refers to HTTP headers. If the node rejected an OpenID ID token, this function also deletes the
+ * stored token.
  */
 function wordsFor(status: number): string | null {
   if (status !== 401) return null;

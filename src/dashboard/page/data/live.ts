@@ -8,13 +8,16 @@ export type ConnectionState =
   | {
       readonly kind: 'lost';
       readonly since: number;
-      /** The time of the next attempt. Infinity if the user must first provide a token. */
+      /**
+       * The time of the next connection attempt. Infinity if the user must first provide a token.
+       */
       readonly retryAt: number;
       readonly reason: string;
     };
 
 /**
- * Silence after which the stream counts as broken. The node normally sends an event every second.
+ * The dashboard treats its event stream as broken if no event arrives for this long. The node
+ * normally sends an event every second.
  */
 const silenceMsMax = 6_000;
 const backOffMsMin = 500;
@@ -34,7 +37,7 @@ export class DashboardConnection {
   constructor(
     private readonly path: string,
     private readonly onEvent: (event: StreamEvent) => void,
-    /** Called whenever `link` has changed. */
+    /** Called whenever the state of the dashboard's connection to the node changes. */
     private readonly onChange: () => void,
   ) {}
 
@@ -93,8 +96,8 @@ export class DashboardConnection {
   }
 
   /**
-   * Returns the next backoff delay. Half of it is random, so that browsers do not reconnect
-   * together.
+   * Returns the delay before the next reconnection attempt. Half of the delay is random, so that
+   * browsers do not all reconnect at the same moment.
    */
   private nextDelay(): number {
     const whole = Math.min(backOffMsMax, backOffMsMin * 2 ** this.failures);

@@ -1,8 +1,9 @@
 import type { CommandSummary } from '../../node/node-report.js';
 
 /**
- * Deduplicates the commands that nodes report, preferring a copy with an error message, and sorts
- * them newest first. Rejections have a separate limit, so that other commands cannot push them out.
+ * Merges the recent commands that all nodes report into one list, newest first. If several nodes
+ * report the same command, a copy with an error message is preferred. Rejected and successful
+ * commands have separate limits, so that rejections stay visible when many commands succeed.
  */
 export function newestCommands(
   told: readonly CommandSummary[],

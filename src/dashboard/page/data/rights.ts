@@ -3,13 +3,13 @@ import { fetchOrThrow } from './api.js';
 /** The permissions of the dashboard's current user. */
 interface Rights {
   readonly mayOperate: boolean;
-  /** Null: in all namespaces. */
+  /** The namespaces in which the user may send commands. Null means all namespaces. */
   readonly writesIn: readonly string[] | null;
 }
 
 /**
- * The user's permissions. Everything is assumed to be allowed until they are loaded; the node
- * enforces them in any case.
+ * The current user's permissions. Until they are loaded, the dashboard enables every action. That
+ * is safe, because the node checks permissions on each request.
  */
 let held: Rights = { mayOperate: true, writesIn: null };
 

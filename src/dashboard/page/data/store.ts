@@ -2,7 +2,10 @@ import type { ClusterSnapshot } from '../../cluster/snapshot.js';
 import type { StreamEvent } from './event-parser.js';
 import { newestCommands } from './newest-commands.js';
 
-/** Maximum number of commands kept in the browser. Rejected commands have their own limit. */
+/**
+ * Maximum number of recent successful commands that the dashboard keeps in the browser. Rejected
+ * commands are counted separately.
+ */
 const commandsMax = 400;
 const refusalsMax = 200;
 /** Number of commit rate samples (one per second) kept for the sparkline. */

@@ -14,7 +14,10 @@ export function signInButtonLabel(): string {
   return readUserNameFromToken(held) ?? 'Token held';
 }
 
-/** Redirects to the OpenID provider, which later redirects back and so reloads the page. */
+/**
+ * Starts sign-in by sending the browser to the OpenID provider. The dashboard loads again when the
+ * provider redirects back.
+ */
 export async function signIn(): Promise<void> {
   if (offered.signIn === null) return;
   const { origin, search, pathname, hash } = location;
@@ -35,6 +38,6 @@ export async function initializeSignIn(): Promise<void> {
   const back = await completeSignIn(offered.signIn, { origin, search, hash }, sessionStorage);
   history.replaceState(null, '', `/${back.hash}`);
   token.set(back.token);
-  // The sign-in was started from another page, such as /docs.
+  // The user started signing in on another page, such as /docs. Reload to show that page again.
   if (location.pathname !== '/') location.reload();
 }

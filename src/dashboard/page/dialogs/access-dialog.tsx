@@ -7,7 +7,7 @@ import { openDialog, type DialogOptions } from './dialog.js';
 
 const WHY =
   'Enter a token if this node requires one. Administrative actions need an operator’s token.';
-/** The connection to retry after the token changes. */
+/** The dashboard's event stream, which must reconnect after the user's token changes. */
 type Live = Pick<LiveStream, 'retry'>;
 let open: HTMLDialogElement | null = null;
 
@@ -17,7 +17,8 @@ function use(value: string, live: Live): void {
 }
 
 /**
- * Opens the sign-in or token dialog, unless it is already open. `why` explains what needs access.
+ * Opens the dialog in which the user signs in or enters an API token, unless that dialog is already
+ * open. `why` tells the user why authentication is needed.
  */
 export function openAccessDialog(live: Live, why?: string): void {
   if (open?.isConnected) return;

@@ -118,7 +118,10 @@ export function openLeaderDialog({ partition, leader, voters }: PartitionView): 
   });
 }
 
-/** Shows the metactl command for a backup. A node cannot back up the whole cluster by itself. */
+/**
+ * Opens a dialog that shows the metactl command line for creating a backup. The dashboard cannot
+ * start the backup itself, because a single node cannot back up the whole cluster.
+ */
 export const openBackupDialog = (cluster: string, newest: string): void =>
   void openDialog({
     title: 'Back up the cluster',

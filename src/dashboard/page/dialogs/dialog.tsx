@@ -28,8 +28,8 @@ export interface DialogOptions {
 const FIRST = 'input:not([type=hidden]), select, textarea, .choice:enabled, .acts button';
 
 /**
- * Opens a modal dialog with a form. The browser keeps the focus inside and gives it back
- * afterwards; Escape closes it.
+ * Opens a modal dialog with a form. The browser keeps the keyboard focus inside the dialog and
+ * restores the previous focus when the dialog closes. The Escape key closes the dialog.
  */
 export function openDialog(parts: DialogOptions): HTMLDialogElement {
   const dialog = document.createElement('dialog');
@@ -132,8 +132,8 @@ export function openActionsDialog(
             class="choice"
             disabled={!isPossible || whyNot !== null}
             onClick={() => {
-              // Closing first restores the focus, so that the next dialog returns it to the same
-              // element.
+              // Close this dialog before opening the next. The focus then returns to the original
+              // button, and will return there again when the next dialog closes.
               dialog.close();
               open();
             }}
@@ -161,7 +161,8 @@ export function showNotification(text: string, tone: 'ok' | 'bad' = 'ok'): void 
 }
 
 /**
- * Waits for an action and shows a notification once it is accepted. Rejects if the action fails.
+ * Waits for the request behind a dashboard action, and shows a notification once the node has
+ * accepted the request. Rejects if the request fails.
  */
 export async function notifyWhenAccepted(what: string, work: Promise<unknown>): Promise<void> {
   await work;

@@ -8,11 +8,11 @@ interface ActedProjection {
   readonly name: string;
   /** The node to which the operation is sent. */
   readonly node: string;
-  /** All nodes that share these tables. */
+  /** All nodes that write to this copy of the projection's tables. */
   readonly nodes: readonly string[];
   readonly state: ProjectionView['tables'][number]['state'];
   readonly version: number;
-  /** True if a rebuilt version is waiting to be activated. */
+  /** True if a rebuild has produced new projection tables that are waiting to be activated. */
   readonly ready: boolean;
   readonly busy: boolean;
 }
@@ -122,7 +122,10 @@ const JOB_ACTS = {
 export type JobAction = keyof typeof JOB_ACTS;
 export const jobActionLabel = (verb: JobAction): string => JOB_ACTS[verb][0];
 
-/** Asks for confirmation, then pauses, resumes, activates or cancels a job. */
+/**
+ * Asks for confirmation, then pauses, resumes, activates or cancels a projection job such as a
+ * rebuild.
+ */
 export function confirmJobAction(
   verb: JobAction,
   { jobId, projection, node }: JobSummary,

@@ -6,7 +6,10 @@ import { PageSection, Button, Field, Heading, StatusBadge } from '../parts/parts
 import { createTableComponent } from '../parts/table.js';
 import type { ApiOperation, Field as FieldFacts, OpenApiReader } from './openapi/interface.js';
 
-/** Maximum number of characters shown of a response, because a watch never ends. */
+/**
+ * Maximum number of characters of an API response that the page displays. The limit is needed
+ * because a watch response is an endless stream.
+ */
 const charsMax = 200_000;
 /** Initial values of the request parameters. */
 const USUAL: Readonly<Record<string, string>> = {
@@ -156,7 +159,10 @@ function addressOf({ path, parameters }: ApiOperation, values: typeof USUAL): st
 
 const quoted = (text: string): string => `'${text.replaceAll("'", String.raw`'\''`)}'`;
 
-/** Returns the equivalent curl command. It omits the token, which would end up in shell history. */
+/**
+ * Returns the curl command line for an API request. The bearer token is left out, so that it does
+ * not end up in the user's shell history.
+ */
 function curlOf({ method }: ApiOperation, address: string, body: string | null): string {
   const to = quoted(`${location.origin}${address}`);
   const proof = token.get() === '' ? '' : ' -H "authorization: Bearer $METAD_TOKEN"';

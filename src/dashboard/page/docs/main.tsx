@@ -50,7 +50,10 @@ function Docs({ shown }: { readonly shown: ApiOperation | undefined }) {
   );
 }
 
-/** Lists all API operations by kind, with a substring filter. Enter opens the first match. */
+/**
+ * Lists all API operations, grouped by record kind, below a search box. Pressing Enter in the box
+ * opens the first matching operation.
+ */
 function Calls({ shown }: { readonly shown: ApiOperation | undefined }) {
   const [wanted, want] = useState('');
   const found = described.calls.filter(({ name, group }) =>

@@ -6,7 +6,8 @@ export function CopyableCommand({ line }: { readonly line: string }) {
   const [copied, setCopied] = useState('');
   const text = useRef<HTMLElement>(null);
   const copy = async (): Promise<void> => {
-    // The clipboard API requires HTTPS or localhost. Without it, the text is only selected.
+    // Browsers provide the clipboard API only on HTTPS or localhost. Select the text, so that the
+    // user can copy it manually elsewhere.
     getSelection()?.selectAllChildren(text.current as Node);
     await (navigator.clipboard as Clipboard | undefined)?.writeText(line);
     setCopied(line);

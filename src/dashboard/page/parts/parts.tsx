@@ -42,7 +42,8 @@ export const ErrorBanner = ({ children }: Parts) => (
 );
 
 /**
- * Number of trailing characters of a long name that stay visible, because ids often share a prefix.
+ * Number of trailing characters that stay visible when a long name is shortened. Ids often share a
+ * prefix, so the end is what tells them apart.
  */
 const tailChars = 8;
 const shortChars = 24;

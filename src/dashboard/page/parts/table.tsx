@@ -2,9 +2,12 @@ import type { ComponentChildren } from 'preact';
 import { ScreenReaderOnly } from './parts.js';
 
 /**
- * A table column: its name, a function that renders a cell, and a style. If the function returns a
- * pair, the second item appears in smaller type below the first. `r` aligns right, `wide` takes a
- * full line on a phone, and `quiet` shows the column name only to screen readers.
+ * Defines a table column as its name, a function that renders its cell in a row, and an optional
+ * style. If the function returns a pair, the second item appears in smaller type below the first.
+ * The styles are:
+ * - `r`: aligns the column to the right.
+ * - `wide`: gives the cell a full line on a phone.
+ * - `quiet`: shows the column name only to screen readers.
  */
 export type Column<Row> = readonly [
   name: string,
@@ -60,7 +63,10 @@ export const createTableComponent =
     </div>
   );
 
-/** Renders a cell. In the card layout, the cell shows its column name and is hidden if empty. */
+/**
+ * Renders a table cell. On narrow screens, where each row is shown as a card, the cell is labelled
+ * with its column name and is hidden if empty.
+ */
 function cellOf<Row>([name, cell, look]: Column<Row>, row: Row, isHead: boolean) {
   const said = cell(row);
   const [main, below] = Array.isArray(said) ? (said as ComponentChildren[]) : [said];

@@ -7,7 +7,7 @@ import { nextTheme, theme } from '../theme.js';
 
 interface TopParts {
   readonly home: string;
-  /** The connection to retry after the token changes. */
+  /** The dashboard's event stream, which must reconnect after the user's token changes. */
   readonly access: Parameters<typeof openAccessDialog>[0];
   readonly children?: ComponentChildren;
 }

@@ -19,13 +19,13 @@ import { useAsyncResult } from './use-answer.js';
 interface BrowseParts {
   readonly kind: KindDeclaration;
   readonly search: RecordSearch;
-  /** The current location. The records are fetched again whenever this value changes. */
+  /** The dashboard's current URL fragment. The records are fetched again whenever it changes. */
   readonly place: unknown;
 }
 
 /** Lists the records of a kind page by page, with facet counts for filtering. */
 export function RecordBrowser({ kind, search, place }: BrowseParts) {
-  /** The start cursors of all pages up to the current one. */
+  /** The pagination cursor of each result page, from the first page to the displayed page. */
   const [cursors, turnTo] = useState<readonly (string | undefined)[]>([undefined]);
   const [asked, setAsked] = useState(place);
   if (asked !== place) {
@@ -121,7 +121,7 @@ function FacetList({
   const isShown = (field: string): boolean => {
     if (field === 'namespace') return namespace === '';
     const own = facets.filter((facet) => facet.field === field);
-    // Hide a field whose value differs in every record, because it is useless as a facet.
+    // Hide a field whose value differs in every record, because filtering by it is not useful.
     return own.some((facet) => facet.value !== null && (facet.count > 1 || facet.values < 4));
   };
   const shownFields = fields.filter(isShown);
@@ -169,7 +169,8 @@ function RecordTable({
 }: Omit<BrowseParts, 'place'> & { items: readonly RecordBody[] }) {
   const isOfAll = search.namespace === '';
   const names = Object.keys(kind.fields).length === 0 ? partsOf(kind, items[0]) : fieldsOf(kind);
-  // Reuse the component while the columns are unchanged, so that a sort link keeps the focus.
+  // Keep the same table component while the columns are unchanged. A new component would recreate
+  // the header, and a clicked sort link would lose the keyboard focus.
   const Table = useMemo(
     () =>
       createTableComponent(
@@ -201,8 +202,9 @@ function fieldsOf({ fields, owner }: KindDeclaration): readonly string[] {
 }
 
 /**
- * Returns the columns for kinds that are listed by their parts (shards, routes). Those fields are
- * not declared, so they are taken from an item.
+ * Returns the table columns for shard maps and routing tables, which are listed with one row per
+ * shard or route. The record kind does not declare the fields of those rows, so the column names
+ * are taken from a sample row.
  */
 const partsOf = ({ key }: KindDeclaration, item: RecordBody = {}): readonly string[] =>
   Object.keys(item)

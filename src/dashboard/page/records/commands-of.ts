@@ -24,21 +24,24 @@ export async function loadCommandForms(kind: KindDeclaration): Promise<readonly 
   const { components } = (await answer.json()) as OpenApi;
   return Object.entries(kind.commands).flatMap(([command, verb]) => {
     const fields = formFieldsFromSchema(components.schemas[`${command}Data`] ?? {});
-    // Commands without the key fields affect many records and get no form.
+    // A command whose data lacks the record's key fields affects many records. The dashboard offers
+    // no form for such a command.
     const isAboutOne = kind.key.every((name) => fields.some((field) => field.name === name));
     return isAboutOne ? [{ command, verb, fields }] : [];
   });
 }
 
 /**
- * Returns the commands that apply to a record's current state, or that create one if it is null.
+ * Returns the forms of the commands that can be run on a record in its current state. If `record`
+ * is null, returns the forms of the commands that create a record.
  */
 export function applicableCommandForms(
   forms: readonly CommandForm[],
   record: RecordBody | null,
 ): readonly CommandForm[] {
   const isOwned = record?.['owner'] !== undefined;
-  // If the kind has a patch command, offer it instead of replacing the whole record.
+  // If the record kind has a command that updates individual fields, offer that command instead of
+  // the command that replaces the whole record.
   const isPatched = forms.some(({ verb }) => verb === 'patch');
   return forms.filter(({ verb }) => {
     if (record === null) return ['merge', 'put', 'rule'].includes(verb);

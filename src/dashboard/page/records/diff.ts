@@ -1,5 +1,6 @@
 /**
- * A field that differs between two versions of a record. A side is undefined if it lacks the field.
+ * A field that differs between two versions of a record. The old or new value is undefined if that
+ * version of the record does not have the field.
  */
 export interface FieldChange {
   readonly field: string;
@@ -9,7 +10,10 @@ export interface FieldChange {
 
 export type RecordBody = Readonly<Record<string, unknown>>;
 
-/** Bookkeeping fields that every record has. They are left out of diffs as noise. */
+/**
+ * Metadata fields that are left out when two versions of a record are compared, so that the
+ * comparison shows only meaningful changes.
+ */
 const KEPT_OUT = new Set(['kind', 'version', 'updatedAt', 'createdAt', 'namespace', 'id', 'fence']);
 const fieldsMax = 500;
 const NOTHING = 'none';
@@ -23,14 +27,21 @@ export function diffRecords(before: RecordBody | null, after: RecordBody | null)
     .filter((change) => said(change.before) !== said(change.after));
 }
 
-/** Treats an empty object like a missing one, so that adding its first entry is only one change. */
+/**
+ * Treats an empty object as a missing value when records are compared. Adding the first label then
+ * shows as one change, without also showing the removal of `{}`.
+ */
 const said = (text: string | undefined): string => (text === NOTHING ? '' : (text ?? ''));
 
-/** Flattens a record into a map from path to value, so that each label is compared separately. */
+/**
+ * Flattens a record into a map from field path to value, so that nested values such as individual
+ * labels can be compared separately.
+ */
 export function flattenRecord(record: RecordBody | null, keptOut = KEPT_OUT): Map<string, string> {
   const leaves = new Map<string, string>();
   const { data, ...rest } = record ?? {};
-  // Data fields cannot have reserved names, so merging both objects is safe.
+  // A record's data fields cannot have the same names as its metadata fields, so merging the two
+  // sets overwrites nothing.
   const open: (readonly [string, unknown])[] = Object.entries({ ...rest, ...(data as object) })
     .filter(([name]) => !keptOut.has(name))
     .reverse();

@@ -5,7 +5,7 @@ import { runAdminOperation } from '../data/api.js';
 export interface KindSummary {
   readonly kind: string;
   readonly about: string;
-  /** True for a kind that an application has applied, and false for a built-in kind. */
+  /** True for a record kind that an application has defined, and false for a built-in kind. */
   readonly applied: boolean;
   readonly state: 'ready' | 'changing' | 'going';
   /** Number of fields, excluding the key fields. */
@@ -20,7 +20,8 @@ export const allKinds = async (): Promise<readonly KindSummary[]> =>
   (await runAdminOperation<{ items: readonly KindSummary[] }>('_any', 'kind', 'list', {})).items;
 
 /**
- * Returns a kind's declaration, fetching it unless it is built in. Throws an ApiError if unknown.
+ * Returns the declaration of a record kind. The declaration is fetched from the node unless the
+ * kind is built in. Throws an ApiError if the kind does not exist.
  */
 export async function loadKindDeclaration(name: string): Promise<KindDeclaration> {
   const known = findBuiltInKind(name);

@@ -50,7 +50,10 @@ const ask = <Item>(
 ): Promise<Reply<Item>> =>
   query(namespace || '_all', name, { params, consistency: 'any', ...rest });
 
-/** The number of listed records with a given field value, or their total if `field` is null. */
+/**
+ * The number of listed records in which a field has a given value. If `field` is null, the count is
+ * the total number of listed records.
+ */
 export interface Facet {
   readonly field: string | null;
   readonly value: string | null;
@@ -72,8 +75,9 @@ export const facetsOf = async (search: RecordSearch): Promise<readonly Facet[]> 
   (await ask<Facet>(search.namespace, 'Facets', selected(search))).items;
 
 /**
- * Looks up one record and its history with consistency `any`, so that the dashboard also works when
- * a partition has no quorum. The result includes its maximum staleness.
+ * Looks up one record and its change history. The queries allow stale reads (consistency `any`), so
+ * that the dashboard also works when a partition has no quorum. The result states how stale the
+ * data may be.
  */
 export async function findRecord(search: RecordSearch): Promise<RecordLookupResult> {
   const { namespace, id } = search;
@@ -83,7 +87,8 @@ export async function findRecord(search: RecordSearch): Promise<RecordLookupResu
     const named = { kind: kind.kind, id, newestFirst: true };
     const reply = await ask<Change>(namespace, 'GetHistory', named, { limit: changesMax });
     const changes = reply.items;
-    // The same id can exist in several namespaces. Deleted records are included.
+    // The same record id can exist in several namespaces. List one record for each namespace that
+    // appears in the change history, even if the record has been deleted.
     const items = [...new Set(changes.map((change) => change.namespace))].map((of) => {
       const newest = changes.find((change) => change.namespace === of);
       return newest?.record ?? { kind: kind.kind, id, namespace: of };

@@ -9,18 +9,21 @@ import { openRecordDialog } from './record-dialog.js';
 interface ActsParts {
   readonly kind: KindDeclaration;
   readonly namespace: string;
-  /** The record to change, or null to offer the commands that create one. */
+  /** The record that the buttons change. If null, the buttons create a new record. */
   readonly record: RecordBody | null;
 }
 
-/** Shows a button for each command that applies to a record, or why the user may not write. */
+/**
+ * Renders a button for each command that can be run on a record. If the user has no write
+ * permission, renders an explanation instead.
+ */
 export function RecordActions({ kind, namespace, record }: ActsParts) {
   const [forms, setForms] = useState<readonly CommandForm[]>([]);
   useEffect(() => {
     let isWanted = true;
     loadCommandForms(kind).then(
       (found) => void (isWanted && setForms(found)),
-      () => undefined, // If loading fails, the record is shown without buttons.
+      () => undefined, // If the commands cannot be loaded, show the record without buttons.
     );
     return () => void (isWanted = false);
   }, [kind]);

@@ -1,4 +1,7 @@
-/** A record search: a lookup if `id` is set, and otherwise an optionally filtered list. */
+/**
+ * A search in the dashboard's records view. If `id` is set, the search looks up that record.
+ * Otherwise it lists the records that match the filters.
+ */
 export interface RecordSearch {
   readonly kind: string;
   /** The namespace to search. An empty string means all namespaces. */
@@ -8,11 +11,16 @@ export interface RecordSearch {
   readonly beginning?: string | undefined;
   /** The field to sort by. A leading minus sign sorts in descending order. */
   readonly order?: string | undefined;
-  /** Filter values, by the parameter names of the kind's list query. */
+  /**
+   * The values to filter records by. Each key is a parameter name of the record kind's list query.
+   */
   readonly where?: Readonly<Record<string, string>>;
 }
 
-/** URL parameters for the id prefix and sort order. They cannot collide with field names. */
+/**
+ * Names of the URL parameters for the id prefix and the sort order. The leading underscore keeps
+ * them distinct from record field names.
+ */
 const [BEGINNING, ORDER] = ['_id', '_order'] as const;
 
 /**

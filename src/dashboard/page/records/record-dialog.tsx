@@ -34,7 +34,8 @@ const DOES = {
 };
 
 /**
- * Opens a form for a command. The command is sent only for the record version that was displayed.
+ * Opens a dialog with a form for a command. The command carries the displayed record version as a
+ * precondition, so it fails if the record has changed in the meantime.
  */
 export function openRecordDialog({ command, verb, fields }: CommandForm, target: Target): void {
   const { kind, record } = target;
@@ -98,7 +99,8 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
       const isBound = Object.keys(expect).length > 0;
       const body = { commandId, data, ...(isBound && { expect }) };
       const reply = await sendCommand(namespace, command, body).catch((error: unknown) => {
-        // A rejection is final for its command id, so the next attempt needs a new id.
+        // The server would answer the same command id with the same rejection, so use a new id for
+        // the next attempt.
         if (error instanceof ApiError && error.status < 500) attempt = { text: '', commandId: '' };
         throw error;
       });
@@ -113,9 +115,15 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
   });
 }
 
-/** Names of the extra form inputs. They cannot collide with record field names. */
+/**
+ * Names of the form inputs that are not record fields. The leading underscore keeps them distinct
+ * from record field names.
+ */
 const [NAMESPACE, OWNED] = ['_namespace', '_owned'] as const;
-/** Verbs that are rejected for an owned record unless the command names the owner. */
+/**
+ * The command types that the server rejects if a client has claimed ownership of the record and the
+ * command does not identify that owner.
+ */
 const GUARDED: ReadonlySet<CommandForm['verb']> = new Set(['merge', 'patch', 'put', 'delete']);
 
 interface InputsParts extends Target {

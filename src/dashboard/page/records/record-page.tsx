@@ -121,7 +121,10 @@ function Facts(record: RecordBody) {
 }
 
 interface Two {
-  /** The earlier change, or undefined if `after` is the record's first change. */
+  /**
+   * The earlier of the two record changes being compared. Undefined if the later change is the
+   * record's first.
+   */
   readonly before: Change | undefined;
   readonly after: Change | undefined;
 }

@@ -10,7 +10,10 @@ interface SearchFormParts {
   readonly kinds: readonly Pick<KindSummary, 'kind'>[];
 }
 
-/** The filter fields of kinds that are listed by their parts (shards, routes). */
+/**
+ * The search filters for shard maps and routing tables, which are listed with one row per shard or
+ * route instead of one row per record.
+ */
 const PARTS: Readonly<Record<string, readonly string[]>> = {
   'shard-map': ['node', 'map'],
   'routing-table': ['backend', 'table'],
@@ -42,7 +45,8 @@ export function SearchForm({ search, kind, kinds }: SearchFormParts) {
   const filters =
     PARTS[kind.kind] ?? filterableFields(kind).map((field) => filterNameOf(kind, field));
   const names = new Set([...kinds.map((each) => each.kind), kind.kind]);
-  // The key resets the form for each search, so that earlier input does not filter the next one.
+  // The `key` prop recreates the form after each search, so that leftover input does not become a
+  // filter of the next search.
   return (
     <form
       key={recordAddress(search)}

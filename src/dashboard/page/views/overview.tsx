@@ -25,7 +25,10 @@ import { CommandTable } from './commands.js';
 
 const recentMax = 6;
 const troublesMax = 8;
-/** The partition map shows partition numbers only if there are at most this many partitions. */
+/**
+ * The overview's grid of partitions labels each partition with its number only if the cluster has
+ * at most this many partitions.
+ */
 const fewMax = 64;
 
 /** The overview of the cluster, with any problems listed first. */
@@ -198,7 +201,10 @@ const NodeTable = createTableComponent<NodeView & { at: number }>(
   ],
 );
 
-/** Lists the nodes that are joining, with a button to accept each one that asks. */
+/**
+ * Lists the nodes that are joining the cluster. Each node that still needs an operator's approval
+ * has a button to accept it.
+ */
 const JoiningNodes = ({ comers }: DashboardState) => (
   <>
     {comers.map(({ node, asks }) => (

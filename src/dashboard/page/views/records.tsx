@@ -59,7 +59,10 @@ interface FoundParts {
   readonly place: readonly string[];
 }
 
-/** Shows the record with the given id. If there is none, lists records with that id prefix. */
+/**
+ * Shows the record with the searched id. If no such record exists, lists the records whose ids
+ * start with the searched text.
+ */
 function Found({ kind, search, place }: FoundParts) {
   const { answer, fault } = useAsyncResult(() => findRecord(search), [place]);
   if (fault !== undefined) return <ErrorBanner>{fault}</ErrorBanner>;

@@ -48,7 +48,10 @@ export class MemoryPartitions {
     return [...this.machines.keys()];
   }
 
-  /** Returns the partition that owns a key. If `isWhole` is true, the whole key is hashed. */
+  /**
+   * Returns the partition that owns a key. If `isWhole` is true, the key is treated as a complete
+   * partition key and hashed as given.
+   */
   partitionOf(key: string, isWhole = true): PartitionId {
     return this.map.ownerOf(isWhole ? getPrefixPartitionKey(key) : getPartitionKey(key));
   }

@@ -132,7 +132,10 @@ export class MemoryQueryHandler {
   }
 }
 
-/** Returns as many items as fit into one reply, but at least one. */
+/**
+ * Returns the leading result items that fit within the page's item and byte limits. The first item
+ * is always included, even if it is too large.
+ */
 function pageOf(rows: readonly ListRow[], limit: number): ListRow['item'][] {
   const items: ListRow['item'][] = [];
   let bytes = 0;

@@ -21,7 +21,9 @@ import type { MemoryPartitions } from './memory-partitions.js';
 type Send = (inbox: string, message: object) => void;
 
 /**
- * Sends the changes that match a filter to an inbox. Each carries the previous change's position.
+ * A server-side watch of the in-memory test cluster. It sends the record changes that match a
+ * filter to a NATS inbox. Each message includes the log position of the previous matching change,
+ * so that the client can detect gaps.
  */
 class MemoryWatch {
   readonly previous = new Map<PartitionId, number>();
@@ -56,8 +58,9 @@ class MemoryWatch {
   }
 
   /**
-   * Sends the changes after the given log indexes. A partition without an index starts at its first
-   * entry if several indexes are given, and at its current entry otherwise.
+   * Sends the past record changes that follow the given log index in each partition. If `indexes`
+   * lists several partitions, an unlisted partition is replayed from its first entry. Otherwise
+   * unlisted partitions are not replayed.
    */
   replay(indexes: ReadonlyMap<PartitionId, number>): void {
     for (const [partition, now] of this.previous) {
@@ -104,7 +107,10 @@ export class MemoryWatchHandler {
     private readonly send: Send,
   ) {}
 
-  /** Handles a request to open or close a watch. Throws the MetadError that a real node would. */
+  /**
+   * Handles a request to open or close a watch. Throws the same MetadError as a real node would for
+   * an invalid request.
+   */
   take([sentTo = '']: readonly string[], data: Uint8Array): object {
     const { state } = this;
     const { value } = readRequestBody(data, LIMITS.requestBytesMax);

@@ -59,7 +59,10 @@ export class OpenApiReader {
 
   constructor(
     private readonly description: OpenApiDescription,
-    /** Returns a new UUID. It is injected because `crypto.randomUUID` requires HTTPS. */
+    /**
+     * Returns a new UUID. The caller supplies this function, because browsers provide
+     * `crypto.randomUUID` only on HTTPS pages.
+     */
     private readonly newId: () => string,
   ) {
     this.calls = Object.entries(description.paths).flatMap(([path, methods]) =>
