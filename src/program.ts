@@ -6,7 +6,7 @@ import { ConfigurationError, type Configuration } from './config/configuration.j
 import { createLogger } from './common/logger.js';
 import { KnownKinds } from './consensus/known-kinds.js';
 import { listProjectionDefinitions } from './projection/projected-kinds.js';
-import { parseSchemaFlags, schemaScript } from './projection/schema/schema-script.js';
+import { parseSchemaFlags, generateSchemaSetupScript } from './projection/schema/schema-script.js';
 import { readPackageVersion } from './cli/version.js';
 import { runNode } from './run-node.js';
 import type { ServeOptions } from './serve.js';
@@ -16,7 +16,7 @@ import { collectSecrets } from './config/masking.js';
 import { gatherSettings } from './config/sources.js';
 import { configurationWarnings } from './config/warnings.js';
 import { formatLogLine } from '@metad/foundation';
-import { createToken, TOKEN_USAGE, TokenUsageError } from './auth/tokens/create-token.js';
+import { createToken, TOKEN_COMMAND_USAGE, TokenUsageError } from './auth/tokens/create-token.js';
 
 const USAGE = `metad — run one node of a metad cluster
 
@@ -39,7 +39,7 @@ export async function main(args: readonly string[], options: ServeOptions): Prom
   if (args[0] === '--version') return printResult(readPackageVersion());
   const [command = 'serve', ...flags] = args[0]?.startsWith('--') ? ['serve', ...args] : args;
   if (command === 'help' || args.includes('--help') || args.includes('-h')) {
-    return printResult(command === 'token' ? TOKEN_USAGE : USAGE);
+    return printResult(command === 'token' ? TOKEN_COMMAND_USAGE : USAGE);
   }
   if (command === 'config') return printConfiguration(flags);
   if (command === 'token') return printToken(flags);
@@ -149,7 +149,10 @@ async function printSchema(
   if (program === null || wanted === null) return 1;
   const { registry, projections } = program;
   return printResult(
-    await schemaScript(listProjectionDefinitions(new KnownKinds(registry), projections), wanted),
+    await generateSchemaSetupScript(
+      listProjectionDefinitions(new KnownKinds(registry), projections),
+      wanted,
+    ),
   );
 }
 
@@ -158,7 +161,7 @@ async function printSchema(
  * entry for the tokens file goes to standard error.
  */
 function printToken([subcommand, ...flags]: readonly string[]): number {
-  if (subcommand !== 'create') return printError(TOKEN_USAGE);
+  if (subcommand !== 'create') return printError(TOKEN_COMMAND_USAGE);
   try {
     const { token, entry } = createToken(flags, Date.now());
     printError(
@@ -167,7 +170,8 @@ function printToken([subcommand, ...flags]: readonly string[]): number {
     printError(entry);
     return printResult(token);
   } catch (error) {
-    if (error instanceof TokenUsageError) return printError(`${error.message}\n\n${TOKEN_USAGE}`);
+    if (error instanceof TokenUsageError)
+      return printError(`${error.message}\n\n${TOKEN_COMMAND_USAGE}`);
     throw error;
   }
 }

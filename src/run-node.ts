@@ -3,15 +3,15 @@ import { NestFactory } from '@nestjs/core';
 import type { NestExpressApplication } from '@nestjs/platform-express';
 import { AuditLog } from './audit/audit-log.js';
 import { DroppedConnectionCounter } from './http/open-connections.js';
-import { restrictToOwner } from './node/private-folder.js';
+import { restrictPermissionsToOwner } from './node/private-folder.js';
 import { DirectoryError, LockedError, UnknownLogFormat } from '@metad/raft';
 import { AppModule } from './app.module.js';
 import { deniedAccessToAuditEvent } from './audit/audit-event-mappers.js';
 import type { AppOptions } from './node/core.module.js';
 import { ReplyCopyInterceptor } from './application/reply-copy.interceptor.js';
-import { LeaderSearchQueue } from './command/leader-search.js';
-import { HttpDrain } from './http/http-drain.js';
-import { HTTP_LIMITS, LimitedExpressAdapter } from './http/http-server.js';
+import { LeaderWaitQueue } from './command/leader-search.js';
+import { HttpConnectionDrainer } from './http/http-drain.js';
+import { HTTP_LIMITS, ConnectionLimitingExpressAdapter } from './http/http-server.js';
 import { explainListenError } from './http/listen-error.js';
 import {
   droppedConnectionMetrics,
@@ -54,7 +54,7 @@ export async function runNode(
   const options = { logger: createNestLogger(logger), abortOnError: false, bodyParser: false };
   const cutOffs = new DroppedConnectionCounter(logger);
   const limits = { ...HTTP_LIMITS, connectionsMax: http.connectionsMax };
-  const adapter = new LimitedExpressAdapter(http.tls, cutOffs, limits);
+  const adapter = new ConnectionLimitingExpressAdapter(http.tls, cutOffs, limits);
   const app = await NestFactory.create<NestExpressApplication>(module, adapter, options).catch(
     (error) => reportStartupError(error, logger),
   );
@@ -62,7 +62,7 @@ export async function runNode(
     await connection.close();
     return 1;
   }
-  const wide = restrictToOwner(configuration.dataDir);
+  const wide = restrictPermissionsToOwner(configuration.dataDir);
   if (wide.closed + wide.open > 0)
     logger.warn(wide, 'the data directory was accessible to other users');
   const { imports, interceptors } = program.extensions;
@@ -73,7 +73,7 @@ export async function runNode(
   app.connectMicroservice({ strategy: strategy.peerTransport });
   app.disable('x-powered-by');
   const audit = app.get(AuditLog);
-  const httpDrain = new HttpDrain(app.getHttpServer(), cutOffs);
+  const httpDrain = new HttpConnectionDrainer(app.getHttpServer(), cutOffs);
   app.use(httpDrain.handle);
   const authenticator = installHttpAuthenticator(app, http, logger, (refused) =>
     audit.record(deniedAccessToAuditEvent(refused)),
@@ -100,7 +100,7 @@ export async function runNode(
   const discovery = app.get(ServiceDiscovery);
   discovery.start();
   const lifecycle = app.get(NodeLifecycle);
-  const searches = app.get(LeaderSearchQueue);
+  const searches = app.get(LeaderWaitQueue);
   for (const part of [strategy, httpDrain]) lifecycle.onFailure(() => part.rejectRequests());
   lifecycle.onFailure(() => searches.stop());
   // HTTP starts last and stops first, because the requests that it has accepted need all other

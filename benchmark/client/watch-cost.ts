@@ -9,17 +9,17 @@ import { TestRequest } from '../../src/transport/testing/test-request.js';
 import type { Logger } from '../../src/common/logger.js';
 import { NamespaceLimiters } from '../../src/limits/namespace-limiters.js';
 import { systemClock } from '@metad/client';
-import { DEFAULT_QUOTA, toRecordBody } from '@metad/state-machine';
+import { DEFAULT_NAMESPACE_QUOTA, toRecordBody } from '@metad/state-machine';
 import { LifecycleHooks } from '../../src/common/lifecycle-hooks.js';
 import { EventFeed } from '../../src/watch/channel/event-feed.js';
 import { WatchHub } from '../../src/watch/channel/watch-hub.js';
-import { InboxDelivery } from '../../src/watch/inbox-delivery.js';
+import { WatchInboxDelivery } from '../../src/watch/inbox-delivery.js';
 import { WatchSessions } from '../../src/watch/session/watch-sessions.js';
 import { WatchConcurrencyLimits } from '../../src/watch/session/watch-concurrency-limits.js';
 import { FakeWatchLog } from '../../src/watch/testing/watched-log.js';
 import { WatchMessages } from '../../src/watch/watch-message.js';
 import { WatchService } from '../../src/watch/watch.service.js';
-import { createUpToDateRefresher } from '../../src/consensus/kinds/testing/applied.js';
+import { createStubKindsRefresher } from '../../src/consensus/kinds/testing/applied.js';
 
 /**
  * Measures the CPU cost of watch delivery in isolation. This process writes a log and runs one
@@ -33,7 +33,7 @@ const perTick = 10;
 const tickMs = 10;
 const watcherProgram = fileURLToPath(new URL('./watcher-process.js', import.meta.url));
 
-const QUOTA = { ...DEFAULT_QUOTA, watches: 4_096 };
+const QUOTA = { ...DEFAULT_NAMESPACE_QUOTA, watches: 4_096 };
 
 /** A test log that serializes records in the same format as a real node. */
 class BenchmarkLog extends FakeWatchLog {
@@ -70,13 +70,13 @@ class Stage {
       systemClock,
       logger,
     );
-    const inboxes = new InboxDelivery(connection, subjects, sessions);
+    const inboxes = new WatchInboxDelivery(connection, subjects, sessions);
     const configuration = { node: 'n1', nats: { inboxPrefix: null } } as Configuration;
     this.service = new WatchService(
       sessions,
       inboxes,
       log,
-      createUpToDateRefresher(),
+      createStubKindsRefresher(),
       systemClock,
       configuration,
       new LifecycleHooks(),

@@ -11,9 +11,9 @@ import {
   type PartitionId,
 } from '@metad/foundation';
 import {
-  directDispatch,
+  directProjectionEventBus,
   OrderedProcessor,
-  openLiveVersions,
+  openLiveProjectionVersions,
   sortAndValidateProjections,
   PgDatabase,
   getProjectionDefinition,
@@ -171,10 +171,10 @@ async function main(): Promise<void> {
       (type) => getProjectionDefinition(new type()) ?? [],
     ),
   );
-  const versions = await openLiveVersions(database, definitions);
+  const versions = await openLiveProjectionVersions(database, definitions);
   const ports = { source: log, database, clock, incarnation: 'cost' };
   const processor = new OrderedProcessor(
-    { eventBus: directDispatch, ...ports, partitions: () => log.partitions },
+    { eventBus: directProjectionEventBus, ...ports, partitions: () => log.partitions },
     versions,
   );
   processor.start();

@@ -9,16 +9,16 @@ import {
   type PartitionId,
 } from '@metad/foundation';
 import {
-  directDispatch,
+  directProjectionEventBus,
   OrderedProcessor,
-  openLiveVersions,
+  openLiveProjectionVersions,
   sortAndValidateProjections,
   JobThrottle,
   PgDatabase,
   getProjectionDefinition,
   ProjectionVersion,
   RebuildRun,
-  createVersion,
+  createProjectionVersion,
   type EntrySource,
   type RebuildSource,
 } from '@metad/projection';
@@ -189,10 +189,14 @@ async function live(
     getProjectionDefinition(new KIND_PROJECTIONS[1]())!,
   ]);
   const ports = { source, database, clock, incarnation, partitions: () => partitions };
-  const versions = await openLiveVersions(database, [definition!]);
-  const processor = new OrderedProcessor({ ...ports, eventBus: directDispatch }, versions, {
-    changesMax: batchRows,
-  });
+  const versions = await openLiveProjectionVersions(database, [definition!]);
+  const processor = new OrderedProcessor(
+    { ...ports, eventBus: directProjectionEventBus },
+    versions,
+    {
+      changesMax: batchRows,
+    },
+  );
   const started = performance.now();
   processor.start();
   for (const partition of partitions) {
@@ -214,7 +218,7 @@ async function rebuild(
   processor: OrderedProcessor,
 ): Promise<Rebuilt> {
   const [{ definition }] = processor.versions as [ProjectionVersion];
-  const made = await database.transaction((s) => createVersion(s, definition, 'log'));
+  const made = await database.transaction((s) => createProjectionVersion(s, definition, 'log'));
   const version = new ProjectionVersion(definition, made);
   const ports = {
     source,
@@ -247,7 +251,7 @@ export async function projectionRate(url: string, records: number): Promise<Figu
   const queries = new PgDatabase({ ...options, applicationName: 'metad queries' });
   const perPartition = Math.ceil(records / partitionCount);
   const source = new AssignmentLog(perPartition);
-  await openLiveVersions(database, [getProjectionDefinition(new KIND_PROJECTIONS[1]())!]);
+  await openLiveProjectionVersions(database, [getProjectionDefinition(new KIND_PROJECTIONS[1]())!]);
   const perSecond = (rows: number, ms: number): number => Math.round((rows / ms) * 1_000);
   try {
     const bareMs = await bareLoop(database, placedRecords(perPartition));

@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { NatsRequester, readReply } from '@metad/client';
 import {
-  RESERVED_PREFIX_MESSAGE,
+  RESERVED_IDENTITY_PREFIX_MESSAGE,
   invalidField,
   hasReservedIdentityPrefix,
   MetadError,
@@ -38,7 +38,7 @@ export class AdminRequestHandler {
     const { value, body } = request.read();
     const actor = request.header(ACTOR_HEADER) || null;
     if (actor !== null && hasReservedIdentityPrefix(actor))
-      throw invalidField(ACTOR_HEADER, RESERVED_PREFIX_MESSAGE);
+      throw invalidField(ACTOR_HEADER, RESERVED_IDENTITY_PREFIX_MESSAGE);
     const caller = { via, actor, provedBy: request.provedBy };
     if (node !== ANY && node !== this.node) return this.forward(node, noun, verb, body, caller);
     return this.kinds.withRefresh(() => this.router.execute(noun, verb, value, caller));

@@ -14,7 +14,7 @@ import { LogOperations } from './log/log.operations.js';
 import { MemberAdministration } from './members/member-administration.js';
 import { MemberOperations } from './members/member.operations.js';
 import { NodeOperations } from './node.operations.js';
-import { PartitionTransfer } from './partition-transfer.js';
+import { PartitionLeadershipTransfer } from './partition-transfer.js';
 import { PartitionOperations } from './partition.operations.js';
 import { DeadLetterOperations } from './projections/dead-letter.operations.js';
 import { JobOperations } from './projections/job.operations.js';
@@ -33,7 +33,7 @@ import { SystemPartitionLeader } from './system-leader.js';
     AdminOperationExplorer,
     KindAdministration,
     MemberAdministration,
-    PartitionTransfer,
+    PartitionLeadershipTransfer,
     SystemPartitionLeader,
     LogOperations,
     LogLevelOperations,

@@ -1,6 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import {
-  invalidArgument,
+  invalidArgumentError,
   invalidField,
   MetadError,
   unknownNameError,
@@ -10,7 +10,7 @@ import { delay, type Clock } from '@metad/foundation';
 import { decideKindCommand, type KindCommand } from '@metad/state-machine';
 import type { CompiledKinds } from '@metad/kinds/custom';
 import { diffDeclarations, type DynamicKind } from '@metad/kinds/rules';
-import { CLOCK, PROGRAM_KINDS } from '../common/tokens.js';
+import { CLOCK, COMPILED_KINDS_TOKEN } from '../common/tokens.js';
 import { Consensus } from '../consensus/consensus.js';
 import { PeerAdminClient } from '../consensus/membership/peer-admin.js';
 import { KindChangeCoordinator } from '../consensus/kinds/kind-changes.js';
@@ -57,7 +57,7 @@ export class KindAdministration {
   constructor(
     private readonly consensus: Consensus,
     private readonly kinds: KnownKinds,
-    @Inject(PROGRAM_KINDS) private readonly application: Pick<CompiledKinds, 'projections'>,
+    @Inject(COMPILED_KINDS_TOKEN) private readonly application: Pick<CompiledKinds, 'projections'>,
     private readonly changes: KindChangeCoordinator,
     private readonly directory: PartitionDirectory,
     private readonly peers: PeerAdminClient,
@@ -243,7 +243,7 @@ const statusOf = (applied: DynamicKind | null): object => ({
 function inRequest(error: unknown): unknown {
   const faults = error instanceof MetadError ? error.details['faults'] : undefined;
   if (faults === undefined) return error;
-  return invalidArgument(
+  return invalidArgumentError(
     (faults as FieldError[]).map(({ field, reason }) => ({
       field: field === '' ? 'written' : `written.${field}`,
       reason,

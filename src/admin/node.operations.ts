@@ -5,7 +5,7 @@ import type { JoinHandshake } from '@metad/raft';
 import { LocalNodeInfo } from '../common/local-node-info.js';
 import { CLOCK } from '../common/tokens.js';
 import { FeatureLevelRaiser } from '../consensus/membership/feature-level-raiser.js';
-import { RulesAgreement } from '../consensus/membership/rules-agreement.js';
+import { RulesFingerprintVerifier } from '../consensus/membership/rules-agreement.js';
 import { Membership } from '../consensus/membership/membership.js';
 import { PeerHandshake } from '../consensus/membership/peer-handshake.js';
 import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from './admin-operation.js';
@@ -34,7 +34,7 @@ export class NodeOperations {
     private readonly levels: FeatureLevelRaiser,
     private readonly handshake: PeerHandshake,
     private readonly membership: Membership,
-    private readonly agreement: RulesAgreement,
+    private readonly agreement: RulesFingerprintVerifier,
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 

@@ -3,7 +3,7 @@ import { NatsRequester, readReply } from '@metad/client';
 import { invalidField, MetadError, type Subjects } from '@metad/contract';
 import { nodeName, partitionId, type NodeName } from '@metad/foundation';
 import { NoLeaderError, type RaftNode } from '@metad/raft';
-import { LeaderSearchQueue } from '../command/leader-search.js';
+import { LeaderWaitQueue } from '../command/leader-search.js';
 import { SUBJECTS } from '../common/tokens.js';
 import { RAFT_NODE } from '../consensus/opened-raft.js';
 import { proposalDroppedError } from '../consensus/proposal-outcome.js';
@@ -22,12 +22,12 @@ const forwardMs = 10_000;
  * forwards the request to the leader that it knows.
  */
 @Injectable()
-export class PartitionTransfer {
+export class PartitionLeadershipTransfer {
   constructor(
     @Inject(RAFT_NODE) private readonly node: RaftNode,
     private readonly requester: NatsRequester,
     @Inject(SUBJECTS) private readonly subjects: Subjects,
-    private readonly searches: LeaderSearchQueue,
+    private readonly searches: LeaderWaitQueue,
   ) {}
 
   /**

@@ -3,20 +3,22 @@ import { z } from 'zod';
 import { MetadError } from '@metad/contract';
 import { partitionId, type PartitionId } from '@metad/foundation';
 import type { PartitionStatus, RaftNode } from '@metad/raft';
-import { comparedPartitionsMax } from '../consensus/comparison/replica-divergence-detector.js';
+import { maxPartitionsPerDigestRequest } from '../consensus/comparison/replica-divergence-detector.js';
 import { RAFT_NODE } from '../consensus/opened-raft.js';
 import { PartitionStateMachines } from '../consensus/partition-machines.js';
 import { ChangeOperation, ReadOperation } from './admin-operation.js';
 import { MemberAdministration } from './members/member-administration.js';
-import { PartitionTransfer } from './partition-transfer.js';
-import { partition, voters } from './schemas.js';
+import { PartitionLeadershipTransfer } from './partition-transfer.js';
+import { partitionNumberSchema, pinnedVotersSchema } from './schemas.js';
 
-const replicasBody = z.strictObject({ partition });
-const pinBody = z.strictObject({ partition, voters });
-const describeBody = z.strictObject({ partition: partition.optional() });
-const marksBody = z.strictObject({ partitions: z.array(partition).max(comparedPartitionsMax) });
+const replicasBody = z.strictObject({ partition: partitionNumberSchema });
+const pinBody = z.strictObject({ partition: partitionNumberSchema, voters: pinnedVotersSchema });
+const describeBody = z.strictObject({ partition: partitionNumberSchema.optional() });
+const marksBody = z.strictObject({
+  partitions: z.array(partitionNumberSchema).max(maxPartitionsPerDigestRequest),
+});
 const transferBody = z.strictObject({
-  partition,
+  partition: partitionNumberSchema,
   to: z.string().min(1).max(64),
   forwarded: z.boolean().optional(),
 });
@@ -28,7 +30,7 @@ export class PartitionOperations {
     @Inject(RAFT_NODE) private readonly node: RaftNode,
     private readonly machines: PartitionStateMachines,
     private readonly members: MemberAdministration,
-    private readonly transfers: PartitionTransfer,
+    private readonly transfers: PartitionLeadershipTransfer,
   ) {}
 
   @ReadOperation('partition.replicas', replicasBody)

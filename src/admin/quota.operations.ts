@@ -2,7 +2,7 @@ import { Injectable } from '@nestjs/common';
 import { MetadError, INVALID_NAME_MESSAGE, NAME_PATTERN } from '@metad/contract';
 import {
   decideSystemCommand,
-  DEFAULT_QUOTA,
+  DEFAULT_NAMESPACE_QUOTA,
   EVERY_NAMESPACE,
   sumNamespaceUsage,
   type NamespaceQuota,
@@ -23,7 +23,7 @@ const changeMs = 5_000;
 const listedMax = 2_000;
 const limitMax = 1_000_000_000_000;
 
-const limit = z.enum(Object.keys(DEFAULT_QUOTA) as (keyof NamespaceQuota)[]);
+const limit = z.enum(Object.keys(DEFAULT_NAMESPACE_QUOTA) as (keyof NamespaceQuota)[]);
 const setBody = z.strictObject({
   namespace: z
     .string()

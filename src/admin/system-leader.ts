@@ -1,5 +1,5 @@
 import { Injectable } from '@nestjs/common';
-import { LeaderSearchQueue } from '../command/leader-search.js';
+import { LeaderWaitQueue } from '../command/leader-search.js';
 import { Consensus } from '../consensus/consensus.js';
 import { PeerAdminClient } from '../consensus/membership/peer-admin.js';
 import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
@@ -19,7 +19,7 @@ export class SystemPartitionLeader {
   constructor(
     private readonly consensus: Consensus,
     private readonly peers: PeerAdminClient,
-    private readonly searches: LeaderSearchQueue,
+    private readonly searches: LeaderWaitQueue,
   ) {}
 
   /**

@@ -7,7 +7,7 @@ import { EventCursorEntity } from './event-cursor.entity.js';
  * event handlers. It is kept out of the migrations so that clusters without event handlers need no
  * schema upgrade.
  */
-export const CREATE_EVENT_CURSOR = `CREATE TABLE IF NOT EXISTS _event_cursor (
+export const CREATE_EVENT_CURSOR_TABLE_SQL = `CREATE TABLE IF NOT EXISTS _event_cursor (
   incarnation text,
   partition integer,
   index bigint NOT NULL,
@@ -37,7 +37,7 @@ export class EventCursors {
     incarnation: string,
     node: string,
   ): Promise<EventCursors> {
-    await database.run({ text: CREATE_EVENT_CURSOR });
+    await database.run({ text: CREATE_EVENT_CURSOR_TABLE_SQL });
     return new EventCursors(await repositoryOf(database, EventCursorEntity), incarnation, node);
   }
 

@@ -19,7 +19,7 @@ import { describeFailure } from '@metad/projection';
 import type { Logger } from '../common/logger.js';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
-import { OpenedRaft } from '../consensus/opened-raft.js';
+import { RaftNodeResources } from '../consensus/opened-raft.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { ApplicationEventHandlers } from '../events/application-handlers.js';
 import { PositionCompacted } from '../events/event-source.js';
@@ -52,7 +52,7 @@ export class EventDelivery implements OnApplicationBootstrap {
     private readonly handlers: ApplicationEventHandlers,
     private readonly source: LiveEventSource,
     private readonly directory: PartitionDirectory,
-    private readonly raft: OpenedRaft,
+    private readonly raft: RaftNodeResources,
     private readonly hooks: LifecycleHooks,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
     @Inject(CLOCK) private readonly clock: Clock,

@@ -1,5 +1,5 @@
 import type { AuditKind, StoredAuditEvent } from './audit-event.js';
-import { hashAuditEvent, parseTrimMarker, type AuditChainLink } from './audit-chain.js';
+import { hashAuditEvent, parseAuditTrimMarker, type AuditChainLink } from './audit-chain.js';
 
 export interface AuditChainVerification {
   readonly kind: AuditKind;
@@ -56,7 +56,7 @@ export class AuditChainVerifier {
     this.bare = null;
     const { above } = this;
     if (above !== null) this.compare(above, { place, hash });
-    const last = parseTrimMarker(row);
+    const last = parseAuditTrimMarker(row);
     if (last !== null) this.gone.set(last.place, last.hash);
     this.newest ??= { place, hash };
     this.above = { ...row, place, hash };

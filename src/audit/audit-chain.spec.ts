@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
-import { AuditChain, createTrimMarker } from './audit-chain.js';
+import { AuditChain, createAuditTrimMarker } from './audit-chain.js';
 import type { AuditEvent, StoredAuditEvent } from './audit-event.js';
 import { AuditChainVerifier } from './audit-chain-verifier.js';
 
@@ -102,7 +102,11 @@ describe('an audit hash chain', () => {
     const chain = new AuditChain('n1', []);
     const kept = rowsOf([event('a'), event('b'), event('c')], chain);
     const [, last] = kept as [StoredAuditEvent, StoredAuditEvent];
-    const note = createTrimMarker('command', { place: last.place ?? 0, hash: last.hash ?? '' }, 5);
+    const note = createAuditTrimMarker(
+      'command',
+      { place: last.place ?? 0, hash: last.hash ?? '' },
+      5,
+    );
     const rows = [...kept.slice(2), ...rowsOf([note, event('d')], chain)];
     expect(verdictOf(rows)).toMatchObject({ rows: 3, place: 5, fault: null });
     expect(faultIn(rows.slice(1))).toBe('1 row(s) removed before row 11 (place 4)');

@@ -59,7 +59,7 @@ const TRIMMED = 'audit.trim';
  * Creates the audit event that records a deletion of old audit rows (a trim). It holds the sequence
  * number and hash of the newest deleted row, so that the remaining chain can be verified.
  */
-export const createTrimMarker = (
+export const createAuditTrimMarker = (
   kind: AuditKind,
   { place, hash }: AuditChainLink,
   at: number,
@@ -81,7 +81,11 @@ export const createTrimMarker = (
  * newest deleted row. Otherwise returns null. A client cannot forge such an event, because a client
  * request with that action name would be recorded with an error code.
  */
-export function parseTrimMarker({ action, outcome, details }: AuditEvent): AuditChainLink | null {
+export function parseAuditTrimMarker({
+  action,
+  outcome,
+  details,
+}: AuditEvent): AuditChainLink | null {
   if (action !== TRIMMED || outcome !== 'done') return null;
   return { place: Number(details['place']), hash: String(details['hash']) };
 }

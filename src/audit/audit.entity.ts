@@ -1,10 +1,10 @@
-import { bigintToNumberTransformer, createReadTransformer } from '@metad/projection';
+import { bigintToNumberTransformer, createColumnReadTransformer } from '@metad/projection';
 import { Column } from 'typeorm/decorator/columns/Column.js';
 import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
 import { Entity } from 'typeorm/decorator/entity/Entity.js';
 import type { AuditEvent, AuditKind, StoredAuditEvent } from './audit-event.js';
 
-const asEpochMs = createReadTransformer((time: Date) => time.getTime());
+const asEpochMs = createColumnReadTransformer((time: Date) => time.getTime());
 
 /** A row of the audit log. `StoredAuditEvent` describes the fields. */
 @Entity('audit')

@@ -1,6 +1,6 @@
 import { appendFile, mkdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { AuditChain, createTrimMarker, type AuditChainLink } from './audit-chain.js';
+import { AuditChain, createAuditTrimMarker, type AuditChainLink } from './audit-chain.js';
 import { AUDIT_KINDS, type AuditEvent, type AuditKind } from './audit-event.js';
 import type { StoredAuditEvent } from './audit-event.js';
 import type { AuditQuery, AuditStore } from './audit-store.js';
@@ -78,7 +78,7 @@ export class FileAuditStore implements AuditStore {
     const oldest = this.filesMax - 1;
     const { ends } = await endsOf(this.newestFirst(oldest));
     const notes = await this.write(
-      [...ends].map(([kind, last]) => createTrimMarker(kind, last, at)),
+      [...ends].map(([kind, last]) => createAuditTrimMarker(kind, last, at)),
     );
     await rm(this.name(oldest), { force: true });
     for (let number = oldest - 1; number >= 0; number -= 1) {

@@ -4,7 +4,7 @@ import { IsNull } from 'typeorm/find-options/operator/IsNull.js';
 import { LessThan } from 'typeorm/find-options/operator/LessThan.js';
 import { LessThanOrEqual } from 'typeorm/find-options/operator/LessThanOrEqual.js';
 import { Not } from 'typeorm/find-options/operator/Not.js';
-import { AuditChain, createTrimMarker, type AuditChainLink } from './audit-chain.js';
+import { AuditChain, createAuditTrimMarker, type AuditChainLink } from './audit-chain.js';
 import { AUDIT_KINDS } from './audit-event.js';
 import type { AuditEvent, AuditKind, StoredAuditEvent } from './audit-event.js';
 import { Unstorable, type AuditQuery, type AuditStore } from './audit-store.js';
@@ -167,7 +167,7 @@ export class SqlAuditStore implements AuditStore {
       if (!cut) continue;
       const last = await this.lastLink(session, kind, cut.id);
       const { affected } = await audit.delete({ ...where, id: LessThanOrEqual(cut.id) });
-      if (last && affected) markers.push(createTrimMarker(kind, last, at));
+      if (last && affected) markers.push(createAuditTrimMarker(kind, last, at));
     }
     return markers.length === 0 ? [] : this.insert(session, markers);
   }

@@ -1,5 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
-import { BackupFault, openManifest, sealManifest, type BackupManifest } from './manifest.js';
+import {
+  BackupFault,
+  verifyAndParseManifest,
+  serializeManifestWithChecksum,
+  type BackupManifest,
+} from './manifest.js';
 
 const at = '2026-12-22T12:00:00.000Z';
 const manifest: BackupManifest = {
@@ -16,20 +21,24 @@ const manifest: BackupManifest = {
 
 describe('the manifest of a backup', () => {
   it('survives a round trip', () => {
-    expect(openManifest(sealManifest(manifest))).toEqual(manifest);
-    expect(openManifest(sealManifest(manifest, 'secret'), 'secret')).toEqual(manifest);
+    expect(verifyAndParseManifest(serializeManifestWithChecksum(manifest))).toEqual(manifest);
+    expect(
+      verifyAndParseManifest(serializeManifestWithChecksum(manifest, 'secret'), 'secret'),
+    ).toEqual(manifest);
   });
 
   it.each([
-    ['a changed byte', sealManifest(manifest).replace('"last":7', '"last":8')],
-    ['a lost end', sealManifest(manifest).slice(0, -9)],
+    ['a changed byte', serializeManifestWithChecksum(manifest).replace('"last":7', '"last":8')],
+    ['a lost end', serializeManifestWithChecksum(manifest).slice(0, -9)],
     ['nothing', ''],
-    ['a format of the future', sealManifest({ ...manifest, format: 2 as 1 })],
+    ['a format of the future', serializeManifestWithChecksum({ ...manifest, format: 2 as 1 })],
   ])('is rejected with %s', (_what, text) => {
-    expect(() => openManifest(text)).toThrow(BackupFault);
+    expect(() => verifyAndParseManifest(text)).toThrow(BackupFault);
   });
 
   it('is rejected if it was sealed without the secret', () => {
-    expect(() => openManifest(sealManifest(manifest), 'secret')).toThrow(/another secret/);
+    expect(() => verifyAndParseManifest(serializeManifestWithChecksum(manifest), 'secret')).toThrow(
+      /another secret/,
+    );
   });
 });

@@ -85,7 +85,7 @@ export function restorableTimeRange({ partitions }: Pick<BackupManifest, 'partit
  * checksum is an HMAC, which prevents forgery. Without a secret, it is a plain SHA-256 hash, which
  * only detects corruption.
  */
-export function sealManifest(manifest: BackupManifest, secret = ''): string {
+export function serializeManifestWithChecksum(manifest: BackupManifest, secret = ''): string {
   const text = JSON.stringify(manifest);
   return `${text}\n${sealOf(text, secret)}\n`;
 }
@@ -94,7 +94,7 @@ export function sealManifest(manifest: BackupManifest, secret = ''): string {
  * Verifies the checksum or HMAC of a backup manifest and parses the manifest. Throws `BackupFault`
  * if either step fails.
  */
-export function openManifest(sealed: string, secret = ''): BackupManifest {
+export function verifyAndParseManifest(sealed: string, secret = ''): BackupManifest {
   const [text = '', seal = ''] = sealed.split('\n');
   const wanted = Buffer.from(sealOf(text, secret));
   const given = Buffer.from(seal);

@@ -1,7 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { selectSnapshotsToKeep } from './create/kept-snapshots.js';
-import { selectFilesToMerge, longestSpanAfter, type BackupArchiveFile } from './span.js';
+import {
+  selectArchiveFilesToMerge,
+  longestContiguousLogSpanAfter,
+  type BackupArchiveFile,
+} from './span.js';
 
 const fileOf = (first: number, last: number, bytes = 1): BackupArchiveFile => ({
   path: `archive/${first}-${last}`,
@@ -19,7 +23,7 @@ describe('a span', () => {
     const property = fc.property(given, ([files, after]) => {
       const covers = (some: readonly BackupArchiveFile[], index: number): boolean =>
         some.some(({ first, last }) => first <= index && index <= last);
-      const { last, files: taken } = longestSpanAfter(files, after);
+      const { last, files: taken } = longestContiguousLogSpanAfter(files, after);
       let expected = after;
       while (covers(files, expected + 1)) expected += 1;
       expect(last).toBe(expected);
@@ -35,7 +39,7 @@ describe('a span', () => {
     let written = 0;
     for (let index = 1; index <= 5_000; index += 1) {
       files = [...files, fileOf(index, index, 1_000)];
-      const joined = selectFilesToMerge({ files });
+      const joined = selectArchiveFilesToMerge({ files });
       if (joined.length === 0) continue;
       const bytes = joined.reduce((sum, file) => sum + file.bytes, 0);
       written += bytes;

@@ -26,7 +26,7 @@ export interface ContiguousLogSpan {
  * Returns the longest gap-free range of log entries after index `after` that the archive files
  * cover, using as few files as possible.
  */
-export function longestSpanAfter(
+export function longestContiguousLogSpanAfter(
   files: readonly BackupArchiveFile[],
   after: number,
 ): ContiguousLogSpan {
@@ -49,11 +49,13 @@ export function longestSpanAfter(
  * Returns the gap-free range of log entries that follows each possible starting point of a restore:
  * the beginning of the log and each snapshot. The ranges are sorted by starting point.
  */
-export const findRestorableSpans = (
+export const findRestorableLogSpans = (
   files: readonly BackupArchiveFile[],
   snapshots: readonly number[],
 ): ContiguousLogSpan[] =>
-  [0, ...snapshots].sort((a, b) => a - b).map((after) => longestSpanAfter(files, after));
+  [0, ...snapshots]
+    .sort((a, b) => a - b)
+    .map((after) => longestContiguousLogSpanAfter(files, after));
 
 /** The newest small archive files of a backup are merged only when there are at least this many. */
 const joinedMin = 8;
@@ -66,7 +68,7 @@ export const archiveFileBytesMax = 64 * 1024 * 1024;
  * together. Each entry is therefore rewritten only a few times, and frequent backups do not
  * accumulate small files.
  */
-export function selectFilesToMerge({
+export function selectArchiveFilesToMerge({
   files,
 }: Pick<ContiguousLogSpan, 'files'>): readonly BackupArchiveFile[] {
   let bytes = 0;

@@ -6,7 +6,7 @@ import type { LogTime } from '@metad/foundation';
 import type { CompiledKinds } from '@metad/kinds/custom';
 import { DirectoryError, toDirectoryError, LockedError } from '@metad/raft';
 import { UnknownFlagError } from '../config/command-line.js';
-import { nonEmptyVariable, readNodeLocation } from '../config/configuration.js';
+import { readNonEmptyEnvVariable, readNodeLocation } from '../config/configuration.js';
 import { gatherSettings } from '../config/sources.js';
 import { systemClock } from '@metad/client';
 import { ProgressBar } from './metactl/output/progress.js';
@@ -48,7 +48,7 @@ export function parseRestoreArgs(args: readonly string[], process: NodeJS.Proces
     directory: dataDir,
     node,
     expected: members.filter((member) => member !== node),
-    cluster: nonEmptyVariable(environment, 'METAD_CLUSTER') ?? null,
+    cluster: readNonEmptyEnvVariable(environment, 'METAD_CLUSTER') ?? null,
   };
 }
 

@@ -1,9 +1,9 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { checkQuota, checkCommandWorkLimit, MemoryShareGuard } from '@metad/state-machine';
+import { checkQuota, checkCommandWorkLimit, NamespaceMemoryLimiter } from '@metad/state-machine';
 import type { Clock } from '@metad/foundation';
 import { MemoryGauge } from '../limits/memory/memory-gauge.js';
 import { CLOCK } from '../common/tokens.js';
-import { OpenedRaft } from '../consensus/opened-raft.js';
+import { RaftNodeResources } from '../consensus/opened-raft.js';
 import { createEntryStamp } from '../consensus/entry-stamp.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { PartitionStateMachines } from '../consensus/partition-machines.js';
@@ -18,7 +18,7 @@ export class CommandAdmission {
     private readonly directory: PartitionDirectory,
     private readonly machines: PartitionStateMachines,
     @Inject(CLOCK) private readonly clock: Clock,
-    private readonly raft: OpenedRaft,
+    private readonly raft: RaftNodeResources,
     private readonly memory: MemoryGauge,
     private readonly quotas: Quotas,
   ) {}
@@ -56,7 +56,7 @@ export class CommandAdmission {
     };
   }
 
-  private readonly room = new MemoryShareGuard(() =>
+  private readonly room = new NamespaceMemoryLimiter(() =>
     this.machines.partitions().map((id) => this.machines.user(id).records),
   );
 }

@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { isDefiniteRejection, readReply, NatsRequester, type RequestOutcome } from '@metad/client';
 import { MetadError, type Subjects } from '@metad/contract';
-import { AUTHENTICATED_COMMAND_LEVEL } from '@metad/state-machine';
+import { AUTHENTICATED_COMMAND_FEATURE_LEVEL } from '@metad/state-machine';
 import type { Clock, PartitionId } from '@metad/foundation';
 import { CLOCK, SUBJECTS } from '../common/tokens.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
@@ -45,7 +45,8 @@ export class CommandForwarder {
     // Pass the caller's identity only at a sufficient feature level. A leader on an older release
     // does not subscribe to the subject that carries the identity.
     const passesCaller =
-      provedBy !== null && this.directory.cluster().featureLevel >= AUTHENTICATED_COMMAND_LEVEL;
+      provedBy !== null &&
+      this.directory.cluster().featureLevel >= AUTHENTICATED_COMMAND_FEATURE_LEVEL;
     const toLeader = passesCaller ? provedCommand(partition, provedBy) : leaderCommand(partition);
     const subject = kind === 'command' ? toLeader : leaderQuery(partition);
     return this.sendToLeader(partition, subject, withNames(body, names), kind === 'command');

@@ -7,8 +7,8 @@ import {
   encodeEntry,
   toCommandReply,
   type ApplyResult,
-  type EntryStamp,
-  type PositionScope,
+  type LogEntryHeaderFields,
+  type LogPositionContext,
 } from '@metad/state-machine';
 import { CLOCK } from '../common/tokens.js';
 import { Consensus } from '../consensus/consensus.js';
@@ -19,7 +19,7 @@ import { PartitionStateMachines } from '../consensus/partition-machines.js';
 import { CommandAdmission } from './admission.js';
 import type { RoutedCommand } from './command-router.js';
 import type { CommandSubmission } from './command-submission.js';
-import { RenewalBatcher } from './renewal-batcher.js';
+import { LeaseRenewalBatcher } from './renewal-batcher.js';
 
 const dryRunBarrierMs = 2_000;
 const RENEWALS = 'RenewInstances';
@@ -80,7 +80,7 @@ export class CommandProposer {
    * Returns the cluster's incarnation id and the command's partition. Together with a log index,
    * they form the position token in the command's reply.
    */
-  scopeOf({ partition }: RoutedCommand): PositionScope {
+  scopeOf({ partition }: RoutedCommand): LogPositionContext {
     return { incarnation: this.directory.cluster().incarnation, partition };
   }
 
@@ -117,7 +117,7 @@ export class CommandProposer {
     throw invalidField('deadline', reason);
   }
 
-  private readonly renewals = new RenewalBatcher((partition, requests) => {
+  private readonly renewals = new LeaseRenewalBatcher((partition, requests) => {
     const payload = {
       command: RENEWALS,
       requests: requests.map(({ namespace, body }) => ({ namespace, body })),
@@ -126,7 +126,7 @@ export class CommandProposer {
     return this.consensus.propose<readonly ApplyResult[]>(partition, entry);
   });
 
-  private stamp(): EntryStamp {
+  private stamp(): LogEntryHeaderFields {
     return createEntryStamp(this.clock, this.directory.cluster().featureLevel);
   }
 }

@@ -1,7 +1,7 @@
 import { Injectable } from '@nestjs/common';
 import { MetadError, type CommandRequest } from '@metad/contract';
 import type { SetRecordRequest } from '@metad/contract/requests';
-import { SET_RECORD_LEVEL } from '@metad/state-machine';
+import { SET_RECORD_FEATURE_LEVEL } from '@metad/state-machine';
 import { partitionId, type PartitionId } from '@metad/foundation';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
@@ -9,9 +9,9 @@ import { partitionMovedError } from '../consensus/proposal-outcome.js';
 import {
   checkCommand,
   checkSetRecord,
-  SET_RECORD,
+  SET_RECORD_COMMAND_NAME,
   type CheckedCommand,
-  type Routing,
+  type PartitionRouting,
 } from '@metad/kinds/rules';
 
 /** A validated command, together with the partition that owns its key. */
@@ -56,16 +56,16 @@ export class CommandRouter {
    */
   routeSetting({ namespace, ...request }: SetRecordRequest): RoutedCommand {
     const { featureLevel } = this.directory.cluster();
-    if (featureLevel < SET_RECORD_LEVEL) {
+    if (featureLevel < SET_RECORD_FEATURE_LEVEL) {
       const message =
-        `setting a record requires feature level ${SET_RECORD_LEVEL}, but the cluster is at level ` +
+        `setting a record requires feature level ${SET_RECORD_FEATURE_LEVEL}, but the cluster is at level ` +
         `${featureLevel}; raise it with: metactl cluster level --raise`;
       throw new MetadError('RULE_VIOLATED', message, { rule: 'feature-level', featureLevel });
     }
     const { registry } = this.kinds.now;
     const checked = checkSetRecord(registry, namespace, request, this.partitionOf);
     const partition = partitionId(checked.partition);
-    return { namespace, command: SET_RECORD, request, partition, checked };
+    return { namespace, command: SET_RECORD_COMMAND_NAME, request, partition, checked };
   }
 
   /**
@@ -77,6 +77,6 @@ export class CommandRouter {
     throw partitionMovedError(owner, this.directory.map().generation);
   }
 
-  private readonly partitionOf = ({ key, prefix }: Routing): number =>
+  private readonly partitionOf = ({ key, prefix }: PartitionRouting): number =>
     this.directory.partitionOf(key, prefix);
 }

@@ -2,7 +2,7 @@ import { requireValidName, type CommandRequest } from '@metad/contract';
 import {
   resolveRequestName,
   resolveRequestNamespace,
-  parseEnvelope,
+  parseCommandEnvelope,
   type RequestBody,
 } from '@metad/contract/requests';
 import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
@@ -53,7 +53,7 @@ export class CommandSubmission {
     const { namespace, command } = this.body.value;
     this.namespace = resolveRequestNamespace(isAtLeader ? null : this.namespace, namespace);
     this.command = resolveRequestName('command', isAtLeader ? null : this.command, command);
-    parseEnvelope(this.body.value);
+    parseCommandEnvelope(this.body.value);
   }
 
   /** The command's parsed and validated request body. Call `read` first. */

@@ -5,7 +5,7 @@ import { CommandProposer } from './command-proposer.js';
 import { CommandRejections } from './command-rejections.js';
 import { CommandRouter } from './command-router.js';
 import { CommandController } from './command.controller.js';
-import { LeaderSearchQueue } from './leader-search.js';
+import { LeaderWaitQueue } from './leader-search.js';
 import { SetRecordService } from './set-record.service.js';
 import { RecentRejections } from './recent-rejections.js';
 import { SubmitCommandHandler } from './submit-command.handler.js';
@@ -19,7 +19,7 @@ import { SubmitCommandHandler } from './submit-command.handler.js';
     CommandForwarder,
     CommandProposer,
     CommandAdmission,
-    LeaderSearchQueue,
+    LeaderWaitQueue,
     SetRecordService,
     CommandRejections,
     RecentRejections,
@@ -27,7 +27,7 @@ import { SubmitCommandHandler } from './submit-command.handler.js';
   exports: [
     SetRecordService,
     CommandForwarder,
-    LeaderSearchQueue,
+    LeaderWaitQueue,
     CommandRejections,
     RecentRejections,
   ],

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadError, type ErrorCode } from '@metad/contract';
 import { ManualClock } from '../../libs/client/src/testing/index.js';
-import { LeaderSearchQueue, leaderSearchMsMax } from './leader-search.js';
+import { LeaderWaitQueue, leaderSearchTimeoutMs } from './leader-search.js';
 
 let clock: ManualClock;
-let searches: LeaderSearchQueue;
+let searches: LeaderWaitQueue;
 let attempts: number;
 /** The error that every attempt throws, or null once there is a leader. */
 let refusal: MetadError | null;
@@ -13,7 +13,7 @@ const refusalOf = (code: ErrorCode) => new MetadError(code, 'not here', { partit
 
 beforeEach(() => {
   clock = new ManualClock();
-  searches = new LeaderSearchQueue(clock);
+  searches = new LeaderWaitQueue(clock);
   attempts = 0;
   refusal = refusalOf('NO_LEADER');
 });
@@ -52,7 +52,7 @@ describe('a request without a leader', () => {
   it('fails when its time is up, and never with NOT_LEADER', async () => {
     refusal = refusalOf('NOT_LEADER');
     const request = follow(searches.withRetries(attempt));
-    await clock.advance(leaderSearchMsMax - 1);
+    await clock.advance(leaderSearchTimeoutMs - 1);
     expect(request.answer).toBe('waiting');
     await clock.advance(50);
     expect(request.answer).toMatch(/^NO_LEADER 20[0-4]\d$/);

@@ -4,7 +4,7 @@ import type { Clock } from '@metad/foundation';
 import { CLOCK } from '../common/tokens.js';
 
 /** Maximum time that a request waits for a partition leader, over all its attempts. */
-export const leaderSearchMsMax = 2_000;
+export const leaderSearchTimeoutMs = 2_000;
 /**
  * Maximum number of requests on this node that may wait for a partition leader. Further requests
  * are rejected at once. The limit is several times a namespace's quota of in-flight commands, so
@@ -26,14 +26,14 @@ export const isNoLeaderError = (error: unknown): error is MetadError =>
 
 /**
  * Hides leader changes from clients by retrying requests that found no leader, for at most
- * `leaderSearchMsMax`. Only one waiting request per partition is retried at a time. When it gets a reply,
+ * 2 seconds. Only one waiting request per partition is retried at a time. When it gets a reply,
  * the others are retried too.
  *
  * Only the node that received a request from the client retries it. A request to a leader's subject
  * is rejected at once, because its sender does the retrying.
  */
 @Injectable()
-export class LeaderSearchQueue {
+export class LeaderWaitQueue {
   /** Waiting requests by partition. The request whose last attempt is oldest comes first. */
   private readonly waiting = new Map<number, Set<LeaderSearch>>();
   private count = 0;
@@ -52,8 +52,9 @@ export class LeaderSearchQueue {
    * if it has none.
    */
   begin(deadline: string | null = null, startedAt = this.clock.monotonic()): LeaderSearch {
-    const leftMs = deadline === null ? leaderSearchMsMax : Date.parse(deadline) - this.clock.now();
-    return new LeaderSearch(this, startedAt, Math.min(leaderSearchMsMax, leftMs));
+    const leftMs =
+      deadline === null ? leaderSearchTimeoutMs : Date.parse(deadline) - this.clock.now();
+    return new LeaderSearch(this, startedAt, Math.min(leaderSearchTimeoutMs, leftMs));
   }
 
   /**
@@ -152,7 +153,7 @@ class LeaderSearch {
   private onGivenUp: (error: MetadError) => void = () => undefined;
 
   constructor(
-    private readonly searches: LeaderSearchQueue,
+    private readonly searches: LeaderWaitQueue,
     private readonly startedAt: number,
     msMax: number,
   ) {

@@ -31,14 +31,14 @@ interface QueuedRenewal {
   readonly reject: (error: unknown) => void;
 }
 
-export type RenewalRequest = Pick<QueuedRenewal, 'namespace' | 'body' | 'work'>;
+export type LeaseRenewalRequest = Pick<QueuedRenewal, 'namespace' | 'body' | 'work'>;
 
 /**
  * Proposes one log entry that holds all the given renewals. Resolves with their results in order.
  */
 type ProposeRenewals = (
   partition: PartitionId,
-  requests: readonly RenewalRequest[],
+  requests: readonly LeaseRenewalRequest[],
 ) => Promise<readonly ApplyResult[]>;
 
 /**
@@ -46,13 +46,13 @@ type ProposeRenewals = (
  * heartbeats, and one entry for each would crowd out other commands. Each partition has at most one
  * batch in flight; renewals that arrive meanwhile go into the next batch, up to its size limit.
  */
-export class RenewalBatcher {
+export class LeaseRenewalBatcher {
   private readonly queues = new Map<PartitionId, RenewalQueue>();
   private readonly busy = new Set<PartitionId>();
 
   constructor(private readonly propose: ProposeRenewals) {}
 
-  renew(partition: PartitionId, request: RenewalRequest): Promise<ApplyResult> {
+  renew(partition: PartitionId, request: LeaseRenewalRequest): Promise<ApplyResult> {
     return new Promise((resolve, reject) => {
       const queue = this.queues.get(partition) ?? new RenewalQueue();
       this.queues.set(partition, queue);

@@ -7,7 +7,7 @@ import { proposalDroppedError } from '../consensus/proposal-outcome.js';
 import { CommandForwarder } from './command-forwarder.js';
 import { CommandProposer } from './command-proposer.js';
 import { CommandRouter } from './command-router.js';
-import { LeaderSearchQueue } from './leader-search.js';
+import { LeaderWaitQueue } from './leader-search.js';
 
 /**
  * Sends a `SetRecord` command, which the normal command subjects do not accept, to the leader of
@@ -20,7 +20,7 @@ export class SetRecordService {
     private readonly consensus: Consensus,
     private readonly proposer: CommandProposer,
     private readonly forwarder: CommandForwarder,
-    private readonly searches: LeaderSearchQueue,
+    private readonly searches: LeaderWaitQueue,
     @Inject(SUBJECTS) private readonly subjects: Subjects,
   ) {}
 

@@ -2,16 +2,16 @@ import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@metad/client/testing';
 import { MetadError } from '@metad/contract';
 import { logIndex, partitionId, type PartitionId } from '@metad/foundation';
-import { DEFAULT_QUOTA } from '@metad/state-machine';
+import { DEFAULT_NAMESPACE_QUOTA } from '@metad/state-machine';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
-import { applyTestKind, GPU_POOL } from '../consensus/kinds/testing/applied.js';
+import { applyTestKind, GPU_POOL_TEST_KIND } from '../consensus/kinds/testing/applied.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { RateLimiter } from '../limits/rate-limiter.js';
 import { ConcurrencyLimiter } from '../limits/concurrency-limiter.js';
 import { TestRequest } from '../transport/testing/test-request.js';
 import { CommandRejections, type CommandRejection } from './command-rejections.js';
 import { CommandRouter, type RoutedCommand } from './command-router.js';
-import { LeaderSearchQueue } from './leader-search.js';
+import { LeaderWaitQueue } from './leader-search.js';
 import { SubmitCommandHandler } from './submit-command.handler.js';
 import { SubmitCommand } from './submit-command.js';
 
@@ -59,8 +59,12 @@ function node({ learn, propose = () => applied, forward, slots: max = 100 }: Nod
     { name: 'commands', quota: 'commands', of: () => max, max },
     clock,
   );
-  const rate = { name: 'commands', quota: 'rate', of: () => DEFAULT_QUOTA.commandsPerSecond };
-  const searches = new LeaderSearchQueue(clock);
+  const rate = {
+    name: 'commands',
+    quota: 'rate',
+    of: () => DEFAULT_NAMESPACE_QUOTA.commandsPerSecond,
+  };
+  const searches = new LeaderWaitQueue(clock);
   const handler = new SubmitCommandHandler(
     new CommandRouter(known, { partitionOf: () => 1 } as never),
     new KindsRefresher({ linearize }, known),
@@ -169,15 +173,15 @@ describe('a command of a kind that was applied a moment ago', () => {
   const names = ['prod', 'PutGpuPool'];
 
   it('is accepted once the node has learned of the kind', async () => {
-    const { send } = node({ learn: (known) => applyTestKind(known, GPU_POOL) });
+    const { send } = node({ learn: (known) => applyTestKind(known, GPU_POOL_TEST_KIND) });
     expect(await send(names, { commandId, data: pool })).toMatchObject({ outcome: 'applied' });
   });
 
   it('may use a field that was just added', async () => {
-    const fields = { ...GPU_POOL.fields, rack: { type: 'text' } };
-    const generations = [GPU_POOL, { ...GPU_POOL, fields }];
+    const fields = { ...GPU_POOL_TEST_KIND.fields, rack: { type: 'text' } };
+    const generations = [GPU_POOL_TEST_KIND, { ...GPU_POOL_TEST_KIND, fields }];
     const { send, proposed } = node({
-      learn: (known) => applyTestKind(known, generations.shift() ?? GPU_POOL),
+      learn: (known) => applyTestKind(known, generations.shift() ?? GPU_POOL_TEST_KIND),
     });
     await send(names, { commandId, data: pool });
     await send(names, { commandId, data: { ...pool, rack: 'r1' } });
@@ -185,7 +189,7 @@ describe('a command of a kind that was applied a moment ago', () => {
   });
 
   it('is validated against the new kind after one read', async () => {
-    const { send, reads } = node({ learn: (known) => applyTestKind(known, GPU_POOL) });
+    const { send, reads } = node({ learn: (known) => applyTestKind(known, GPU_POOL_TEST_KIND) });
     const error = await send(names, { commandId, data: { ...pool, size: -1 } });
     expect(error).toMatchObject({ message: 'data.size must be 0 to 4096' });
     expect(reads).toEqual([0]);

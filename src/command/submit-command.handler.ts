@@ -28,7 +28,7 @@ import { CommandProposer } from './command-proposer.js';
 import { CommandRejections } from './command-rejections.js';
 import { CommandRouter, type RoutedCommand } from './command-router.js';
 import { CommandSubmission } from './command-submission.js';
-import { LeaderSearchQueue } from './leader-search.js';
+import { LeaderWaitQueue } from './leader-search.js';
 import { SubmitCommand } from './submit-command.js';
 
 /**
@@ -48,7 +48,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     private readonly consensus: Consensus,
     private readonly proposer: CommandProposer,
     private readonly forwarder: CommandForwarder,
-    private readonly searches: LeaderSearchQueue,
+    private readonly searches: LeaderWaitQueue,
     private readonly rejections: CommandRejections,
     private readonly metrics: Metrics,
     limits: NamespaceLimiters,

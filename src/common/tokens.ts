@@ -11,6 +11,6 @@ export const CLOCK = Symbol('Clock');
 export const NATS_CONNECTION = Symbol('NatsConnection');
 export const SUBJECTS = Symbol('Subjects');
 /** Injection token for the kinds (record types) and projections compiled into the application. */
-export const PROGRAM_KINDS = Symbol('ProgramKinds');
+export const COMPILED_KINDS_TOKEN = Symbol('ProgramKinds');
 /** Injection token for this node's `Tracing`. The value is null if tracing is disabled. */
 export const TRACING = Symbol('Tracing');

@@ -143,7 +143,7 @@ export class ConfigurationError extends Error {
  * conflicting variables and misspelt variable names.
  */
 export function readConfiguration(environment: NodeJS.ProcessEnv): Configuration {
-  const { values, faults } = readVariables(environment);
+  const { values, faults } = parseEnvironmentVariables(environment);
   const all = [
     ...faults,
     ...findConflicts(values),
@@ -158,7 +158,7 @@ export function readConfiguration(environment: NodeJS.ProcessEnv): Configuration
  * stopped node.
  */
 export function readNodeLocation(environment: NodeJS.ProcessEnv): NodeLocation {
-  const { values, faults } = readVariables(environment);
+  const { values, faults } = parseEnvironmentVariables(environment);
   const concerned = [...faults, ...findConflicts(values)].filter(({ variable }) =>
     LOCATION_VARIABLES.includes(variable),
   );
@@ -172,7 +172,7 @@ type Environment = z.infer<typeof environmentSchema>;
  * Returns a variable's value, or undefined if it is unset or blank. Compose files and Helm charts
  * often leave variables empty.
  */
-export function nonEmptyVariable(
+export function readNonEmptyEnvVariable(
   environment: NodeJS.ProcessEnv,
   variable: string,
 ): string | undefined {
@@ -181,14 +181,14 @@ export function nonEmptyVariable(
 }
 
 /** Validates each variable separately, so that one error does not hide another. */
-export function readVariables(environment: NodeJS.ProcessEnv): {
+export function parseEnvironmentVariables(environment: NodeJS.ProcessEnv): {
   readonly values: Partial<Environment>;
   readonly faults: readonly ConfigurationProblem[];
 } {
   const values: Record<string, unknown> = {};
   const faults: ConfigurationProblem[] = [];
   for (const [variable, schema] of Object.entries(environmentSchema.shape)) {
-    const given = nonEmptyVariable(environment, variable);
+    const given = readNonEmptyEnvVariable(environment, variable);
     const parsed = schema.safeParse(given);
     if (parsed.success) values[variable] = parsed.data;
     else {

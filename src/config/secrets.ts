@@ -17,7 +17,7 @@ export type SecretFileVariable = `${Secret}_FILE`;
 export const SECRET_FILE_VARIABLES = Object.keys(SECRET_SETTINGS).map(
   (name) => `${name}_FILE` as SecretFileVariable,
 );
-export const secretVariableOf = (file: SecretFileVariable): Secret =>
+export const secretNameOfFileVariable = (file: SecretFileVariable): Secret =>
   file.slice(0, -'_FILE'.length) as Secret;
 
 const bytesMax = 64 * 1024;

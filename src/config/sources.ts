@@ -5,17 +5,17 @@ import { flagsToEnvironment } from './command-line.js';
 import {
   ConfigurationError,
   environmentSchema,
-  nonEmptyVariable,
+  readNonEmptyEnvVariable,
   type ConfigurationProblem,
   type EnvironmentVariable,
 } from './configuration.js';
 import {
   readSecret,
   SECRET_FILE_VARIABLES,
-  secretVariableOf,
+  secretNameOfFileVariable,
   type SecretFileVariable,
 } from './secrets.js';
-import { nearestVariable } from './unknown-variables.js';
+import { findClosestVariableName } from './unknown-variables.js';
 
 export type SettingSource = 'default' | 'file' | 'environment' | 'flag';
 
@@ -23,7 +23,7 @@ export type SettingSource = 'default' | 'file' | 'environment' | 'flag';
  * A node's raw settings, merged from flags, environment and configuration file, with the source of
  * each.
  */
-export interface GatheredSettings {
+export interface MergedSettings {
   readonly environment: NodeJS.ProcessEnv;
   readonly sources: ReadonlyMap<EnvironmentVariable, SettingSource>;
 }
@@ -39,7 +39,7 @@ const fileBytesMax = 256 * 1024;
 export function gatherSettings(
   flags: readonly string[],
   process: NodeJS.ProcessEnv,
-): GatheredSettings {
+): MergedSettings {
   const fromFlags = flagsToEnvironment(flags);
   const file = process['METAD_CONFIG_FILE'] ?? '';
   const fromFile = file === '' ? {} : readSettingsFile(file);
@@ -52,8 +52,8 @@ export function gatherSettings(
   }
   const environment = { ...fromFile, ...process, ...fromFlags };
   const faults = SECRET_FILE_VARIABLES.flatMap((file) => {
-    if (nonEmptyVariable(environment, file) === undefined) return [];
-    sources.set(secretVariableOf(file), sources.get(file) ?? 'default');
+    if (readNonEmptyEnvVariable(environment, file) === undefined) return [];
+    sources.set(secretNameOfFileVariable(file), sources.get(file) ?? 'default');
     return takeSecret(environment, file);
   });
   if (faults.length > 0) throw new ConfigurationError(faults);
@@ -64,8 +64,8 @@ function takeSecret(
   environment: NodeJS.ProcessEnv,
   variable: SecretFileVariable,
 ): ConfigurationProblem[] {
-  const secret = secretVariableOf(variable);
-  if (nonEmptyVariable(environment, secret) !== undefined) {
+  const secret = secretNameOfFileVariable(variable);
+  if (readNonEmptyEnvVariable(environment, secret) !== undefined) {
     return [{ variable, reason: `and ${secret} must not both be given` }];
   }
   try {
@@ -97,7 +97,7 @@ function readSettingsFile(file: string): Record<string, string> {
 
 function checkFileSetting(file: string, name: string, given: unknown) {
   if (!VARIABLES.includes(name as EnvironmentVariable)) {
-    const near = nearestVariable(name, VARIABLES);
+    const near = findClosestVariableName(name, VARIABLES);
     const hint = near === null ? '' : `; did you mean ${near}?`;
     return [{ variable: name, reason: `in ${file} is not a setting of metad${hint}` }];
   }

@@ -31,7 +31,7 @@ interface Unknown {
  */
 export function misspeltVariables(environment: Environment, known: readonly string[]): Unknown[] {
   return unknownNames(environment, known).flatMap((variable) => {
-    const near = nearestVariable(variable, known);
+    const near = findClosestVariableName(variable, known);
     if (near === null) return [];
     return [{ variable, reason: `is not a setting of metad; did you mean ${near}?` }];
   });
@@ -47,7 +47,7 @@ export function unknownVariableWarnings(
   known: readonly string[],
 ): Unknown[] {
   return unknownNames(environment, known)
-    .filter((variable) => nearestVariable(variable, known) === null)
+    .filter((variable) => findClosestVariableName(variable, known) === null)
     .map((variable) => ({ variable, reason: 'is not a setting of metad: it has no effect' }));
 }
 
@@ -63,7 +63,7 @@ function unknownNames(environment: Environment, known: readonly string[]): strin
  * Returns the known variable whose name is most similar, or null. The `METAD_` prefix is ignored,
  * because it would make all names look alike.
  */
-export function nearestVariable(name: string, known: readonly string[]): string | null {
+export function findClosestVariableName(name: string, known: readonly string[]): string | null {
   const near = findClosestName(bare(name), known.map(bare));
   return known.find((variable) => bare(variable) === near) ?? null;
 }

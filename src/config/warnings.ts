@@ -1,6 +1,6 @@
 import {
   environmentSchema,
-  readVariables,
+  parseEnvironmentVariables,
   type ConfigurationProblem,
   type EnvironmentVariable,
 } from './configuration.js';
@@ -10,7 +10,7 @@ const secretCharsMin = 16;
 
 /** Returns the configuration problems that deserve a warning but do not prevent startup. */
 export function configurationWarnings(environment: NodeJS.ProcessEnv): ConfigurationProblem[] {
-  const { METAD_NODE_SECRET: secrets = [] } = readVariables(environment).values;
+  const { METAD_NODE_SECRET: secrets = [] } = parseEnvironmentVariables(environment).values;
   const warnings = unknownVariableWarnings(environment, Object.keys(environmentSchema.shape));
   const weakness = weaknessOf(secrets);
   if (weakness !== null) {

@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { delay, type Clock, type PartitionId } from '@metad/foundation';
-import { memberDisks, bootstrapReplicas } from '@metad/state-machine';
+import { diskIdsOfMembers, bootstrapReplicas } from '@metad/state-machine';
 import { joinCluster, type InitialClusterConfig, type ConfState } from '@metad/raft';
 import type { Configuration } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
@@ -12,14 +12,14 @@ import { ReplicaDivergenceDetector } from './comparison/replica-divergence-detec
 import { Consensus } from './consensus.js';
 import { KindChangeCoordinator } from './kinds/kind-changes.js';
 import { LeaseExpiry } from './log/lease-expiry.js';
-import { OpenedRaft } from './opened-raft.js';
+import { RaftNodeResources } from './opened-raft.js';
 import { PartitionDirectory } from './partition-directory.js';
 import { PartitionStateMachines } from './partition-machines.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
 import { Membership } from './membership/membership.js';
 import { FeatureLevelRaiser } from './membership/feature-level-raiser.js';
 import { PeerHandshake } from './membership/peer-handshake.js';
-import { RulesAgreement } from './membership/rules-agreement.js';
+import { RulesFingerprintVerifier } from './membership/rules-agreement.js';
 
 const pollMs = 50;
 const catchUpTimeoutMs = 1_000;
@@ -40,13 +40,13 @@ export class ConsensusLifecycle {
 
   constructor(
     @Inject(CONFIGURATION) private readonly configuration: Configuration,
-    private readonly raft: OpenedRaft,
+    private readonly raft: RaftNodeResources,
     private readonly consensus: Consensus,
     private readonly directory: PartitionDirectory,
     private readonly machines: PartitionStateMachines,
     private readonly handshake: PeerHandshake,
     private readonly bootstrapper: ClusterBootstrapper,
-    private readonly rules: RulesAgreement,
+    private readonly rules: RulesFingerprintVerifier,
     private readonly leases: LeaseExpiry,
     private readonly levels: FeatureLevelRaiser,
     private readonly changes: KindChangeCoordinator,
@@ -80,7 +80,7 @@ export class ConsensusLifecycle {
     await raft.node.start();
     directory.onChange(({ incarnation, former = [], forgotten = {}, ...state }) => {
       const asOf = this.machines.system.appliedIndex();
-      const list = { disks: memberDisks(state), asOf, incarnation, former };
+      const list = { disks: diskIdsOfMembers(state), asOf, incarnation, former };
       this.opening = this.opening.then(async () => {
         await raft.disk.remember(list, Object.values(forgotten));
         await this.openPartitions();

@@ -4,10 +4,16 @@ import type { CompiledKinds } from '@metad/kinds/custom';
 import type { Clock } from '@metad/foundation';
 import { FatalErrors } from '../common/fatal-errors.js';
 import type { Logger } from '../common/logger.js';
-import { CLOCK, CONFIGURATION, NATS_CONNECTION, LOGGER, PROGRAM_KINDS } from '../common/tokens.js';
+import {
+  CLOCK,
+  CONFIGURATION,
+  NATS_CONNECTION,
+  LOGGER,
+  COMPILED_KINDS_TOKEN,
+} from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
 import { LiveEventSource } from '../events/live-event-source.js';
-import { REPLAY_PORTS } from '../events/replay-ports.js';
+import { LOG_REPLAY_DEPENDENCIES } from '../events/replay-ports.js';
 import { ClockSkewMonitor } from './comparison/clock-skew-monitor.js';
 import { ReplicaDivergenceDetector } from './comparison/replica-divergence-detector.js';
 import { ConsensusLifecycle } from './consensus-lifecycle.js';
@@ -16,25 +22,25 @@ import { KindChangeCoordinator } from './kinds/kind-changes.js';
 import { KindRecordChecker } from './kinds/kind-check.js';
 import { KindsRefresher } from './kinds/kinds-refresher.js';
 import { KindsPropagator } from './kinds/kinds-propagator.js';
-import { KnownKinds, STATIC_KINDS } from './known-kinds.js';
+import { KnownKinds, STATIC_KIND_REGISTRY_TOKEN } from './known-kinds.js';
 import { LeaseExpiry } from './log/lease-expiry.js';
-import { ReplayFeed } from './log/replay-feed.js';
+import { LogReplaySource } from './log/replay-feed.js';
 import { StateMachineNotifier } from './machine-notifier.js';
 import { ClusterBootstrapper } from './membership/cluster-bootstrapper.js';
 import { FeatureLevelRaiser } from './membership/feature-level-raiser.js';
 import { Membership } from './membership/membership.js';
 import { PeerAdminClient } from './membership/peer-admin.js';
 import { PeerHandshake } from './membership/peer-handshake.js';
-import { RulesAgreement } from './membership/rules-agreement.js';
+import { RulesFingerprintVerifier } from './membership/rules-agreement.js';
 import { openRaft } from './open-raft.js';
-import { OpenedRaft, RAFT_NODE } from './opened-raft.js';
+import { RaftNodeResources, RAFT_NODE } from './opened-raft.js';
 import { PartitionDirectory } from './partition-directory.js';
 import { PartitionStateMachines } from './partition-machines.js';
 import { Quotas } from './quotas.js';
 
 /** Opens the data directory and creates the Raft node. `ConsensusLifecycle` starts and stops it. */
 const openedRaftProvider: Provider = {
-  provide: OpenedRaft,
+  provide: RaftNodeResources,
   inject: [
     CONFIGURATION,
     NATS_CONNECTION,
@@ -52,7 +58,7 @@ const openedRaftProvider: Provider = {
     fatalErrors: FatalErrors,
     clock: Clock,
     logger: Logger,
-  ): Promise<OpenedRaft> => {
+  ): Promise<RaftNodeResources> => {
     const onFatal = (error: Error): void => fatalErrors.report(error);
     return openRaft({ configuration, connection, machines, clock, logger, peers, onFatal });
   },
@@ -60,7 +66,11 @@ const openedRaftProvider: Provider = {
 
 const exported: Provider[] = [
   openedRaftProvider,
-  { provide: RAFT_NODE, inject: [OpenedRaft], useFactory: (raft: OpenedRaft) => raft.node },
+  {
+    provide: RAFT_NODE,
+    inject: [RaftNodeResources],
+    useFactory: (raft: RaftNodeResources) => raft.node,
+  },
   ClockSkewMonitor,
   Consensus,
   ConsensusLifecycle,
@@ -78,7 +88,7 @@ const exported: Provider[] = [
   PeerAdminClient,
   PeerHandshake,
   Quotas,
-  RulesAgreement,
+  RulesFingerprintVerifier,
   ReplicaDivergenceDetector,
 ];
 
@@ -89,10 +99,10 @@ const exported: Provider[] = [
     ...exported,
     ClusterBootstrapper,
     StateMachineNotifier,
-    { provide: REPLAY_PORTS, useClass: ReplayFeed },
+    { provide: LOG_REPLAY_DEPENDENCIES, useClass: LogReplaySource },
     {
-      provide: STATIC_KINDS,
-      inject: [PROGRAM_KINDS],
+      provide: STATIC_KIND_REGISTRY_TOKEN,
+      inject: [COMPILED_KINDS_TOKEN],
       useFactory: (kinds: CompiledKinds) => kinds.registry,
     },
   ],

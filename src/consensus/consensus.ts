@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import {
   encodeEntry,
-  type EntryStamp,
+  type LogEntryHeaderFields,
   type SystemCommand,
   type SystemResult,
 } from '@metad/state-machine';
@@ -55,7 +55,7 @@ export class Consensus {
   }
 
   /** Proposes a system command to partition 0, with the same guarantees as `propose`. */
-  proposeSystem(stamp: EntryStamp, command: SystemCommand): Promise<SystemResult> {
+  proposeSystem(stamp: LogEntryHeaderFields, command: SystemCommand): Promise<SystemResult> {
     return this.propose(SYSTEM_PARTITION, encodeEntry('system', stamp, command));
   }
 

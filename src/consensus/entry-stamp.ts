@@ -1,11 +1,11 @@
 import type { Clock, LogTime } from '@metad/foundation';
-import type { EntryStamp } from '@metad/state-machine';
+import type { LogEntryHeaderFields } from '@metad/state-machine';
 
 /**
  * Returns the wall time, monotonic time and feature level that a leader stores in each entry that
  * it proposes. See `LogClock`.
  */
-export const createEntryStamp = (clock: Clock, level: number): EntryStamp => ({
+export const createEntryStamp = (clock: Clock, level: number): LogEntryHeaderFields => ({
   time: Math.floor(clock.now()) as LogTime,
   monotonic: Math.floor(clock.monotonic()),
   level,

@@ -4,7 +4,7 @@ import { ActiveKinds, BUILT_IN_KINDS, type KindRegistry } from '@metad/kinds/rul
 import type { SystemState } from '@metad/state-machine';
 
 /** Injection token for the `KindRegistry` of the kinds that are compiled into the application. */
-export const STATIC_KINDS = Symbol('StaticKinds');
+export const STATIC_KIND_REGISTRY_TOKEN = Symbol('StaticKinds');
 
 /**
  * Holds the kinds that this node knows: those compiled into the binary and the dynamic kinds stored
@@ -16,7 +16,7 @@ export class KnownKinds {
   now: ActiveKinds;
   private readonly listeners: ((kinds: ActiveKinds) => void)[] = [];
 
-  constructor(@Inject(STATIC_KINDS) builtIn: KindRegistry = BUILT_IN_KINDS) {
+  constructor(@Inject(STATIC_KIND_REGISTRY_TOKEN) builtIn: KindRegistry = BUILT_IN_KINDS) {
     this.now = ActiveKinds.only(builtIn);
   }
 

@@ -7,7 +7,7 @@ import { TRACING } from '../common/tokens.js';
 import { LiveEventSource } from '../events/live-event-source.js';
 import type { Tracing } from '../telemetry/tracing/tracing.js';
 import { KnownKinds } from './known-kinds.js';
-import { RulesAgreement } from './membership/rules-agreement.js';
+import { RulesFingerprintVerifier } from './membership/rules-agreement.js';
 import { PartitionDirectory } from './partition-directory.js';
 import { PartitionStateMachines, type StateMachineListener } from './partition-machines.js';
 
@@ -22,7 +22,7 @@ export class StateMachineNotifier implements StateMachineListener, OnModuleInit 
     private readonly machines: PartitionStateMachines,
     private readonly events: LiveEventSource,
     private readonly kinds: KnownKinds,
-    private readonly rules: RulesAgreement,
+    private readonly rules: RulesFingerprintVerifier,
     private readonly directory: PartitionDirectory,
     @Inject(TRACING) private readonly tracing: Tracing | null,
   ) {}

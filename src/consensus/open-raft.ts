@@ -10,7 +10,7 @@ import {
 } from '@metad/foundation';
 import { CpuUsageMeter } from '../limits/cpu-usage-meter.js';
 import { processMemoryLimit } from '../limits/memory/process-memory.js';
-import { newNodeInbox } from '../transport/nats/inboxes.js';
+import { createNodeInboxPrefix } from '../transport/nats/inboxes.js';
 import { UnknownLevel } from '@metad/state-machine';
 import {
   createRaftNode,
@@ -32,7 +32,7 @@ import type { Configuration } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { watchNodeSecretFile } from '../common/node-secret-file.js';
 import { ArchiveReader } from './log/archive-reader.js';
-import type { OpenedRaft } from './opened-raft.js';
+import type { RaftNodeResources } from './opened-raft.js';
 import type { PeerAdminClient } from './membership/peer-admin.js';
 import { PeerLogReader } from './log/peer-log.js';
 import type { PartitionStateMachines } from './partition-machines.js';
@@ -60,7 +60,7 @@ interface OpenRaftOptions {
  * Locks and recovers the data directory and creates the Raft node. The node is not started, so it
  * does not vote yet.
  */
-export async function openRaft(options: OpenRaftOptions): Promise<OpenedRaft> {
+export async function openRaft(options: OpenRaftOptions): Promise<RaftNodeResources> {
   const { configuration, connection, machines, clock, logger, peers, onFatal } = options;
   const { dataDir: directory, cluster, node: self } = configuration;
   const found = FileDiskIdentity.read(directory);
@@ -95,7 +95,7 @@ export async function openRaft(options: OpenRaftOptions): Promise<OpenedRaft> {
       Object.hasOwn(disks(), name) && disks()[name] === of && !disk.forgotten.has(of),
     secrets: configuration.nodeSecrets,
     onFault: (fault) => logger.warn(fault),
-    inbox: newNodeInbox(),
+    inbox: createNodeInboxPrefix(),
   });
   const node = createRaftNode({
     self,

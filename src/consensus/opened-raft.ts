@@ -7,7 +7,7 @@ import type { PeerLogReader } from './log/peer-log.js';
  * The Raft node together with its log, snapshot store and transport, which status reports, replays
  * and shutdown need.
  */
-export abstract class OpenedRaft {
+export abstract class RaftNodeResources {
   abstract readonly node: RaftNode;
   abstract readonly log: NodeLog;
   abstract readonly snapshots: SnapshotStore;
@@ -26,5 +26,5 @@ export abstract class OpenedRaft {
   abstract close(): Promise<void>;
 }
 
-/** Injection token for the `RaftNode` of `OpenedRaft`. */
+/** Injection token for the `RaftNode` of `RaftNodeResources`. */
 export const RAFT_NODE = Symbol('RaftNode');

@@ -3,7 +3,7 @@ import { Inject, Injectable, Optional } from '@nestjs/common';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { invariant, type LogIndex, type PartitionId } from '@metad/foundation';
 import {
-  newestMembership,
+  selectNewestMemberList,
   type Entry,
   type SnapshotMeta,
   type StateMachine,
@@ -12,7 +12,7 @@ import {
 import { BUILT_IN_COMPILED_KINDS, type CompiledKinds } from '@metad/kinds/custom';
 import type { KindRegistry, KindsState } from '@metad/kinds/rules';
 import {
-  memberDisks,
+  diskIdsOfMembers,
   FEATURE_LEVELS,
   PartitionMachine,
   SystemMachine,
@@ -20,7 +20,7 @@ import {
   type FeatureLevels,
   type SystemState,
 } from '@metad/state-machine';
-import { PROGRAM_KINDS } from '../common/tokens.js';
+import { COMPILED_KINDS_TOKEN } from '../common/tokens.js';
 import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
 
@@ -53,14 +53,14 @@ export class PartitionStateMachines {
 
   constructor(
     /** The kinds that are compiled into the application. */
-    @Inject(PROGRAM_KINDS) readonly program: CompiledKinds = BUILT_IN_COMPILED_KINDS,
+    @Inject(COMPILED_KINDS_TOKEN) readonly program: CompiledKinds = BUILT_IN_COMPILED_KINDS,
     /** The feature levels that this binary supports. */
     @Optional() readonly levels: FeatureLevels = FEATURE_LEVELS,
   ) {
     this.system = new SystemMachine((state) => {
       const { incarnation, former = [] } = state;
       this.own = {
-        disks: memberDisks(state),
+        disks: diskIdsOfMembers(state),
         asOf: this.system.appliedIndex(),
         incarnation,
         former,
@@ -88,13 +88,13 @@ export class PartitionStateMachines {
     if (heard === null || own === null) return own ?? heard;
     const isOfNow = (heard.incarnation ?? own.incarnation) === own.incarnation;
     const isOutrun = isOfNow && heard.asOf <= this.system.appliedIndex();
-    return isOutrun ? own : newestMembership([own, heard]);
+    return isOutrun ? own : selectNewestMemberList([own, heard]);
   }
 
   /** Records a member list that came from a peer or from this node's data directory. */
   recordMembers({ disks, asOf, incarnation = null, former = [] }: ReportedMembership): void {
     const told = { disks, asOf, incarnation, former };
-    this.heard = this.heard === null ? told : newestMembership([this.heard, told]);
+    this.heard = this.heard === null ? told : selectNewestMemberList([this.heard, told]);
   }
 
   /** Creates the state machine for a partition that the Raft node is opening. */

@@ -1,7 +1,7 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { invariant, logIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 
-export interface EntryRingLimits {
+export interface EntryRingBufferLimits {
   /** Maximum number of buffered entries, across all partitions of the node. */
   readonly entriesMax: number;
   readonly bytesMax: number;
@@ -12,7 +12,7 @@ export interface EntryRingLimits {
   readonly entriesMin: number;
 }
 
-const defaultEntryRingLimits: EntryRingLimits = {
+const defaultEntryRingLimits: EntryRingBufferLimits = {
   entriesMax: 65_536,
   bytesMax: 16 * 1024 * 1024,
   entriesMin: 512,
@@ -50,7 +50,7 @@ export class EntryRingBuffer {
   private bytes = 0;
 
   constructor(
-    private readonly limits: EntryRingLimits = defaultEntryRingLimits,
+    private readonly limits: EntryRingBufferLimits = defaultEntryRingLimits,
     private readonly lowestReader: LowestReader = () => logIndex(0),
   ) {
     this.owners = new Array<Tail | undefined>(limits.entriesMax);

@@ -1,12 +1,12 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
-import { EntryRingBuffer, type EntryRingLimits } from './entry-ring.js';
+import { EntryRingBuffer, type EntryRingBufferLimits } from './entry-ring.js';
 import { ReaderPositions } from './reader-positions.js';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { EventSource } from './event-source.js';
 import { lowestReplayableIndex, Replay, type ReplayedState } from './replay.js';
 import { Replayer } from './replayer.js';
-import { REPLAY_PORTS, type ReplayPorts } from './replay-ports.js';
+import { LOG_REPLAY_DEPENDENCIES, type LogReplayDependencies } from './replay-ports.js';
 
 /** Assumed memory size of an applied entry whose real size is not known. */
 const ENTRY_BYTES = 1_024;
@@ -26,8 +26,8 @@ export class LiveEventSource implements EventSource {
   private readonly advanced = new Set<PartitionId>();
 
   constructor(
-    @Inject(REPLAY_PORTS) private readonly ports: ReplayPorts,
-    @Optional() limits?: EntryRingLimits,
+    @Inject(LOG_REPLAY_DEPENDENCIES) private readonly ports: LogReplayDependencies,
+    @Optional() limits?: EntryRingBufferLimits,
   ) {
     this.marks = new ReaderPositions(() => ports.monotonic());
     this.ring = new EntryRingBuffer(limits, (partition) => this.marks.lowest(partition));

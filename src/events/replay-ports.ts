@@ -37,7 +37,7 @@ type ReplayMachineFactory = (
   onApplied: (entry: AppliedEntry) => void,
 ) => ReplayMachine;
 
-export interface ReplayPorts {
+export interface LogReplayDependencies {
   readonly log: CommittedLog;
   readonly snapshots: SnapshotSource;
   readonly machine: ReplayMachineFactory;
@@ -49,4 +49,4 @@ export interface ReplayPorts {
 }
 
 /** Injection token for the `ReplayPorts`. */
-export const REPLAY_PORTS = Symbol('ReplayPorts');
+export const LOG_REPLAY_DEPENDENCIES = Symbol('ReplayPorts');

@@ -10,7 +10,7 @@ import {
 } from '../../test/fixtures/projection/applied-log.js';
 import { ReplayedLog } from '../../test/fixtures/projection/replayed-log.js';
 import { Replay } from './replay.js';
-import type { ReplayPorts } from './replay-ports.js';
+import type { LogReplayDependencies } from './replay-ports.js';
 
 const one = partitionId(1);
 
@@ -21,7 +21,7 @@ const one = partitionId(1);
 function portsOver(log: AppliedLog, beforeRead: (from: number) => Promise<void>) {
   const ports = new ReplayedLog(log).ports();
   const applied: WeakRef<AppliedEntry>[] = [];
-  const watched: ReplayPorts = {
+  const watched: LogReplayDependencies = {
     ...ports,
     log: {
       read: async (partition, from, bytesMax) => {

@@ -2,7 +2,7 @@ import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
 import { logIndex, logTime, term } from '@metad/foundation';
 import type { LogIndex, LogTime, PartitionId, Term } from '@metad/foundation';
 import { PositionCompacted } from './event-source.js';
-import type { ReplayMachine, ReplayPorts } from './replay-ports.js';
+import type { ReplayMachine, LogReplayDependencies } from './replay-ports.js';
 
 const READ_BYTES = 256 * 1024;
 const SLICE_MS = 4;
@@ -37,7 +37,7 @@ export class Replay {
   };
 
   private constructor(
-    private readonly ports: ReplayPorts,
+    private readonly ports: LogReplayDependencies,
     readonly partition: PartitionId,
   ) {
     this.machine = ports.machine(partition, (entry) => {
@@ -51,7 +51,11 @@ export class Replay {
    * Creates a replay and advances it to exactly `index`. Throws `PositionCompacted` if that index
    * can be reached neither from a snapshot nor from the start of the log.
    */
-  static async at(ports: ReplayPorts, partition: PartitionId, index: LogIndex): Promise<Replay> {
+  static async at(
+    ports: LogReplayDependencies,
+    partition: PartitionId,
+    index: LogIndex,
+  ): Promise<Replay> {
     const replay = new Replay(ports, partition);
     const snapshot = index === 0 ? null : await ports.snapshots.newest(partition, index);
     if (snapshot) {
@@ -67,7 +71,7 @@ export class Replay {
   }
 
   /** Creates a replay at the newest snapshot, or at index 0 if there is no snapshot. */
-  static async atSnapshot(ports: ReplayPorts, partition: PartitionId): Promise<Replay> {
+  static async atSnapshot(ports: LogReplayDependencies, partition: PartitionId): Promise<Replay> {
     const newest = await ports.snapshots.newest(partition, logIndex(Number.MAX_SAFE_INTEGER));
     return Replay.at(ports, partition, newest?.meta.index ?? logIndex(0));
   }
@@ -124,7 +128,7 @@ export class Replay {
  * is missing. Returns `held` if no replay is possible.
  */
 export async function lowestReplayableIndex(
-  { log, snapshots }: ReplayPorts,
+  { log, snapshots }: LogReplayDependencies,
   partition: PartitionId,
   held: LogIndex,
 ): Promise<LogIndex> {

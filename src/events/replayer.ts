@@ -2,7 +2,7 @@ import type { AppliedEntry } from '@metad/eventsourcing';
 import { logIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import { cachedReplaysMax } from './event-source.js';
 import { Replay } from './replay.js';
-import type { ReplayPorts } from './replay-ports.js';
+import type { LogReplayDependencies } from './replay-ports.js';
 
 /**
  * A cached log replay, with the entries that its last two reads returned. The first of those
@@ -35,7 +35,7 @@ export class Replayer {
   private kept: CachedReplay[] = [];
 
   constructor(
-    private readonly ports: ReplayPorts,
+    private readonly ports: LogReplayDependencies,
     /**
      * Returns true if the in-memory ring buffer holds all entries after `index`. A log replay that
      * reaches such an index is no longer needed.

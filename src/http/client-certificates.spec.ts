@@ -15,7 +15,7 @@ import {
 } from '../../test/fixtures/secured/broker-accounts.js';
 import { callerName } from './access/caller.js';
 import { HttpAuthenticator } from './access/http-authenticator.js';
-import { LimitedExpressAdapter } from './http-server.js';
+import { ConnectionLimitingExpressAdapter } from './http-server.js';
 import { DroppedConnectionCounter } from './open-connections.js';
 
 @Controller()
@@ -39,7 +39,7 @@ beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'metad-mtls-'));
   certificates = makeCertificates(folder);
   const { cert, key, ca } = certificates;
-  const adapter = new LimitedExpressAdapter(
+  const adapter = new ConnectionLimitingExpressAdapter(
     { cert, key, ca },
     new DroppedConnectionCounter(console),
   );
@@ -104,7 +104,7 @@ describe('when client certificates are required', () => {
   });
 
   it('renewed certificates are loaded without a restart', async () => {
-    const adapter = app.getHttpAdapter() as unknown as LimitedExpressAdapter;
+    const adapter = app.getHttpAdapter() as unknown as ConnectionLimitingExpressAdapter;
     expect(() => adapter.reloadTls()).not.toThrow();
     const [cert, key] = [certificates.clientCert, certificates.clientKey];
     const answer = await ask({ cert: readFileSync(cert), key: readFileSync(key) });

@@ -12,7 +12,7 @@ import type { Observable } from 'rxjs';
 import type { Logger } from '../common/logger.js';
 import { LOGGER } from '../common/tokens.js';
 import { RpcErrorFilter } from '../transport/rpc-error.filter.js';
-import { sendJson, pathNotFound } from './http-answer.js';
+import { sendJson, routeNotFoundError } from './http-answer.js';
 import { HttpRequest } from './http-request.js';
 
 /**
@@ -45,7 +45,7 @@ export class ErrorFilter extends BaseExceptionFilter {
 /** Returns the error for a request that Nest has rejected before any route matched. */
 function routingError(exception: unknown, request: Request): MetadError | null {
   if (request.route !== undefined) return null;
-  if (exception instanceof NotFoundException) return pathNotFound(request);
+  if (exception instanceof NotFoundException) return routeNotFoundError(request);
   if (exception instanceof BadRequestException) return invalidField('path', 'cannot be decoded');
   return null;
 }

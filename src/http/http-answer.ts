@@ -19,5 +19,5 @@ export const sendJsonError = (response: Response, error: MetadError): void =>
   sendJson(response, JSON.stringify(error.toBody()), error.status);
 
 /** Returns the NOT_FOUND error for a request whose method and path match no route. */
-export const pathNotFound = ({ method, path }: Request): MetadError =>
+export const routeNotFoundError = ({ method, path }: Request): MetadError =>
   new MetadError('NOT_FOUND', `no ${method} on ${path.slice(0, pathCharsMax)}; see /docs`);

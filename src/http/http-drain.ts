@@ -18,7 +18,7 @@ const unreadMsMax = 30_000;
  * delay the shutdown. Once the node has stopped or failed, new requests are rejected. During normal
  * operation, this class also disconnects clients that do not read their responses.
  */
-export class HttpDrain {
+export class HttpConnectionDrainer {
   private readonly open = new Set<Response>();
   /**
    * The responses that were blocked at the previous periodic check because the client was not

@@ -6,7 +6,7 @@ import { NestFactory } from '@nestjs/core';
 import type { Request, Response } from 'express';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { ApiBodyMiddleware } from './api-body.middleware.js';
-import { HTTP_LIMITS, LimitedExpressAdapter } from './http-server.js';
+import { HTTP_LIMITS, ConnectionLimitingExpressAdapter } from './http-server.js';
 import { DroppedConnectionCounter } from './open-connections.js';
 
 const bodies = new ApiBodyMiddleware({ limits: { requestBytesMax: 1_000 } } as never, {} as never);
@@ -39,7 +39,7 @@ let port: number;
 const opened: Socket[] = [];
 
 beforeAll(async () => {
-  const adapter = new LimitedExpressAdapter(
+  const adapter = new ConnectionLimitingExpressAdapter(
     null,
     new DroppedConnectionCounter({ warn: () => undefined }),
     limits,

@@ -37,7 +37,7 @@ type Listener = NonNullable<Parameters<typeof createPlain>[1]>;
 /**
  * An Express adapter that disconnects clients that send too slowly or open too many connections.
  */
-export class LimitedExpressAdapter extends ExpressAdapter {
+export class ConnectionLimitingExpressAdapter extends ExpressAdapter {
   private probes: Server | null = null;
 
   constructor(

@@ -18,8 +18,8 @@ import { WatchTestNode } from '../watch/testing/watched-node.js';
 import { WatchService, type WatchSink } from '../watch/index.js';
 import {
   applyTestKind,
-  GPU_POOL,
-  createUpToDateRefresher,
+  GPU_POOL_TEST_KIND,
+  createStubKindsRefresher,
 } from '../consensus/kinds/testing/applied.js';
 import { ApiController } from './api.controller.js';
 import { OpenApiController } from './openapi/openapi.controller.js';
@@ -54,7 +54,7 @@ const acts = new AdminRequestHandler(
   unasked as unknown as NatsRequester,
   createSubjects('metad.v1'),
   'n1',
-  createUpToDateRefresher(),
+  createStubKindsRefresher(),
 );
 
 @Module({
@@ -229,7 +229,7 @@ describe('the OpenAPI document', () => {
     const before = await described();
     expect(await described()).toBe(before);
     expect(before).not.toContain('PutGpuPool');
-    applyTestKind(known, GPU_POOL);
+    applyTestKind(known, GPU_POOL_TEST_KIND);
     expect(await described()).toContain('PutGpuPool');
   });
 });

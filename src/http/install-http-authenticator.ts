@@ -8,7 +8,7 @@ import type { HttpSettings } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { Metrics, type MetricDefinitions } from '../telemetry/metrics.js';
 import { HttpAuthenticator, type AccessDenial } from './access/http-authenticator.js';
-import type { LimitedExpressAdapter } from './http-server.js';
+import type { ConnectionLimitingExpressAdapter } from './http-server.js';
 
 const reviewMs = 1_000;
 
@@ -47,7 +47,7 @@ export function installHttpAuthenticator(
   }
   const reload = (): void => {
     tokens?.reload();
-    reloadTls(app.getHttpAdapter() as unknown as LimitedExpressAdapter, logger);
+    reloadTls(app.getHttpAdapter() as unknown as ConnectionLimitingExpressAdapter, logger);
   };
   if (tokens !== null || tls !== null) process.on('SIGHUP', reload);
   const reviewing = setInterval(() => authenticator.review(), reviewMs).unref();
@@ -73,7 +73,7 @@ function openTokens(file: string, logger: Logger): TokenStore {
   return tokens;
 }
 
-function reloadTls(adapter: LimitedExpressAdapter, logger: Logger): void {
+function reloadTls(adapter: ConnectionLimitingExpressAdapter, logger: Logger): void {
   try {
     adapter.reloadTls();
   } catch (error) {

@@ -9,8 +9,8 @@ import type { Response } from 'express';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { DroppedConnectionCounter } from './open-connections.js';
 import { eventually } from '../../test/fixtures/eventually.js';
-import { HttpDrain } from './http-drain.js';
-import { HTTP_LIMITS, LimitedExpressAdapter } from './http-server.js';
+import { HttpConnectionDrainer } from './http-drain.js';
+import { HTTP_LIMITS, ConnectionLimitingExpressAdapter } from './http-server.js';
 
 const large = 'x'.repeat(32 * 1024 * 1024);
 
@@ -42,15 +42,15 @@ const lines: object[] = [];
 const cutOffs = new DroppedConnectionCounter({ warn: (fields: object) => void lines.push(fields) });
 const opened: Socket[] = [];
 let app: NestExpressApplication;
-let door: HttpDrain;
+let door: HttpConnectionDrainer;
 let port: number;
 let probePort: number;
 
 beforeAll(async () => {
-  const adapter = new LimitedExpressAdapter(null, cutOffs, limits);
+  const adapter = new ConnectionLimitingExpressAdapter(null, cutOffs, limits);
   const options = { logger: false, bodyParser: false } as const;
   app = await NestFactory.create<NestExpressApplication>(PagesModule, adapter, options);
-  door = new HttpDrain(app.getHttpServer(), cutOffs, 50);
+  door = new HttpConnectionDrainer(app.getHttpServer(), cutOffs, 50);
   app.use(door.handle);
   await app.listen(0, '127.0.0.1');
   port = (app.getHttpServer().address() as AddressInfo).port;

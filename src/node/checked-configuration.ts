@@ -4,7 +4,7 @@ import { parseTokensFile } from '../auth/tokens/tokens-file.js';
 import {
   ConfigurationError,
   readConfiguration,
-  readVariables,
+  parseEnvironmentVariables,
   type Configuration,
   type ConfigurationProblem,
   type EnvironmentVariable,
@@ -27,7 +27,7 @@ const FILES = [
  * valid. Throws one ConfigurationError that lists all problems.
  */
 export function readAndCheckConfiguration(environment: NodeJS.ProcessEnv): Configuration {
-  const { values } = readVariables(environment);
+  const { values } = parseEnvironmentVariables(environment);
   const files = FILES.flatMap((variable) => checkFile(variable, values[variable]));
   const inside = files.length > 0 ? [] : checkFileContents(values);
   const fileFaults = [...files, ...inside];

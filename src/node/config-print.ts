@@ -3,13 +3,13 @@ import {
   ConfigurationError,
   defaultDatabaseSchema,
   environmentSchema,
-  nonEmptyVariable,
+  readNonEmptyEnvVariable,
   type ConfigurationProblem,
   type EnvironmentVariable,
 } from '../config/configuration.js';
 import { readAndCheckConfiguration } from './checked-configuration.js';
 import { maskSetting } from '../config/masking.js';
-import { gatherSettings, type GatheredSettings, type SettingSource } from '../config/sources.js';
+import { gatherSettings, type MergedSettings, type SettingSource } from '../config/sources.js';
 
 interface PrintedSetting {
   readonly variable: EnvironmentVariable;
@@ -19,10 +19,11 @@ interface PrintedSetting {
 }
 
 /** Returns the value and source of every setting that a node would use. */
-function effectiveSettings({ environment, sources }: GatheredSettings): PrintedSetting[] {
+function effectiveSettings({ environment, sources }: MergedSettings): PrintedSetting[] {
   return (Object.keys(environmentSchema.shape) as EnvironmentVariable[]).map((variable) => {
     const source = sources.get(variable) ?? 'default';
-    const value = source === 'default' ? null : (nonEmptyVariable(environment, variable) ?? null);
+    const value =
+      source === 'default' ? null : (readNonEmptyEnvVariable(environment, variable) ?? null);
     if (value !== null) return { variable, value: maskSetting(variable, value), source };
     return { variable, value: derivedDefault(variable, environment), source: 'default' };
   });
@@ -33,20 +34,21 @@ function derivedDefault(
   variable: EnvironmentVariable,
   environment: NodeJS.ProcessEnv,
 ): string | null {
-  const node = nonEmptyVariable(environment, 'METAD_NODE');
+  const node = readNonEmptyEnvVariable(environment, 'METAD_NODE');
   if (node !== undefined) {
     if (variable === 'METAD_MEMBERS') return node;
     if (variable === 'METAD_DATA_DIR') return `./data/${node}`;
     if (variable === 'DATABASE_SCHEMA') {
-      const tables = nonEmptyVariable(environment, 'METAD_TABLES') === 'own' ? 'own' : 'shared';
+      const tables =
+        readNonEmptyEnvVariable(environment, 'METAD_TABLES') === 'own' ? 'own' : 'shared';
       return defaultDatabaseSchema(tables, node);
     }
   }
-  return defaultValueOf(variable);
+  return defaultSettingValue(variable);
 }
 
 /** Returns a variable's default from the schema as a string, or null if it has none. */
-export function defaultValueOf(variable: EnvironmentVariable): string | null {
+export function defaultSettingValue(variable: EnvironmentVariable): string | null {
   const parsed = environmentSchema.shape[variable].safeParse(undefined);
   if (!parsed.success || parsed.data === undefined) return null;
   return String(parsed.data);

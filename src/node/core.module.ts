@@ -51,7 +51,7 @@ export class CoreModule {
       { provide: tokens.CLOCK, useValue: systemClock },
       { provide: tokens.NATS_CONNECTION, useValue: connection },
       { provide: tokens.TRACING, useValue: tracing },
-      { provide: tokens.PROGRAM_KINDS, useValue: kinds },
+      { provide: tokens.COMPILED_KINDS_TOKEN, useValue: kinds },
       { provide: tokens.SUBJECTS, useValue: createSubjects(configuration.subjectPrefix) },
       { provide: NatsHealth, useValue: new NatsHealth(connection, logger) },
       {

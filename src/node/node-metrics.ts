@@ -5,7 +5,7 @@ import type { Configuration } from '../config/configuration.js';
 import { ClockSkewMonitor } from '../consensus/comparison/clock-skew-monitor.js';
 import { ReplicaDivergenceDetector } from '../consensus/comparison/replica-divergence-detector.js';
 import { LeaseExpiry } from '../consensus/log/lease-expiry.js';
-import { OpenedRaft } from '../consensus/opened-raft.js';
+import { RaftNodeResources } from '../consensus/opened-raft.js';
 import { PartitionStateMachines } from '../consensus/partition-machines.js';
 import { MemoryGauge } from '../limits/memory/memory-gauge.js';
 import { memoryMetrics } from '../limits/memory/memory-metrics.js';
@@ -27,7 +27,7 @@ export class NodeMetrics implements OnModuleInit {
     private readonly nats: NatsHealth,
     private readonly limiters: NamespaceLimiters,
     private readonly memory: MemoryGauge,
-    private readonly raft: OpenedRaft,
+    private readonly raft: RaftNodeResources,
     private readonly machines: PartitionStateMachines,
     private readonly states: ReplicaDivergenceDetector,
     private readonly clocks: ClockSkewMonitor,

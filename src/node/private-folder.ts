@@ -16,7 +16,7 @@ interface PermissionCounts {
  * Removes all group and other permissions from a directory and its contents. Symbolic links are
  * skipped.
  */
-export function restrictToOwner(folder: string): PermissionCounts {
+export function restrictPermissionsToOwner(folder: string): PermissionCounts {
   const found = { closed: 0, open: 0 };
   visit(folder, found);
   return found;

@@ -2,7 +2,7 @@ import {
   backOffDelay,
   describeFailure,
   dropUnknownProjections,
-  openLiveVersions,
+  openLiveProjectionVersions,
   type OrderedProcessor,
   type ProjectionDefinition,
   type ProjectionVersion,
@@ -144,14 +144,14 @@ export class KindTableSynchronizer {
     const before = this.opened.get(name);
     if (before && serializeTableShapes(before) !== serializeTableShapes(definition))
       await jobs.abandon(name);
-    const [found] = await openLiveVersions(database, [definition]);
+    const [found] = await openLiveProjectionVersions(database, [definition]);
     const live = processor.versions.find((version) => version.name === name);
     if (found && live?.version === found.version && !live.isFrozen) {
       live.successor = found.fault && new PendingTableDeclaration(definition, live.definition);
     } else if (found) {
       await processor.exclusive(async () => {
         // Read the catalog again, because a rebuild may have activated another version meanwhile.
-        for (const version of await openLiveVersions(database, [definition])) {
+        for (const version of await openLiveProjectionVersions(database, [definition])) {
           this.ports.pause(version);
           processor.replace(version);
         }

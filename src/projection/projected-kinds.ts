@@ -23,14 +23,14 @@ export function listProjectionDefinitions(
   projections: readonly ProjectionDefinition[] = [],
 ): readonly ProjectionDefinition[] {
   const own = BUILT_IN_PROJECTIONS.flatMap((type) => getProjectionDefinition(new type()) ?? []);
-  return new ProjectedKinds(() => [...own, ...projections], kinds).now().definitions;
+  return new ProjectionDefinitionProvider(() => [...own, ...projections], kinds).now().definitions;
 }
 
 /**
  * Lists the current projections: those compiled into the binary, and one for each record kind that
  * was declared at runtime.
  */
-export class ProjectedKinds {
+export class ProjectionDefinitionProvider {
   private readonly made = new WeakMap<DynamicKind, ProjectionDefinition>();
   /** Caches the compiled-in projections, which never change. */
   private program: readonly ProjectionDefinition[] | null = null;

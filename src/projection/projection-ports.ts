@@ -7,9 +7,9 @@ import type {
   ProjectionEventBus,
   RebuildSource,
   RecordsAtIndex,
-  TableHints,
+  TableSyncNotifier,
 } from '@metad/projection';
-import type { LogIdentity } from './schema/schema-membership.js';
+import type { ClusterLogIdentity } from './schema/schema-membership.js';
 
 /** The current set of projections. The same object is returned until the set changes. */
 export interface ProjectionSet {
@@ -29,7 +29,7 @@ export interface ProjectionPorts {
    * Returns the cluster ID and incarnation that identify the Raft log, or null until this node has
    * applied the cluster's bootstrap entry.
    */
-  history(): LogIdentity | null;
+  history(): ClusterLogIdentity | null;
   /** Returns this node's user partitions in ascending order. */
   partitions(): readonly PartitionId[];
   /** Returns a partition's commit index in the cluster, or null if it cannot be determined now. */
@@ -41,7 +41,7 @@ export interface ProjectionPorts {
   /** This node's name, which is stored as the owner of the jobs that it runs. */
   readonly node: string;
   /** Notifications between the nodes that write to the same schema. */
-  readonly hints?: TableHints;
+  readonly hints?: TableSyncNotifier;
   /** Asks the log not to compact the entries after `index`, which the tables still need. */
   hold?(partition: PartitionId, index: number): void;
   /** The bus through which committed events reach the projections. */

@@ -2,12 +2,12 @@ import { Module } from '@nestjs/common';
 import { DiscoveryModule } from '@nestjs/core';
 import type { CompiledKinds } from '@metad/kinds/custom';
 import { ProjectionRegistry } from '@metad/projection';
-import { CONFIGURATION, PROGRAM_KINDS } from '../common/tokens.js';
+import { CONFIGURATION, COMPILED_KINDS_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { EventBusModule } from '../events/event-bus.module.js';
 import { NodeProjectionPorts } from './node-projection-ports.js';
-import { BUILT_IN_PROJECTIONS, ProjectedKinds } from './projected-kinds.js';
+import { BUILT_IN_PROJECTIONS, ProjectionDefinitionProvider } from './projected-kinds.js';
 import { defaultProjectionSettings } from './projection-ports.js';
 import { ProjectionService } from './projection.service.js';
 import { ProjectionTableReader } from './projection-table-reader.js';
@@ -22,7 +22,7 @@ function createProjectionService(
   if (database === null) return null;
   const { url, schema } = database;
   const settings = { ...defaultProjectionSettings, url, schema };
-  const kinds = new ProjectedKinds(
+  const kinds = new ProjectionDefinitionProvider(
     () => [...registry.definitions(), ...program.projections],
     known,
   );
@@ -44,7 +44,13 @@ function createProjectionService(
     NodeProjectionPorts,
     {
       provide: ProjectionService,
-      inject: [CONFIGURATION, NodeProjectionPorts, ProjectionRegistry, PROGRAM_KINDS, KnownKinds],
+      inject: [
+        CONFIGURATION,
+        NodeProjectionPorts,
+        ProjectionRegistry,
+        COMPILED_KINDS_TOKEN,
+        KnownKinds,
+      ],
       useFactory: createProjectionService,
     },
     {

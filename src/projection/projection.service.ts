@@ -16,10 +16,10 @@ import {
 } from './projection-status.js';
 import { connectReadModel, type ReadModelPools } from './read-model-connection.js';
 import { RunningProjections } from './running-projections.js';
-import { adoptSchema, type LogIdentity } from './schema/schema-membership.js';
-import { schemaScript } from './schema/schema-script.js';
+import { adoptSchema, type ClusterLogIdentity } from './schema/schema-membership.js';
+import { generateSchemaSetupScript } from './schema/schema-script.js';
 import { ProjectionTableReader } from './projection-table-reader.js';
-import { PAUSED_BY_OPERATOR } from './supervisor.js';
+import { PAUSED_BY_OPERATOR_FAULT } from './supervisor.js';
 
 interface SchemaStatus {
   readonly schema: string;
@@ -163,7 +163,7 @@ export class ProjectionService {
         throw new MetadError('RULE_VIOLATED', message, { rule: 'projection-live' });
       }
       await register.pause(name);
-      version.fault = PAUSED_BY_OPERATOR;
+      version.fault = PAUSED_BY_OPERATOR_FAULT;
     });
   }
 
@@ -194,7 +194,10 @@ export class ProjectionService {
    * Returns the SQL script with which a schema's owner can create everything that the nodes need.
    */
   script(role: string | null): Promise<string> {
-    return schemaScript(this.projected().definitions, { schema: this.settings.schema, role });
+    return generateSchemaSetupScript(this.projected().definitions, {
+      schema: this.settings.schema,
+      role,
+    });
   }
 
   /**
@@ -227,7 +230,8 @@ export class ProjectionService {
 
   private async run(): Promise<void> {
     const history = await this.knownHistory();
-    if (history !== null) this.reason = 'this node is still connecting to PostgreSQL and preparing its tables';
+    if (history !== null)
+      this.reason = 'this node is still connecting to PostgreSQL and preparing its tables';
     for (let attempt = 0; history !== null && !this.stopped; attempt += 1) {
       const open = await connectReadModel(
         this.settings,
@@ -249,7 +253,7 @@ export class ProjectionService {
   }
 
   /** Runs the projections until the node stops or the database must be reopened. */
-  private async serve(open: ReadModelPools, history: LogIdentity): Promise<void> {
+  private async serve(open: ReadModelPools, history: ClusterLogIdentity): Promise<void> {
     const { projected, ports } = this;
     const { schema } = this.settings;
     const running = await RunningProjections.begin(open, schema, history, projected, ports);
@@ -289,7 +293,7 @@ export class ProjectionService {
     this.reason = reason;
   }
 
-  private async knownHistory(): Promise<LogIdentity | null> {
+  private async knownHistory(): Promise<ClusterLogIdentity | null> {
     for (let attempt = 0; !this.stopped; attempt += 1) {
       const history = this.ports.history();
       if (history !== null) return history;

@@ -3,7 +3,7 @@ import {
   DatabaseWentBack,
   DeadLetters,
   startFreshnessReporting,
-  openLiveVersions,
+  openLiveProjectionVersions,
   OrderedProcessor,
   type ProjectionVersion,
 } from '@metad/projection';
@@ -13,11 +13,11 @@ import { ProjectionJobs } from './jobs/projection-jobs.js';
 import type { ProjectionSet, ProjectionPorts } from './projection-ports.js';
 import type { ReadModelPools } from './read-model-connection.js';
 import { isMissingSchemaObjectError } from './schema/read-model-schema.js';
-import { SchemaMembership, type LogIdentity } from './schema/schema-membership.js';
+import { SchemaMembership, type ClusterLogIdentity } from './schema/schema-membership.js';
 import {
   tablesMatchDeclarations,
   isCompiledInProjection,
-  PAUSED_BY_OPERATOR,
+  PAUSED_BY_OPERATOR_FAULT,
   ProjectionSupervisor,
 } from './supervisor.js';
 
@@ -82,7 +82,7 @@ export class RunningProjections {
   static async begin(
     open: ReadModelPools,
     schema: string,
-    history: LogIdentity,
+    history: ClusterLogIdentity,
     projected: () => ProjectionSet,
     ports: ProjectionPorts,
   ): Promise<RunningProjections> {
@@ -121,10 +121,10 @@ export class RunningProjections {
           loss.declare(reason);
       },
     };
-    const versions = await openLiveVersions(database, opened);
+    const versions = await openLiveProjectionVersions(database, opened);
     await register.publishMatch(tablesMatchDeclarations(opened, versions));
     const pause = (version: ProjectionVersion): void => {
-      if (register.isPaused(version.name)) version.fault ??= PAUSED_BY_OPERATOR;
+      if (register.isPaused(version.name)) version.fault ??= PAUSED_BY_OPERATOR_FAULT;
     };
     versions.forEach(pause);
     const processor = new OrderedProcessor(

@@ -3,14 +3,14 @@ import { PeriodicTask } from '@metad/foundation';
 import {
   listProjectionVersions,
   describeFailure,
-  isWritable,
+  areProjectionTablesWritable,
   sqlStateOf,
   type ProjectionFault,
   type OrderedProcessor,
   type ProjectionDefinition,
   type ProjectionVersion,
   type SqlDatabase,
-  type TableHint,
+  type TableSyncNotification,
 } from '@metad/projection';
 import type { Job } from './jobs/job-store.js';
 import type { ProjectionJobs } from './jobs/projection-jobs.js';
@@ -38,7 +38,7 @@ const NOT_ALLOWED = '42501';
 const HINT = "the node's role needs CREATE in the schema";
 
 /** The fault that stops a projection until an operator resumes it. */
-export const PAUSED_BY_OPERATOR: ProjectionFault = {
+export const PAUSED_BY_OPERATOR_FAULT: ProjectionFault = {
   kind: 'paused',
   reason: 'paused by an operator',
 };
@@ -142,7 +142,7 @@ export class ProjectionSupervisor {
       (error) => this.failed(error),
     );
     this.rounds.start();
-    const onHint = ({ what }: TableHint): void =>
+    const onHint = ({ what }: TableSyncNotification): void =>
       void (what === 'switched' && this.scheduleCheck());
     this.leave = ports.hints?.subscribe(onHint) ?? this.leave;
   }
@@ -230,7 +230,7 @@ export class ProjectionSupervisor {
   private async release(processor: OrderedProcessor): Promise<void> {
     for (const version of processor.versions) {
       if (version.fault?.kind !== 'locked') continue;
-      if (!(await isWritable(this.database, version))) continue;
+      if (!(await areProjectionTablesWritable(this.database, version))) continue;
       await processor.exclusive(async () => {
         if (version.fault?.kind === 'locked') version.fault = null;
       });
@@ -240,11 +240,11 @@ export class ProjectionSupervisor {
   /** Applies the pauses and resumes that an operator has requested on other nodes. */
   private async pause(processor: OrderedProcessor): Promise<void> {
     const isMeant = ({ name, fault }: ProjectionVersion): boolean =>
-      this.register.isPaused(name) ? fault === null : fault === PAUSED_BY_OPERATOR;
+      this.register.isPaused(name) ? fault === null : fault === PAUSED_BY_OPERATOR_FAULT;
     if (!processor.versions.some(isMeant)) return;
     await processor.exclusive(async () => {
       for (const version of processor.versions.filter(isMeant)) {
-        version.fault = version.fault === null ? PAUSED_BY_OPERATOR : null;
+        version.fault = version.fault === null ? PAUSED_BY_OPERATOR_FAULT : null;
       }
     });
   }

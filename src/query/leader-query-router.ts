@@ -3,7 +3,7 @@ import { readReply } from '@metad/client';
 import { MetadError, type QueryReply } from '@metad/contract';
 import { partitionId, type PartitionId } from '@metad/foundation';
 import { CommandForwarder } from '../command/command-forwarder.js';
-import { isNoLeaderError, LeaderSearchQueue } from '../command/leader-search.js';
+import { isNoLeaderError, LeaderWaitQueue } from '../command/leader-search.js';
 import { Consensus } from '../consensus/consensus.js';
 
 interface QueryNames {
@@ -18,7 +18,7 @@ interface QueryNames {
 @Injectable()
 export class LeaderQueryRouter {
   constructor(
-    private readonly searches: LeaderSearchQueue,
+    private readonly searches: LeaderWaitQueue,
     private readonly forwarder: CommandForwarder,
     private readonly consensus: Consensus,
   ) {}

@@ -2,16 +2,16 @@ import { randomUUID } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
 import { partitionId } from '@metad/foundation';
-import { applyTestKind, GPU_POOL } from '../consensus/kinds/testing/applied.js';
+import { applyTestKind, GPU_POOL_TEST_KIND } from '../consensus/kinds/testing/applied.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { queryCatalogOf } from '@metad/kinds/queries';
 import { QueryService } from './query-service.js';
-import { unlimitedConnections } from './testing/free-connections.js';
+import { unlimitedNamespaceLimiters } from './testing/free-connections.js';
 import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
 
 const known = new KnownKinds();
 const before = queryCatalogOf(known.now);
-applyTestKind(known, GPU_POOL);
+applyTestKind(known, GPU_POOL_TEST_KIND);
 
 describe('the available queries', () => {
   it('are built once per generation of the kinds', () => {
@@ -73,7 +73,7 @@ describe('a query about a dynamic kind', () => {
     lookup,
     { ...barrier, appliedIndex: () => 1, incarnation: () => 'aa' } as unknown as ReadBarrier,
     model,
-    unlimitedConnections,
+    unlimitedNamespaceLimiters,
   );
   const ask = (name: string, params: object) =>
     service

@@ -4,7 +4,7 @@ import { logIndex, partitionId } from '@metad/foundation';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
 import { QueryService } from './query-service.js';
-import { unlimitedConnections } from './testing/free-connections.js';
+import { unlimitedNamespaceLimiters } from './testing/free-connections.js';
 
 const tables = new Map([1, 2].map((partition) => [partitionId(partition), logIndex(9)]));
 /** Partition 1 has lost its quorum. */
@@ -27,7 +27,13 @@ const model: ReadModel = {
 const lookup = {
   partitionOf: (key) => partitionId(key.includes('acme') ? 2 : 1),
 } as Partial<RecordLookup> as RecordLookup;
-const service = new QueryService(new KnownKinds(), lookup, barrier, model, unlimitedConnections);
+const service = new QueryService(
+  new KnownKinds(),
+  lookup,
+  barrier,
+  model,
+  unlimitedNamespaceLimiters,
+);
 
 const answerTo = (name: string, request: QueryRequest) =>
   service.execute('prod', name, request).then(

@@ -28,7 +28,7 @@ import { buildPageStatement, readPage } from './page/page-reader.js';
 import {
   queryCatalogOf,
   type ListQuery,
-  type OutcomeQuery,
+  type CommandOutcomeQuery,
   type QueryCatalog,
   type RecordQuery,
   type RowQuery,
@@ -134,7 +134,7 @@ export class QueryService {
   }
 
   private async outcome(
-    query: OutcomeQuery,
+    query: CommandOutcomeQuery,
     request: ValidatedQueryRequest,
     at: PartitionId | null,
   ): Promise<QueryReply> {

@@ -3,14 +3,14 @@ import type { ErrorBody, MetadError } from '@metad/contract';
 import { logIndex, partitionId } from '@metad/foundation';
 import { openApiDocument } from '../http/openapi/openapi-document.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
-import { createUpToDateRefresher } from '../consensus/kinds/testing/applied.js';
+import { createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
 import { TestRequest } from '../transport/testing/test-request.js';
 import type { LeaderQueryRouter } from './leader-query-router.js';
 import { RunQuery } from './queries.js';
 import { RunQueryHandler } from './run-query.handler.js';
 import type { ReadBarrier, RecordLookup } from './query-ports.js';
 import { QueryService } from './query-service.js';
-import { unlimitedConnections } from './testing/free-connections.js';
+import { unlimitedNamespaceLimiters } from './testing/free-connections.js';
 
 const [one, two, three] = [partitionId(1), partitionId(2), partitionId(3)];
 
@@ -40,8 +40,8 @@ const barrier: ReadBarrier = {
 
 /** Returns the reply to a query, or the body of its error. */
 async function run(query: RunQuery): Promise<Partial<ErrorBody>> {
-  const kinds = createUpToDateRefresher();
-  const service = new QueryService(kinds.known, lookup, barrier, null, unlimitedConnections);
+  const kinds = createStubKindsRefresher();
+  const service = new QueryService(kinds.known, lookup, barrier, null, unlimitedNamespaceLimiters);
   const leaders = { run: (answer: () => unknown) => answer() } as unknown as LeaderQueryRouter;
   const metrics = { queryAnswered: () => undefined };
   const queryBus = { execute: async () => ({ items: [], position: '', lagMs: 0 }) };

@@ -1,7 +1,11 @@
 import { HttpException } from '@nestjs/common';
 import { RpcException } from '@nestjs/microservices';
 import { MetadError } from '@metad/contract';
-import { extractPacketId, readRequestBody, type RequestBody } from '@metad/contract/requests';
+import {
+  extractClientProxyPacketId,
+  readRequestBody,
+  type RequestBody,
+} from '@metad/contract/requests';
 import type { Logger } from '../common/logger.js';
 import { encodeJson, JsonText } from './json-text.js';
 
@@ -90,7 +94,7 @@ export abstract class IncomingRequest {
   }
 
   private packetId(): string | null {
-    return this.body === null ? extractPacketId(this.data) : this.body.packetId;
+    return this.body === null ? extractClientProxyPacketId(this.data) : this.body.packetId;
   }
 }
 

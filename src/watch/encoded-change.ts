@@ -1,6 +1,6 @@
 import {
   formatIsoTime,
-  stringifyCached,
+  stringifyJsonCached,
   type AppliedEntry,
   type RecordChange,
 } from '@metad/eventsourcing';
@@ -71,7 +71,7 @@ export class EncodedChange {
     const { entry, change, records } = this;
     const { type, data, kind, namespace, key, before, after } = change;
     const named = `"kind":"${kind}","namespace":"${namespace}","id":${JSON.stringify(key)}`;
-    const what = `"type":"${type}","data":${stringifyCached(data)}`;
+    const what = `"type":"${type}","data":${stringifyJsonCached(data)}`;
     // Encode the record directly after the event data. The two are often the same object, and the
     // cached JSON text is then reused.
     const record = after === null ? 'null' : records.bodyText(after);

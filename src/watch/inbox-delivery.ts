@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { Inject, Injectable } from '@nestjs/common';
 import type { Subjects } from '@metad/contract';
-import { newNodeInbox } from '../transport/nats/inboxes.js';
+import { createNodeInboxPrefix } from '../transport/nats/inboxes.js';
 import type { NatsConnection, Subscription } from '@nats-io/transport-node';
 import { NATS_CONNECTION, SUBJECTS } from '../common/tokens.js';
 import { WatchSessions } from './session/watch-sessions.js';
@@ -24,8 +24,8 @@ interface InboxWatch {
  * is broadcast to all nodes on an internal subject.
  */
 @Injectable()
-export class InboxDelivery {
-  private readonly answers = `${newNodeInbox()}.`;
+export class WatchInboxDelivery {
+  private readonly answers = `${createNodeInboxPrefix()}.`;
   private readonly byToken = new Map<string, InboxWatch>();
   private readonly subscriptions: Subscription[] = [];
 

@@ -19,7 +19,7 @@ import { LocalRecords } from './local-records.js';
 import { WatchConcurrencyLimits } from './session/watch-concurrency-limits.js';
 import { WatchMessages } from './watch-message.js';
 import type { WatchedPartitions } from './watch-ports.js';
-import { parseWatchStart, watchStartIndex, type WatchStart } from './watch-request.js';
+import { parseWatchStart, watchStartIndex, type WatchStartPosition } from './watch-request.js';
 
 const entriesPerRead = 256;
 /** Maximum entries scanned per request, so that a narrow filter cannot keep a node busy. */
@@ -81,7 +81,7 @@ export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
   /** Adds a partition's events to the page. Returns true if it reached the end of the log. */
   private async readPartition(
     partition: PartitionId,
-    start: WatchStart,
+    start: WatchStartPosition,
     filter: WatchFilter,
     page: Page,
   ): Promise<boolean> {

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { ReadEventsQuery } from '../query/queries.js';
-import { applyTestKind, GPU_POOL } from '../consensus/kinds/testing/applied.js';
+import { applyTestKind, GPU_POOL_TEST_KIND } from '../consensus/kinds/testing/applied.js';
 import { FakeWatchLog } from './testing/watched-log.js';
 import { WatchTestNode, type TestWatchConsumer } from './testing/watched-node.js';
 
@@ -23,14 +23,14 @@ async function seenBy(consumer: TestWatchConsumer): Promise<unknown[]> {
 describe('a watch that was open when a kind was applied', () => {
   it('receives events of the new kind if its filter names no kind', async () => {
     const all = node.watch('now');
-    applyTestKind(node.kinds, GPU_POOL);
+    applyTestKind(node.kinds, GPU_POOL_TEST_KIND);
     pool(1, 'a', {});
     expect(await seenBy(all)).toEqual(['eu/a']);
   });
 
   it('receives the events of the new kind that match its field filters', async () => {
     const ofNode = node.watch('now', { node: 'n1' });
-    applyTestKind(node.kinds, GPU_POOL);
+    applyTestKind(node.kinds, GPU_POOL_TEST_KIND);
     pool(1, 'a', { node: 'n1' });
     pool(1, 'b', { node: 'n2' });
     pool(1, 'b', { node: 'n1' });
@@ -42,8 +42,8 @@ describe('a watch that was open when a kind was applied', () => {
     const positions = () => ofTenant.watcher && node.sessions.positionOf(ofTenant.watcher);
     expect(positions()).toBe('m1.aa.1.0');
     applyTestKind(node.kinds, {
-      ...GPU_POOL,
-      fields: { ...GPU_POOL.fields, tenantId: { type: 'id' } },
+      ...GPU_POOL_TEST_KIND,
+      fields: { ...GPU_POOL_TEST_KIND.fields, tenantId: { type: 'id' } },
     });
     expect(positions()).toBe('m1.aa.1.0,2.0');
     pool(2, 'a', { tenantId: 'acme' });
@@ -51,7 +51,7 @@ describe('a watch that was open when a kind was applied', () => {
   });
 
   it('receives the last events of a kind that has been removed', async () => {
-    applyTestKind(node.kinds, GPU_POOL);
+    applyTestKind(node.kinds, GPU_POOL_TEST_KIND);
     const ofNode = node.watch('now', { kind: 'gpu-pool', node: 'n1' });
     pool(1, 'a', { node: 'n1' });
     await node.settle();
@@ -63,7 +63,7 @@ describe('a watch that was open when a kind was applied', () => {
 
 describe('a watch of a dynamic kind', () => {
   it('can be filtered by any field of the kind', async () => {
-    applyTestKind(node.kinds, GPU_POOL);
+    applyTestKind(node.kinds, GPU_POOL_TEST_KIND);
     const value = { region: 'eu', size: 8, state: 'ready', labels: { tier: 'hot' } };
     pool(1, 'a', value);
     pool(1, 'b', { ...value, size: 9, state: 'building', labels: {} });
@@ -78,7 +78,7 @@ describe('a watch of a dynamic kind', () => {
 
   it('is rejected while the kind is unknown', () => {
     expect(() => node.watch('now', { kind: 'gpu-pool' })).toThrow(/kind must be one of tenant/);
-    applyTestKind(node.kinds, GPU_POOL);
+    applyTestKind(node.kinds, GPU_POOL_TEST_KIND);
     expect(() => node.watch('now', { kind: 'gpu-pool', colour: 'red' })).toThrow(/of gpu-pool/);
   });
 });

@@ -15,12 +15,12 @@ import type { KnownKinds } from '../consensus/known-kinds.js';
 import { parseWatchFilter, type WatchFilter } from '@metad/kinds/queries';
 
 /** Where a watch starts: now, with a snapshot of the current records, or after a position. */
-export type WatchStart = 'now' | 'snapshot' | Position;
+export type WatchStartPosition = 'now' | 'snapshot' | Position;
 
 interface OpenWatch {
   readonly watchId: string;
   readonly filter: WatchFilter;
-  readonly from: WatchStart;
+  readonly from: WatchStartPosition;
   readonly inbox: string;
 }
 
@@ -63,7 +63,7 @@ export function parseOpenWatchRequest(
 }
 
 /** Parses the `from` field of a watch. Throws INVALID_ARGUMENT or INCARNATION_CHANGED. */
-export function parseWatchStart(text: string, incarnation: string): WatchStart {
+export function parseWatchStart(text: string, incarnation: string): WatchStartPosition {
   if (text === 'now' || text === 'snapshot') return text;
   const position = parsePosition(text, 'from');
   if (position.incarnation === incarnation) return position;
@@ -85,7 +85,7 @@ export function parseWatchStart(text: string, incarnation: string): WatchStart {
  * the beginning. A position with one partition may come from a single write, so the other
  * partitions start at their current end.
  */
-export function watchStartIndex(partition: PartitionId, from: WatchStart): number | null {
+export function watchStartIndex(partition: PartitionId, from: WatchStartPosition): number | null {
   if (typeof from === 'string') return null;
   const { indexes } = from;
   return indexes.get(partition) ?? (indexes.size > 1 ? 0 : null);

@@ -3,7 +3,7 @@ import { ReadEventsHandler } from './read-events.handler.js';
 import { EventFeed } from './channel/event-feed.js';
 import { EventConsumersLifecycle } from './channel/event-consumers-lifecycle.js';
 import { WatchHub } from './channel/watch-hub.js';
-import { InboxDelivery } from './inbox-delivery.js';
+import { WatchInboxDelivery } from './inbox-delivery.js';
 import { LocalRecords } from './local-records.js';
 import { WatchSessions } from './session/watch-sessions.js';
 import { WatchConcurrencyLimits } from './session/watch-concurrency-limits.js';
@@ -26,7 +26,7 @@ import { WatchService } from './watch.service.js';
     ReadEventsHandler,
     EventFeed,
     EventConsumersLifecycle,
-    InboxDelivery,
+    WatchInboxDelivery,
     LocalRecords,
     WatchHub,
     WatchMessages,

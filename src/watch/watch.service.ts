@@ -6,7 +6,7 @@ import { InboxPolicy } from '../transport/nats/inboxes.js';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import type { Configuration } from '../config/configuration.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
-import { InboxDelivery } from './inbox-delivery.js';
+import { WatchInboxDelivery } from './inbox-delivery.js';
 import { parseWatchFilter } from '@metad/kinds/queries';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { CLOCK, CONFIGURATION } from '../common/tokens.js';
@@ -28,7 +28,7 @@ export class WatchService implements OnModuleInit {
 
   constructor(
     private readonly sessions: WatchSessions,
-    private readonly inboxes: InboxDelivery,
+    private readonly inboxes: WatchInboxDelivery,
     @Inject(LocalRecords) private readonly partitions: WatchedPartitions,
     @Inject(KindsRefresher) private readonly kinds: Pick<KindsRefresher, 'withRefresh' | 'known'>,
     @Inject(CLOCK) clock: Clock,

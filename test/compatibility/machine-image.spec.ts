@@ -5,7 +5,7 @@ import type { StoredRecord } from '@metad/eventsourcing';
 import { logIndex, term } from '@metad/foundation';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import type { PartitionMachine } from '@metad/state-machine';
-import { StateMachineHarness, NO_MEMBERS } from '@metad/state-machine/testing';
+import { StateMachineHarness, EMPTY_RAFT_CONFIG } from '@metad/state-machine/testing';
 
 // The golden file is a snapshot that a release took after applying the golden log of feature level
 // 1. The current code must restore the same state from it. Each new level adds a file; existing
@@ -54,7 +54,11 @@ describe.each(LEVELS)('a snapshot taken at feature level %i', (level) => {
     const { machine, commandIds } = goldenMachine();
     if (level === NEWEST && !existsSync(path)) writeFileSync(path, await imageOf(machine));
     const restored = new StateMachineHarness(BUILT_IN_KINDS).newMachine(() => undefined);
-    const meta = { index: machine.appliedIndex(), term: machine.appliedTerm(), conf: NO_MEMBERS };
+    const meta = {
+      index: machine.appliedIndex(),
+      term: machine.appliedTerm(),
+      conf: EMPTY_RAFT_CONFIG,
+    };
     await restored.restore(meta, once(readFileSync(path)));
     expect(recordsOf(restored)).toEqual(recordsOf(machine));
     expect(restored.digest()).toBe(machine.digest());

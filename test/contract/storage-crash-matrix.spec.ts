@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { SimulatedDisk } from '@metad/raft/testing';
-import type { CrashOutcome } from '@metad/raft/testing';
+import type { UnsyncedDataCrashPolicy } from '@metad/raft/testing';
 import { isDue } from '../fixtures/share.js';
 import { expectPromisesKept } from './crash/expect-promises-kept.js';
 import { cutDuring, ENDS } from './crash/power-cuts.js';
@@ -16,7 +16,10 @@ import { stillClock } from './still-clock.js';
  * The second crashes at a step derived from `step`, so that all of its steps are covered too.
  * Returns the two interrupted operations, with null for a clean shutdown.
  */
-async function endAt(step: number, fate: CrashOutcome | null): Promise<(string | null)[]> {
+async function endAt(
+  step: number,
+  fate: UnsyncedDataCrashPolicy | null,
+): Promise<(string | null)[]> {
   const disk = new SimulatedDisk({ clock: stillClock, seed: step });
   const ledgers = newLedgers();
   const first = await cutDuring(disk, step, fate, () => live(disk, ledgers));

@@ -2,7 +2,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/glob
 import { createSubjects } from '@metad/contract';
 import { nodeName, seededRandom, type NodeName } from '@metad/foundation';
 import { MemoryNetwork } from '@metad/raft/testing';
-import { NatsTransport, type Membership, type Transport } from '@metad/raft';
+import { NatsTransport, type TransportMembershipOptions, type Transport } from '@metad/raft';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { connectTo, openTestBroker, type TestBroker } from '../fixtures/broker/test-broker.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
@@ -14,7 +14,7 @@ const text = (frame: Uint8Array | null): string => Buffer.from(frame ?? []).toSt
 
 interface Fixture {
   start(): Promise<void>;
-  open(self: NodeName, membership?: Membership): Promise<Transport>;
+  open(self: NodeName, membership?: TransportMembershipOptions): Promise<Transport>;
   stop(): Promise<void>;
 }
 
@@ -67,7 +67,10 @@ const fixtures: [string, Fixture][] = [
 describe.each(fixtures)('a transport %s', (_name, fixture) => {
   const opened: Transport[] = [];
 
-  const open = async (self: NodeName, membership?: Membership): Promise<Transport> => {
+  const open = async (
+    self: NodeName,
+    membership?: TransportMembershipOptions,
+  ): Promise<Transport> => {
     const transport = await fixture.open(self, membership);
     opened.push(transport);
     return transport;

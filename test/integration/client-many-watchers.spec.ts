@@ -8,12 +8,12 @@ import { LifecycleHooks } from '../../src/common/lifecycle-hooks.js';
 import type { Configuration } from '../../src/config/configuration.js';
 import { TestRequest } from '../../src/transport/testing/test-request.js';
 import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
-import { InboxDelivery } from '../../src/watch/inbox-delivery.js';
+import { WatchInboxDelivery } from '../../src/watch/inbox-delivery.js';
 import { FakeWatchLog } from '../../src/watch/testing/watched-log.js';
 import { WatchTestNode } from '../../src/watch/testing/watched-node.js';
 import { WatchService } from '../../src/watch/watch.service.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
-import { createUpToDateRefresher } from '../../src/consensus/kinds/testing/applied.js';
+import { createStubKindsRefresher } from '../../src/consensus/kinds/testing/applied.js';
 
 /** The watch service of one node, connected to a broker and reading a log that the test writes. */
 class WatchingNode {
@@ -29,9 +29,9 @@ class WatchingNode {
   static async start(url: string, name: string, log: FakeWatchLog): Promise<WatchingNode> {
     const connection = await connect({ servers: url, name, reconnectTimeWait: 20 });
     const stage = new WatchTestNode(log);
-    const inboxes = new InboxDelivery(connection, subjects, stage.sessions);
+    const inboxes = new WatchInboxDelivery(connection, subjects, stage.sessions);
     const configuration = { node: name, nats: { inboxPrefix: null } } as Configuration;
-    const kinds = createUpToDateRefresher(stage.kinds);
+    const kinds = createStubKindsRefresher(stage.kinds);
     const parts = [stage.sessions, inboxes, log, kinds, systemClock, configuration] as const;
     const service = new WatchService(...parts, new LifecycleHooks(), { expose: () => undefined });
     service.start();

@@ -7,9 +7,9 @@ import {
   type SystemCommand,
 } from '@metad/state-machine';
 import {
-  PREVIOUS_RELEASE_LEVELS,
+  PREVIOUS_RELEASE_FEATURE_LEVELS,
   NEXT_RELEASE_KINDS,
-  NEXT_RELEASE_LEVELS,
+  NEXT_RELEASE_FEATURE_LEVELS,
 } from '@metad/state-machine/testing';
 import { partitionId, type NodeName } from '@metad/foundation';
 import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/custom';
@@ -61,7 +61,10 @@ describe('an upgrade of three nodes', () => {
         const program = { ...BUILT_IN_COMPILED_KINDS, registry: NEXT_RELEASE_KINDS };
         let own = machines.get(self);
         if (own === undefined) {
-          own = new PartitionStateMachines(program, programs.get(self) ?? PREVIOUS_RELEASE_LEVELS);
+          own = new PartitionStateMachines(
+            program,
+            programs.get(self) ?? PREVIOUS_RELEASE_FEATURE_LEVELS,
+          );
           own.subscribe(listener);
           machines.set(self, own);
         }
@@ -140,14 +143,14 @@ describe('an upgrade of three nodes', () => {
   it('raises the feature level once all nodes support it, and replays each entry at its original level', async () => {
     const [n1, n2, n3] = cluster.names as [NodeName, NodeName, NodeName];
     expect(await take('long-ago')).toBe('accepted');
-    for (const name of [n1, n2]) await replace(name, NEXT_RELEASE_LEVELS);
+    for (const name of [n1, n2]) await replace(name, NEXT_RELEASE_FEATURE_LEVELS);
     expect(await take('long-since')).toBe('accepted');
     await expect(raise()).rejects.toMatchObject({
       details: { rule: 'members-know-level', unaware: [n3], silent: [] },
     });
     // A node can be downgraded and upgraded again until the level is raised.
-    await replace(n1, PREVIOUS_RELEASE_LEVELS);
-    for (const name of [n1, n3]) await replace(name, NEXT_RELEASE_LEVELS);
+    await replace(n1, PREVIOUS_RELEASE_FEATURE_LEVELS);
+    for (const name of [n1, n3]) await replace(name, NEXT_RELEASE_FEATURE_LEVELS);
     expect(await raise()).toMatchObject({ outcome: 'raised', before: 1, featureLevel: 2 });
     expect(await take('too-long')).toBe('RULE_VIOLATED');
     expect(await take('new')).toBe('accepted');
@@ -156,7 +159,7 @@ describe('an upgrade of three nodes', () => {
     for (const entries of [0, 50]) {
       for (let at = 0; at < entries; at += 1) await take(`${at}`);
       const index = await agree();
-      for (const name of cluster.names) await replace(name, NEXT_RELEASE_LEVELS);
+      for (const name of cluster.names) await replace(name, NEXT_RELEASE_FEATURE_LEVELS);
       await agree(index);
       const { records } = of(n1).machines.user(p1);
       const names = [...records.records()].map(({ key }) => key).filter((key) => /[a-z]/.test(key));
@@ -166,21 +169,21 @@ describe('an upgrade of three nodes', () => {
 
   it('stops a node that is downgraded below the feature level, and lets it be upgraded again', async () => {
     const [, , n3] = cluster.names as [NodeName, NodeName, NodeName];
-    for (const name of cluster.names) await replace(name, NEXT_RELEASE_LEVELS);
+    for (const name of cluster.names) await replace(name, NEXT_RELEASE_FEATURE_LEVELS);
     await raise();
     expect(await take('new')).toBe('accepted');
     await agree();
-    await replace(n3, PREVIOUS_RELEASE_LEVELS);
+    await replace(n3, PREVIOUS_RELEASE_FEATURE_LEVELS);
     const { stopped } = cluster.member(n3);
     await cluster.eventually(() => (stopped.length === 2 ? true : null));
-    await replace(n3, NEXT_RELEASE_LEVELS);
+    await replace(n3, NEXT_RELEASE_FEATURE_LEVELS);
     for (let at = 0; at < 50; at += 1) await take(`${at}`);
     await agree();
     // This time the downgraded node starts from a snapshot.
-    await expect(replace(n3, PREVIOUS_RELEASE_LEVELS)).rejects.toThrow(
+    await expect(replace(n3, PREVIOUS_RELEASE_FEATURE_LEVELS)).rejects.toThrow(
       /feature level 2 .*: upgrade this node/,
     );
-    await replace(n3, NEXT_RELEASE_LEVELS);
+    await replace(n3, NEXT_RELEASE_FEATURE_LEVELS);
     await agree();
   });
 });

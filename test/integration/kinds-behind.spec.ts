@@ -5,14 +5,14 @@ import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/custom';
 import type { MemoryNetwork } from '@metad/raft/testing';
 import { KindAdministration } from '../../src/admin/kind-administration.js';
 import { SystemPartitionLeader } from '../../src/admin/system-leader.js';
-import { LeaderSearchQueue } from '../../src/command/leader-search.js';
+import { LeaderWaitQueue } from '../../src/command/leader-search.js';
 import { Consensus } from '../../src/consensus/consensus.js';
 import { createEntryStamp } from '../../src/consensus/entry-stamp.js';
 import type { PeerAdminClient } from '../../src/consensus/membership/peer-admin.js';
 import { KindChangeCoordinator } from '../../src/consensus/kinds/kind-changes.js';
 import { KindRecordChecker, type KindCheckRequest } from '../../src/consensus/kinds/kind-check.js';
 import { KindsPropagator } from '../../src/consensus/kinds/kinds-propagator.js';
-import { GPU_POOL } from '../../src/consensus/kinds/testing/applied.js';
+import { GPU_POOL_TEST_KIND } from '../../src/consensus/kinds/testing/applied.js';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { PartitionDirectory } from '../../src/consensus/partition-directory.js';
 import { PartitionStateMachines } from '../../src/consensus/partition-machines.js';
@@ -27,8 +27,8 @@ const silent = { warn: () => undefined } as unknown as Logger;
 const stallMs = 30_000;
 
 const poolOf = (sizeMax: number) => ({
-  ...GPU_POOL,
-  fields: { ...GPU_POOL.fields, size: { type: 'integer', min: 0, max: sizeMax } },
+  ...GPU_POOL_TEST_KIND,
+  fields: { ...GPU_POOL_TEST_KIND.fields, size: { type: 'integer', min: 0, max: sizeMax } },
 });
 const wide = poolOf(4096);
 const narrow = poolOf(100);
@@ -117,7 +117,7 @@ describe('a node that was stalled while a kind changed', () => {
       askOrNull: (peer: NodeName, _noun: string, verb: string, body: KindCheckRequest) =>
         verb === 'check' ? checkOn(peer, body) : of(peer).administration.known(body.generation),
     } as unknown as PeerAdminClient;
-    const leader = new SystemPartitionLeader(consensus, peers, new LeaderSearchQueue(clock));
+    const leader = new SystemPartitionLeader(consensus, peers, new LeaderWaitQueue(clock));
     const changes = new KindChangeCoordinator(
       consensus,
       kinds,

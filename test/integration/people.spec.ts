@@ -8,7 +8,7 @@ import {
   BearerTokenAuthenticator,
   type TokenHolder,
 } from '../../src/auth/tokens/bearer-token-authenticator.js';
-import { newToken, hashToken } from '../../src/auth/tokens/tokens-file.js';
+import { generateApiToken, hashToken } from '../../src/auth/tokens/tokens-file.js';
 import { OpenIdProvider } from '../../src/auth/oidc/open-id-provider.js';
 import { TokenStore } from '../../src/auth/tokens/token-store.js';
 import express from 'express';
@@ -20,7 +20,7 @@ import { TestProvider } from '../fixtures/secured/open-id-provider.js';
 // These tests use real keys, real signatures and an OpenID provider that runs locally.
 
 const minuteMs = 60_000;
-const static_ = newToken();
+const static_ = generateApiToken();
 const FILE = {
   tokens: [{ name: 'ci', role: 'reader', sha256: hashToken(static_).toString('hex') }],
   groups: [

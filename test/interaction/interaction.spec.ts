@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { readScriptPurpose, runInteractionScript } from '@metad/raft/testing';
+import { readScriptHeaderComment, runInteractionScript } from '@metad/raft/testing';
 
 // Every script is a golden file that contains commands, `---` and the expected output. To see how a
 // change affects the scripts, regenerate them and read the diff:
@@ -20,7 +20,7 @@ describe.each(chapters)('interaction: %s', (chapter) => {
   it.each(scripts.sort())('%s', (script) => {
     const path = join(folder, script);
     const text = readFileSync(path, 'utf8');
-    expect(readScriptPurpose(text).length).toBeGreaterThan(40);
+    expect(readScriptHeaderComment(text).length).toBeGreaterThan(40);
     const happened = runInteractionScript(text);
     if (rewrite) writeFileSync(path, happened);
     else expect(happened).toBe(text);

@@ -2,10 +2,10 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { rejectionToError, toRecordBody, type PartitionMachine } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';
-import { formatIsoTime, hasSameContent, type StoredRecord } from '@metad/eventsourcing';
+import { formatIsoTime, hasSameJsonContent, type StoredRecord } from '@metad/eventsourcing';
 import { partitionId } from '@metad/foundation';
 import { checkSetRecord, BUILT_IN_KINDS } from '@metad/kinds/rules';
-import { executeUndoPlan, type RevertRecord } from '../../src/cli/undo/execute-plan.js';
+import { executeUndoPlan, type RevertRecordFunction } from '../../src/cli/undo/execute-plan.js';
 import { planUndo } from '../../src/cli/undo/plan.js';
 import { buildRevertRequest, type ChangedRecord } from '../../src/cli/undo/changed-record.js';
 import { dueRuns } from '../fixtures/share.js';
@@ -74,7 +74,7 @@ function changedSince(
  * Reverts a record as an administrative undo does: validates a SetRecord command, then applies it.
  */
 const setting =
-  (log: StateMachineHarness): RevertRecord =>
+  (log: StateMachineHarness): RevertRecordFunction =>
   async (record) => {
     const { data, expect: expected } = buildRevertRequest(record);
     checkSetRecord(log.machine.kinds.registry, 'prod', { data, expect: expected }, () => 1);
@@ -106,7 +106,7 @@ describe('undo', () => {
       for (const name of new Set([...then.keys(), ...now.keys()])) {
         if (named.has(name)) continue;
         const [was, is] = [then.get(name)?.value, now.get(name)?.value];
-        if (!hasSameContent(was, is)) expect({ name, is }).toEqual({ name, is: was });
+        if (!hasSameJsonContent(was, is)) expect({ name, is }).toEqual({ name, is: was });
       }
       const again = planUndo(changedSince(log, entries, then), kinds);
       expect(again.rounds.flat().length).toBeLessThanOrEqual(conflicts.length);

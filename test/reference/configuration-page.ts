@@ -1,8 +1,8 @@
 import type { EnvironmentVariable } from '../../src/config/configuration.js';
-import { defaultValueOf, isRequiredVariable } from '../../src/node/config-print.js';
+import { defaultSettingValue, isRequiredVariable } from '../../src/node/config-print.js';
 import {
   SECRET_FILE_VARIABLES,
-  secretVariableOf,
+  secretNameOfFileVariable,
   type SecretFileVariable,
 } from '../../src/config/secrets.js';
 import { table } from './markdown.js';
@@ -193,7 +193,7 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
 export function configurationPage(): string {
   const rows = (Object.keys(SETTINGS) as (keyof typeof SETTINGS)[]).map((variable) => {
     const { meaning, otherwise } = SETTINGS[variable];
-    const fallback = defaultValueOf(variable);
+    const fallback = defaultSettingValue(variable);
     const byDefault = fallback === null ? (otherwise ?? '–') : `\`${fallback}\``;
     return [`\`${variable}\``, isRequiredVariable(variable) ? 'required' : byDefault, meaning];
   });
@@ -205,7 +205,7 @@ export function configurationPage(): string {
     return [
       `\`${file}\``,
       '–',
-      `Path of a file that holds \`${secretVariableOf(file)}\`. ${again}`,
+      `Path of a file that holds \`${secretNameOfFileVariable(file)}\`. ${again}`,
     ];
   });
   return `${INTRODUCTION}\n${table(['Variable', 'Default', 'Meaning'], [...rows, ...files])}\n`;

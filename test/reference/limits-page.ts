@@ -1,5 +1,5 @@
 import { LIMITS, type ErrorCode } from '@metad/contract';
-import { DEFAULT_QUOTA, maxCommandWorkBytes } from '@metad/state-machine';
+import { DEFAULT_NAMESPACE_QUOTA, maxCommandWorkBytes } from '@metad/state-machine';
 import { HTTP_LIMITS } from '../../src/http/http-server.js';
 import { code, table } from './markdown.js';
 import { sourceConstant } from './source-constant.js';
@@ -169,10 +169,14 @@ function quotaRows(): Row[] {
   const waitMs = sourceConstant('src/limits/concurrency-limiter.ts', 'waitMsMax');
   const waiting = sourceConstant('src/limits/concurrency-limiter.ts', 'waitingMax');
   return [
-    ['Records per partition', count(DEFAULT_QUOTA.records), error('QUOTA_EXCEEDED', 'records')],
+    [
+      'Records per partition',
+      count(DEFAULT_NAMESPACE_QUOTA.records),
+      error('QUOTA_EXCEEDED', 'records'),
+    ],
     [
       'Memory of records per partition',
-      bytes(DEFAULT_QUOTA.recordBytes),
+      bytes(DEFAULT_NAMESPACE_QUOTA.recordBytes),
       error('QUOTA_EXCEEDED', 'recordBytes'),
     ],
     [
@@ -182,24 +186,32 @@ function quotaRows(): Row[] {
     ],
     [
       `Commands in flight per node; a command counts once per ${bytes(slot)}`,
-      count(DEFAULT_QUOTA.commands),
+      count(DEFAULT_NAMESPACE_QUOTA.commands),
       error('OVERLOADED', 'commands'),
     ],
     [
       'Commands per second per node',
-      count(DEFAULT_QUOTA.commandsPerSecond),
+      count(DEFAULT_NAMESPACE_QUOTA.commandsPerSecond),
       `Waits up to ${seconds(paceMs)}, then ${error('RATE_LIMITED', 'commandsPerSecond')}`,
     ],
-    ['Open watches per node', count(DEFAULT_QUOTA.watches), error('OVERLOADED', 'watches')],
+    [
+      'Open watches per node',
+      count(DEFAULT_NAMESPACE_QUOTA.watches),
+      error('OVERLOADED', 'watches'),
+    ],
     [
       'Concurrent lists per node',
-      count(DEFAULT_QUOTA.lists),
+      count(DEFAULT_NAMESPACE_QUOTA.lists),
       `Waits up to ${seconds(waitMs)}, then ${error('OVERLOADED', 'lists')}`,
     ],
-    ['Concurrent watch snapshots per node', count(DEFAULT_QUOTA.lists), 'The watch waits'],
+    [
+      'Concurrent watch snapshots per node',
+      count(DEFAULT_NAMESPACE_QUOTA.lists),
+      'The watch waits',
+    ],
     [
       'Concurrent replays of old events per node',
-      count(DEFAULT_QUOTA.replays),
+      count(DEFAULT_NAMESPACE_QUOTA.replays),
       `A watch waits; \`Catchup\` waits up to ${seconds(waitMs)}, then ${error('OVERLOADED', 'replays')}`,
     ],
     ['Waiting lists, or waiting `Catchup` queries, per node', count(waiting), error('OVERLOADED')],
@@ -230,7 +242,7 @@ function nodeRows(): Row[] {
     ],
     [
       'Search for a leader',
-      seconds(sourceConstant(search, 'leaderSearchMsMax')),
+      seconds(sourceConstant(search, 'leaderSearchTimeoutMs')),
       error('NO_LEADER'),
     ],
     [

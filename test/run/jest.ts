@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { withDeathSignal } from '../../tools/dev-cluster/process/death-signal.js';
+import { withParentDeathSignal } from '../../tools/dev-cluster/process/death-signal.js';
 import type { RunSummary, SuiteResult } from './summary.js';
 
 export interface JestRun {
@@ -17,7 +17,7 @@ export interface JestRun {
 
 /** Runs Jest once and returns its results, with an error if Jest itself failed. */
 export async function runJest(run: JestRun): Promise<Pick<RunSummary, 'suites' | 'error'>> {
-  const [command = '', ...args] = withDeathSignal('TERM', [
+  const [command = '', ...args] = withParentDeathSignal('TERM', [
     process.execPath,
     '--experimental-vm-modules',
     '--disable-warning=ExperimentalWarning',

@@ -1,5 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
-import { generateSimulationPlan, restrictPlan, PLANTED_BUGS, simulate } from '@metad/raft/testing';
+import {
+  generateSimulationPlan,
+  restrictSimulationPlan,
+  PLANTED_BUGS,
+  simulate,
+} from '@metad/raft/testing';
 import type { PlantedBug, SimulationLevel } from '@metad/raft/testing';
 
 // These tests show that the simulator can detect bugs. Each bug is injected into every node of a
@@ -15,7 +20,11 @@ async function find(
   for (let seed = 1; seed <= (bug.seedsMax ?? 100); seed += 1) {
     const plan = generateSimulationPlan(seed);
     try {
-      await simulate(bug.focus === undefined ? plan : restrictPlan(plan, bug.focus), level, bug);
+      await simulate(
+        bug.focus === undefined ? plan : restrictSimulationPlan(plan, bug.focus),
+        level,
+        bug,
+      );
     } catch (error) {
       return { seed, violation: String(error) };
     }

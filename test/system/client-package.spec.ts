@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { readKind } from '@metad/kinds/rules';
+import { parseKindDeclaration } from '@metad/kinds/rules';
 import { generateTypeScript } from '../../src/cli/metactl/kinds/typescript.js';
 import { patienceMs } from '../fixtures/eventually.js';
 import { PackedClient, repository, run } from './client-package/packed-client.js';
@@ -120,8 +120,11 @@ describe('the package @metad/client', () => {
   });
 
   it('takes the types of applied kinds, as metactl writes them', () => {
-    const region = readKind({ kind: 'region-2', about: 'A */ place', key: ['region'] }, []);
-    const pool = readKind(
+    const region = parseKindDeclaration(
+      { kind: 'region-2', about: 'A */ place', key: ['region'] },
+      [],
+    );
+    const pool = parseKindDeclaration(
       {
         kind: 'gpu-pool',
         about: 'Pools',

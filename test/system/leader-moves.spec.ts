@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadClient, type WireConnection } from '@metad/client';
-import { leaderSearchMsMax } from '../../src/command/leader-search.js';
+import { leaderSearchTimeoutMs } from '../../src/command/leader-search.js';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { whileStopped } from '../fixtures/process-under-test.js';
 import { WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
@@ -22,7 +22,7 @@ afterAll(() => cluster.stop());
 /** Whether a node reported that there is no leader before it had searched for the full time. */
 function isHasty({ error }: Reply): boolean {
   const isLeaderless = error?.code === 'NOT_LEADER' || error?.code === 'NO_LEADER';
-  return isLeaderless && !(Number(error.details['searchedMs']) >= leaderSearchMsMax);
+  return isLeaderless && !(Number(error.details['searchedMs']) >= leaderSearchTimeoutMs);
 }
 
 /** Counts the replies to raw requests by result. */

@@ -7,17 +7,17 @@ import { text } from 'node:stream/consumers';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { ConsulSource } from '../../src/cli/mirror/consul-source.js';
 import { EtcdSource } from '../../src/cli/mirror/etcd-source.js';
-import { KeyMappings, type MappedCommand } from '../../src/cli/mirror/key-mapping.js';
-import type { SourceKeyBatch, KeySource } from '../../src/cli/mirror/key-source.js';
+import { KeyToCommandMapper, type MirroredKeyCommand } from '../../src/cli/mirror/key-mapping.js';
+import type { SourceKeyBatch, KeyValueStoreSource } from '../../src/cli/mirror/key-source.js';
 import { MirrorStateFile } from '../../src/cli/mirror/keys-file.js';
-import { Mirror } from '../../src/cli/mirror/mirror.js';
+import { KeyValueStoreMirror } from '../../src/cli/mirror/mirror.js';
 import { eventually } from '../fixtures/eventually.js';
 import { startConsul, startEtcd, type KeyStore } from '../fixtures/key-stores.js';
 import { describeWith, installFromCondaForge, missingMicromamba } from '../fixtures/needs.js';
 
 // The mirror against a real Consul and a real etcd, with a set in place of the cluster's records.
 
-const MAPPINGS = new KeyMappings([
+const MAPPINGS = new KeyToCommandMapper([
   { keys: 'tenants/{tenantId}', put: 'PlaceTenant', remove: 'EvictTenant', fields: { cell: '.' } },
 ]);
 
@@ -58,15 +58,18 @@ class Target {
   standing = '';
   state = join(mkdtempSync(join(folder, 'state-')), 'keys');
 
-  async mirror(source: KeySource, { signal = new AbortController().signal, isOnce = true } = {}) {
-    const carry = async ({ isRemoval, data }: MappedCommand) => {
+  async mirror(
+    source: KeyValueStoreSource,
+    { signal = new AbortController().signal, isOnce = true } = {},
+  ) {
+    const carry = async ({ isRemoval, data }: MirroredKeyCommand) => {
       if (isRemoval) this.tenants.delete(data['tenantId']);
       else this.tenants.add(data['tenantId']);
       return null;
     };
     const events = { onProgress: () => undefined, onLevel: (at: string) => (this.standing = at) };
     const known = await MirrorStateFile.open(this.state, 'test');
-    await new Mirror(MAPPINGS, known, carry, events).run(source, signal, isOnce);
+    await new KeyValueStoreMirror(MAPPINGS, known, carry, events).run(source, signal, isOnce);
   }
 
   get names() {
@@ -75,7 +78,7 @@ class Target {
 }
 
 /** Writes two tenants to the store and mirrors them. */
-async function mirrored(store: KeyStore, source: KeySource) {
+async function mirrored(store: KeyStore, source: KeyValueStoreSource) {
   await store.put('tenants/acme', 'eu-1');
   await store.put('tenants/zeta', 'eu-2');
   const target = new Target();
@@ -84,7 +87,7 @@ async function mirrored(store: KeyStore, source: KeySource) {
   return target;
 }
 
-async function expectNoRemoval(target: Target, source: KeySource, reason: RegExp) {
+async function expectNoRemoval(target: Target, source: KeyValueStoreSource, reason: RegExp) {
   const error = await target.mirror(source).catch((thrown: unknown) => thrown);
   expect(target.names).toEqual(['acme', 'zeta']);
   expect(error).toMatchObject({ name: 'SourceFault', message: expect.stringMatching(reason) });

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { GPU_POOL } from '../../src/consensus/kinds/testing/applied.js';
+import { GPU_POOL_TEST_KIND } from '../../src/consensus/kinds/testing/applied.js';
 import { openTestBroker, type TestBroker } from '../fixtures/broker/test-broker.js';
 import { Shell } from '../fixtures/cli/console-session.js';
 import { expectGuideOutput } from '../fixtures/cli/typed-guide.js';
@@ -33,7 +33,7 @@ beforeAll(async () => {
     const response = await fetch(`${node.http}/api/v1/admin/_any/kind/apply`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ written: GPU_POOL }),
+      body: JSON.stringify({ written: GPU_POOL_TEST_KIND }),
     });
     return response.ok;
   });

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Client } from 'pg';
 import { PgDatabase } from '@metad/projection';
 import { appendStatement } from '../../libs/projection/src/table/statements.js';
-import { rowText } from '../../libs/projection/src/table/table-shape.js';
+import { encodeCopyRow } from '../../libs/projection/src/table/table-shape.js';
 import { patienceMs } from '../fixtures/eventually.js';
 import { OwnPglite } from '../fixtures/own-pglite.js';
 import { execute } from '../fixtures/test-database.js';
@@ -98,7 +98,9 @@ it('stores appended rows unchanged, and leaves no setting in the shared session'
   ];
   const table = { name: 'appended', shape: { columns, keyColumns: 1, writes: 'append' } };
   const strings = [null, '', 'NULL', '\\N', '\\\\n', 'a\tb\nc\rd\\', '{"é",\u2028😀}'];
-  const lines = strings.map((t, n) => `${rowText([n, t, JSON.stringify({ t }), n > 0])}\t7\n`);
+  const lines = strings.map(
+    (t, n) => `${encodeCopyRow([n, t, JSON.stringify({ t }), n > 0])}\t7\n`,
+  );
   await database.run(appendStatement(table as never, lines.join('')));
   const { rows } = await database.run({ text: 'SELECT * FROM appended ORDER BY n' });
   await database.close();

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import {
   PgDatabase,
   encodeBinaryArray,
-  type Cell,
+  type ColumnValue,
   type PgArrayElementType,
 } from '@metad/projection';
 import { patienceMs } from '../fixtures/eventually.js';
@@ -27,7 +27,7 @@ afterAll(async () => {
   await postgres.close();
 });
 
-const cases: readonly (readonly [PgArrayElementType, readonly Cell[]])[] = [
+const cases: readonly (readonly [PgArrayElementType, readonly ColumnValue[]])[] = [
   ['text', ['', 'a"b\\c,{}', null, 'é€😀', 'x'.repeat(100_000), 'NULL']],
   ['integer', [0, -1, null, 2_147_483_647, -2_147_483_648]],
   ['bigint', [0, -1, null, 2 ** 31, 2 ** 32, -(2 ** 32) - 1, Number.MAX_SAFE_INTEGER]],
@@ -36,7 +36,7 @@ const cases: readonly (readonly [PgArrayElementType, readonly Cell[]])[] = [
 ];
 
 it.each(cases)('a binary array of %s reaches the server unchanged', async (type, cells) => {
-  const { rows } = await database.run<{ cell: Cell }>({
+  const { rows } = await database.run<{ cell: ColumnValue }>({
     text: `SELECT cell::text AS cell FROM unnest($1::${type}[]) WITH ORDINALITY a(cell, at)
       ORDER BY at`,
     values: [encodeBinaryArray(type, cells)],

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { JobEntity, PgDatabase, repositoryOf } from '@metad/projection';
-import { CREATE_EVENT_CURSOR } from '../../src/application/event-cursors.js';
+import { CREATE_EVENT_CURSOR_TABLE_SQL } from '../../src/application/event-cursors.js';
 import * as jobStore from '../../src/projection/jobs/job-store.js';
 import { ProjectionPauseEntity } from '../../src/projection/schema/projection-pause.entity.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
@@ -20,7 +20,7 @@ let model: Awaited<ReturnType<typeof openTestReadModel>>;
 beforeAll(async () => {
   postgres = await openTestDatabase();
   model = await openTestReadModel(postgres.url);
-  await model.queries.query(CREATE_EVENT_CURSOR);
+  await model.queries.query(CREATE_EVENT_CURSOR_TABLE_SQL);
 });
 afterAll(async () => {
   await model.close();
@@ -148,7 +148,7 @@ describe('the job store', () => {
     const ended = { ...job, state: 'done', done: 2 ** 40, rate: 0.5, report: { a: [1] } } as const;
     await jobStore.saveJob(model.database, { ...ended, remainingMs: 1.6 });
     await jobStore.saveJob(model.database, job);
-    expect(await jobStore.saveProgress(model.database, job)).toBe(false);
+    expect(await jobStore.saveJobProgress(model.database, job)).toBe(false);
     const time = expect.stringMatching(/^\d{4}-.*T.*Z$/);
     const wanted = { ...ended, remainingMs: 2, createdAt: time, finishedAt: time };
     expect(await stored(job)).toEqual(wanted);

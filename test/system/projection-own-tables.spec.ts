@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { defineProjection, compileKinds, type AnyProjection } from '@metad/kinds/custom';
 import { partitionId, seededRandom } from '@metad/foundation';
-import { schemaScript } from '../../src/projection/schema/schema-script.js';
+import { generateSchemaSetupScript } from '../../src/projection/schema/schema-script.js';
 import {
   appendWorkload,
   AppliedLog,
@@ -297,7 +297,10 @@ describe(`tables of an application (METAD_SEED=${testSeed})`, () => {
   });
 
   it('are in the script that a DBA runs', async () => {
-    const script = await schemaScript(ownDefinitions(load, zones), { schema, role: null });
+    const script = await generateSchemaSetupScript(ownDefinitions(load, zones), {
+      schema,
+      role: null,
+    });
     await execute(postgres.url, script);
     const node = start();
     node.work(1, 300);

@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
-import { schemaScript } from '../../src/projection/schema/schema-script.js';
+import { generateSchemaSetupScript } from '../../src/projection/schema/schema-script.js';
 import { eventually } from '../fixtures/eventually.js';
 import { OwnPostgres } from '../fixtures/own-postgres.js';
 import { fromLog, ProjectedNode } from '../fixtures/projection/projected-node.js';
@@ -33,7 +33,7 @@ const ofRole = (): string =>
 
 async function printed(): Promise<string> {
   const schema = schemaName();
-  const script = await schemaScript(allDefinitions(), { schema, role: 'metad_node' });
+  const script = await generateSchemaSetupScript(allDefinitions(), { schema, role: 'metad_node' });
   await execute(postgres.url, script);
   return schema;
 }

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import {
-  directDispatch,
+  directProjectionEventBus,
   OrderedProcessor,
   ProjectionVersion,
   type SqlDatabase,
@@ -45,7 +45,7 @@ async function withProcessor(log: AppliedLog, work: (p: OrderedProcessor) => Pro
 function startProcessor(log: AppliedLog, database: SqlDatabase): OrderedProcessor {
   const processor = new OrderedProcessor(
     {
-      eventBus: directDispatch,
+      eventBus: directProjectionEventBus,
       source: log,
       database,
       clock: systemClock,

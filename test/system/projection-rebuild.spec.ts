@@ -10,9 +10,9 @@ import {
 } from '@jest/globals';
 import { logIndex, type PartitionId } from '@metad/foundation';
 import {
-  directDispatch,
-  createVersion,
-  dropVersion,
+  directProjectionEventBus,
+  createProjectionVersion,
+  dropProjectionVersion,
   OrderedProcessor,
   JobThrottle,
   ProjectionVersion,
@@ -20,7 +20,7 @@ import {
   RunSuspended,
   type RebuildOptions,
   type SqlDatabase,
-  verifyVersion,
+  verifyProjectionVersion,
 } from '@metad/projection';
 import { systemClock } from '@metad/client';
 import { LiveEventSource } from '../../src/events/live-event-source.js';
@@ -50,7 +50,7 @@ beforeEach(async () => {
   const limits = { entriesMax: 500, bytesMax: 1e9, entriesMin: 500 };
   source = new LiveEventSource(replayed.ports(), limits);
   processor = new OrderedProcessor(
-    { eventBus: directDispatch, ...ports(), source },
+    { eventBus: directProjectionEventBus, ...ports(), source },
     model.versions,
   );
   processor.start();
@@ -102,7 +102,7 @@ async function begin(
 ) {
   const { definition } = live(name);
   const made = await model.database.transaction((session) =>
-    createVersion(session, definition, options.source),
+    createProjectionVersion(session, definition, options.source),
   );
   return runOf(name, made, options, pace);
 }
@@ -118,7 +118,7 @@ function runOf(
 }
 
 const verified = (version: ProjectionVersion) =>
-  verifyVersion({ ...ports(), source, turn: async () => undefined }, version);
+  verifyProjectionVersion({ ...ports(), source, turn: async () => undefined }, version);
 
 const query = (text: string): Promise<Record<string, unknown>[]> => model.queries.query(text);
 
@@ -291,8 +291,8 @@ describe('a rebuild', () => {
     await caughtUp();
     const run = await begin('resource', { source: 'log' });
     await run.build();
-    await model.database.transaction((session) => dropVersion(session, 'resource', 2));
-    await model.database.transaction((session) => dropVersion(session, 'resource', 1));
+    await model.database.transaction((session) => dropProjectionVersion(session, 'resource', 2));
+    await model.database.transaction((session) => dropProjectionVersion(session, 'resource', 1));
     expect(
       await query(`SELECT to_regclass('resource_v1') IS NULL AS one,
       to_regclass('resource_v2') IS NULL AS two`),

@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { formatPositions, parsePosition } from '@metad/contract';
 import { seededRandom, type PartitionId } from '@metad/foundation';
-import type { TableHint, TableHints } from '@metad/projection';
+import type { TableSyncNotification, TableSyncNotifier } from '@metad/projection';
 import { AppliedLog, appendWorkload, partitionsUpTo } from '../fixtures/projection/applied-log.js';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
@@ -31,8 +31,8 @@ afterAll(() => postgres.close());
 const pool = { kind: 'gpu-pool', about: 'Pools', key: ['pool'], fields: {}, indexes: [] };
 
 /** Hints between the nodes. Half of them are dropped at random. */
-const listeners = new Set<(hint: TableHint) => void>();
-const hints: TableHints = {
+const listeners = new Set<(hint: TableSyncNotification) => void>();
+const hints: TableSyncNotifier = {
   publish: (hint) => {
     if (random.below(2) === 0) return;
     for (const listener of listeners) setImmediate(() => listener(hint));

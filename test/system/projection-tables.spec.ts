@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { defineKind, type KindDeclaration } from '@metad/kinds';
 import {
-  createVersion,
-  openLiveVersions,
+  createProjectionVersion,
+  openLiveProjectionVersions,
   getProjectionDefinition,
   ProjectionVersion,
   type ProjectionDefinition,
 } from '@metad/projection';
-import { activateVersion } from '../../libs/projection/src/rebuild/version-catalog.js';
+import { activateProjectionVersion } from '../../libs/projection/src/rebuild/version-catalog.js';
 import { projectionFor } from '../../libs/kinds/src/projections/projection.js';
 import { openTestReadModel } from '../fixtures/projection/read-model.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
@@ -42,7 +42,7 @@ const definitionOf = (kind: KindDeclaration): ProjectionDefinition =>
 
 /** Opens the kind's tables. Returns the live version and the type of its problem, if any. */
 async function open(kind: KindDeclaration): Promise<readonly unknown[]> {
-  const [version] = await openLiveVersions(model.database, [definitionOf(kind)]);
+  const [version] = await openLiveProjectionVersions(model.database, [definitionOf(kind)]);
   return [version?.version, version?.fault?.kind ?? null];
 }
 
@@ -103,10 +103,10 @@ describe('the tables of a kind', () => {
     expect(await columns()).toMatchObject(shown);
     const definition = definitionOf(grown);
     const version = await model.database.transaction((session) =>
-      createVersion(session, definition, 'log'),
+      createProjectionVersion(session, definition, 'log'),
     );
     const built = new ProjectionVersion(definition, version);
-    await activateVersion(model.database, built, async () => undefined);
+    await activateProjectionVersion(model.database, built, async () => undefined);
     expect(await open(grown)).toEqual([2, null]);
     expect(await columns()).toMatchObject(shown);
     expect(await indexes('gpu_rack_v2')).toContain(

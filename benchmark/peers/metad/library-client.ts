@@ -1,12 +1,12 @@
 import { MetadClient } from '@metad/client';
-import { readKind } from '@metad/kinds/rules';
+import { parseKindDeclaration } from '@metad/kinds/rules';
 import type { Done, PeerAddress, PeerClient } from '../peer.js';
 import { nodeNameOfRecord, tenantOf } from './client.js';
 import { benchRecords, declarations, namespace } from './records.js';
 
 /** Connects to metad as a service would, through `@metad/client` with its retries and promises. */
 export async function connectMetadLibrary(address: PeerAddress): Promise<PeerClient> {
-  const kinds = [readKind(declarations.item, [])];
+  const kinds = [parseKindDeclaration(declarations.item, [])];
   const client = await MetadClient.connect({
     namespace: namespace,
     servers: address.endpoints,

@@ -8,11 +8,11 @@ import {
 } from '@metad/contract';
 import type { Clock, Random } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
-import { Caller } from './call/caller.js';
+import { RetryingCaller } from './call/caller.js';
 import type { ClientStatistics } from './call/call-statistics.js';
 import type { ClientOptions } from './client-options.js';
 import { PartitionRoutes } from './routing/partition-routes.js';
-import { HashPointResolver } from './routing/record-points.js';
+import { PartitionKeyHashResolver } from './routing/record-points.js';
 import { ConnectionFollower } from './wire/connection-follower.js';
 import { NatsRequester } from './wire/requester.js';
 import { systemClock } from './wire/system-clock.js';
@@ -33,9 +33,9 @@ export class ClientCore {
   readonly subjects: Subjects;
   readonly requester: NatsRequester;
   readonly routes: PartitionRoutes;
-  readonly points: HashPointResolver;
+  readonly points: PartitionKeyHashResolver;
   readonly follower: ConnectionFollower;
-  readonly caller: Caller;
+  readonly caller: RetryingCaller;
   private readonly restoredListeners = new Set<() => void>();
   private readonly closers = new Set<() => void>();
   private disconnects = 0;
@@ -48,7 +48,10 @@ export class ClientCore {
     this.random = options.random ?? systemRandom;
     this.subjects = createSubjects(options.subjectPrefix ?? 'metad.v1');
     this.requester = new NatsRequester(connection, this.clock, this.newInboxToken(), options);
-    this.points = new HashPointResolver([...BUILT_IN_DECLARATIONS, ...(options.kinds ?? [])]);
+    this.points = new PartitionKeyHashResolver([
+      ...BUILT_IN_DECLARATIONS,
+      ...(options.kinds ?? []),
+    ]);
     this.routes = new PartitionRoutes(this.requester, this.subjects, this.clock);
     this.follower = new ConnectionFollower(connection, this.clock, {
       lost: () => {
@@ -113,9 +116,9 @@ export class ClientCore {
     return { ...counted, mapRefreshes: this.routes.refreshes, pending };
   }
 
-  private newCaller(options: ClientOptions): Caller {
+  private newCaller(options: ClientOptions): RetryingCaller {
     const { requester, follower, routes, subjects, clock, random } = this;
-    return new Caller(
+    return new RetryingCaller(
       { requester, connection: follower, routes, subjects, clock, random },
       {
         attemptTimeoutMs: options.attemptTimeoutMs ?? attemptTimeoutMsDefault,

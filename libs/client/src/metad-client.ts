@@ -13,7 +13,7 @@ import { openConnection, type OpenOptions } from './wire/open-connection.js';
 import { RecordCache, type CacheOptions } from './watch/record-cache.js';
 import { Watch } from './watch/watch.js';
 import type { WatchFilter, WatchOptions } from './watch/watch-types.js';
-import { createWatchPorts } from './watch/watch-wire.js';
+import { createWatchTransport } from './watch/watch-wire.js';
 import type { WireConnection } from './wire/wire-connection.js';
 
 const timeoutMsDefault = 10_000;
@@ -153,7 +153,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
    * of the existing records, and runs until it is closed.
    */
   watch(filter: WatchFilter = {}, options: WatchOptions = {}): Watch {
-    return new Watch(createWatchPorts(this.core, this.namespace), filter, options);
+    return new Watch(createWatchTransport(this.core, this.namespace), filter, options);
   }
 
   /**

@@ -18,7 +18,7 @@ const fieldCharsMax = 200;
 const nameCharsMax = 64;
 
 /** Creates an INVALID_ARGUMENT error that lists the first 20 invalid fields. */
-export function invalidArgument(faults: readonly FieldError[]): MetadError {
+export function invalidArgumentError(faults: readonly FieldError[]): MetadError {
   const reported = faults.slice(0, faultsMax).map(({ field, reason }) => {
     const isLong = field.length > fieldCharsMax;
     return { field: isLong ? `${field.slice(0, fieldCharsMax)}…` : field, reason };
@@ -28,15 +28,15 @@ export function invalidArgument(faults: readonly FieldError[]): MetadError {
 }
 
 export const invalidField = (field: string, reason: string): MetadError =>
-  invalidArgument([{ field, reason }]);
+  invalidArgumentError([{ field, reason }]);
 
-export const didYouMean = (near: string | null): string =>
+export const formatNameSuggestion = (near: string | null): string =>
   near === null ? '' : `; did you mean ${near}?`;
 
 /** Creates the error entry for an unknown field, and suggests the closest of the `known` names. */
-export const unknownField = (field: string, known: Iterable<string>): FieldError => {
+export const unknownFieldError = (field: string, known: Iterable<string>): FieldError => {
   const near = findClosestName(field.slice(field.lastIndexOf('.') + 1), known);
-  return { field, reason: `is not a known field${didYouMean(near)}` };
+  return { field, reason: `is not a known field${formatNameSuggestion(near)}` };
 };
 
 /** Creates the error for an unknown command, query or kind, and suggests the closest known name. */
@@ -48,6 +48,6 @@ export function unknownNameError(
 ): MetadError {
   const what = code.slice('UNKNOWN_'.length).toLowerCase();
   const near = findClosestName(name, known);
-  const message = `there is no ${what} ${name.slice(0, nameCharsMax)}${didYouMean(near)}`;
+  const message = `there is no ${what} ${name.slice(0, nameCharsMax)}${formatNameSuggestion(near)}`;
   return new MetadError(code, message, { ...details, ...(near !== null && { nearest: near }) });
 }

@@ -29,4 +29,4 @@ const RESERVED_PREFIX_PATTERN = new RegExp(`^\\s*(${AUTH_METHODS.join('|')})\\s*
 export const hasReservedIdentityPrefix = (claimed: string): boolean =>
   RESERVED_PREFIX_PATTERN.test(claimed);
 
-export const RESERVED_PREFIX_MESSAGE = `must not begin with ${AUTH_METHODS.map((proof) => `${proof}:`).join(', ')}`;
+export const RESERVED_IDENTITY_PREFIX_MESSAGE = `must not begin with ${AUTH_METHODS.map((proof) => `${proof}:`).join(', ')}`;

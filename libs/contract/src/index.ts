@@ -8,10 +8,10 @@
 export { ERROR_CODES, MetadError } from './errors.js';
 export type { ErrorCode, ErrorBody } from './errors.js';
 export {
-  didYouMean,
-  invalidArgument,
+  formatNameSuggestion,
+  invalidArgumentError,
   invalidField,
-  unknownField,
+  unknownFieldError,
   unknownNameError,
 } from './field-errors.js';
 export type { FieldError } from './field-errors.js';
@@ -42,7 +42,7 @@ export {
 } from './subjects.js';
 export type { Subjects } from './subjects.js';
 export {
-  RESERVED_PREFIX_MESSAGE,
+  RESERVED_IDENTITY_PREFIX_MESSAGE,
   isAuthenticatedIdentity,
   hasReservedIdentityPrefix,
   formatIdentity,

@@ -1,4 +1,4 @@
-import { invalidArgument, unknownField, type FieldError } from './field-errors.js';
+import { invalidArgumentError, unknownFieldError, type FieldError } from './field-errors.js';
 
 /** The fields of a zod validation issue that are used to build error messages. */
 interface Issue {
@@ -25,7 +25,7 @@ interface Issue {
 }
 
 /** The part of a zod schema's interface that request validation uses. */
-export interface Schema<Value> {
+export interface ValidationSchema<Value> {
   safeParse(
     value: unknown,
     how: { readonly error: (issue: object) => string; readonly reportInput: true },
@@ -37,15 +37,15 @@ export interface Schema<Value> {
 }
 
 /** Parses a request with a schema. Throws INVALID_ARGUMENT that lists every invalid field. */
-export function parseWithSchema<Value>(schema: Schema<Value>, request: unknown): Value {
+export function parseWithSchema<Value>(schema: ValidationSchema<Value>, request: unknown): Value {
   const { success, data, error } = schema.safeParse(request, PARSE_OPTIONS);
-  if (!success) throw invalidArgument(toFieldErrors(error?.issues as readonly Issue[], []));
+  if (!success) throw invalidArgumentError(toFieldErrors(error?.issues as readonly Issue[], []));
   return data as Value;
 }
 
 /** Validates a value and returns its field errors. `path` is the value's place in the request. */
 export function collectFieldErrors(
-  schema: Schema<unknown>,
+  schema: ValidationSchema<unknown>,
   value: unknown,
   path: string,
 ): FieldError[] {
@@ -61,7 +61,7 @@ const toFieldErrors = (issues: readonly Issue[], root: readonly string[]): Field
     const path = [...root, ...(issue.path ?? []).map(String)];
     const field = path.join('.');
     if (code === 'unrecognized_keys') {
-      return keys.map((key) => unknownField([...path, key].join('.'), message.split(' ')));
+      return keys.map((key) => unknownFieldError([...path, key].join('.'), message.split(' ')));
     }
     const given =
       discriminator === undefined

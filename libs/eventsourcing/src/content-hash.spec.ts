@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { hashContent } from './content-hash.js';
-import { hasSameContent } from './same-content.js';
+import { hasSameJsonContent } from './same-content.js';
 
 const hash = (value: unknown): string => {
   const { high, low } = hashContent(value);
@@ -19,7 +19,7 @@ describe('the content hash', () => {
     fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         expect(hash(shuffled(value))).toBe(hash(value));
-        expect(hasSameContent(shuffled(value), value)).toBe(true);
+        expect(hasSameJsonContent(shuffled(value), value)).toBe(true);
       }),
     );
   });
@@ -28,7 +28,7 @@ describe('the content hash', () => {
     const values = fc.jsonValue({ maxDepth: 2, stringUnit: 'grapheme-ascii' });
     fc.assert(
       fc.property(values, values, (left, right) => {
-        expect(hash(left) === hash(right)).toBe(hasSameContent(left, right));
+        expect(hash(left) === hash(right)).toBe(hasSameJsonContent(left, right));
       }),
       { numRuns: 2_000 },
     );
@@ -47,18 +47,18 @@ describe('the content hash', () => {
     ['swapped values', { a: 1, b: 2 }, { a: 2, b: 1 }],
   ])('distinguishes %s', (_what, left, right) => {
     expect(hash(left)).not.toBe(hash(right));
-    expect(hasSameContent(left, right)).toBe(false);
+    expect(hasSameJsonContent(left, right)).toBe(false);
   });
 
   it('treats null and undefined properties as absent, like a database row', () => {
     expect(hash({ a: 1, b: null, c: undefined })).toBe(hash({ a: 1 }));
-    expect(hasSameContent({ a: 1, b: null }, { a: 1, c: undefined })).toBe(true);
+    expect(hasSameJsonContent({ a: 1, b: null }, { a: 1, c: undefined })).toBe(true);
     expect(hash(-0)).toBe(hash(0));
   });
 
   it('does not treat inherited properties as own properties', () => {
-    expect(hasSameContent({ constructor: 'x' }, {})).toBe(false);
-    expect(hasSameContent({}, { toString: 'x' })).toBe(false);
+    expect(hasSameJsonContent({ constructor: 'x' }, {})).toBe(false);
+    expect(hasSameJsonContent({}, { toString: 'x' })).toBe(false);
   });
 
   it('computes the size of ASCII and non-ASCII strings', () => {

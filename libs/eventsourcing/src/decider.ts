@@ -75,7 +75,7 @@ export interface Rejection {
  * Selects the lease that a command renews: `record` is the lease whose expiry deletes the record,
  * and `ownership` is the lease whose expiry removes the record's owner.
  */
-export type LeaseTarget = 'record' | 'ownership';
+export type LeaseRenewalTarget = 'record' | 'ownership';
 
 /**
  * The result of evaluating a command: accepted with a list of events, or rejected. An accepted
@@ -83,7 +83,11 @@ export type LeaseTarget = 'record' | 'ownership';
  * renewed and the record keeps its version.
  */
 export type Decision<E extends DomainEvent = DomainEvent> =
-  | { readonly accepted: true; readonly events: readonly E[]; readonly renews: LeaseTarget | null }
+  | {
+      readonly accepted: true;
+      readonly events: readonly E[];
+      readonly renews: LeaseRenewalTarget | null;
+    }
   | { readonly accepted: false; readonly rejection: Rejection };
 
 /**
@@ -120,7 +124,7 @@ export const accept = <E extends DomainEvent>(...events: E[]): Decision<E> => ({
 });
 
 /** Accepts a command and restarts the time to live of the given lease, without any event. */
-export const renew = (lease: LeaseTarget): Decision<never> => ({
+export const renew = (lease: LeaseRenewalTarget): Decision<never> => ({
   accepted: true,
   events: [],
   renews: lease,

@@ -17,14 +17,14 @@ export type {
   DomainEvent,
   DomainEventUnion,
   KindCommand,
-  LeaseTarget,
+  LeaseRenewalTarget,
   RecordState,
   Rejection,
 } from './decider.js';
 export { hashContent } from './content-hash.js';
 export type { ContentHash } from './content-hash.js';
-export { stringifyCached } from './json-text.js';
-export { hasSameContent } from './same-content.js';
+export { stringifyJsonCached } from './json-text.js';
+export { hasSameJsonContent } from './same-content.js';
 export { Digest, recordHash } from './digest.js';
 export { parseIsoTime, formatIsoTime } from './iso-time.js';
 export { CommittedEvent, createEvent, eventClassOf, KindEvent } from './committed-event.js';

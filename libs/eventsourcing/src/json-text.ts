@@ -8,7 +8,7 @@ let lastText = '';
  * Returns `JSON.stringify(value)` and caches the last result, because a command's data object is
  * serialized again in its event, in the resulting record and in the reply.
  */
-export function stringifyCached(value: Value): string {
+export function stringifyJsonCached(value: Value): string {
   if (value === lastValue) return lastText;
   const text = JSON.stringify(value);
   lastValue = value;

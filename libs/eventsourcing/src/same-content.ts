@@ -2,7 +2,7 @@
  * Compares two JSON values deeply, ignoring property order and treating null or undefined
  * properties as absent. Values that are equal by this test have the same `hashContent`.
  */
-export function hasSameContent(left: unknown, right: unknown): boolean {
+export function hasSameJsonContent(left: unknown, right: unknown): boolean {
   if (left === right) return true;
   if (typeof left !== 'object' || typeof right !== 'object') return isAbsent(left, right);
   if (left === null || right === null) return isAbsent(left, right);
@@ -17,12 +17,12 @@ const isAbsent = (left: unknown, right: unknown): boolean =>
 
 function sameList(left: unknown, right: unknown): boolean {
   if (!Array.isArray(left) || !Array.isArray(right) || left.length !== right.length) return false;
-  return left.every((value, at) => hasSameContent(value, right[at]));
+  return left.every((value, at) => hasSameJsonContent(value, right[at]));
 }
 
 function sameObject(left: Properties, right: Properties): boolean {
   for (const name in left) {
-    if (!hasSameContent(left[name], own(right, name))) return false;
+    if (!hasSameJsonContent(left[name], own(right, name))) return false;
   }
   for (const name in right) {
     if (isPresent(right[name]) && !isPresent(own(left, name))) return false;

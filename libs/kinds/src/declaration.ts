@@ -130,7 +130,7 @@ export const fieldDefaultValue = (field: FieldDeclaration): object | null => {
   return field.type === 'list' ? [] : null;
 };
 
-export const isOptional = (field: FieldDeclaration): boolean =>
+export const isOptionalField = (field: FieldDeclaration): boolean =>
   fieldDefaultValue(field) !== null || ('optional' in field && field.optional === true);
 
 const ID: FieldDeclaration = { type: 'id' };

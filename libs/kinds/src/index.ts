@@ -13,7 +13,12 @@ import { tenant } from './tenant.js';
 export const BUILT_IN_DECLARATIONS = [tenant, resource, instance, shardMap, routingTable] as const;
 
 export { tenant, resource, instance, shardMap, routingTable, SHARD_COLUMNS, ROUTE_COLUMNS };
-export { fieldDefaultValue, defineKind, isOptional, keyFieldDeclaration } from './declaration.js';
+export {
+  fieldDefaultValue,
+  defineKind,
+  isOptionalField,
+  keyFieldDeclaration,
+} from './declaration.js';
 export type {
   CommandVerb,
   EventEffect,
@@ -42,7 +47,7 @@ export {
 } from './names.js';
 export {
   columnName,
-  COMMON_COLUMNS,
+  RECORD_METADATA_COLUMNS,
   fieldColumns,
   LEASE_COLUMN,
   OWNER_COLUMNS,
@@ -50,7 +55,7 @@ export {
   viewName,
 } from './presentation/columns.js';
 export type { FieldColumn, ViewColumn } from './presentation/columns.js';
-export { dataSchema, recordSchema } from './presentation/record-schema.js';
+export { commandDataJsonSchema, recordSchema } from './presentation/record-schema.js';
 export type { JsonSchema } from './presentation/record-schema.js';
 export {
   dataFieldsOf,

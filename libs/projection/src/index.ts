@@ -9,8 +9,8 @@
  * - A change whose handler throws is never skipped silently.
  */
 export { rowKeyOf } from './table/table-shape.js';
-export { READ_ONLY_VIEW_JOIN } from './table/table-view.js';
-export type { TableShape, Column, ColumnType, Cell, Row } from './table/table-shape.js';
+export { SQL_JOIN_TO_MAKE_VIEW_READ_ONLY } from './table/table-view.js';
+export type { TableShape, Column, ColumnType, ColumnValue, Row } from './table/table-shape.js';
 export type {
   ProjectionHandler,
   ProjectionDefinition,
@@ -23,12 +23,12 @@ export {
   Projection,
   getProjectionDefinition,
 } from './handler/projection.decorator.js';
-export { directDispatch, ProjectionDispatch } from './handler/projection-dispatch.js';
+export { directProjectionEventBus, ProjectionDispatch } from './handler/projection-dispatch.js';
 export type { ProjectionEventBus } from './handler/projection-dispatch.js';
 export { RecordProjection } from './handler/record-projection.js';
 export { ProjectionRegistry, sortAndValidateProjections } from './handler/projection-registry.js';
 export type { EntrySource } from './processor/entry-source.js';
-export type { TableHint, TableHints } from './shared/table-hints.js';
+export type { TableSyncNotification, TableSyncNotifier } from './shared/table-hints.js';
 export { OrderedProcessor } from './processor/processor.js';
 export { ProjectionVersion } from './processor/projection-version.js';
 export { PendingTableDeclaration } from './processor/pending-table-declaration.js';
@@ -42,8 +42,8 @@ export type { SqlDatabase, SqlSession, SqlResult, Statement } from './postgres/s
 export { repositoryOf } from './postgres/repository.js';
 export {
   bigintToNumberTransformer,
-  databaseTime,
-  createReadTransformer,
+  currentDatabaseTimeSql,
+  createColumnReadTransformer,
 } from './postgres/columns.js';
 export { PreparedStatementNames } from './postgres/statement-names.js';
 export { PgDatabase, clientTimeoutOptions, resolveDatabaseUrl } from './postgres/pg-database.js';
@@ -54,15 +54,15 @@ export { JobEntity } from './rebuild/job.entity.js';
 export type { JobKind, JobOptions, JobState } from './rebuild/job.entity.js';
 export { VersionEntity } from './rebuild/version.entity.js';
 export { JobThrottle, RunCancelled, RunSuspended } from './rebuild/job-throttle.js';
-export { verifyVersion } from './rebuild/verification.js';
+export { verifyProjectionVersion } from './rebuild/verification.js';
 export type { VerificationReport, RecordsAtIndex } from './rebuild/verification.js';
 export {
   listProjectionVersions,
-  createVersion,
-  dropVersion,
+  createProjectionVersion,
+  dropProjectionVersion,
   dropUnknownProjections,
-  isWritable,
-  openLiveVersions,
+  areProjectionTablesWritable,
+  openLiveProjectionVersions,
   serializeTableShapes,
 } from './rebuild/version-catalog.js';
 export { DeadLetters } from './dead-letter/dead-letters.js';

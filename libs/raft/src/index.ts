@@ -29,10 +29,10 @@ export type { SnapshotStore, StoredSnapshot } from './storage/snapshot-port.js';
 export { verifyDirectory } from './storage/wal/inspect/verify-directory.js';
 export type { DirectoryVerificationResult } from './storage/wal/inspect/verify-directory.js';
 export { verifyArchive, verifySnapshots } from './storage/wal/inspect/verify-files.js';
-export { readPartition } from './storage/wal/inspect/read-partition.js';
+export { readPartitionFromDisk } from './storage/wal/inspect/read-partition.js';
 export type { StoredPartition } from './storage/wal/inspect/read-partition.js';
 export { dumpLog } from './storage/wal/inspect/dump-log.js';
-export type { DumpedRecord } from './storage/wal/inspect/dump-log.js';
+export type { DumpedLogRecord } from './storage/wal/inspect/dump-log.js';
 export { openSnapshotStore } from './storage/snapshots/file-snapshot-store.js';
 export { snapshotFileName, parseSnapshotFileName } from './storage/snapshots/snapshot-file.js';
 export { SnapshotCorruption } from './storage/snapshot-port.js';
@@ -40,11 +40,15 @@ export { openArchive } from './storage/archive/file-archive.js';
 export { parseArchiveFileName } from './storage/archive/archive-file.js';
 export { ArchiveGap, ArchiveCorruption } from './storage/archive-port.js';
 export type { Archive, ArchiveRange } from './storage/archive-port.js';
-export type { Membership, Transport, TransportStats } from './transport/transport-port.js';
+export type {
+  TransportMembershipOptions,
+  Transport,
+  TransportStats,
+} from './transport/transport-port.js';
 export {
   joinCluster,
   decideAdmission,
-  newestMembership,
+  selectNewestMemberList,
   NotAdmitted,
   unversionedMemberList,
 } from './node/joining/join.js';
@@ -55,13 +59,13 @@ export type {
 } from './node/joining/join.js';
 export type { Replayer, ReplayTask } from './replay/replayer-port.js';
 export { ReplayThread } from './replay/replay-thread.js';
-export { serveReplays } from './replay/serve-replays.js';
+export { serveLogReplayRequests } from './replay/serve-replays.js';
 export { createRaftNode } from './node/raft-driver.js';
 export { NoLeaderError } from './node/raft-node-port.js';
 export { DEFAULT_NODE_LIMITS } from './node/node-options.js';
 export type { NodeLimits } from './node/node-options.js';
 export { setImmediateScheduler } from './node/turns.js';
-export type { TurnScheduler } from './node/turns.js';
+export type { EventLoopScheduler } from './node/turns.js';
 export { NatsTransport } from './transport/nats-transport.js';
 export type { NatsTransportOptions } from './transport/nats-transport.js';
 export type { NatsConnectionPort, NatsMessage } from './transport/nats-connection-port.js';

@@ -4,7 +4,7 @@ import {
   buildKindDefinition,
   KindRegistry,
   BUILT_IN_KINDS,
-  readKind,
+  parseKindDeclaration,
 } from '@metad/kinds/rules';
 import { StateMachineHarness } from './testing/machine-log.js';
 import { errorOf, replyOf } from './testing/reply-of.js';
@@ -58,7 +58,7 @@ describe('a dynamic kind', () => {
   it('cannot be loaded by a binary that has a custom kind of the same name', () => {
     const { log } = applied();
     const [entry] = log.entries;
-    const brought = buildKindDefinition(readKind(pool, []));
+    const brought = buildKindDefinition(parseKindDeclaration(pool, []));
     const other = new StateMachineHarness(new KindRegistry([...BUILT_IN_KINDS.kinds, brought]));
     expect(() => other.commit((entry as { data: Uint8Array }).data)).toThrow(
       'this server has a custom kind gpu-pool, but the cluster already has a dynamic kind',

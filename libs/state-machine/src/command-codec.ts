@@ -4,8 +4,8 @@ import type { KindsChange } from '@metad/kinds/rules';
 import type { ClockReading } from './log-clock.js';
 import {
   FEATURE_LEVELS,
-  assertLevelSupported,
-  AUTHENTICATED_COMMAND_LEVEL,
+  assertFeatureLevelSupported,
+  AUTHENTICATED_COMMAND_FEATURE_LEVEL,
   UnreadableEntry,
 } from './feature-level.js';
 import type { MachineSettings } from './machine-settings.js';
@@ -57,7 +57,7 @@ interface Payloads {
   readonly incarnation: IncarnationPayload;
 }
 
-interface CommandEntry extends EntryStamp {
+interface CommandEntry extends LogEntryHeaderFields {
   readonly namespace: string;
   readonly command: string;
   /** The client's request, as received and validated. */
@@ -119,14 +119,15 @@ export interface DigestAtIndex {
   readonly digest: string;
 }
 
-export interface EntryStamp extends ClockReading {
+export interface LogEntryHeaderFields extends ClockReading {
   /** Feature level that was active when the entry was proposed. */
   readonly level: number;
 }
 
 export function encodeCommand(entry: CommandEntry): Uint8Array {
   const { namespace, command, body } = entry;
-  const provedBy = entry.level < AUTHENTICATED_COMMAND_LEVEL ? null : (entry.provedBy ?? null);
+  const provedBy =
+    entry.level < AUTHENTICATED_COMMAND_FEATURE_LEVEL ? null : (entry.provedBy ?? null);
   const proofBytes = provedBy === null ? 0 : 2 + Buffer.byteLength(provedBy);
   const names = HEADER_BYTES + proofBytes;
   const start = names + 2 + namespace.length + command.length;
@@ -150,7 +151,7 @@ export function encodeCommand(entry: CommandEntry): Uint8Array {
 
 export function encodeEntry<Type extends keyof Payloads>(
   type: Type,
-  stamp: EntryStamp,
+  stamp: LogEntryHeaderFields,
   payload: Payloads[Type],
 ): Uint8Array {
   const text = JSON.stringify(payload);
@@ -182,7 +183,7 @@ function allocateEntry(length: number): Buffer {
 function writeHeader(
   bytes: Buffer,
   type: (typeof TYPES)[number],
-  { time, monotonic, level }: EntryStamp,
+  { time, monotonic, level }: LogEntryHeaderFields,
 ): void {
   bytes[0] = ENTRY_FORMAT;
   bytes[1] = TYPES.indexOf(type) + 1;
@@ -192,7 +193,7 @@ function writeHeader(
 }
 
 /** A log entry whose header and names are decoded. The body is still JSON text. */
-export interface DecodedEntry extends EntryStamp {
+export interface DecodedEntry extends LogEntryHeaderFields {
   readonly type: EntryType;
   /** Namespace of the command, or an empty string if the log entry is not a command. */
   readonly namespace: string;
@@ -217,7 +218,7 @@ export function decodeEntry(
     throw new UnreadableEntry(`entry format ${bytes[0]}, type ${bytes[1]}`);
   }
   const level = bytes.readUInt16LE(2);
-  assertLevelSupported(level, levels);
+  assertFeatureLevelSupported(level, levels);
   const time = bytes.readDoubleLE(4) as LogTime;
   const monotonic = bytes.readDoubleLE(12);
   if (type !== 'command' && type !== 'provedCommand') {

@@ -5,16 +5,21 @@ import {
   rejection,
   type Decision,
   type DomainEvent,
-  type LeaseTarget,
+  type LeaseRenewalTarget,
   type RecordChange,
   type Rejection,
   type StoredRecord,
   type Value,
 } from '@metad/eventsourcing';
 import { keyFieldsOf, type KindDeclaration } from '@metad/kinds';
-import { BATCH, SET_RECORD, type KindRegistry, type RegisteredCommand } from '@metad/kinds/rules';
+import {
+  BATCH_COMMAND_NAME,
+  SET_RECORD_COMMAND_NAME,
+  type KindRegistry,
+  type RegisteredCommand,
+} from '@metad/kinds/rules';
 import { checkExpectation } from './checks/expectation.js';
-import { MERGED_BATCH_CHANGES_LEVEL, SET_RECORD_LEVEL } from './feature-level.js';
+import { MERGED_BATCH_CHANGES_FEATURE_LEVEL, SET_RECORD_FEATURE_LEVEL } from './feature-level.js';
 import { recordAfterEvent, renewedLease, type RecordAddress } from './next-record.js';
 import type { AcceptedOutcome, CommandOutcome, RejectedOutcome } from './outcome.js';
 import type { MachineSettings } from './machine-settings.js';
@@ -43,7 +48,7 @@ export class CommandRunner {
 
   /** Runs one command or batch. A rejected command changes nothing. */
   run(command: RunnableCommand, execution: EntryExecution): CommandOutcome {
-    if (command.command === BATCH) {
+    if (command.command === BATCH_COMMAND_NAME) {
       return this.store.withDeferredWrites(() => this.runBatch(command, execution));
     }
     const registered = this.registered(command.command, command.data, execution.context.level);
@@ -76,7 +81,7 @@ export class CommandRunner {
   /** Expires a record's lease. The caller has already checked that the lease has run out. */
   expire(
     address: RecordAddress,
-    lease: LeaseTarget,
+    lease: LeaseRenewalTarget,
     record: StoredRecord,
     execution: EntryExecution,
   ): void {
@@ -142,7 +147,7 @@ export class CommandRunner {
     let last: AcceptedOutcome | null = null;
     for (const [at, { command: name, data, expect }] of commands.entries()) {
       const { namespace } = command;
-      invariant(name !== BATCH, 'a validated batch must not contain another batch');
+      invariant(name !== BATCH_COMMAND_NAME, 'a validated batch must not contain another batch');
       const one = { namespace, command: name, data, expect: expect ?? null };
       const outcome = this.run(one, execution);
       if (!outcome.accepted) {
@@ -158,7 +163,7 @@ export class CommandRunner {
     const changed = execution.steps.length > 0;
     if (last === null) return accepted(execution, changed, events, null);
     const { version, record } = last;
-    if (execution.context.level < MERGED_BATCH_CHANGES_LEVEL) {
+    if (execution.context.level < MERGED_BATCH_CHANGES_FEATURE_LEVEL) {
       return accepted(execution, changed, events, record, version);
     }
     execution.join(this.isWhole);
@@ -210,7 +215,7 @@ export class CommandRunner {
 
   private renew(
     { kind, namespace, key }: RecordAddress,
-    of: LeaseTarget,
+    of: LeaseRenewalTarget,
     before: StoredRecord,
     execution: EntryExecution,
   ): void {
@@ -291,7 +296,7 @@ export class CommandRunner {
 }
 
 const isSetRecordCommand = (command: string, level: number): boolean =>
-  command === SET_RECORD && level >= SET_RECORD_LEVEL;
+  command === SET_RECORD_COMMAND_NAME && level >= SET_RECORD_FEATURE_LEVEL;
 
 function unknown({ command, data }: RunnableCommand, { context }: EntryExecution): Rejection {
   const rules = "this cluster's rules know no";

@@ -1,6 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
-import { buildKindDefinition, KindRegistry, BUILT_IN_KINDS, readKind } from '@metad/kinds/rules';
+import {
+  buildKindDefinition,
+  KindRegistry,
+  BUILT_IN_KINDS,
+  parseKindDeclaration,
+} from '@metad/kinds/rules';
 import { StateMachineHarness } from './testing/machine-log.js';
 import { errorOf, replyOf } from './testing/reply-of.js';
 
@@ -254,7 +259,7 @@ describe('a dynamic kind', () => {
     service(
       new KindRegistry([
         ...BUILT_IN_KINDS.kinds,
-        buildKindDefinition(readKind(written, BUILT_IN_DECLARATIONS)),
+        buildKindDefinition(parseKindDeclaration(written, BUILT_IN_DECLARATIONS)),
       ]),
     );
 

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { CommandRequest } from '@metad/contract';
-import { StateMachineHarness, NO_MEMBERS } from './testing/index.js';
+import { StateMachineHarness, EMPTY_RAFT_CONFIG } from './testing/index.js';
 import {
-  PREVIOUS_RELEASE_LEVELS,
+  PREVIOUS_RELEASE_FEATURE_LEVELS,
   NEXT_RELEASE_KINDS,
-  NEXT_RELEASE_LEVELS,
+  NEXT_RELEASE_FEATURE_LEVELS,
 } from './testing/index.js';
 
 const long = { id: 'too-long' };
@@ -14,7 +14,7 @@ let log: StateMachineHarness;
 const rejected = (): (string | null)[] => log.applied.map((entry) => entry.rejected);
 
 beforeEach(() => {
-  log = new StateMachineHarness(NEXT_RELEASE_KINDS, NEXT_RELEASE_LEVELS);
+  log = new StateMachineHarness(NEXT_RELEASE_KINDS, NEXT_RELEASE_FEATURE_LEVELS);
 });
 
 describe('a rule that a feature level changed', () => {
@@ -51,9 +51,10 @@ describe('a release that does not support the feature level', () => {
   it('rejects an entry of that level, and applies entries of earlier levels', () => {
     log.send('TakeNote', { id: 'old' }, { level: 1 });
     log.send('TakeNote', { id: 'new' }, { level: 2 });
-    const older = new StateMachineHarness(NEXT_RELEASE_KINDS, PREVIOUS_RELEASE_LEVELS).newMachine(
-      () => undefined,
-    );
+    const older = new StateMachineHarness(
+      NEXT_RELEASE_KINDS,
+      PREVIOUS_RELEASE_FEATURE_LEVELS,
+    ).newMachine(() => undefined);
     const [first, second] = log.entries;
     older.apply(first as never, undefined);
     expect(() => older.apply(second as never, undefined)).toThrow(tooOld);
@@ -62,11 +63,12 @@ describe('a release that does not support the feature level', () => {
 
   it('reads snapshots from a newer release until the level is raised', async () => {
     const restoredByOlder = async (): Promise<string> => {
-      const older = new StateMachineHarness(NEXT_RELEASE_KINDS, PREVIOUS_RELEASE_LEVELS).newMachine(
-        () => undefined,
-      );
+      const older = new StateMachineHarness(
+        NEXT_RELEASE_KINDS,
+        PREVIOUS_RELEASE_FEATURE_LEVELS,
+      ).newMachine(() => undefined);
       const image = log.machine.capture();
-      const meta = { index: image.index, term: log.term, conf: NO_MEMBERS };
+      const meta = { index: image.index, term: log.term, conf: EMPTY_RAFT_CONFIG };
       await older.restore(meta, image.chunks());
       return older.digest();
     };

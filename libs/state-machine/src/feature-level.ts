@@ -26,28 +26,28 @@ export const FEATURE_LEVELS: FeatureLevels = [
  * First feature level at which the log may contain `SetRecord` commands, which overwrite a record
  * directly.
  */
-export const SET_RECORD_LEVEL = 2;
+export const SET_RECORD_FEATURE_LEVEL = 2;
 
 /**
  * First feature level at which command ids are deduplicated per namespace. From this level on, one
  * namespace cannot collide with another's command ids or fill the whole deduplication table.
  */
-export const PER_NAMESPACE_COMMAND_IDS_LEVEL = 2;
+export const PER_NAMESPACE_COMMAND_IDS_FEATURE_LEVEL = 2;
 
 /** First feature level at which a batch merges repeated writes of one record into one change. */
-export const MERGED_BATCH_CHANGES_LEVEL = 2;
+export const MERGED_BATCH_CHANGES_FEATURE_LEVEL = 2;
 
 /** First feature level at which a log entry may record the authenticated sender of its command. */
-export const AUTHENTICATED_COMMAND_LEVEL = 2;
+export const AUTHENTICATED_COMMAND_FEATURE_LEVEL = 2;
 
 /**
  * First feature level at which the deduplication table has a lower default memory limit for stored
  * command results.
  */
-export const SMALLER_OUTCOMES_LEVEL = 2;
+export const SMALLER_RESULT_CACHE_FEATURE_LEVEL = 2;
 
 /** First feature level at which partition 0 stores namespace quotas. */
-export const QUOTAS_LEVEL = 2;
+export const QUOTAS_FEATURE_LEVEL = 2;
 
 /** Thrown for data that a newer release wrote. The node must stop rather than misread the data. */
 export class UnreadableEntry extends Error {
@@ -70,7 +70,11 @@ export class UnknownLevel extends UnreadableEntry {
 }
 
 /** Throws `UnknownLevel` if this binary does not support the feature level. */
-export function assertLevelSupported(level: number, levels: FeatureLevels, program?: string): void {
+export function assertFeatureLevelSupported(
+  level: number,
+  levels: FeatureLevels,
+  program?: string,
+): void {
   if (level <= levels.length) return;
   const what = `feature level ${level} (it supports levels up to ${levels.length})`;
   throw new UnknownLevel(what, program);

@@ -1,5 +1,5 @@
 import { LIMITS } from '@metad/contract';
-import { SMALLER_OUTCOMES_LEVEL } from './feature-level.js';
+import { SMALLER_RESULT_CACHE_FEATURE_LEVEL } from './feature-level.js';
 
 /**
  * Limits that affect the outcome of applying a command. They are replicated state and are set by a
@@ -32,7 +32,7 @@ export interface MachineSettings {
  * Initial settings of every partition. Never edit these values after a release, because replicas
  * that start with different settings diverge. Change settings through a log entry instead.
  */
-export const DEFAULT_SETTINGS: MachineSettings = {
+export const DEFAULT_MACHINE_SETTINGS: MachineSettings = {
   deduplicationWindowMs: LIMITS.deduplicationWindowMs,
   commandsRememberedMax: 250_000,
   outcomesInFullMax: 10_000,
@@ -55,8 +55,9 @@ export function raisePartitionFeatureLevel(
   level: number,
 ): void {
   const { settings } = state;
-  const isNew = state.level < SMALLER_OUTCOMES_LEVEL && level >= SMALLER_OUTCOMES_LEVEL;
-  if (isNew && settings.outcomeBytesMax === DEFAULT_SETTINGS.outcomeBytesMax) {
+  const isNew =
+    state.level < SMALLER_RESULT_CACHE_FEATURE_LEVEL && level >= SMALLER_RESULT_CACHE_FEATURE_LEVEL;
+  if (isNew && settings.outcomeBytesMax === DEFAULT_MACHINE_SETTINGS.outcomeBytesMax) {
     state.settings = { ...settings, outcomeBytesMax: OUTCOME_BYTES_MAX };
   }
   state.level = level;

@@ -67,7 +67,7 @@ export interface DryRunResult extends ApplyResult {
  * partition, and the cluster's incarnation (an id that changes at every restore or forced
  * recovery).
  */
-export interface PositionScope {
+export interface LogPositionContext {
   readonly incarnation: string;
   readonly partition: PartitionId;
 }
@@ -82,7 +82,7 @@ export const replyOutcomeName = (
  * Converts a rejected command's result to a `MetadError`. The details include the id of the
  * violated rule and, if known, the targeted record.
  */
-export function rejectionToError(refused: RejectedOutcome, scope: PositionScope): MetadError {
+export function rejectionToError(refused: RejectedOutcome, scope: LogPositionContext): MetadError {
   const { code, rule, message, details } = refused.rejection;
   return new MetadError(code, message, {
     ...details,

@@ -14,7 +14,7 @@ import {
   decodeEntry,
   type DecodedEntry,
   type DigestPayload,
-  type EntryStamp,
+  type LogEntryHeaderFields,
   type ExpiryPayload,
   type IncarnationPayload,
   type RenewalsPayload,
@@ -24,13 +24,13 @@ import { CommandRunner } from './command-runner.js';
 import { checkDeadline } from './checks/deadline.js';
 import {
   FEATURE_LEVELS,
-  PER_NAMESPACE_COMMAND_IDS_LEVEL,
+  PER_NAMESPACE_COMMAND_IDS_FEATURE_LEVEL,
   UnreadableEntry,
   type FeatureLevels,
 } from './feature-level.js';
 import { LogClock } from './log-clock.js';
 import {
-  DEFAULT_SETTINGS,
+  DEFAULT_MACHINE_SETTINGS,
   raisePartitionFeatureLevel,
   type MachineSettings,
 } from './machine-settings.js';
@@ -187,7 +187,7 @@ export class PartitionMachine extends DigestCheckedStateMachine implements State
     namespace: string,
     command: string,
     request: CommandRequest,
-    now: EntryStamp,
+    now: LogEntryHeaderFields,
   ): DryRunResult {
     const { state } = this;
     const addressed = { namespace, command, request };
@@ -385,7 +385,7 @@ export class PartitionMachine extends DigestCheckedStateMachine implements State
 
   /** Returns true if command ids are scoped per namespace at the current feature level. */
   private hasIdsPerNamespace(): boolean {
-    return this.state.level >= PER_NAMESPACE_COMMAND_IDS_LEVEL;
+    return this.state.level >= PER_NAMESPACE_COMMAND_IDS_FEATURE_LEVEL;
   }
 
   private readonly recordOf = ({ namespace, command, request }: NamespacedCommandRequest) =>
@@ -440,7 +440,7 @@ export class PartitionMachine extends DigestCheckedStateMachine implements State
       level: 0,
       version: 0,
       clock: new LogClock(),
-      settings: DEFAULT_SETTINGS,
+      settings: DEFAULT_MACHINE_SETTINGS,
       kinds: ActiveKinds.only(registry),
       records: new RecordStore(registry, hashSeed),
       remembered: new DeduplicationTable(hashSeed),

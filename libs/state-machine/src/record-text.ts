@@ -1,13 +1,13 @@
 import { formatPosition, type CommandReply } from '@metad/contract';
-import { formatIsoTime, stringifyCached } from '@metad/eventsourcing';
+import { formatIsoTime, stringifyJsonCached } from '@metad/eventsourcing';
 import type { DomainEvent, StoredRecord } from '@metad/eventsourcing';
 import { replyOutcomeName, rejectionToError, toRecordBody } from './outcome.js';
-import type { AcceptedOutcome, ApplyResult, DryRunResult, PositionScope } from './outcome.js';
+import type { AcceptedOutcome, ApplyResult, DryRunResult, LogPositionContext } from './outcome.js';
 
 /* Builds the JSON for a command's reply, for the events sent to watchers, and for the result
    that is stored for retries. All three contain the same data, and serialising it three times
    would cost more than executing the command. The data is therefore serialised once
-   (`stringifyCached`) and the texts are built by concatenation. Property order is not
+   (`stringifyJsonCached`) and the texts are built by concatenation. Property order is not
    significant. Names of kinds, namespaces and events need no escaping. */
 
 // Caches the last serialised record, because a command's event and reply contain the same one.
@@ -18,7 +18,7 @@ let lastText = '';
 export function recordToJson(record: StoredRecord): string {
   if (record === lastRecord) return lastText;
   // `join` builds a flat string, whereas `+` builds a rope that every reader must traverse again.
-  lastText = [headText(record), stringifyCached(record.value), '}'].join('');
+  lastText = [headText(record), stringifyJsonCached(record.value), '}'].join('');
   lastRecord = record;
   return lastText;
 }
@@ -40,7 +40,7 @@ function headText(record: StoredRecord): string {
 export function replyToJson(
   outcome: AcceptedOutcome,
   duplicate: boolean,
-  { incarnation, partition }: PositionScope,
+  { incarnation, partition }: LogPositionContext,
 ): string {
   const { version, fence, index, events, record, brief } = outcome;
   const name = replyOutcomeName(outcome, duplicate);
@@ -55,7 +55,7 @@ export function replyToJson(
 /** Returns the reply to a command. Throws a `MetadError` if the command was rejected. */
 export function toCommandReply(
   { outcome, duplicate }: ApplyResult,
-  scope: PositionScope,
+  scope: LogPositionContext,
 ): CommandReply {
   if (!outcome.accepted) throw rejectionToError(outcome, scope);
   return JSON.parse(replyToJson(outcome, duplicate, scope)) as CommandReply;
@@ -65,7 +65,7 @@ export function toCommandReply(
  * Returns the reply to a dry run, which shows each affected record before and after the change.
  * Throws a `MetadError` if the command would be rejected.
  */
-export function dryRunReply(result: DryRunResult, scope: PositionScope): CommandReply {
+export function dryRunReply(result: DryRunResult, scope: LogPositionContext): CommandReply {
   const body = (record: (typeof result.changes)[number]['after']) =>
     record === null ? null : toRecordBody(record);
   const changes = result.changes.map(({ type, kind, namespace, key, before, after }) => ({
@@ -85,7 +85,7 @@ export function eventsToJson(events: readonly DomainEvent[]): string {
   let text = '[';
   for (const { type, data } of events) {
     if (text !== '[') text += ',';
-    text += `{"type":"${type}","data":${stringifyCached(data)}}`;
+    text += `{"type":"${type}","data":${stringifyJsonCached(data)}}`;
   }
   return `${text}]`;
 }

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
 import { checkSetRecord, BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { compileKinds, type CustomKindWithRules } from '@metad/kinds/custom';
-import { DEFAULT_QUOTA } from './checks/namespace-quota.js';
+import { DEFAULT_NAMESPACE_QUOTA } from './checks/namespace-quota.js';
 import { checkQuota } from './checks/quota.js';
 import type { ApplyResult } from './outcome.js';
 import { StateMachineHarness } from './testing/index.js';
@@ -95,7 +95,7 @@ describe('SetRecord', () => {
     const large = { ...acme, tier: 'x'.repeat(200) };
     expect(verdictOf(set('tenant', 'acme', large))).toBe('record-bytes');
     set('tenant', 'acme', acme);
-    const quota = { ...DEFAULT_QUOTA, records: 1 };
+    const quota = { ...DEFAULT_NAMESPACE_QUOTA, records: 1 };
     const check = (id: string, data: Data | null) => {
       const checked = checkSetRecord(
         BUILT_IN_KINDS,

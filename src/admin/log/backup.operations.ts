@@ -1,19 +1,19 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { logIndex, partitionId, type Clock } from '@metad/foundation';
-import { memberDisks, newestBackupTime } from '@metad/state-machine';
+import { diskIdsOfMembers, newestBackupTime } from '@metad/state-machine';
 import { PartitionMap } from '@metad/contract';
 import { Consensus } from '../../consensus/consensus.js';
 import { createEntryStamp } from '../../consensus/entry-stamp.js';
 import { FeatureLevelRaiser } from '../../consensus/membership/feature-level-raiser.js';
-import { OpenedRaft } from '../../consensus/opened-raft.js';
+import { RaftNodeResources } from '../../consensus/opened-raft.js';
 import { PartitionDirectory, type ClusterState } from '../../consensus/partition-directory.js';
 import { PartitionStateMachines } from '../../consensus/partition-machines.js';
 import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
 import { LocalNodeInfo } from '../../common/local-node-info.js';
 import { CLOCK } from '../../common/tokens.js';
 import { ReadOperation } from '../admin-operation.js';
-import { partition } from '../schemas.js';
+import { partitionNumberSchema } from '../schemas.js';
 import { SystemPartitionLeader } from '../system-leader.js';
 
 const count = z.int().min(0);
@@ -29,9 +29,12 @@ const unconfirmed = z.boolean().default(false);
 const noteBody = z.strictObject({ until: count });
 type NoteBody = z.infer<typeof noteBody>;
 const clusterBody = z.strictObject({ unconfirmed });
-const markBody = z.strictObject({ partition: partition.transform(partitionId), unconfirmed });
+const markBody = z.strictObject({
+  partition: partitionNumberSchema.transform(partitionId),
+  unconfirmed,
+});
 const chunksBody = z.strictObject({
-  partition: partition.transform(partitionId),
+  partition: partitionNumberSchema.transform(partitionId),
   index: count.transform(logIndex),
   first: count,
 });
@@ -56,7 +59,7 @@ const confirmMs = 5_000;
 @Injectable()
 export class BackupOperations {
   constructor(
-    private readonly raft: OpenedRaft,
+    private readonly raft: RaftNodeResources,
     private readonly consensus: Consensus,
     private readonly directory: PartitionDirectory,
     private readonly machines: PartitionStateMachines,
@@ -101,7 +104,7 @@ export class BackupOperations {
     const partitions = [SYSTEM_PARTITION, ...users].map((id) => {
       return { partition: id, last: this.raft.node.status(id)?.commit ?? 0 };
     });
-    const members = Object.keys(memberDisks(state)).sort();
+    const members = Object.keys(diskIdsOfMembers(state)).sort();
     return { cluster, clusterId, incarnation, featureLevel, program, node, members, partitions };
   }
 

@@ -3,11 +3,11 @@ import { z } from 'zod';
 import { formatPosition, MetadError } from '@metad/contract';
 import { logIndex, partitionId } from '@metad/foundation';
 import { entryToJson, type Entry } from '@metad/raft';
-import { OpenedRaft } from '../../consensus/opened-raft.js';
+import { RaftNodeResources } from '../../consensus/opened-raft.js';
 import { decodeEntry } from '@metad/state-machine';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { ReadOperation } from '../admin-operation.js';
-import { partition } from '../schemas.js';
+import { partitionNumberSchema } from '../schemas.js';
 
 const readBytesMax = 256 * 1024;
 const entriesBytesMax = 256 * 1024;
@@ -19,9 +19,13 @@ const replyBytesMax = 384 * 1024;
 const entryOverheadBytes = 64;
 
 const from = z.int().min(1);
-const readBody = z.strictObject({ partition, from, limit: z.int().min(1).max(1_000).default(100) });
+const readBody = z.strictObject({
+  partition: partitionNumberSchema,
+  from,
+  limit: z.int().min(1).max(1_000).default(100),
+});
 const entriesBody = z.strictObject({
-  partition,
+  partition: partitionNumberSchema,
   from,
   /** If true, includes entries that may never have been committed. Recovery uses this. */
   unconfirmed: z.boolean().default(false),
@@ -31,7 +35,7 @@ const entriesBody = z.strictObject({
 @Injectable()
 export class LogOperations {
   constructor(
-    private readonly raft: OpenedRaft,
+    private readonly raft: RaftNodeResources,
     private readonly directory: PartitionDirectory,
   ) {}
 

@@ -3,8 +3,8 @@ import { MetadError } from '@metad/contract';
 import {
   decideSystemCommand,
   describeMember,
-  memberDisks,
-  lacksMajority,
+  diskIdsOfMembers,
+  lacksLiveVoterMajority,
   replicaRolesOf,
   desiredReplicas,
   type Member,
@@ -110,7 +110,7 @@ export class MemberAdministration {
     if (after === null) return; // The command is invalid; the state machine will reject it.
     const { node } = command;
     const alive = [this.handshake.hello(), ...(await this.handshake.greetAll())];
-    const disks = memberDisks(state);
+    const disks = diskIdsOfMembers(state);
     const isAlive = (name: string): boolean =>
       alive.some((one) => one.node === name && one.identity === disks[name]);
     if (command.returns && isAlive(node)) {
@@ -119,7 +119,7 @@ export class MemberAdministration {
     }
     const lost = this.node.partitions().filter((partition) => {
       const conf = this.node.status(partition)?.conf;
-      return conf !== undefined && lacksMajority(after, partition, conf, isAlive);
+      return conf !== undefined && lacksLiveVoterMajority(after, partition, conf, isAlive);
     });
     if (lost.length === 0) return;
     const named = `${lost.slice(0, namedMax).join(', ')}${lost.length > namedMax ? ', …' : ''}`;

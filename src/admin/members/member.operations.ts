@@ -1,14 +1,22 @@
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from '../admin-operation.js';
-import { memberName, partition, voters } from '../schemas.js';
+import { memberNameSchema, partitionNumberSchema, pinnedVotersSchema } from '../schemas.js';
 import { MemberAdministration } from './member-administration.js';
 
-const memberBody = z.strictObject({ node: memberName });
+const memberBody = z.strictObject({ node: memberNameSchema });
 const changeBody = z.discriminatedUnion('type', [
-  z.strictObject({ type: z.literal('ExpectMember'), node: memberName }),
-  z.strictObject({ type: z.literal('DismissMember'), node: memberName, returns: z.boolean() }),
-  z.strictObject({ type: z.literal('PinVoters'), partition, voters }),
+  z.strictObject({ type: z.literal('ExpectMember'), node: memberNameSchema }),
+  z.strictObject({
+    type: z.literal('DismissMember'),
+    node: memberNameSchema,
+    returns: z.boolean(),
+  }),
+  z.strictObject({
+    type: z.literal('PinVoters'),
+    partition: partitionNumberSchema,
+    voters: pinnedVotersSchema,
+  }),
 ]);
 
 /** Lists, adds, removes and replaces the members of the cluster. */

@@ -4,7 +4,7 @@ import { MetadError } from '@metad/contract';
 import type { DeadLetters, StoredDeadLetter } from '@metad/projection';
 import { ProjectionService } from '../../projection/projection.service.js';
 import { ChangeOperation, ReadOperation } from '../admin-operation.js';
-import { requireProjections } from './require-projections.js';
+import { requireProjectionService } from './require-projections.js';
 
 const id = z.coerce.number().int().min(1);
 const actor = z.string().min(1).max(256).default('operator');
@@ -20,23 +20,23 @@ export class DeadLetterOperations {
 
   @ReadOperation('dead-letter.list', listBody)
   async list({ state }: z.infer<typeof listBody>): Promise<object> {
-    return { items: await requireProjections(this.projections).letters.list(listMax, state) };
+    return { items: await requireProjectionService(this.projections).letters.list(listMax, state) };
   }
 
   @ReadOperation('dead-letter.show', showBody)
   show(body: z.infer<typeof showBody>): Promise<StoredDeadLetter> {
-    return found(requireProjections(this.projections).letters, body.id);
+    return found(requireProjectionService(this.projections).letters, body.id);
   }
 
   @ChangeOperation('dead-letter.retry', decisionBody)
   async retry(body: z.infer<typeof decisionBody>): Promise<object> {
-    const { letters } = requireProjections(this.projections);
+    const { letters } = requireProjectionService(this.projections);
     return { retried: await letters.retry(await waiting(letters, body.id), body.actor) };
   }
 
   @ChangeOperation('dead-letter.skip', decisionBody)
   async skip(body: z.infer<typeof decisionBody>): Promise<object> {
-    const { letters } = requireProjections(this.projections);
+    const { letters } = requireProjectionService(this.projections);
     if (await letters.skip(await waiting(letters, body.id), body.actor)) return { skipped: 1 };
     await waiting(letters, body.id); // Throws if another node has just resolved the dead letter.
     const message =

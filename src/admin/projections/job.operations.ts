@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { Job } from '../../projection/jobs/job-store.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from '../admin-operation.js';
-import { requireProjections } from './require-projections.js';
+import { requireProjectionService } from './require-projections.js';
 
 const jobBody = z.strictObject({ jobId: z.uuid() });
 type JobBody = z.infer<typeof jobBody>;
@@ -15,7 +15,7 @@ export class JobOperations {
 
   @ReadOperation('job.show', jobBody)
   async show({ jobId }: JobBody): Promise<object> {
-    return describeJob(await requireProjections(this.projections).jobs.show(jobId));
+    return describeJob(await requireProjectionService(this.projections).jobs.show(jobId));
   }
 
   @ChangeOperation('job.pause', jobBody)
@@ -35,7 +35,7 @@ export class JobOperations {
 
   @ReadOperation('job.list', EMPTY_BODY_SCHEMA)
   async list(): Promise<object> {
-    const jobs = await requireProjections(this.projections).jobs.list();
+    const jobs = await requireProjectionService(this.projections).jobs.list();
     return { items: jobs.map(describeJob) };
   }
 
@@ -44,7 +44,7 @@ export class JobOperations {
    * the job.
    */
   private async control(jobId: string, action: 'pause' | 'resume' | 'cancel'): Promise<object> {
-    const { jobs } = requireProjections(this.projections);
+    const { jobs } = requireProjectionService(this.projections);
     const owner = await jobs.elsewhere(jobId);
     return owner?.ask(action) ?? describeJob(await jobs[action](jobId));
   }

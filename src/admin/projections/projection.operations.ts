@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { JobOptions } from '../../projection/jobs/job-store.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from '../admin-operation.js';
-import { requireProjections } from './require-projections.js';
+import { requireProjectionService } from './require-projections.js';
 
 const name = z.string().min(1).max(64);
 const nameBody = z.strictObject({ name });
@@ -29,7 +29,7 @@ export class ProjectionOperations {
 
   @ChangeOperation('projection.rebuild', rebuildBody)
   async rebuild({ name, allNodes, ...rest }: z.infer<typeof rebuildBody>): Promise<object> {
-    const { jobs } = requireProjections(this.projections);
+    const { jobs } = requireProjectionService(this.projections);
     const options: JobOptions = { ...rest, compareWithLive: true };
     const { jobId } = await (allNodes
       ? jobs.rebuildAll(name, options)
@@ -39,30 +39,30 @@ export class ProjectionOperations {
 
   @ChangeOperation('projection.activate', nameBody)
   async activate({ name }: NameBody): Promise<object> {
-    const { jobId } = await requireProjections(this.projections).jobs.activate(name);
+    const { jobId } = await requireProjectionService(this.projections).jobs.activate(name);
     return { jobId };
   }
 
   @ChangeOperation('projection.rollback', nameBody)
   async rollback({ name }: NameBody): Promise<object> {
-    const { jobId } = await requireProjections(this.projections).jobs.rollback(name);
+    const { jobId } = await requireProjectionService(this.projections).jobs.rollback(name);
     return { jobId };
   }
 
   @ChangeOperation('projection.verify', nameBody)
   async verify({ name }: NameBody): Promise<object> {
-    const { jobId } = await requireProjections(this.projections).jobs.verify(name);
+    const { jobId } = await requireProjectionService(this.projections).jobs.verify(name);
     return { jobId };
   }
 
   @ChangeOperation('projection.pause', nameBody)
   async pause({ name }: NameBody): Promise<object> {
-    await requireProjections(this.projections).pause(name);
+    await requireProjectionService(this.projections).pause(name);
     return { name, changed: true };
   }
 
   @ChangeOperation('projection.resume', nameBody)
   async resume({ name }: NameBody): Promise<object> {
-    return { name, changed: await requireProjections(this.projections).resume(name) };
+    return { name, changed: await requireProjectionService(this.projections).resume(name) };
   }
 }

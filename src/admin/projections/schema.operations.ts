@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { ProjectionService } from '../../projection/projection.service.js';
 import { ChangeOperation, EMPTY_BODY_SCHEMA, ReadOperation } from '../admin-operation.js';
-import { requireProjections } from './require-projections.js';
+import { requireProjectionService } from './require-projections.js';
 
 const printBody = z.strictObject({ role: z.string().min(1).max(63).optional() });
 
@@ -16,17 +16,17 @@ export class SchemaOperations {
 
   @ReadOperation('schema.show', EMPTY_BODY_SCHEMA)
   show(): object {
-    return requireProjections(this.projections).schema();
+    return requireProjectionService(this.projections).schema();
   }
 
   @ReadOperation('schema.print', printBody)
   async print({ role }: z.infer<typeof printBody>): Promise<object> {
-    return { script: await requireProjections(this.projections).script(role ?? null) };
+    return { script: await requireProjectionService(this.projections).script(role ?? null) };
   }
 
   @ChangeOperation('schema.adopt', EMPTY_BODY_SCHEMA)
   async adopt(): Promise<object> {
-    const projections = requireProjections(this.projections);
+    const projections = requireProjectionService(this.projections);
     await projections.adopt();
     return { schema: projections.schema().schema, adopted: true };
   }

@@ -1,8 +1,8 @@
 import { parseArgs } from 'node:util';
 import { stringify } from 'yaml';
-import { hashToken, newToken, parseTokensFile } from './tokens-file.js';
+import { hashToken, generateApiToken, parseTokensFile } from './tokens-file.js';
 
-export const TOKEN_USAGE = `metad token create --name <name> --role reader|writer|operator
+export const TOKEN_COMMAND_USAGE = `metad token create --name <name> --role reader|writer|operator
                    [--namespace <namespace>]… [--expires <duration, 90d>]
 
 Prints a new token, which is not stored, and its entry for METAD_HTTP_TOKENS_FILE.
@@ -23,7 +23,7 @@ export function createToken(
 ): { readonly token: string; readonly entry: string } {
   const { name, role, namespace, expires } = flagsOf(args);
   if (role === undefined) throw new TokenUsageError('--role is required');
-  const token = newToken();
+  const token = generateApiToken();
   const raw = {
     name: name ?? `${role}-${new Date(now).toISOString().slice(0, 10)}`,
     role,

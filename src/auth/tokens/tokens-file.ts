@@ -3,10 +3,10 @@ import { parse } from 'yaml';
 import { z } from 'zod';
 import { INVALID_NAME_MESSAGE, NAME_PATTERN } from '@metad/contract';
 
-export type Role = 'reader' | 'writer' | 'operator';
+export type AccessRole = 'reader' | 'writer' | 'operator';
 
 export interface AccessRight {
-  readonly role: Role;
+  readonly role: AccessRole;
   /** The namespaces that the role applies to. Null means all namespaces, including `_all`. */
   readonly namespaces: readonly string[] | null;
 }
@@ -43,7 +43,7 @@ const right = {
 };
 
 interface RawRight {
-  readonly role: Role;
+  readonly role: AccessRole;
   readonly namespaces?: string[] | undefined;
 }
 
@@ -123,6 +123,6 @@ const toRight = ({ role, namespaces }: RawRight): AccessRight => ({
  * safely store its hash without a salt. The `metad_` prefix lets secret scanners find a token that
  * was committed to a repository by mistake.
  */
-export const newToken = (): string => `${PREFIX}${randomBytes(32).toString('base64url')}`;
+export const generateApiToken = (): string => `${PREFIX}${randomBytes(32).toString('base64url')}`;
 
 export const hashToken = (given: string): Buffer => createHash('sha256').update(given).digest();

@@ -16,8 +16,8 @@ import { hashFile, fileSizeOrNull } from '../file-hash.js';
 import {
   BackupFault,
   MANIFEST_FILE_NAME,
-  openManifest,
-  sealManifest,
+  verifyAndParseManifest,
+  serializeManifestWithChecksum,
   type BackupManifest,
 } from '../manifest.js';
 import type { S3BackupLocation } from '../s3/s3-backup-location.js';
@@ -85,7 +85,7 @@ export class BackupFolder {
     try {
       await remote?.fetch(directory);
       const sealed = textOf(fileSystem, `${directory}/${MANIFEST_FILE_NAME}`);
-      const last = sealed === null ? null : openManifest(sealed, secret);
+      const last = sealed === null ? null : verifyAndParseManifest(sealed, secret);
       const said = textOf(fileSystem, `${directory}/${OWNER}`);
       const owner = last ?? (said === null ? null : (JSON.parse(said) as BackupClusterInfo));
       if (owner !== null) mustBeOf(owner, cluster, remote?.address ?? directory);
@@ -152,7 +152,7 @@ export class BackupFolder {
         ]),
     );
     const whole = { ...manifest, files };
-    const sealed = Buffer.from(sealManifest(whole, this.options.secret));
+    const sealed = Buffer.from(serializeManifestWithChecksum(whole, this.options.secret));
     for (const folder of FOLDERS) await fileSystem.syncDirectory(`${directory}/${folder}`);
     await writeFileAtomically(fileSystem, directory, MANIFEST_FILE_NAME, sealed);
     for (const folder of FOLDERS) {
@@ -165,7 +165,7 @@ export class BackupFolder {
   }
 }
 
-export const snapshotPath = (partition: PartitionId, index: number): string =>
+export const backupSnapshotPath = (partition: PartitionId, index: number): string =>
   `snapshots/${snapshotFileName(partition, index)}`;
 
 /**

@@ -2,15 +2,15 @@ import { beforeEach, describe, expect, it } from '@jest/globals';
 import { SimulatedDisk } from '@metad/raft/testing';
 import { openBackup } from '../read/open-backup.js';
 import { verifyBackup } from '../read/verify-backup.js';
-import { MemoryCluster } from '../testing/memory-cluster.js';
+import { InMemoryBackupSource } from '../testing/memory-cluster.js';
 import { makeBackup, type MakeBackupOptions } from './make-backup.js';
 
 const directory = '/backups/prod';
-let cluster: MemoryCluster;
+let cluster: InMemoryBackupSource;
 let disk: SimulatedDisk;
 
 beforeEach(() => {
-  cluster = new MemoryCluster();
+  cluster = new InMemoryBackupSource();
   disk = new SimulatedDisk({ clock: cluster.clock, seed: 1 });
 });
 

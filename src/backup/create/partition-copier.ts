@@ -2,14 +2,14 @@ import { delay, logIndex, type Clock, type LogIndex, type PartitionId } from '@m
 import { decodeEntry } from '@metad/state-machine';
 import { SnapshotCorruption, type Entry, type StoredSnapshot } from '@metad/raft';
 import { BackupFault, type BackedUpPartition } from '../manifest.js';
-import { snapshotPath, type BackupFolder } from './backup-folder.js';
+import { backupSnapshotPath, type BackupFolder } from './backup-folder.js';
 import type { BackupSource, PartitionBackupPosition } from './backup-source.js';
 import { selectSnapshotsToKeep } from './kept-snapshots.js';
 import {
   archiveFileBytesMax,
-  selectFilesToMerge,
-  longestSpanAfter,
-  findRestorableSpans,
+  selectArchiveFilesToMerge,
+  longestContiguousLogSpanAfter,
+  findRestorableLogSpans,
   type ContiguousLogSpan,
 } from '../span.js';
 
@@ -142,12 +142,15 @@ export class PartitionCopier {
   ): Promise<ContiguousLogSpan | null> {
     const { folder, options } = this;
     const isNew = !(folder.last?.partitions ?? []).some((known) => known.partition === partition);
-    const spans = findRestorableSpans(folder.entriesOf(partition), folder.snapshotsOf(partition));
+    const spans = findRestorableLogSpans(
+      folder.entriesOf(partition),
+      folder.snapshotsOf(partition),
+    );
     for (const { after, last } of spans) {
       const isBegun = after > 0 || last > 0 || spans.length === 1;
       if (!isBegun && !(isNew && options.withHistory !== false)) continue;
       if (last < to && !(await this.takeEntries(partition, last + 1, to))) continue;
-      return longestSpanAfter(folder.entriesOf(partition), after);
+      return longestContiguousLogSpanAfter(folder.entriesOf(partition), after);
     }
     return null;
   }
@@ -206,11 +209,11 @@ export class PartitionCopier {
 
   private async join(partition: PartitionId, span: ContiguousLogSpan): Promise<ContiguousLogSpan> {
     const { archive } = this.folder;
-    const files = selectFilesToMerge(span);
+    const files = selectArchiveFilesToMerge(span);
     const [first, last] = [files[0], files.at(-1)];
     if (first === undefined || last === undefined) return span;
     await archive.write(partition, upTo(archive.read(partition, logIndex(first.first)), last.last));
-    return longestSpanAfter(this.folder.entriesOf(partition), span.after);
+    return longestContiguousLogSpanAfter(this.folder.entriesOf(partition), span.after);
   }
 
   private async describe(
@@ -226,7 +229,7 @@ export class PartitionCopier {
       about: { partition, last, from, until: new Date(time).toISOString() },
       files: [
         ...files.map(({ path }) => path),
-        ...snapshots.map((index) => snapshotPath(partition, index)),
+        ...snapshots.map((index) => backupSnapshotPath(partition, index)),
       ],
     };
   }

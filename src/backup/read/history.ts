@@ -1,9 +1,9 @@
 import { parseArchiveFileName, parseSnapshotFileName } from '@metad/raft';
 import { BackupFault, type BackupManifest } from '../manifest.js';
-import { findRestorableSpans, type BackupArchiveFile } from '../span.js';
+import { findRestorableLogSpans, type BackupArchiveFile } from '../span.js';
 
 /** The range of entries and the snapshots that a backup contains for one partition. */
-export interface BackedUpHistory {
+export interface BackedUpLogRange {
   /**
    * Log index of the snapshot that precedes the first backed-up entry, or 0 if the backup starts
    * with the first entry of the log.
@@ -21,7 +21,10 @@ export interface BackedUpHistory {
  * Returns the range of log entries and the snapshots that a backup holds for a partition. Throws
  * `BackupFault` if the range has a gap.
  */
-export function backedUpHistory(manifest: BackupManifest, partition: number): BackedUpHistory {
+export function findBackedUpLogRange(
+  manifest: BackupManifest,
+  partition: number,
+): BackedUpLogRange {
   const last = manifest.partitions.find((each) => each.partition === partition)?.last ?? 0;
   const files: BackupArchiveFile[] = [];
   const snapshots: number[] = [];
@@ -32,7 +35,7 @@ export function backedUpHistory(manifest: BackupManifest, partition: number): Ba
     const snapshot = parseSnapshotFileName(name);
     if (snapshot?.partition === partition) snapshots.push(snapshot.index);
   }
-  const span = findRestorableSpans(files, snapshots).find((each) => each.last >= last);
+  const span = findRestorableLogSpans(files, snapshots).find((each) => each.last >= last);
   if (span === undefined) throw new BackupFault(`entries of partition ${partition} are missing`);
   const { after } = span;
   const from = snapshots.filter((index) => index >= after && index <= last);

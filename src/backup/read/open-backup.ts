@@ -1,7 +1,7 @@
 import { realFileSystem, type FileSystem } from '@metad/raft';
 import { hashFile, fileSizeOrNull, type HashedFile } from '../file-hash.js';
-import { BackupFault, openManifest, type BackupManifest } from '../manifest.js';
-import { backedUpHistory } from './history.js';
+import { BackupFault, verifyAndParseManifest, type BackupManifest } from '../manifest.js';
+import { findBackedUpLogRange } from './history.js';
 import { openBackupLocation, type BackupLocation } from './backup-location.js';
 
 export interface ReadBackupOptions {
@@ -61,7 +61,7 @@ export async function readManifest(
   options: ReadBackupOptions = {},
 ): Promise<BackupManifest> {
   const origin = await openBackupLocation(location, options);
-  return openManifest(
+  return verifyAndParseManifest(
     await origin.readManifestText().finally(() => origin.close()),
     options.secret,
   );
@@ -80,8 +80,8 @@ async function readConsistently<Result>(
   const sound = new Set<string>();
   for (let attempt = 1; ; attempt += 1) {
     const sealed = await origin.readManifestText();
-    const manifest = openManifest(sealed, options.secret);
-    for (const { partition } of manifest.partitions) backedUpHistory(manifest, partition);
+    const manifest = verifyAndParseManifest(sealed, options.secret);
+    for (const { partition } of manifest.partitions) findBackedUpLogRange(manifest, partition);
     try {
       await origin.download(manifest);
       await checkFiles(directory, manifest, options, sound);

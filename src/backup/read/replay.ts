@@ -4,13 +4,13 @@ import { BUILT_IN_COMPILED_KINDS, type CompiledKinds } from '@metad/kinds/custom
 import { loadHasher } from '@metad/contract';
 import type { Archive, SnapshotStore } from '@metad/raft';
 import { BackupFault } from '../manifest.js';
-import { backedUpHistory, type BackedUpHistory } from './history.js';
+import { findBackedUpLogRange, type BackedUpLogRange } from './history.js';
 import type { OpenedBackup, ReadBackupOptions } from './open-backup.js';
 import { openBackupStores } from './stores.js';
 
 const SYSTEM = partitionId(0);
 
-export interface ReplayOptions extends Pick<ReadBackupOptions, 'fileSystem' | 'onProgress'> {
+export interface BackupReplayOptions extends Pick<ReadBackupOptions, 'fileSystem' | 'onProgress'> {
   readonly clock: Clock;
   /** Record kinds defined by the application that wrote the log. Defaults to the built-in kinds. */
   readonly program?: CompiledKinds;
@@ -23,12 +23,12 @@ export interface ReplayOptions extends Pick<ReadBackupOptions, 'fileSystem' | 'o
  */
 export async function replayBackup(
   { directory, manifest }: OpenedBackup,
-  { clock, program = BUILT_IN_COMPILED_KINDS, fileSystem, onProgress }: ReplayOptions,
+  { clock, program = BUILT_IN_COMPILED_KINDS, fileSystem, onProgress }: BackupReplayOptions,
 ): Promise<void> {
   await loadHasher();
   const { archive, snapshots } = openBackupStores({ directory, manifest }, clock, fileSystem);
   const histories = manifest.partitions.map(
-    ({ partition }) => [partitionId(partition), backedUpHistory(manifest, partition)] as const,
+    ({ partition }) => [partitionId(partition), findBackedUpLogRange(manifest, partition)] as const,
   );
   const total = histories.reduce((sum, [, { after, last }]) => sum + last - after, 0);
   let done = 0;
@@ -50,7 +50,7 @@ class Replay {
    * Replays the backed-up log entries of the partition, and yields the number of entries applied in
    * each batch.
    */
-  async *run({ after, last, snapshots }: BackedUpHistory): AsyncGenerator<number> {
+  async *run({ after, last, snapshots }: BackedUpLogRange): AsyncGenerator<number> {
     const { partition, archive } = this;
     const machine = after === 0 ? this.machine() : await this.restored(after);
     if (last === after) return;

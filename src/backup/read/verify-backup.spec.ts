@@ -2,14 +2,18 @@ import { beforeAll, describe, expect, it } from '@jest/globals';
 import type { PartitionId } from '@metad/foundation';
 import { SimulatedDisk } from '@metad/raft/testing';
 import { makeBackup } from '../create/make-backup.js';
-import { openManifest, sealManifest, type BackupManifest } from '../manifest.js';
-import { MemoryCluster } from '../testing/memory-cluster.js';
+import {
+  verifyAndParseManifest,
+  serializeManifestWithChecksum,
+  type BackupManifest,
+} from '../manifest.js';
+import { InMemoryBackupSource } from '../testing/memory-cluster.js';
 import { verifyBackup } from './verify-backup.js';
 
 const directory = '/backups/prod';
 const manifestPath = `${directory}/backup.json`;
 const secret = 'only operators know it';
-const cluster = new MemoryCluster();
+const cluster = new InMemoryBackupSource();
 let whole: SimulatedDisk;
 let disk: SimulatedDisk;
 let manifest: BackupManifest;
@@ -34,7 +38,10 @@ const verify = (given = secret) =>
 /** Rewrites the manifest as a third party would, with or without the secret. */
 function forge(changed: Partial<BackupManifest>, sealedWith = secret): void {
   const file = disk.open(manifestPath, 'create');
-  file.write(Buffer.from(sealManifest({ ...manifest, ...changed }, sealedWith)), 0);
+  file.write(
+    Buffer.from(serializeManifestWithChecksum({ ...manifest, ...changed }, sealedWith)),
+    0,
+  );
   file.close();
 }
 
@@ -78,17 +85,20 @@ describe('backup verification fails', () => {
   });
 
   it('when replaying its entries gives a state that differs from its snapshot', async () => {
-    const other = new MemoryCluster();
+    const other = new InMemoryBackupSource();
     other.write(59);
     other.log.send('AssignResource', { tenantId: 'acme', resourceId: 'db-1', node: 'elsewhere' });
     await other.snapshot();
-    const source: MemoryCluster = Object.assign(Object.create(cluster) as MemoryCluster, {
-      mark: async (partition: PartitionId) => ({
-        ...(await cluster.mark(partition)),
-        snapshot: other.snapshots.latest(partition),
-      }),
-      chunks: other.chunks.bind(other),
-    });
+    const source: InMemoryBackupSource = Object.assign(
+      Object.create(cluster) as InMemoryBackupSource,
+      {
+        mark: async (partition: PartitionId) => ({
+          ...(await cluster.mark(partition)),
+          snapshot: other.snapshots.latest(partition),
+        }),
+        chunks: other.chunks.bind(other),
+      },
+    );
     disk = new SimulatedDisk({ clock: cluster.clock, seed: 1 });
     await makeBackup({ directory, source, clock: cluster.clock, fileSystem: disk, secret });
     await expect(verify()).rejects.toThrow(/gives a state that differs from snapshot 60/);
@@ -102,6 +112,6 @@ describe('a manifest', () => {
     disk.open(`${directory}/notes.txt`, 'create').close();
     await expect(verify()).resolves.toEqual(manifest);
     const sealed = Buffer.from(disk.bytesOf(manifestPath)).toString();
-    expect(openManifest(sealed, secret)).toEqual(manifest);
+    expect(verifyAndParseManifest(sealed, secret)).toEqual(manifest);
   });
 });

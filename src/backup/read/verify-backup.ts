@@ -1,9 +1,9 @@
 import type { BackupManifest } from '../manifest.js';
 import { verifyBlockChecksums } from './check-blocks.js';
 import { readBackup, type ReadBackupOptions } from './open-backup.js';
-import { replayBackup, type ReplayOptions } from './replay.js';
+import { replayBackup, type BackupReplayOptions } from './replay.js';
 
-interface VerifyOptions extends ReadBackupOptions, Pick<ReplayOptions, 'clock' | 'program'> {
+interface VerifyOptions extends ReadBackupOptions, Pick<BackupReplayOptions, 'clock' | 'program'> {
   /** True to also replay every entry and compare the resulting state with the snapshots. */
   readonly withReplay?: boolean;
   readonly onReplay?: (entries: number, total: number) => void;

@@ -10,7 +10,7 @@ import {
 import type { KindsState } from '@metad/kinds/rules';
 import type { DiskIdsByNode, Entry, NodeLog, SnapshotMeta, StateMachine } from '@metad/raft';
 import type { PartitionStores } from '../read/stores.js';
-import type { LogEnd } from './replayed-partition.js';
+import type { LastLogEntryPosition } from './replayed-partition.js';
 
 /**
  * Upper bound on how many record version numbers a partition can assign per millisecond. A restore
@@ -44,7 +44,10 @@ type IncarnationCommand = Extract<SystemCommand, { type: 'BeginIncarnation' }>;
  * Builds the `BeginIncarnation` command for the system partition. The command gives the restored
  * cluster a new incarnation id, which distinguishes it from the cluster before the restore.
  */
-export function incarnationCommand(state: SystemState, after: NewIncarnation): IncarnationCommand {
+export function buildBeginIncarnationCommand(
+  state: SystemState,
+  after: NewIncarnation,
+): IncarnationCommand {
   const { clusterId, disks, expected, kinds, rules } = after;
   const isNewer = kinds.generation > state.kinds.generation;
   return {
@@ -64,7 +67,7 @@ export function incarnationCommand(state: SystemState, after: NewIncarnation): I
  * Encodes the log entries that a restore appends to each partition to mark the start of the
  * restored cluster. `lostSince` is the restore point: writes after that time may have been lost.
  */
-export class IncarnationEntryEncoder {
+export class RestoreMarkerEntryEncoder {
   constructor(
     private readonly lostSince: LogTime,
     private readonly now: LogTime,
@@ -90,7 +93,7 @@ export class IncarnationEntryEncoder {
 
 interface IncarnationTarget {
   readonly partition: PartitionId;
-  readonly end: LogEnd;
+  readonly end: LastLogEntryPosition;
   /** Data directory ids of the nodes that may vote in the restored cluster, keyed by node name. */
   readonly disks: DiskIdsByNode;
   readonly to: PartitionStores;
@@ -102,7 +105,7 @@ interface IncarnationTarget {
  * act on the state from before the restore. Returns the snapshot's metadata, from which the new log
  * continues.
  */
-export async function beginPartitionIncarnation(
+export async function writeRestoreMarkerAndSnapshot(
   machine: StateMachine,
   data: Uint8Array,
   { partition, end, disks, to }: IncarnationTarget,

@@ -1,6 +1,6 @@
 import { logIndex, term, type LogTime, type PartitionId } from '@metad/foundation';
 import type { Entry, StateMachine } from '@metad/raft';
-import type { BackedUpHistory } from '../read/history.js';
+import type { BackedUpLogRange } from '../read/history.js';
 import type { PartitionStores } from '../read/stores.js';
 import { entriesBeforeCutoff } from './restore-time.js';
 
@@ -10,9 +10,9 @@ import { entriesBeforeCutoff } from './restore-time.js';
  */
 const fileEntriesMax = 10_000;
 
-export interface ReplayOptions {
+export interface PartitionReplayOptions {
   readonly partition: PartitionId;
-  readonly history: BackedUpHistory;
+  readonly history: BackedUpLogRange;
   /** Point in time to restore to, or null to restore all backed-up entries. */
   readonly moment: LogTime | null;
   readonly from: PartitionStores;
@@ -25,7 +25,7 @@ export interface ReplayOptions {
 }
 
 /** Index and term of the last entry of a log. */
-export type LogEnd = Pick<Entry, 'index' | 'term'>;
+export type LastLogEntryPosition = Pick<Entry, 'index' | 'term'>;
 
 /**
  * Restores an empty state machine to a partition's state at the requested time, and copies the
@@ -33,8 +33,8 @@ export type LogEnd = Pick<Entry, 'index' | 'term'>;
  */
 export async function replayPartition(
   machine: StateMachine,
-  options: ReplayOptions,
-): Promise<LogEnd> {
+  options: PartitionReplayOptions,
+): Promise<LastLogEntryPosition> {
   const { partition, from, to, onProgress } = options;
   const end = await copyEntries(options);
   const snapshot = from.snapshots.newestUpTo(partition, end.index);
@@ -51,10 +51,10 @@ export async function replayPartition(
   return end;
 }
 
-async function copyEntries(options: ReplayOptions): Promise<LogEnd> {
+async function copyEntries(options: PartitionReplayOptions): Promise<LastLogEntryPosition> {
   const { partition, history, moment, from, to, onProgress } = options;
   const { after, last } = history;
-  let end: LogEnd = { index: logIndex(after), term: term(0) };
+  let end: LastLogEntryPosition = { index: logIndex(after), term: term(0) };
   if (after === last) return end;
   const entries = from.archive.read(partition, logIndex(after + 1));
   const runs = entriesBeforeCutoff({ last: logIndex(last), moment }, entries);

@@ -1,22 +1,22 @@
 import { partitionId, type LogTime, type PartitionId } from '@metad/foundation';
-import { hasSameContent } from '@metad/eventsourcing';
+import { hasSameJsonContent } from '@metad/eventsourcing';
 import { PartitionMachine, SystemMachine, type SystemState } from '@metad/state-machine';
 import type { KindRegistry, KindsState } from '@metad/kinds/rules';
 import type { DiskIdsByNode, SnapshotMeta, StateMachine } from '@metad/raft';
 import { BackupFault, type BackupManifest } from '../manifest.js';
-import { backedUpHistory, type BackedUpHistory } from '../read/history.js';
+import { findBackedUpLogRange, type BackedUpLogRange } from '../read/history.js';
 import type { PartitionStores } from '../read/stores.js';
 import {
-  beginPartitionIncarnation,
-  IncarnationEntryEncoder,
-  incarnationCommand,
+  writeRestoreMarkerAndSnapshot,
+  RestoreMarkerEntryEncoder,
+  buildBeginIncarnationCommand,
 } from './begin-incarnation.js';
 import { latestRestorableTime, RestoreRefused } from './restore-time.js';
-import { replayPartition, type LogEnd } from './replayed-partition.js';
+import { replayPartition, type LastLogEntryPosition } from './replayed-partition.js';
 
 const SYSTEM = partitionId(0);
 
-export interface RestorationOptions {
+export interface ClusterStateRestorerOptions {
   /** Time to restore to, or null to restore everything in the backup. */
   readonly moment: LogTime | null;
   /**
@@ -44,13 +44,13 @@ export interface RestorationOptions {
  * Restores all partitions to a point in time. They are processed in turn, so only one partition's
  * records are in memory.
  */
-export class Restoration {
+export class ClusterStateRestorer {
   /** The snapshot from which each partition's log continues. */
   readonly begun = new Map<PartitionId, SnapshotMeta>();
   readonly moment: LogTime;
   records = 0;
-  private readonly first: IncarnationEntryEncoder;
-  private readonly histories: ReadonlyMap<PartitionId, BackedUpHistory>;
+  private readonly first: RestoreMarkerEntryEncoder;
+  private readonly histories: ReadonlyMap<PartitionId, BackedUpLogRange>;
   private readonly stepsMax: number;
   private steps = 0;
   /**
@@ -64,13 +64,13 @@ export class Restoration {
     private readonly manifest: BackupManifest,
     private readonly stores: Readonly<Record<'from' | 'to', PartitionStores>>,
     private readonly disks: DiskIdsByNode,
-    private readonly options: RestorationOptions,
+    private readonly options: ClusterStateRestorerOptions,
     now: LogTime,
   ) {
     this.moment = options.moment ?? latestRestorableTime(manifest);
-    this.first = new IncarnationEntryEncoder(this.moment, now);
+    this.first = new RestoreMarkerEntryEncoder(this.moment, now);
     const ids = manifest.partitions.map(({ partition }) => partitionId(partition));
-    this.histories = new Map(ids.map((id) => [id, backedUpHistory(manifest, id)]));
+    this.histories = new Map(ids.map((id) => [id, findBackedUpLogRange(manifest, id)]));
     this.stepsMax = [...this.histories.values()].reduce((sum, one) => sum + stepsOf(one), 0);
   }
 
@@ -90,7 +90,7 @@ export class Restoration {
     const { kinds } = this;
     const clusterId = options.cluster ?? state.clusterId;
     const after = { clusterId, disks, expected, kinds, rules: program.fingerprint };
-    const command = incarnationCommand(state, after);
+    const command = buildBeginIncarnationCommand(state, after);
     await this.begin(system, SYSTEM, end, this.first.ofSystem(command));
     return system.state() ?? state;
   }
@@ -104,7 +104,10 @@ export class Restoration {
     if (machine.kinds.generation > this.kinds.generation) this.kinds = machine.kinds;
   }
 
-  private async replay(machine: StateMachine, partition: PartitionId): Promise<LogEnd> {
+  private async replay(
+    machine: StateMachine,
+    partition: PartitionId,
+  ): Promise<LastLogEntryPosition> {
     const { stores, steps, stepsMax } = this;
     const { onReplayed, moment } = this.options;
     const history = this.histories.get(partition) ?? NO_HISTORY;
@@ -122,21 +125,21 @@ export class Restoration {
   private async begin(
     machine: StateMachine,
     partition: PartitionId,
-    end: LogEnd,
+    end: LastLogEntryPosition,
     data: Uint8Array,
   ): Promise<void> {
     const { disks } = this;
     const { to } = this.stores;
     this.begun.set(
       partition,
-      await beginPartitionIncarnation(machine, data, { partition, end, disks, to }),
+      await writeRestoreMarkerAndSnapshot(machine, data, { partition, end, disks, to }),
     );
   }
 }
 
-const NO_HISTORY: BackedUpHistory = { after: 0, last: 0, snapshots: [] };
+const NO_HISTORY: BackedUpLogRange = { after: 0, last: 0, snapshots: [] };
 
-const stepsOf = ({ after, last }: BackedUpHistory): number => 2 * (last - after);
+const stepsOf = ({ after, last }: BackedUpLogRange): number => 2 * (last - after);
 
 /** Treats every error except an I/O error as damage to the backup. */
 function faultOf(partition: PartitionId, fault: unknown): unknown {
@@ -161,7 +164,7 @@ function checkCluster(
       `the backup contains only ${what}, so the cluster cannot be restored from it`,
     );
   }
-  if (hasSameContent(rules?.agreed ?? {}, own)) return;
+  if (hasSameJsonContent(rules?.agreed ?? {}, own)) return;
   const message = 'the cluster uses different custom kind rules than this binary';
   throw new RestoreRefused(`${message}: restore with the binary that its nodes run`);
 }

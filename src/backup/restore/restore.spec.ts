@@ -18,9 +18,14 @@ import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { loadHasher } from '@metad/contract';
 import { dueRuns } from '../../../test/fixtures/share.js';
 import { makeBackup } from '../create/make-backup.js';
-import { BackupFault, MANIFEST_FILE_NAME, openManifest, sealManifest } from '../manifest.js';
+import {
+  BackupFault,
+  MANIFEST_FILE_NAME,
+  verifyAndParseManifest,
+  serializeManifestWithChecksum,
+} from '../manifest.js';
 import { loadRestoredNode } from '../testing/restored-node.js';
-import { MemoryCluster } from '../testing/memory-cluster.js';
+import { InMemoryBackupSource } from '../testing/memory-cluster.js';
 import { restore, type RestoreOptions } from './restore.js';
 
 let folder: string;
@@ -35,7 +40,10 @@ afterAll(() => rmSync(folder, { recursive: true }));
 const newFolder = (): string => join(folder, `${(made += 1)}`);
 
 /** Creates a backup and returns the options for restoring all of it. */
-async function backedUp(cluster: MemoryCluster, withHistory = true): Promise<RestoreOptions> {
+async function backedUp(
+  cluster: InMemoryBackupSource,
+  withHistory = true,
+): Promise<RestoreOptions> {
   const [backup, { clock }] = [newFolder(), cluster];
   await makeBackup({ directory: backup, source: cluster, clock, withHistory });
   return {
@@ -69,7 +77,7 @@ describe('a restored partition', () => {
     });
     const steps = fc.array(step, { maxLength: 40 });
     const property = fc.asyncProperty(steps, fc.nat(3_000), async (all, ms) => {
-      const cluster = new MemoryCluster();
+      const cluster = new InMemoryBackupSource();
       const { log } = cluster;
       const moment = logTime(log.now + ms);
       const model = new Map<string, string>();
@@ -96,7 +104,7 @@ describe('a restored partition', () => {
   });
 
   it('gives the same reply to a repeated command, and never reuses a version', async () => {
-    const cluster = new MemoryCluster();
+    const cluster = new InMemoryBackupSource();
     const { log } = cluster;
     const request = { commandId: log.freshId(), data: { tenantId: 'acme', cell: 'eu' } };
     log.send('PlaceTenant', request.data, request);
@@ -113,7 +121,7 @@ describe('a restored partition', () => {
   });
 
   it('restarts the full time to live of leases', async () => {
-    const cluster = new MemoryCluster();
+    const cluster = new InMemoryBackupSource();
     const { log } = cluster;
     const data = { tenantId: 'acme', resourceId: 'db' };
     log.send('AssignResource', { ...data, node: 'n1' });
@@ -128,7 +136,7 @@ describe('a restored partition', () => {
   });
 
   it('can start from a snapshot without the earlier entries', async () => {
-    const cluster = new MemoryCluster();
+    const cluster = new InMemoryBackupSource();
     cluster.write(30);
     await cluster.snapshot();
     cluster.write(5);
@@ -140,7 +148,7 @@ describe('a restored partition', () => {
 
 describe('a restored cluster', () => {
   it('starts a new incarnation with one node; others may join, but not with their old disks', async () => {
-    const cluster = new MemoryCluster();
+    const cluster = new InMemoryBackupSource();
     const kind = { kind: 'pool', about: 'Pools', key: ['pool'], fields: {} };
     cluster.log.kinds({ type: 'ApplyKind', written: kind });
     const { system, user, recovered, disk, result } = await restored(await backedUp(cluster));
@@ -162,7 +170,7 @@ describe('a restored cluster', () => {
   });
 
   it('becomes a copy under another name, and does not own the tables of the original', async () => {
-    const options = { ...(await backedUp(new MemoryCluster())), cluster: 'drill' };
+    const options = { ...(await backedUp(new InMemoryBackupSource())), cluster: 'drill' };
     await restore(options);
     const { system } = await loadRestoredNode(options.directory, options.clock, 'drill');
     expect(system.state()).toMatchObject({ clusterId: 'drill' });
@@ -172,7 +180,7 @@ describe('a restored cluster', () => {
 
 describe('a restore', () => {
   it('rejects a time outside the backup and reports the available range', async () => {
-    const cluster = new MemoryCluster();
+    const cluster = new InMemoryBackupSource();
     cluster.write(3);
     const options = await backedUp(cluster);
     const until = cluster.log.now as LogTime;
@@ -185,7 +193,7 @@ describe('a restore', () => {
   });
 
   it('rejects a backup in which any part was modified', async () => {
-    const cluster = new MemoryCluster();
+    const cluster = new InMemoryBackupSource();
     cluster.write(20);
     await cluster.snapshot();
     const options = await backedUp(cluster);
@@ -206,23 +214,23 @@ describe('a restore', () => {
   });
 
   it('names the damaged partition even if the file checksums were forged to match', async () => {
-    const cluster = new MemoryCluster();
+    const cluster = new InMemoryBackupSource();
     cluster.write(20);
     const options = await backedUp(cluster);
     const sealed = join(options.backup, MANIFEST_FILE_NAME);
-    const manifest = openManifest(readFileSync(sealed, 'utf8'));
+    const manifest = verifyAndParseManifest(readFileSync(sealed, 'utf8'));
     const [name = ''] = Object.keys(manifest.files).filter((path) => path.includes('/p1.'));
     const bytes = readFileSync(join(options.backup, name)).fill(0, 200, 210);
     writeFileSync(join(options.backup, name), bytes);
     const sha256 = createHash('sha256').update(bytes).digest('hex');
     const files = { ...manifest.files, [name]: { bytes: bytes.length, sha256 } };
-    writeFileSync(sealed, sealManifest({ ...manifest, files }));
+    writeFileSync(sealed, serializeManifestWithChecksum({ ...manifest, files }));
     await expect(restore(options)).rejects.toThrow(/^partition 1 cannot be restored: .* damaged/);
     expect(readdirSync(options.directory)).toEqual([]);
   });
 
   it('ignores files that the manifest does not list', async () => {
-    const [cluster, other] = [new MemoryCluster(), new MemoryCluster()];
+    const [cluster, other] = [new InMemoryBackupSource(), new InMemoryBackupSource()];
     cluster.write(3);
     other.write(9);
     const [options, forged] = [await backedUp(cluster), await backedUp(other)];
@@ -231,7 +239,7 @@ describe('a restore', () => {
   });
 
   it('rejects a non-empty directory and leaves it unchanged', async () => {
-    const options = await backedUp(new MemoryCluster());
+    const options = await backedUp(new InMemoryBackupSource());
     mkdirSync(options.directory);
     writeFileSync(join(options.directory, 'metad.stamp'), 'somebody');
     await expect(restore(options)).rejects.toThrow('is not empty (it contains metad.stamp)');
@@ -239,7 +247,7 @@ describe('a restore', () => {
   });
 
   it('starts again after an interrupted restore, also on a mount point', async () => {
-    const cluster = new MemoryCluster();
+    const cluster = new InMemoryBackupSource();
     cluster.write(3);
     const options = await backedUp(cluster);
     for (const part of ['restoring/archive', 'log', 'lost+found']) {
@@ -254,7 +262,7 @@ describe('a restore', () => {
   });
 
   it('fails with different custom kind rules and leaves no files behind', async () => {
-    const options = await backedUp(new MemoryCluster());
+    const options = await backedUp(new InMemoryBackupSource());
     const program = { registry: BUILT_IN_KINDS, fingerprint: { pool: 'rules 1' } };
     await expect(restore({ ...options, program })).rejects.toThrow('different custom kind rules');
     expect(readdirSync(options.directory)).toEqual([]);

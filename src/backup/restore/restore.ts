@@ -12,9 +12,9 @@ import { openBackupStores } from '../read/stores.js';
 import { initializeRestoredLogs } from './begin-incarnation.js';
 import { checkRestoreTime } from './restore-time.js';
 import { checkRestoreTarget, createDataDirectory } from './new-directory.js';
-import { Restoration, type RestorationOptions } from './restoration.js';
+import { ClusterStateRestorer, type ClusterStateRestorerOptions } from './restoration.js';
 
-export interface RestoreOptions extends RestorationOptions {
+export interface RestoreOptions extends ClusterStateRestorerOptions {
   /** Location of the backup: a path or `s3://bucket/prefix`. */
   readonly backup: string;
   /** Secret with which the backup manifest was signed, or an empty string if it is unsigned. */
@@ -76,7 +76,7 @@ async function fill(
       snapshots: openSnapshotStore({ directory }),
     };
     const now = logTime(Math.floor(clock.now()));
-    const restoration = new Restoration(manifest, { from, to }, disks, options, now);
+    const restoration = new ClusterStateRestorer(manifest, { from, to }, disks, options, now);
     const { incarnation } = await restoration.run();
     const { begun, records, moment } = restoration;
     await initializeRestoredLogs(log, begun);

@@ -5,20 +5,20 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { makeBackup } from '../create/make-backup.js';
 import { readManifest } from '../read/open-backup.js';
 import { verifyBackup } from '../read/verify-backup.js';
-import { MemoryCluster } from '../testing/memory-cluster.js';
+import { InMemoryBackupSource } from '../testing/memory-cluster.js';
 import { S3Server } from '../testing/s3-server.js';
 import { resolveStagingDirectory } from './s3-backup-location.js';
 
 const place = 's3://backups/metad/prod';
 const secret = 'only operators know it';
 let store: S3Server;
-let cluster: MemoryCluster;
+let cluster: InMemoryBackupSource;
 let folder: string;
 const before = { ...process.env };
 
 beforeEach(async () => {
   store = await S3Server.start();
-  cluster = new MemoryCluster();
+  cluster = new InMemoryBackupSource();
   folder = await mkdtemp(join(tmpdir(), 'metad-s3-'));
   Object.assign(process.env, store.env);
 });

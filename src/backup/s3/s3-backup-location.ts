@@ -7,7 +7,12 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { realFileSystem, writeFileAtomically } from '@metad/raft';
 import { hashFile, type HashedFile } from '../file-hash.js';
-import { BackupFault, MANIFEST_FILE_NAME, openManifest, type BackupManifest } from '../manifest.js';
+import {
+  BackupFault,
+  MANIFEST_FILE_NAME,
+  verifyAndParseManifest,
+  type BackupManifest,
+} from '../manifest.js';
 import { S3Objects, type S3Environment } from './s3-objects.js';
 
 /**
@@ -65,8 +70,8 @@ export class S3BackupLocation {
     if (sealed === null) return;
     const own = await readFile(join(folder, MANIFEST_FILE_NAME), 'utf8').catch(() => null);
     if (own === sealed) return;
-    const there = openManifest(sealed, this.secret);
-    const here = own === null ? null : openManifest(own, this.secret);
+    const there = verifyAndParseManifest(sealed, this.secret);
+    const here = own === null ? null : verifyAndParseManifest(own, this.secret);
     const isNewer = here?.incarnation === there.incarnation && here.madeAt > there.madeAt;
     if (isNewer) return;
     await this.downloadFiles(folder, there);
@@ -108,9 +113,9 @@ export class S3BackupLocation {
       const message = `another process wrote a backup to ${this.address} during this run`;
       throw new BackupFault(message, { code: 'BACKUP_INCOMPLETE' });
     }
-    const held = before === null ? {} : openManifest(before, this.secret).files;
+    const held = before === null ? {} : verifyAndParseManifest(before, this.secret).files;
     const sealed = await readFile(join(folder, MANIFEST_FILE_NAME), 'utf8');
-    const { files } = openManifest(sealed, this.secret);
+    const { files } = verifyAndParseManifest(sealed, this.secret);
     for (const [path, { sha256 }] of Object.entries(files)) {
       if (held[path]?.sha256 === sha256) continue;
       await this.objects.writeFile(path, join(folder, path), sha256);

@@ -27,7 +27,7 @@ const CONF = {
 const runEntriesMax = 7;
 
 /** In-memory backup source for tests, with partition 0 and one user partition. */
-export class MemoryCluster implements BackupSource {
+export class InMemoryBackupSource implements BackupSource {
   facts: BackupClusterInfo = {
     cluster: 'metad',
     clusterId: 'c1',

@@ -51,7 +51,7 @@ export const offlineSubcommand = <F extends Flags>(
 });
 
 /** Defines a subcommand that connects to the cluster, runs its handler and then disconnects. */
-export const connectedSubcommand = <F extends Flags>(
+export const subcommandWithClusterConnection = <F extends Flags>(
   flags: F,
   handler: SubcommandHandler<Session, F>,
 ): SubcommandAction => ({
@@ -67,13 +67,13 @@ export const timeoutFlag = (about: string): Flag<number> =>
  * Defines a subcommand that sends requests to the cluster and accepts `--timeout`, which defaults
  * to `timeoutMs`.
  */
-export function requestSubcommand<F extends Flags>(
+export function subcommandWithRequestTimeout<F extends Flags>(
   flags: F,
   handler: SubcommandHandler<Session, F>,
   timeoutMs = defaultRequestTimeoutMs,
 ): SubcommandAction {
   const patience = timeoutFlag(`timeout of each request (default: ${timeoutMs})`);
-  const action = connectedSubcommand({ ...flags, timeout: patience }, handler);
+  const action = subcommandWithClusterConnection({ ...flags, timeout: patience }, handler);
   const run: SubcommandAction['run'] = (args, values) =>
     action.run(args, { timeout: timeoutMs, ...values });
   return { ...action, run };

@@ -342,7 +342,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
       ],
       [
         'apply <plan> <place>',
-        'write the surviving data to a backup for metad restore',
+        'back up the data of the remaining nodes, for use with metad restore',
         from(recover, 'applyRecoveryPlan'),
       ],
     ],

@@ -1,11 +1,11 @@
 import { z } from 'zod';
 import {
   fetchFromSource,
-  assertKeyCouldBeDeleted,
+  assertMissingKeyIsNotDataLoss,
   SourceFault,
   type SourceKeyBatch,
   type SourceKeyEntry,
-  type KeySource,
+  type KeyValueStoreSource,
   type MirroredKeys,
 } from './key-source.js';
 
@@ -45,7 +45,7 @@ interface ConsulOptions {
  * copied key that is missing from a listing is therefore read individually before its record is
  * deleted.
  */
-export class ConsulSource implements KeySource {
+export class ConsulSource implements KeyValueStoreSource {
   readonly name: string;
 
   constructor(private readonly options: ConsulOptions) {
@@ -92,7 +92,8 @@ export class ConsulSource implements KeySource {
     for (let from = 0; from < missing.length; from += lookupsMax) {
       const lookups = missing.slice(from, from + lookupsMax).map(async ([key, revision]) => {
         const { index, entries } = await this.read(key, 'consistent', signal);
-        if (entries.length === 0) assertKeyCouldBeDeleted(this.name, key, revision, String(index));
+        if (entries.length === 0)
+          assertMissingKeyIsNotDataLoss(this.name, key, revision, String(index));
         present.push(...entries);
       });
       await Promise.all(lookups);

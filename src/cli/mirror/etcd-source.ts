@@ -1,11 +1,11 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import {
   fetchFromSource,
-  assertKeyCouldBeDeleted,
+  assertMissingKeyIsNotDataLoss,
   SourceFault,
   type SourceKeyBatch,
   type SourceKeyEntry,
-  type KeySource,
+  type KeyValueStoreSource,
   type MirroredKeys,
 } from './key-source.js';
 
@@ -47,7 +47,7 @@ interface EtcdOptions {
 }
 
 /** Reads keys through the JSON gateway of etcd 3.4 or later, so no client library is needed. */
-export class EtcdSource implements KeySource {
+export class EtcdSource implements KeyValueStoreSource {
   readonly name: string;
   private readonly range: { readonly key: string; readonly range_end: string };
 
@@ -69,7 +69,7 @@ export class EtcdSource implements KeySource {
     const listed = new Set(entries.map(({ key }) => key));
     for (const [key, copied] of mirrored.entries()) {
       const isMissing = key.startsWith(this.options.prefix) && !listed.has(key);
-      if (isMissing) assertKeyCouldBeDeleted(this.name, key, copied, revision);
+      if (isMissing) assertMissingKeyIsNotDataLoss(this.name, key, copied, revision);
     }
     yield { standing: `revision ${revision}`, isWhole: true, entries };
     let reached = BigInt(revision);
@@ -88,7 +88,7 @@ export class EtcdSource implements KeySource {
           // would accept the watch anyway and silently omit all changes up to the requested
           // revision.
           throw new SourceFault(
-            `${this.name} has gone back from revision ${reached} to ${current}`,
+            `${this.name} has gone back from revision ${reached} to ${current}: it was restored or has lost data, so all keys are read again`,
           );
         }
         const changes = (result.events ?? []).map(({ type, kv }) => entryOf(kv, type === 'DELETE'));

@@ -31,7 +31,7 @@ type KeyMapping = z.infer<typeof mapping>;
  * The metad command that mirrors a change to an etcd or Consul key. `place` is the position of the
  * matching rule in the mapping file, which determines the order in which commands are sent.
  */
-export interface MappedCommand {
+export interface MirroredKeyCommand {
   readonly place: number;
   readonly isRemoval: boolean;
   readonly command: string;
@@ -42,7 +42,7 @@ export class UnreadableValue extends Error {
   override readonly name = 'UnreadableValue';
 }
 
-export class KeyMappings {
+export class KeyToCommandMapper {
   private readonly forms: readonly RegExp[];
 
   constructor(private readonly mappings: readonly KeyMapping[]) {
@@ -63,7 +63,7 @@ export class KeyMappings {
    * Returns the command for a key, or null if no mapping matches. Throws `UnreadableValue` if the
    * value cannot be parsed.
    */
-  commandFor({ key, value }: Pick<SourceKeyEntry, 'key' | 'value'>): MappedCommand | null {
+  commandFor({ key, value }: Pick<SourceKeyEntry, 'key' | 'value'>): MirroredKeyCommand | null {
     for (const [place, mapping] of this.mappings.entries()) {
       const named = this.forms[place]?.exec(key)?.groups;
       if (named === undefined) continue;

@@ -24,7 +24,7 @@ export interface MirroredKeys {
 }
 
 /** An external key-value store whose keys and changes can be mirrored. */
-export interface KeySource {
+export interface KeyValueStoreSource {
   /** Display name of the store. */
   readonly name: string;
   /**
@@ -49,7 +49,7 @@ export class SourceFault extends Error {
  * higher, the store has lost data or is a different cluster, and this function throws
  * `SourceFault`.
  */
-export function assertKeyCouldBeDeleted(
+export function assertMissingKeyIsNotDataLoss(
   store: string,
   key: string,
   copied: string,

@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { KeyMappings } from './key-mapping.js';
+import { KeyToCommandMapper } from './key-mapping.js';
 import { MirrorStateFile } from './keys-file.js';
-import { Mirror } from './mirror.js';
-import type { SourceKeyBatch, KeySource } from './key-source.js';
+import { KeyValueStoreMirror } from './mirror.js';
+import type { SourceKeyBatch, KeyValueStoreSource } from './key-source.js';
 
-const MAPPINGS = new KeyMappings([
+const MAPPINGS = new KeyToCommandMapper([
   { keys: '/t/{tenantId}', put: 'PlaceTenant', remove: 'EvictTenant', fields: { cell: '.' } },
   {
     keys: '/t/{tenantId}/r/{resourceId}',
@@ -20,7 +20,7 @@ const MAPPINGS = new KeyMappings([
 ]);
 
 /** Fake source store with a single writer. Each change gets the next revision. */
-class Store implements KeySource {
+class Store implements KeyValueStoreSource {
   readonly name = 'a store of this test';
   private readonly keys = new Map<string, { value: string; revision: number }>();
   private revision = 0;
@@ -58,7 +58,7 @@ class Records {
   readonly held = new Map<string, object>();
   readonly log: string[] = [];
 
-  readonly carry: ConstructorParameters<typeof Mirror>[2] = async (meant) => {
+  readonly carry: ConstructorParameters<typeof KeyValueStoreMirror>[2] = async (meant) => {
     const { tenantId, resourceId } = meant.data as Record<string, string>;
     const id = resourceId === undefined ? `${tenantId}` : `${tenantId}/${resourceId}`;
     this.log.push(`${meant.command} ${id}`);
@@ -79,8 +79,13 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 const quiet = { onProgress: () => undefined, onLevel: () => undefined };
-async function run(store: Store, records: Records, isOnce = false): Promise<Mirror> {
-  const mirror = new Mirror(MAPPINGS, await MirrorStateFile.open(file, 'a'), records.carry, quiet);
+async function run(store: Store, records: Records, isOnce = false): Promise<KeyValueStoreMirror> {
+  const mirror = new KeyValueStoreMirror(
+    MAPPINGS,
+    await MirrorStateFile.open(file, 'a'),
+    records.carry,
+    quiet,
+  );
   await mirror.run(store, new AbortController().signal, isOnce);
   return mirror;
 }
@@ -133,7 +138,7 @@ describe('a mirror', () => {
     const [store, records] = [new Store(), new Records()];
     store.put('/t/acme', 'eu-1');
     store.put('/t/acme/r/db-1', '{"at":{"host":"n1"}}');
-    const mirror = new Mirror(
+    const mirror = new KeyValueStoreMirror(
       MAPPINGS,
       await MirrorStateFile.open(file, 'a'),
       records.carry,

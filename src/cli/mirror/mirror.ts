@@ -1,5 +1,14 @@
-import { UnreadableValue, type KeyMappings, type MappedCommand } from './key-mapping.js';
-import type { SourceKeyBatch, SourceKeyEntry, KeySource, MirroredKeys } from './key-source.js';
+import {
+  UnreadableValue,
+  type KeyToCommandMapper,
+  type MirroredKeyCommand,
+} from './key-mapping.js';
+import type {
+  SourceKeyBatch,
+  SourceKeyEntry,
+  KeyValueStoreSource,
+  MirroredKeys,
+} from './key-source.js';
 
 /** Maximum number of commands in flight. */
 const underWayMax = 64;
@@ -37,7 +46,7 @@ interface MirrorEvents {
  * Sends the metad command for one mirrored key and waits for the reply. Returns the reason if metad
  * rejects the command, or null on success.
  */
-type SendMappedCommand = (meant: MappedCommand) => Promise<string | null>;
+type SendMappedCommand = (meant: MirroredKeyCommand) => Promise<string | null>;
 
 /**
  * Persistent set of the copied keys, which lets a restarted mirror detect the keys deleted in the
@@ -58,7 +67,7 @@ export interface MirrorState extends MirroredKeys {
  * Keeps records in sync with the keys of an external store. A key counts as copied only after its
  * command has succeeded. Rejected keys are retried after later batches.
  */
-export class Mirror {
+export class KeyValueStoreMirror {
   private readonly refusals = new Map<
     string,
     { readonly entry: SourceKeyEntry; readonly reason: string }
@@ -67,7 +76,7 @@ export class Mirror {
   private keys = 0;
 
   constructor(
-    private readonly mappings: KeyMappings,
+    private readonly mappings: KeyToCommandMapper,
     private readonly known: MirrorState,
     private readonly carry: SendMappedCommand,
     private readonly events: MirrorEvents,
@@ -87,7 +96,7 @@ export class Mirror {
   /**
    * Mirrors the source until `signal` aborts. With `isOnce`, stops after copying the current keys.
    */
-  async run(source: KeySource, signal: AbortSignal, isOnce = false): Promise<void> {
+  async run(source: KeyValueStoreSource, signal: AbortSignal, isOnce = false): Promise<void> {
     for await (const batch of source.follow(signal, this.known)) {
       const changes = this.changesIn(batch);
       await this.applyChanges(changes);
@@ -126,7 +135,7 @@ export class Mirror {
    * file, and deletions in the reverse order.
    */
   private async applyChanges(changes: readonly SourceKeyEntry[]): Promise<void> {
-    const steps = new Map<number, (readonly [SourceKeyEntry, MappedCommand])[]>();
+    const steps = new Map<number, (readonly [SourceKeyEntry, MirroredKeyCommand])[]>();
     for (const entry of latest(changes)) {
       const meant = this.commandFor(entry);
       if (meant === null) continue;
@@ -138,7 +147,7 @@ export class Mirror {
     let done = 0;
     const work = async ([entry, meant]: readonly [
       SourceKeyEntry,
-      MappedCommand,
+      MirroredKeyCommand,
     ]): Promise<void> => {
       this.settle(entry, await this.carry(meant));
       this.events.onProgress((done += 1), changes.length);
@@ -147,7 +156,7 @@ export class Mirror {
     for (const [, step] of inOrder) await eachOf(step, work);
   }
 
-  private commandFor(entry: SourceKeyEntry): MappedCommand | null {
+  private commandFor(entry: SourceKeyEntry): MirroredKeyCommand | null {
     try {
       const meant = this.mappings.commandFor(entry);
       if (meant !== null) return meant;

@@ -6,7 +6,7 @@ type Find = (kind: string) => Promise<KindDeclaration | null>;
  * Fetches the declarations of the given kinds and their ancestors, skipping kinds that no longer
  * exist.
  */
-export async function fetchDeclarationsWithAncestors(
+export async function fetchKindDeclarationsWithAncestors(
   kinds: Iterable<string>,
   find: Find,
 ): Promise<ReadonlyMap<string, KindDeclaration>> {

@@ -6,7 +6,7 @@ import type { UndoConflict, UndoPlan } from './plan.js';
  * Reverts one record to its earlier state. Returns null on success, or the error if the cluster
  * permanently rejects the revert. If this function throws, `metactl undo` stops reverting records.
  */
-export type RevertRecord = (record: ChangedRecord) => Promise<MetadError | null>;
+export type RevertRecordFunction = (record: ChangedRecord) => Promise<MetadError | null>;
 
 /**
  * Maximum number of records that are reverted concurrently. Each revert writes an audit event, and
@@ -26,7 +26,7 @@ interface Refused {
  */
 export async function executeUndoPlan(
   { rounds }: Pick<UndoPlan, 'rounds'>,
-  attempt: RevertRecord,
+  attempt: RevertRecordFunction,
   onSettled: () => void = () => undefined,
 ): Promise<readonly UndoConflict[]> {
   const refused: Refused[] = [];
@@ -50,7 +50,7 @@ const parted = (refused: readonly Refused[]): [waiting: Refused[], final: Refuse
 
 async function oneRound(
   records: readonly ChangedRecord[],
-  attempt: RevertRecord,
+  attempt: RevertRecordFunction,
   onSettled: () => void = () => undefined,
 ): Promise<Refused[]> {
   const refused: Refused[] = [];

@@ -1,4 +1,4 @@
-import { hasSameContent } from '@metad/eventsourcing';
+import { hasSameJsonContent } from '@metad/eventsourcing';
 import type { KindDeclaration } from '@metad/kinds';
 import type { ChangedRecord } from './changed-record.js';
 
@@ -50,7 +50,8 @@ export function planUndo(
   return { rounds: inOrder.map(([, records]) => records), conflicts, owners };
 }
 
-const isBack = ({ before, now }: ChangedRecord): boolean => hasSameContent(before?.data, now?.data);
+const isBack = ({ before, now }: ChangedRecord): boolean =>
+  hasSameJsonContent(before?.data, now?.data);
 
 function reasonAgainst(record: ChangedRecord, kind: KindDeclaration | undefined): string | null {
   const { before, now, last, other } = record;

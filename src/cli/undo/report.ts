@@ -1,4 +1,4 @@
-import { hasSameContent } from '@metad/eventsourcing';
+import { hasSameJsonContent } from '@metad/eventsourcing';
 import type { ChangedRecord } from './changed-record.js';
 import type { UndoConflict, UndoPlan } from './plan.js';
 
@@ -54,7 +54,7 @@ function recordToReportRow({ kind, namespace, id, before, now }: ChangedRecord):
   const [was, is] = [before?.data ?? null, now?.data ?? null];
   if (was === null || is === null) return { kind, namespace, id, now: is, then: was };
   const names = Object.keys({ ...is, ...was }).filter(
-    (name) => !hasSameContent(is[name], was[name]),
+    (name) => !hasSameJsonContent(is[name], was[name]),
   );
   const only = (data: Data): Data =>
     Object.fromEntries(names.filter((name) => name in data).map((name) => [name, data[name]]));

@@ -4,7 +4,7 @@
  * Returns null with fewer than three clocks, because two cannot show which one is wrong. With an
  * even number of clocks, any time between the two middle ones counts as correct.
  */
-export function offsetFromMedian(others: readonly number[]): number | null {
+export function clockOffsetFromMedian(others: readonly number[]): number | null {
   const all = [0, ...others].sort((a, b) => a - b);
   if (all.length < 3) return null;
   const low = all[(all.length - 1) >> 1] as number;

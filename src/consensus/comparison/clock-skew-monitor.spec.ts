@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeName } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
-import { offsetFromMedian } from './clock-offset.js';
+import { clockOffsetFromMedian } from './clock-offset.js';
 import { ClockSkewMonitor } from './clock-skew-monitor.js';
 
 const YEAR_MS = 365 * 86_400_000;
@@ -17,7 +17,7 @@ describe('the offset of a clock', () => {
     [[90_000, 90_001, 90_002], -90_000],
     [[-90_000, -90_001, 3, 2], 0],
   ])('with the other clocks ahead by %j is %j', (others, offset) => {
-    expect(offsetFromMedian(others)).toBe(offset);
+    expect(clockOffsetFromMedian(others)).toBe(offset);
   });
 });
 

@@ -7,7 +7,7 @@ import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { PeerAdminClient } from '../membership/peer-admin.js';
 import { RAFT_NODE } from '../opened-raft.js';
 import { PartitionDirectory } from '../partition-directory.js';
-import { offsetFromMedian } from './clock-offset.js';
+import { clockOffsetFromMedian } from './clock-offset.js';
 
 const roundMs = 5_000;
 const askMs = 1_000;
@@ -74,7 +74,7 @@ export class ClockSkewMonitor {
   async round(): Promise<void> {
     const reported = await Promise.all(this.otherMembers().map((node) => this.offsetOf(node)));
     const wasOff = this.isOff;
-    this.offsetMs = offsetFromMedian(reported.filter((offset) => offset !== null));
+    this.offsetMs = clockOffsetFromMedian(reported.filter((offset) => offset !== null));
     const { isOff, offsetMs } = this;
     if (isOff && !wasOff) {
       const message =

@@ -1,7 +1,7 @@
 import type { DigestAtIndex } from '@metad/state-machine';
 
 /** The result of comparing the state digests of a partition's replicas at one log index. */
-export interface DigestVerdict {
+export interface DigestComparisonResult {
   /** The digest that more than half of the voters have, or null if there is no majority. */
   readonly agreed: DigestAtIndex | null;
   /** True if the replicas reported at least two different digests. */
@@ -18,7 +18,7 @@ export interface DigestVerdict {
 export function findMajorityDigest(
   index: number,
   marks: readonly (DigestAtIndex | null)[],
-): DigestVerdict {
+): DigestComparisonResult {
   const votes = new Map<string, number>();
   let heard = 0;
   for (const mark of marks) {

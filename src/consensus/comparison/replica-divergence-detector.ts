@@ -24,7 +24,7 @@ const askMs = 2_000;
  * Maximum number of partitions whose digests are requested from a node at once. The rest wait for
  * the next round.
  */
-export const comparedPartitionsMax = 1_000;
+export const maxPartitionsPerDigestRequest = 1_000;
 
 /** The reply to `partition.marks`: one digest per requested partition, in the same order. */
 interface DigestsReply {
@@ -105,7 +105,7 @@ export class ReplicaDivergenceDetector {
       const { mark } = this.machines.compared(partition);
       return mark !== null && mark.index > this.comparisonOf(partition).settledIndex;
     });
-    const asked = open.slice(0, comparedPartitionsMax);
+    const asked = open.slice(0, maxPartitionsPerDigestRequest);
     if (asked.length === 0) return;
     const own = new Map(
       asked.map((partition) => [partition, this.machines.compared(partition).mark]),

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { logIndex, type LogIndex } from '@metad/foundation';
-import { applyTestKind, GPU_POOL } from './testing/applied.js';
+import { applyTestKind, GPU_POOL_TEST_KIND } from './testing/applied.js';
 import { KindsRefresher } from './kinds-refresher.js';
 import { KnownKinds } from '../known-kinds.js';
 
@@ -26,7 +26,7 @@ describe('refreshing the kinds', () => {
     const { barrier, known, reads } = node();
     const early = [barrier.refresh(), barrier.refresh()];
     await turn();
-    applyTestKind(known, GPU_POOL);
+    applyTestKind(known, GPU_POOL_TEST_KIND);
     reads[0]?.();
     expect(await Promise.all(early)).toEqual([true, true]);
     const late = barrier.refresh();
@@ -58,7 +58,7 @@ describe('refreshing the kinds', () => {
     expect(await without).toBe(false);
     const again = barrier.refresh();
     await turn();
-    applyTestKind(known, GPU_POOL);
+    applyTestKind(known, GPU_POOL_TEST_KIND);
     reads[1]?.();
     expect(await again).toBe(true);
   });
@@ -76,7 +76,7 @@ describe('a request that is rejected because of outdated kinds', () => {
       })
       .catch((error: unknown) => error);
     await turn();
-    if (news) applyTestKind(known, GPU_POOL);
+    if (news) applyTestKind(known, GPU_POOL_TEST_KIND);
     reads[0]?.();
     return { answer: await answer, asked, reads: reads.length };
   }

@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { PeriodicTask, type Clock, type PartitionId, type Term } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
-import { encodeEntry, type EntryStamp, type ExpiringRecord } from '@metad/state-machine';
+import { encodeEntry, type LogEntryHeaderFields, type ExpiringRecord } from '@metad/state-machine';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { createEntryStamp } from '../entry-stamp.js';
 import { PartitionDirectory } from '../partition-directory.js';
@@ -64,7 +64,7 @@ export class LeaseExpiry {
   private async propose(
     partition: PartitionId,
     term: Term,
-    stamp: EntryStamp,
+    stamp: LogEntryHeaderFields,
     records: readonly ExpiringRecord[],
   ): Promise<void> {
     try {

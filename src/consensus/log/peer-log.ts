@@ -40,7 +40,7 @@ export class PeerLogReader {
       return entries;
     }
     if (silent.length > 0 && this.mayWait(partition)) {
-      const message = `entries of partition ${partition} from index ${from} may be on ${silent.join()}`;
+      const message = `cannot read the log of partition ${partition} from index ${from}: this node lacks the entries, and the only copy may be on ${silent.join()}`;
       throw new MetadError('NO_LEADER', `${message}, which does not answer; retrying`);
     }
     this.waitingSince.delete(partition);

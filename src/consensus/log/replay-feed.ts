@@ -6,21 +6,21 @@ import { PartitionMachine } from '@metad/state-machine';
 import type {
   CommittedLog,
   ReplayMachine,
-  ReplayPorts,
+  LogReplayDependencies,
   SnapshotSource,
 } from '../../events/replay-ports.js';
-import { STATIC_KINDS } from '../known-kinds.js';
-import { OpenedRaft } from '../opened-raft.js';
+import { STATIC_KIND_REGISTRY_TOKEN } from '../known-kinds.js';
+import { RaftNodeResources } from '../opened-raft.js';
 
 /**
  * Supplies what is needed to replay a partition's past log entries: the committed log, the stored
  * snapshots and a separate state machine.
  */
 @Injectable()
-export class ReplayFeed implements ReplayPorts {
+export class LogReplaySource implements LogReplayDependencies {
   constructor(
-    private readonly raft: OpenedRaft,
-    @Inject(STATIC_KINDS) private readonly registry: KindRegistry,
+    private readonly raft: RaftNodeResources,
+    @Inject(STATIC_KIND_REGISTRY_TOKEN) private readonly registry: KindRegistry,
   ) {}
 
   readonly log: CommittedLog = {

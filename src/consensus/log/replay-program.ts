@@ -1,10 +1,10 @@
 import { randomInt } from 'node:crypto';
 import { PartitionMachine } from '@metad/state-machine';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
-import { serveReplays } from '@metad/raft';
+import { serveLogReplayRequests } from '@metad/raft';
 
 // Runs in the worker thread that replays half of the log when a node starts: see `open-raft.ts`.
-serveReplays(
+serveLogReplayRequests(
   (partition) =>
     new PartitionMachine({
       partition,

@@ -9,7 +9,7 @@ import { createEntryStamp } from '../entry-stamp.js';
 import { PartitionStateMachines } from '../partition-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import { CLOCK, CONFIGURATION, LOGGER } from '../../common/tokens.js';
-import { OpenedRaft } from '../opened-raft.js';
+import { RaftNodeResources } from '../opened-raft.js';
 
 const roundMs = 200;
 
@@ -27,7 +27,7 @@ export class ClusterBootstrapper {
     @Inject(CONFIGURATION) private readonly configuration: Configuration,
     private readonly consensus: Consensus,
     private readonly machines: PartitionStateMachines,
-    @Inject(OpenedRaft) private readonly raft: Pick<OpenedRaft, 'disk'>,
+    @Inject(RaftNodeResources) private readonly raft: Pick<RaftNodeResources, 'disk'>,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import {
   decideSystemCommand,
-  memberDisks,
+  diskIdsOfMembers,
   type SystemCommand,
   type SystemState,
 } from '@metad/state-machine';
@@ -45,7 +45,7 @@ describe('the members, as managed by a leader', () => {
     asOf: 5,
     identity: disks[node as 'n1'],
     hasLog: true,
-    disks: memberDisks(state),
+    disks: diskIdsOfMembers(state),
     forgotten,
     began: state.began,
     incarnation: state.incarnation,
@@ -77,7 +77,7 @@ describe('the members, as managed by a leader', () => {
           },
         },
       },
-      machines: { system: { state: () => state }, members: { disks: memberDisks(state) } },
+      machines: { system: { state: () => state }, members: { disks: diskIdsOfMembers(state) } },
       clock: {
         now: () => 1,
         monotonic: () => 1,

@@ -3,7 +3,7 @@ import { nodeName, type NodeName } from '@metad/foundation';
 import type { JoinHandshake } from '@metad/raft';
 import { CONFIGURATION } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
-import { OpenedRaft } from '../opened-raft.js';
+import { RaftNodeResources } from '../opened-raft.js';
 import { PartitionStateMachines } from '../partition-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import { PeerAdminClient } from './peer-admin.js';
@@ -18,7 +18,7 @@ const helloTimeoutMs = 1_000;
 export class PeerHandshake {
   constructor(
     @Inject(CONFIGURATION) private readonly configuration: Configuration,
-    private readonly raft: OpenedRaft,
+    private readonly raft: RaftNodeResources,
     private readonly machines: PartitionStateMachines,
     private readonly peers: PeerAdminClient,
   ) {}

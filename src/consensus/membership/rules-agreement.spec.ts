@@ -9,14 +9,14 @@ import {
 import { logIndex, logTime, nodeName, term } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
 import type { PeerAdminClient } from './peer-admin.js';
-import { RulesAgreement, type NodeRulesReport } from './rules-agreement.js';
+import { RulesFingerprintVerifier, type NodeRulesFingerprintReport } from './rules-agreement.js';
 
 const names = ['n1', 'n2', 'n3'];
 const first = { pool: 'rules 1' };
 const second = { pool: 'rules 2' };
 
 interface Started {
-  readonly agreement: RulesAgreement;
+  readonly agreement: RulesFingerprintVerifier;
   readonly heard: { opened: number; readonly errors: string[]; fatal: string | null };
   readonly waiting: (() => void)[];
 }
@@ -40,10 +40,10 @@ class Cluster {
     const heard: Started['heard'] = { opened: 0, errors: [], fatal: null };
     const waiting: (() => void)[] = [];
     const peers = {
-      ask: async (leader: string, _noun: string, _verb: string, body: NodeRulesReport) =>
+      ask: async (leader: string, _noun: string, _verb: string, body: NodeRulesFingerprintReport) =>
         this.nodes.get(leader)?.agreement.register(body),
     };
-    const agreement = new RulesAgreement(
+    const agreement = new RulesFingerprintVerifier(
       { node: nodeName(node), zone: null },
       { fingerprint: rules },
       {

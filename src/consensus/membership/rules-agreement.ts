@@ -1,16 +1,16 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { CompiledKinds } from '@metad/kinds/custom';
 import { PeriodicTask, type Clock } from '@metad/foundation';
-import { hasSameContent } from '@metad/eventsourcing';
+import { hasSameJsonContent } from '@metad/eventsourcing';
 import {
-  BUILT_IN_RULES,
-  type ActiveRules,
+  DEFAULT_RULES_FINGERPRINTS,
+  type ClusterRulesFingerprints,
   type RulesFingerprint,
   type SystemState,
 } from '@metad/state-machine';
 import { FatalErrors } from '../../common/fatal-errors.js';
 import type { Logger } from '../../common/logger.js';
-import { CLOCK, CONFIGURATION, LOGGER, PROGRAM_KINDS } from '../../common/tokens.js';
+import { CLOCK, CONFIGURATION, LOGGER, COMPILED_KINDS_TOKEN } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
 import { Consensus } from '../consensus.js';
 import { createEntryStamp } from '../entry-stamp.js';
@@ -24,7 +24,7 @@ const catchUpTimeoutMs = 1_000;
  * What a node reports to the system partition's leader: its failure zone, and a fingerprint of the
  * command-handling rules compiled into its binary.
  */
-export interface NodeRulesReport {
+export interface NodeRulesFingerprintReport {
   readonly node: string;
   readonly rules: RulesFingerprint;
   /** The node's failure zone, or null if none is configured. */
@@ -38,7 +38,7 @@ export interface NodeRulesReport {
  * cluster's active one, and it stops if the active fingerprint changes to a different one.
  */
 @Injectable()
-export class RulesAgreement {
+export class RulesFingerprintVerifier {
   readonly rounds: PeriodicTask;
   /**
    * True once this binary's command-handling rules match those that the cluster uses, so that this
@@ -48,12 +48,12 @@ export class RulesAgreement {
   private state: SystemState | null = null;
   /** True once this node has caught up with partition 0 since it started. */
   private isCurrent = false;
-  private loggedMismatches: ActiveRules['others'] = {};
+  private loggedMismatches: ClusterRulesFingerprints['others'] = {};
   private onAgreed: () => void = () => undefined;
 
   constructor(
     @Inject(CONFIGURATION) private readonly configuration: Pick<Configuration, 'node' | 'zone'>,
-    @Inject(PROGRAM_KINDS) private readonly application: Pick<CompiledKinds, 'fingerprint'>,
+    @Inject(COMPILED_KINDS_TOKEN) private readonly application: Pick<CompiledKinds, 'fingerprint'>,
     @Inject(Consensus)
     private readonly consensus: Pick<
       Consensus,
@@ -91,7 +91,7 @@ export class RulesAgreement {
    * Commits a node's failure zone and the fingerprint of its command-handling rules. Must be called
    * on the system partition's leader.
    */
-  async register({ node, rules, zone }: NodeRulesReport): Promise<void> {
+  async register({ node, rules, zone }: NodeRulesFingerprintReport): Promise<void> {
     const { consensus, clock } = this;
     const stamp = createEntryStamp(clock, this.state?.featureLevel ?? 1);
     const command = { type: 'SetRules', node, rules, ...(zone !== null && { zone }) } as const;
@@ -108,10 +108,10 @@ export class RulesAgreement {
       this.isCurrent = true;
       this.judge(this.state);
     }
-    const { agreed, others } = this.state.rules ?? BUILT_IN_RULES;
+    const { agreed, others } = this.state.rules ?? DEFAULT_RULES_FINGERPRINTS;
     const own = this.state.members.find((member) => member.node === node);
     const isKnown =
-      own?.zone === (zone ?? undefined) && hasSameContent(others[node] ?? agreed, rules);
+      own?.zone === (zone ?? undefined) && hasSameJsonContent(others[node] ?? agreed, rules);
     if (own === undefined || isKnown) return;
     const leader = consensus.leaderOf(SYSTEM_PARTITION);
     if (consensus.serves(SYSTEM_PARTITION)) await this.register({ node, rules, zone });
@@ -126,9 +126,9 @@ export class RulesAgreement {
     // wait is skipped if neither this node nor the cluster has custom command-handling rules.
     const isUsual = rules === undefined && Object.keys(own).length === 0;
     if (!this.isCurrent && !isUsual) return;
-    const { agreed, others } = rules ?? BUILT_IN_RULES;
+    const { agreed, others } = rules ?? DEFAULT_RULES_FINGERPRINTS;
     const agreeing = members.map(({ node }) => node).filter((node) => !Object.hasOwn(others, node));
-    if (!hasSameContent(agreed, own)) {
+    if (!hasSameJsonContent(agreed, own)) {
       if (this.mayDecide)
         fatalErrors.report(new Error(describeRulesMismatch(self, own, agreed, agreeing)));
     } else if (!this.mayDecide) {
@@ -136,7 +136,7 @@ export class RulesAgreement {
       this.onAgreed();
     }
     for (const [node, theirs] of Object.entries(others)) {
-      if (hasSameContent(this.loggedMismatches[node], theirs)) continue;
+      if (hasSameJsonContent(this.loggedMismatches[node], theirs)) continue;
       logger.error({ node }, describeRulesMismatch(node, theirs, agreed, agreeing));
     }
     this.loggedMismatches = others;

@@ -6,7 +6,7 @@ import type { NodeReport } from '../node/node-report.js';
 import type { PeerAdminClient } from '../../consensus/membership/peer-admin.js';
 import type { PartitionStateMachines } from '../../consensus/partition-machines.js';
 import { ClusterStatusCollector } from './cluster-status-collector.js';
-import { snapshotDelta, serializeSnapshotParts } from './snapshot-delta.js';
+import { computeClusterStatusDelta, serializePartitionsAndCommands } from './snapshot-delta.js';
 
 function watched(answers: Record<string, () => NodeReport | Promise<NodeReport>>) {
   let now = 1_000;
@@ -94,7 +94,11 @@ describe('a delta', () => {
       first[1]!,
     ];
     const now = { ...snapshot, partitions: [view(1, 6)], commands: second };
-    const delta = snapshotDelta(now, serializeSnapshotParts(now), serializeSnapshotParts(before));
+    const delta = computeClusterStatusDelta(
+      now,
+      serializePartitionsAndCommands(now),
+      serializePartitionsAndCommands(before),
+    );
     expect(delta.partitions.map(({ partition }) => partition)).toEqual([1]);
     expect(delta.removedPartitions).toEqual([2]);
     expect(delta.commands.map(({ key }) => key)).toEqual(['1/1']);

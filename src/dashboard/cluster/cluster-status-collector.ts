@@ -9,9 +9,9 @@ import type { Configuration } from '../../config/configuration.js';
 import { CLOCK, CONFIGURATION } from '../../common/tokens.js';
 import { nodeReportSchema, type NodeReport } from '../node/node-report.js';
 import { NodeReporter } from '../node/node-reporter.js';
-import { newestCommands } from '../page/data/newest-commands.js';
-import { partitionViews } from './partition-views.js';
-import { projectionViews } from './projection-views.js';
+import { mergeRecentCommands } from '../page/data/newest-commands.js';
+import { buildPartitionViews } from './partition-views.js';
+import { buildProjectionViews } from './projection-views.js';
 import type { ClusterSnapshot, JoiningNodeView, NodeView } from './snapshot.js';
 
 /**
@@ -59,7 +59,7 @@ export class ClusterStatusCollector {
     const names = [...(here ?? this.own.members)].sort();
     const heard = await Promise.all(names.map((node) => this.collectNode(node)));
     const reports = heard.flatMap(({ report }) => report ?? []);
-    const partitions = partitionViews(reports);
+    const partitions = buildPartitionViews(reports);
     const committed = partitions.reduce((sum, { commit }) => sum + commit, 0);
     // Nodes that share a PostgreSQL schema report the same projection jobs. Keep one copy of each.
     const jobs = new Map(reports.flatMap((report) => report.jobs.map((job) => [job.jobId, job])));
@@ -70,11 +70,11 @@ export class ClusterStatusCollector {
       nodes: heard.map(({ view }) => view),
       comers: this.comers(members ?? []),
       partitions,
-      projections: projectionViews(reports, (node, name, absorbed) =>
+      projections: buildProjectionViews(reports, (node, name, absorbed) =>
         this.rate(`${node} ${name}`, absorbed),
       ),
       jobs: [...jobs.values()].sort((a, b) => (a.createdAt < b.createdAt ? 1 : -1)),
-      commands: newestCommands(
+      commands: mergeRecentCommands(
         reports.flatMap((report) => report.commands),
         commandsMax,
         refusalsMax,

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { sampleReplica, sampleReport } from '../testing/sample-report.js';
-import { partitionViews } from './partition-views.js';
+import { buildPartitionViews } from './partition-views.js';
 
-const only = (...reports: Parameters<typeof partitionViews>[0][number][]) => {
-  const [view] = partitionViews(reports);
+const only = (...reports: Parameters<typeof buildPartitionViews>[0][number][]) => {
+  const [view] = buildPartitionViews(reports);
   if (view === undefined) throw new Error('no partition');
   return view;
 };
@@ -63,7 +63,7 @@ describe('a partition', () => {
 describe('partitions', () => {
   it('are sorted, whichever nodes report them', () => {
     const rows = [7, 3, 12].map((partition) => sampleReplica('leader', { partition }));
-    const views = partitionViews([sampleReport('n1', { replicas: rows })]);
+    const views = buildPartitionViews([sampleReport('n1', { replicas: rows })]);
     expect(views.map(({ partition }) => partition)).toEqual([3, 7, 12]);
   });
 });

@@ -1,4 +1,4 @@
-import type { Membership, NodeReport } from '../node/node-report.js';
+import type { RaftGroupMembership, NodeReport } from '../node/node-report.js';
 import {
   PARTITION_PROBLEMS,
   type PartitionView,
@@ -17,13 +17,13 @@ interface ReportedReplica extends Omit<ReplicaView, 'lag'> {
   readonly term: number;
   readonly commit: number;
   readonly digest: string | null;
-  readonly membership: Membership;
+  readonly membership: RaftGroupMembership;
 }
 
-const EMPTY_MEMBERSHIP: Membership = { voters: [], learners: [] };
+const EMPTY_MEMBERSHIP: RaftGroupMembership = { voters: [], learners: [] };
 
 /** Combines the nodes' reports into one view per partition, sorted by partition number. */
-export function partitionViews(reports: readonly NodeReport[]): PartitionView[] {
+export function buildPartitionViews(reports: readonly NodeReport[]): PartitionView[] {
   const byPartition = new Map<number, ReportedReplica[]>();
   for (const { node, replicas, memberships } of reports) {
     for (const [partition, role, term, commit, applied, state, digest, at, reason] of replicas) {

@@ -1,11 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import type { JobSummary } from '../node/node-report.js';
 import { sampleProjection, sampleReport } from '../testing/sample-report.js';
-import { projectionViews } from './projection-views.js';
+import { buildProjectionViews } from './projection-views.js';
 
 const unknown = () => null;
 const differs = (...figures: ReturnType<typeof sampleProjection>[]) =>
-  projectionViews(
+  buildProjectionViews(
     figures.map((each, at) => sampleReport(`n${at + 1}`, { projections: [each] })),
     unknown,
   )[0]?.differs;
@@ -22,7 +22,7 @@ describe('the tables of several nodes', () => {
   it('are listed once if shared, using the report with a problem or the most progress', () => {
     const writers = ['n1', 'n2', 'n3'];
     const seen = (...projections: ReturnType<typeof sampleProjection>[]) =>
-      projectionViews(
+      buildProjectionViews(
         projections.map((each, at) => sampleReport(`n${at + 1}`, { writers, projections: [each] })),
         unknown,
       )[0]?.tables;
@@ -54,7 +54,7 @@ describe('the tables of several nodes', () => {
       equal,
     });
     const verified = (...jobs: JobSummary[]) =>
-      projectionViews(
+      buildProjectionViews(
         [sampleReport('n1', { projections: [sampleProjection('r')], jobs })],
         (_node, _name, absorbed) => absorbed + 5,
       )[0]?.tables[0];

@@ -13,7 +13,10 @@ type RateOf = (node: string, projection: string, absorbed: number) => number | n
  * Combines the nodes' status reports into one dashboard entry per projection. Tables that several
  * nodes share are listed only once.
  */
-export function projectionViews(reports: readonly NodeReport[], rateOf: RateOf): ProjectionView[] {
+export function buildProjectionViews(
+  reports: readonly NodeReport[],
+  rateOf: RateOf,
+): ProjectionView[] {
   const byName = new Map<string, Tables[]>();
   for (const { node, writers, projections, jobs } of reports) {
     const nodes = writers.includes(node) ? writers : [node];

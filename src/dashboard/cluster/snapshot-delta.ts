@@ -4,12 +4,12 @@ import type { ClusterSnapshot } from './snapshot.js';
  * The JSON that was last sent to a dashboard for each partition (by number) and each recent command
  * (by key). It is used to send only what has changed.
  */
-export type SentSnapshotState = ReadonlyMap<number | string, string>;
+export type LastSentClusterStatus = ReadonlyMap<number | string, string>;
 
-export const serializeSnapshotParts = ({
+export const serializePartitionsAndCommands = ({
   partitions,
   commands,
-}: ClusterSnapshot): SentSnapshotState =>
+}: ClusterSnapshot): LastSentClusterStatus =>
   new Map<number | string, string>([
     ...partitions.map((view) => [view.partition, JSON.stringify(view)] as const),
     ...commands.map((fact) => [fact.key, JSON.stringify(fact)] as const),
@@ -19,10 +19,10 @@ export const serializeSnapshotParts = ({
  * Returns a cluster status update for a dashboard, leaving out the partitions and commands that
  * have not changed since the previous update.
  */
-export function snapshotDelta(
+export function computeClusterStatusDelta(
   snapshot: ClusterSnapshot,
-  now: SentSnapshotState,
-  before: SentSnapshotState,
+  now: LastSentClusterStatus,
+  before: LastSentClusterStatus,
 ): ClusterSnapshot {
   const isNew = (key: number | string): boolean => now.get(key) !== before.get(key);
   return {

@@ -1,10 +1,10 @@
 import type {
   CommandSummary,
   JobSummary,
-  Membership,
+  RaftGroupMembership,
   NodeMetricsReport,
   ProjectionSummary,
-  ReplicaRow,
+  ReplicaStatusTuple,
 } from '../node/node-report.js';
 
 export type { CommandSummary, JobSummary, NodeMetricsReport };
@@ -74,7 +74,7 @@ export const PARTITION_PROBLEMS = [
 ] as const;
 export type PartitionProblem = (typeof PARTITION_PROBLEMS)[number];
 
-export interface PartitionView extends Membership {
+export interface PartitionView extends RaftGroupMembership {
   readonly partition: number;
   readonly leader: string | null;
   readonly term: number;
@@ -87,8 +87,8 @@ export interface PartitionView extends Membership {
 export interface ReplicaView {
   readonly node: string;
   /** The replica's Raft role, or null if its node did not respond. */
-  readonly role: ReplicaRow[1] | null;
-  readonly state: ReplicaRow[5] | null;
+  readonly role: ReplicaStatusTuple[1] | null;
+  readonly state: ReplicaStatusTuple[5] | null;
   readonly applied: number;
   /** Number of committed entries that this replica has not applied yet. */
   readonly lag: number;

@@ -14,7 +14,7 @@ const id = z.string().max(1_000);
 const names = z.array(name).max(64);
 const count = z.number().min(0);
 
-export const replicasMax = 8_192;
+export const replicasPerReportMax = 8_192;
 
 /**
  * The metrics in a node's status report. Each field has the same name as in the component that
@@ -160,8 +160,8 @@ export const nodeReportSchema = z.object({
    * The distinct Raft configurations (voters and learners) of this node's replicas. To save space,
    * each replica refers to its configuration by index in this array.
    */
-  memberships: z.array(z.object({ voters: names, learners: names })).max(replicasMax),
-  replicas: z.array(replica).max(replicasMax),
+  memberships: z.array(z.object({ voters: names, learners: names })).max(replicasPerReportMax),
+  replicas: z.array(replica).max(replicasPerReportMax),
   projections: z.array(projection).max(256),
   /**
    * The nodes that write to the PostgreSQL schema with this node's projection tables. Empty if this
@@ -175,8 +175,8 @@ export const nodeReportSchema = z.object({
 
 export type NodeReport = Frozen<z.infer<typeof nodeReportSchema>>;
 export type NodeMetricsReport = NodeReport['facts'];
-export type Membership = NodeReport['memberships'][number];
-export type ReplicaRow = NodeReport['replicas'][number];
+export type RaftGroupMembership = NodeReport['memberships'][number];
+export type ReplicaStatusTuple = NodeReport['replicas'][number];
 export type ProjectionSummary = NodeReport['projections'][number];
 export type JobSummary = NodeReport['jobs'][number];
 export type CommandSummary = NodeReport['commands'][number];

@@ -8,7 +8,7 @@ import { NatsHealth } from '../../transport/nats/nats-connection.js';
 import { LocalNodeInfo } from '../../common/local-node-info.js';
 import { CLOCK, CONFIGURATION } from '../../common/tokens.js';
 import { RecentRejections } from '../../command/recent-rejections.js';
-import { OpenedRaft } from '../../consensus/opened-raft.js';
+import { RaftNodeResources } from '../../consensus/opened-raft.js';
 import { PartitionStateMachines } from '../../consensus/partition-machines.js';
 import { LiveEventSource } from '../../events/live-event-source.js';
 import { KnownKinds } from '../../consensus/known-kinds.js';
@@ -16,14 +16,14 @@ import type { Job } from '../../projection/jobs/job-store.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import {
   nodeReportSchema,
-  replicasMax,
-  type Membership,
+  replicasPerReportMax,
+  type RaftGroupMembership,
   type NodeMetricsReport,
   type NodeReport,
-  type ReplicaRow,
+  type ReplicaStatusTuple,
 } from './node-report.js';
 import { summarizeJob, summarizeProjection } from './projection-summary.js';
-import { commandsMax, isCommandOrChangeEntry, recentCommands } from './recent-commands.js';
+import { commandsPerReportMax, isCommandOrChangeEntry, recentCommands } from './recent-commands.js';
 
 /** Maximum number of projection jobs in one report. The newest are included. */
 const jobsMax = 20;
@@ -46,7 +46,7 @@ export class NodeReporter {
     @Inject(CONFIGURATION) private readonly configuration: Configuration,
     private readonly facts: LocalNodeInfo,
     private readonly nats: NatsHealth,
-    private readonly raft: OpenedRaft,
+    private readonly raft: RaftNodeResources,
     private readonly machines: PartitionStateMachines,
     private readonly events: LiveEventSource,
     private readonly refused: RecentRejections,
@@ -71,7 +71,7 @@ export class NodeReporter {
       writers: this.projections?.schema().nodes ?? [],
       jobs: this.jobs.slice(0, jobsMax).map(summarizeJob),
       commands: recentCommands(
-        this.events.newest(commandsMax, isCommandOrChangeEntry),
+        this.events.newest(commandsPerReportMax, isCommandOrChangeEntry),
         this.refused.newest(),
         this.kinds.registry,
       ),
@@ -83,10 +83,10 @@ export class NodeReporter {
   private replicas(): Pick<NodeReport, 'memberships' | 'replicas'> {
     const { machines, raft } = this;
     const { node } = raft;
-    const memberships: Membership[] = [];
+    const memberships: RaftGroupMembership[] = [];
     const places = new Map<string, number>();
-    const replicas: ReplicaRow[] = [];
-    for (const partition of node.partitions().slice(0, replicasMax)) {
+    const replicas: ReplicaStatusTuple[] = [];
+    for (const partition of node.partitions().slice(0, replicasPerReportMax)) {
       const status = node.status(partition);
       if (status === null) continue;
       const { voters, learners } = status.conf;

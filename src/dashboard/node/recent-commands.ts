@@ -8,7 +8,7 @@ import type { CommandSummary } from './node-report.js';
  * Maximum number of recently applied commands in a node's status report. Rejected commands are
  * counted separately, so that they stay visible when many commands succeed.
  */
-export const commandsMax = 100;
+export const commandsPerReportMax = 100;
 const refusalsMax = 50;
 
 /**

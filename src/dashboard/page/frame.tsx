@@ -2,24 +2,24 @@ import { findClusterProblems } from './data/cluster-health.js';
 import type { DashboardConnection } from './data/live.js';
 import { signInOptions } from './data/user-session.js';
 import type { DashboardState } from './data/store.js';
-import { openAccessDialog } from './dialogs/access-dialog.js';
+import { openSignInDialog } from './dialogs/access-dialog.js';
 import { formatTime, formatDuration, toSentence } from './parts/format.js';
 import { Button, StatusDot, ScreenReaderOnly, Icon, LoadingIndicator } from './parts/parts.js';
 import { TopBar } from './parts/top.js';
-import { Commands } from './views/commands.js';
-import { Overview } from './views/overview.js';
-import { Partitions } from './views/partitions.js';
-import { Projections } from './views/projections.js';
-import { Records } from './views/records.js';
+import { RecentCommandsPage } from './views/commands.js';
+import { ClusterOverviewPage } from './views/overview.js';
+import { PartitionsPage } from './views/partitions.js';
+import { ProjectionsPage } from './views/projections.js';
+import { RecordsPage } from './views/records.js';
 
-export const VIEWS = {
-  overview: { title: 'Overview', View: Overview },
-  partitions: { title: 'Partitions', View: Partitions },
-  projections: { title: 'Projections', View: Projections },
-  commands: { title: 'Commands', View: Commands },
+export const DASHBOARD_VIEWS = {
+  overview: { title: 'Overview', View: ClusterOverviewPage },
+  partitions: { title: 'Partitions', View: PartitionsPage },
+  projections: { title: 'Projections', View: ProjectionsPage },
+  commands: { title: 'Commands', View: RecentCommandsPage },
   records: { title: 'Records', View: null },
 } as const;
-type ViewName = keyof typeof VIEWS;
+type ViewName = keyof typeof DASHBOARD_VIEWS;
 
 interface FrameParts {
   /** The cluster state, or null before the first snapshot arrives. */
@@ -33,7 +33,7 @@ interface FrameParts {
 /** Renders the page layout: the header, the navigation and the current view. */
 export function PageLayout(parts: FrameParts) {
   const { seen, live, shown, place } = parts;
-  const { View } = VIEWS[shown];
+  const { View } = DASHBOARD_VIEWS[shown];
   const found = seen ? findClusterProblems(seen) : [];
   const [worst] = found;
   const isStale = live.link.kind === 'lost' && View !== null;
@@ -45,11 +45,11 @@ export function PageLayout(parts: FrameParts) {
       <Header {...parts} />
       <nav class="rail" aria-label="Sections">
         <ul>
-          {(Object.keys(VIEWS) as ViewName[]).map((name) => (
+          {(Object.keys(DASHBOARD_VIEWS) as ViewName[]).map((name) => (
             <li key={name}>
               <a href={`#/${name}`} aria-current={name === shown ? 'page' : undefined}>
                 <Icon name={name} />
-                {VIEWS[name].title}
+                {DASHBOARD_VIEWS[name].title}
                 {name === 'overview' && worst && (
                   <span class={`count ${worst.tone}`}>
                     {found.length}
@@ -66,7 +66,7 @@ export function PageLayout(parts: FrameParts) {
           <Banner {...parts} />
         </div>
         <div class={isStale ? 'view stale' : 'view'} key={shown}>
-          {View === null && <Records place={place} />}
+          {View === null && <RecordsPage place={place} />}
           {View !== null &&
             (seen ? <View {...seen} /> : <LoadingIndicator what="the first snapshot" />)}
         </div>
@@ -122,7 +122,7 @@ function Banner({ live }: FrameParts) {
       <span class="muted num" aria-live="off">
         {needsToken || (left > 0 ? `next try in ${formatDuration(left)}` : 'trying now')}
       </span>
-      <Button onClick={() => (needsToken ? openAccessDialog(live) : live.retry())}>
+      <Button onClick={() => (needsToken ? openSignInDialog(live) : live.retry())}>
         {needsToken ? wayIn() : 'Try now'}
       </Button>
     </div>

@@ -3,13 +3,13 @@ import { setAccessDeniedListener } from './data/api.js';
 import { DashboardConnection } from './data/live.js';
 import { initializeSignIn } from './data/user-session.js';
 import { applyStreamEvent, type DashboardState } from './data/store.js';
-import { openAccessDialog } from './dialogs/access-dialog.js';
-import { messageOf } from './dialogs/dialog.js';
-import { PageLayout, VIEWS } from './frame.js';
+import { openSignInDialog } from './dialogs/access-dialog.js';
+import { errorMessageForDisplay } from './dialogs/dialog.js';
+import { PageLayout, DASHBOARD_VIEWS } from './frame.js';
 import { toSentence } from './parts/format.js';
 import { applyTheme } from './theme.js';
 
-const fault = await initializeSignIn().catch(messageOf);
+const fault = await initializeSignIn().catch(errorMessageForDisplay);
 let seen: DashboardState | null = null;
 /** The segments of the URL fragment, such as `#/records/resource/prod/acme%2Fdb-1`. */
 let place = location.hash.split('/');
@@ -21,14 +21,16 @@ const live = new DashboardConnection(
 
 function draw(): void {
   const [, name = ''] = place;
-  const shown = Object.hasOwn(VIEWS, name) ? (name as keyof typeof VIEWS) : 'overview';
-  document.title = `${VIEWS[shown].title} · ${seen?.cluster ?? 'metad'}`;
+  const shown = Object.hasOwn(DASHBOARD_VIEWS, name)
+    ? (name as keyof typeof DASHBOARD_VIEWS)
+    : 'overview';
+  document.title = `${DASHBOARD_VIEWS[shown].title} · ${seen?.cluster ?? 'metad'}`;
   const page = document.querySelector('#page') as HTMLElement;
   render(<PageLayout {...{ seen, live, shown, place }} />, page);
 }
 
 applyTheme();
-setAccessDeniedListener(({ message }) => openAccessDialog(live, toSentence(message)));
+setAccessDeniedListener(({ message }) => openSignInDialog(live, toSentence(message)));
 /**
  * Returns a key for the displayed view that ignores search filters. The page resets the scroll
  * position and focus only when this key changes, so changing a filter preserves both.
@@ -48,5 +50,5 @@ window.addEventListener('hashchange', () => {
 // update the reconnection countdown.
 setInterval(() => live.link.kind === 'lost' && draw(), 1_000);
 draw();
-if (fault !== undefined) openAccessDialog(live, toSentence(fault));
+if (fault !== undefined) openSignInDialog(live, toSentence(fault));
 void live.run();

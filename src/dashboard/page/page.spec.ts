@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { EventParser } from './data/event-parser.js';
+import { ServerSentEventParser } from './data/event-parser.js';
 import { formatBytes, formatDuration, formatMs, formatRate } from './parts/format.js';
 import { diffRecords, flattenRecord } from './records/diff.js';
 
@@ -7,7 +7,7 @@ describe('the stream', () => {
   it('is parsed regardless of how it is split into chunks', () => {
     const whole = 'event: snapshot\ndata: {"a":1}\n\nevent: delta\ndata: {"b":\ndata: 2}\n\n';
     for (let size = 1; size <= whole.length; size += 7) {
-      const parser = new EventParser();
+      const parser = new ServerSentEventParser();
       const events = [];
       for (let at = 0; at < whole.length; at += size) {
         events.push(...parser.feed(whole.slice(at, at + size)));

@@ -4,15 +4,15 @@ export type Theme = 'system' | 'light' | 'dark';
 const KEY = 'metad-theme';
 const ORDER: readonly Theme[] = ['system', 'light', 'dark'];
 
-export const theme = (): Theme =>
+export const currentColorTheme = (): Theme =>
   ORDER.find((each) => each === localStorage.getItem(KEY)) ?? 'system';
 
 export function applyTheme(): void {
-  document.documentElement.dataset['theme'] = theme();
+  document.documentElement.dataset['theme'] = currentColorTheme();
 }
 
 export function nextTheme(): Theme {
-  localStorage.setItem(KEY, ORDER[ORDER.indexOf(theme()) + 1] ?? 'system');
+  localStorage.setItem(KEY, ORDER[ORDER.indexOf(currentColorTheme()) + 1] ?? 'system');
   applyTheme();
-  return theme();
+  return currentColorTheme();
 }

@@ -3,7 +3,10 @@ import { describe, expect, it } from '@jest/globals';
 import type { Response } from 'express';
 import type { Logger } from '../../common/logger.js';
 import type { ClusterSnapshot } from '../cluster/snapshot.js';
-import { DashboardStreamController, viewersMax } from './dashboard-stream.controller.js';
+import {
+  DashboardStreamController,
+  dashboardConnectionsMax,
+} from './dashboard-stream.controller.js';
 
 const snapshot: ClusterSnapshot = {
   at: 1,
@@ -108,8 +111,8 @@ describe('viewers', () => {
 
   it('are refused beyond the limit, and while the node stops', async () => {
     const { viewers, add } = hub();
-    const all = Array.from({ length: viewersMax }, add);
-    expect(add).toThrow(`${viewersMax} dashboards are already open`);
+    const all = Array.from({ length: dashboardConnectionsMax }, add);
+    expect(add).toThrow(`${dashboardConnectionsMax} dashboards are already open`);
     viewers.onModuleDestroy();
     expect(all[0]?.events.at(-1)).toBe('closing');
     expect(add).toThrow('stopping');

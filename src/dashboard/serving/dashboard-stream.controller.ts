@@ -8,9 +8,9 @@ import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { sendJsonError } from '../../http/http-answer.js';
 import { ClusterStatusCollector } from '../cluster/cluster-status-collector.js';
 import {
-  snapshotDelta,
-  serializeSnapshotParts,
-  type SentSnapshotState,
+  computeClusterStatusDelta,
+  serializePartitionsAndCommands,
+  type LastSentClusterStatus,
 } from '../cluster/snapshot-delta.js';
 import type { ClusterSnapshot } from '../cluster/snapshot.js';
 
@@ -18,11 +18,11 @@ import type { ClusterSnapshot } from '../cluster/snapshot.js';
  * Maximum number of dashboards that can be connected to one node, to limit the load on the node.
  * Further connections are rejected with OVERLOADED.
  */
-export const viewersMax = 32;
+export const dashboardConnectionsMax = 32;
 const intervalMs = 1_000;
 const closing = 'event: closing\ndata: {}\n\n';
 
-const NOTHING: SentSnapshotState = new Map();
+const NOTHING: LastSentClusterStatus = new Map();
 
 /**
  * Streams the cluster status to all open dashboards as server-sent events. A dashboard first
@@ -34,9 +34,11 @@ const NOTHING: SentSnapshotState = new Map();
  */
 @Controller('api/v1/admin/dashboard')
 export class DashboardStreamController implements OnModuleDestroy {
-  private readonly viewers = new Map<Response, SentSnapshotState>();
-  private last: { readonly snapshot: ClusterSnapshot; readonly told: SentSnapshotState } | null =
-    null;
+  private readonly viewers = new Map<Response, LastSentClusterStatus>();
+  private last: {
+    readonly snapshot: ClusterSnapshot;
+    readonly told: LastSentClusterStatus;
+  } | null = null;
   private looking = false;
   private closed = false;
 
@@ -61,10 +63,10 @@ export class DashboardStreamController implements OnModuleDestroy {
    * node is stopping or already serves the maximum number of dashboards.
    */
   add(response: Response): void {
-    if (this.closed || this.viewers.size >= viewersMax) {
+    if (this.closed || this.viewers.size >= dashboardConnectionsMax) {
       const message = this.closed
         ? 'this node is stopping'
-        : `${viewersMax} dashboards are already open on this node; use another node`;
+        : `${dashboardConnectionsMax} dashboards are already open on this node; use another node`;
       throw new MetadError('OVERLOADED', message, { retryAfterMs: 5_000 });
     }
     this.viewers.set(response, NOTHING);
@@ -90,7 +92,7 @@ export class DashboardStreamController implements OnModuleDestroy {
       const startedAt = this.clock.monotonic();
       try {
         const snapshot = await this.watch.look();
-        this.last = { snapshot, told: serializeSnapshotParts(snapshot) };
+        this.last = { snapshot, told: serializePartitionsAndCommands(snapshot) };
         this.sendUpdates(this.viewers.keys());
       } catch (error) {
         this.logger.warn({ err: error }, 'failed to collect the cluster status for the dashboard');
@@ -110,12 +112,13 @@ export class DashboardStreamController implements OnModuleDestroy {
      * Caches each serialized status update by the previous state that it was computed from. Most
      * dashboards have the same previous state and can receive the same text.
      */
-    const texts = new Map<SentSnapshotState, string>();
+    const texts = new Map<LastSentClusterStatus, string>();
     for (const response of responses) {
       if (response.writableNeedDrain) continue;
       const before = this.viewers.get(response) ?? NOTHING;
       const event = before === NOTHING ? 'snapshot' : 'delta';
-      const data = texts.get(before) ?? JSON.stringify(snapshotDelta(snapshot, told, before));
+      const data =
+        texts.get(before) ?? JSON.stringify(computeClusterStatusDelta(snapshot, told, before));
       texts.set(before, data);
       response.write(`event: ${event}\ndata: ${data}\n\n`);
       this.viewers.set(response, told);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 const { resolve } = createRequire(import.meta.url);
 const served = /\.(html|css|js|svg|woff2)$/;
 /** The HTML pages, as a map from URL path to file. */
-export const PAGES: Readonly<Record<string, string>> = {
+export const HTML_FILES_BY_URL_PATH: Readonly<Record<string, string>> = {
   '/': '/dashboard/index.html',
   '/docs': '/dashboard/docs.html',
 };
@@ -25,7 +25,7 @@ const FOLDERS = {
  * and the text of the page's JavaScript import map. The server answers requests only from memory,
  * so a crafted request path cannot reach the file system.
  */
-export function readPageFiles() {
+export function readDashboardStaticFiles() {
   const files = new Map<string, Buffer>();
   for (const [address, where] of Object.entries(FOLDERS)) {
     const folder = join(import.meta.dirname, where);

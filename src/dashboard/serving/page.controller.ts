@@ -4,8 +4,8 @@ import { Controller, Get, Inject, Req, Res } from '@nestjs/common';
 import { OpenIdProvider } from '../../auth/oidc/open-id-provider.js';
 import type { SignInOptions } from '../../auth/browser/sign-in.js';
 import type { Request, Response } from 'express';
-import { pathNotFound } from '../../http/http-answer.js';
-import { PAGES, readPageFiles } from './page-files.js';
+import { routeNotFoundError } from '../../http/http-answer.js';
+import { HTML_FILES_BY_URL_PATH, readDashboardStaticFiles } from './page-files.js';
 
 const headersFor = (importMap: string, provider: string | null) => ({
   /**
@@ -31,7 +31,7 @@ const headersFor = (importMap: string, provider: string | null) => ({
 /** Serves the dashboard at `/`, the API documentation at `/docs`, and their static files. */
 @Controller()
 export class PageController {
-  private readonly page = readPageFiles();
+  private readonly page = readDashboardStaticFiles();
 
   constructor(@Inject(OpenIdProvider) private readonly provider: OpenIdProvider | null) {}
 
@@ -50,9 +50,9 @@ export class PageController {
   @Get(['/', 'docs', 'dashboard/*path', 'auth/browser/*path', 'libs/:lib/src/*path'])
   file(@Req() request: Request, @Res() response: Response): void {
     const { files, importMap } = this.page;
-    const name = PAGES[request.path] ?? request.path;
+    const name = HTML_FILES_BY_URL_PATH[request.path] ?? request.path;
     const body = files.get(name);
-    if (body === undefined) throw pathNotFound(request);
+    if (body === undefined) throw routeNotFoundError(request);
     const { signIn } = this.signIn();
     const headers = headersFor(importMap, signIn && new URL(signIn.token).origin);
     response.set(headers).type(extname(name)).send(body); // Express adds an ETag.

@@ -2,7 +2,7 @@ import type {
   CommandSummary,
   NodeReport,
   ProjectionSummary,
-  ReplicaRow,
+  ReplicaStatusTuple,
 } from '../node/node-report.js';
 
 const figures: NodeReport['facts'] = {
@@ -30,10 +30,10 @@ const figures: NodeReport['facts'] = {
 
 /** Creates a sample replica status. By default it is in partition 1 and has applied index 10. */
 export function sampleReplica(
-  role: ReplicaRow[1],
+  role: ReplicaStatusTuple[1],
   { partition = 1, term = 2, applied = 10, state = 'running', digest = 'd' } = {},
-): ReplicaRow {
-  return [partition, role, term, 10, applied, state as ReplicaRow[5], digest, 0, null];
+): ReplicaStatusTuple {
+  return [partition, role, term, 10, applied, state as ReplicaStatusTuple[5], digest, 0, null];
 }
 
 export function sampleProjection(

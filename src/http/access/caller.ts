@@ -16,7 +16,7 @@ const ALL: CallerPermissions = { mayOperate: true, writesIn: null };
 const callers = new WeakMap<Request, Caller>();
 
 /** Records the caller of a request. `name` is null if the node requires no authentication. */
-export const rememberCaller = (request: Request, name: string | null, permitted = ALL): void => {
+export const setRequestCaller = (request: Request, name: string | null, permitted = ALL): void => {
   callers.set(request, { name, permitted });
 };
 

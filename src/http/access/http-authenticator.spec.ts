@@ -7,7 +7,12 @@ import express from 'express';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { createToken } from '../../auth/tokens/create-token.js';
 import { FailedAttemptCounter } from '../../limits/failed-attempts.js';
-import { hashToken, newToken, parseTokensFile, type Role } from '../../auth/tokens/tokens-file.js';
+import {
+  hashToken,
+  generateApiToken,
+  parseTokensFile,
+  type AccessRole,
+} from '../../auth/tokens/tokens-file.js';
 import { TokenStore } from '../../auth/tokens/token-store.js';
 import { callerName } from './caller.js';
 import { summarizePermissions } from './route-access.js';
@@ -20,13 +25,13 @@ import {
 const folder = mkdtempSync(join(tmpdir(), 'metad-tokens-'));
 const tokensFile = join(folder, 'tokens.json');
 const tokens = {
-  reader: newToken(),
-  prodReader: newToken(),
-  writer: newToken(),
-  operator: newToken(),
-  expired: newToken(),
+  reader: generateApiToken(),
+  prodReader: generateApiToken(),
+  writer: generateApiToken(),
+  operator: generateApiToken(),
+  expired: generateApiToken(),
 };
-const entry = (name: keyof typeof tokens, role: Role, more: object = {}) => ({
+const entry = (name: keyof typeof tokens, role: AccessRole, more: object = {}) => ({
   name,
   role,
   sha256: hashToken(tokens[name]).toString('hex'),
@@ -166,7 +171,7 @@ describe('access with tokens', () => {
 
   it.each([
     ['none', {}],
-    ['one that is not known', { authorization: `Bearer ${newToken()}` }],
+    ['one that is not known', { authorization: `Bearer ${generateApiToken()}` }],
     ['one that has expired', withToken('expired')],
     ['the hash of one', { authorization: `Bearer ${hashToken(tokens.operator).toString('hex')}` }],
     ['another scheme', { authorization: `Basic ${tokens.operator}` }],
@@ -180,7 +185,7 @@ describe('access with tokens', () => {
   });
 
   it('rate-limits repeated failures without locking out valid tokens', async () => {
-    const wrong = { authorization: `Bearer ${newToken()}` };
+    const wrong = { authorization: `Bearer ${generateApiToken()}` };
     const answers = [];
     for (let tries = 0; tries < 30; tries += 1) {
       answers.push((await call(throttled, GET, '/metrics', wrong)).status);

@@ -11,7 +11,7 @@ import type { TokenStore } from '../../auth/tokens/token-store.js';
 import type { NextFunction, Request, Response } from 'express';
 import { sendJsonError } from '../http-answer.js';
 import { setSecurityHeaders } from '../security-headers.js';
-import { callerName, rememberCaller } from './caller.js';
+import { callerName, setRequestCaller } from './caller.js';
 import {
   requiredPermissionOf,
   hasPermission,
@@ -73,7 +73,8 @@ const notKnown = 'the token is not known, or has expired';
  * and origin, authenticates the caller and checks the caller's rights.
  *
  * Invariants:
- * - Access is denied by default: a route that is not known to be harmless needs the operator role.
+ * - Access is denied by default. An unknown route needs the operator role, except that an unknown
+ *   GET under `/api/v1` needs read access to all namespaces.
  * - An open stream is closed within a second after its token loses the required rights.
  */
 export class HttpAuthenticator {
@@ -153,7 +154,7 @@ export class HttpAuthenticator {
   private async mustBeAllowed(request: Request): Promise<GrantedAccess | null> {
     const { holders } = this;
     if (holders === null) {
-      rememberCaller(request, certificateName(request));
+      setRequestCaller(request, certificateName(request));
       return null;
     }
     const need = requiredPermissionOf(request.method, request.path, this.options.onlyReads);
@@ -167,7 +168,7 @@ export class HttpAuthenticator {
     });
     const { kind, name } = holder;
     const rights = holder.rights();
-    rememberCaller(request, formatIdentity(kind, name), summarizePermissions(rights));
+    setRequestCaller(request, formatIdentity(kind, name), summarizePermissions(rights));
     if (hasPermission(rights, need)) return { request, holder, need };
     const reason = `${describeRoles(rights)} may not ${describeNeed(need)}`;
     this.report(request, formatIdentity(kind, name), 'FORBIDDEN', reason);

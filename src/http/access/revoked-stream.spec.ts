@@ -6,13 +6,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import express from 'express';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { hashToken, newToken } from '../../auth/tokens/tokens-file.js';
+import { hashToken, generateApiToken } from '../../auth/tokens/tokens-file.js';
 import { TokenStore } from '../../auth/tokens/token-store.js';
 import { HttpAuthenticator } from './http-authenticator.js';
 
 // A token is checked when an event stream opens, but may be revoked while the stream is open.
 
-const token = newToken();
+const token = generateApiToken();
 let folder: string;
 let now: number;
 let book: TokenStore;

@@ -48,7 +48,7 @@ export const queryReplySchema = (own: Readonly<Record<string, object>>) => ({
 });
 
 /** The schemas shared by all commands and queries, by name. */
-export const SHARED_SCHEMAS = {
+export const SHARED_OPENAPI_SCHEMAS = {
   CommandEvent: {
     type: 'object',
     required: ['type', 'data'],

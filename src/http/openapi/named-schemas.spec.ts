@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { z } from 'zod';
-import { NamedSchemas } from './named-schemas.js';
+import { OpenApiSchemaRegistry } from './named-schemas.js';
 
 describe('the OpenAPI schema of a command with a custom rule', () => {
-  const written = (schema: z.ZodType) => new NamedSchemas({}).of(schema);
+  const written = (schema: z.ZodType) => new OpenApiSchemaRegistry({}).of(schema);
 
   it('merges a union of objects into one object', () => {
     const one = z.strictObject({ by: z.literal('id'), id: z.int().max(9), note: z.string() });

@@ -13,7 +13,7 @@ export const schemaReference = (schema: string): JsonSchema => ({
  * Collects schemas in the OpenAPI 3.0 dialect. Code generators name types after schemas, so every
  * schema with a title becomes a named component.
  */
-export class NamedSchemas {
+export class OpenApiSchemaRegistry {
   readonly all: Record<string, JsonSchema>;
 
   constructor(first: Schemas) {

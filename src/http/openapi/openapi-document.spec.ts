@@ -7,7 +7,7 @@ import {
 } from '../../dashboard/page/docs/openapi/interface.js';
 import { queryCatalogOf } from '@metad/kinds/queries';
 import { KnownKinds } from '../../consensus/known-kinds.js';
-import { applyTestKind, GPU_POOL } from '../../consensus/kinds/testing/applied.js';
+import { applyTestKind, GPU_POOL_TEST_KIND } from '../../consensus/kinds/testing/applied.js';
 import { openApiDocument } from './openapi-document.js';
 
 interface Document {
@@ -16,7 +16,7 @@ interface Document {
 }
 
 const known = new KnownKinds();
-applyTestKind(known, GPU_POOL);
+applyTestKind(known, GPU_POOL_TEST_KIND);
 const document = openApiDocument(known.now, '0') as unknown as Document;
 const schemas = document.components['schemas'] ?? {};
 const text = JSON.stringify(document);

@@ -1,10 +1,20 @@
-import { dataSchema, toPascalCase, queryNames, recordSchema, type JsonSchema } from '@metad/kinds';
+import {
+  commandDataJsonSchema,
+  toPascalCase,
+  queryNames,
+  recordSchema,
+  type JsonSchema,
+} from '@metad/kinds';
 import { queryCatalogOf, queriesOf, type QueryDefinition } from '@metad/kinds/queries';
-import { BATCH, type ActiveKinds, type KindDefinition } from '@metad/kinds/rules';
-import { commandReplySchema, queryReplySchema, SHARED_SCHEMAS } from './envelope-schemas.js';
+import { BATCH_COMMAND_NAME, type ActiveKinds, type KindDefinition } from '@metad/kinds/rules';
+import {
+  commandReplySchema,
+  queryReplySchema,
+  SHARED_OPENAPI_SCHEMAS,
+} from './envelope-schemas.js';
 import { ERROR_RESPONSES, createPathItem, WATCH_AND_ADMIN_PATHS } from './operations.js';
-import { NamedSchemas } from './named-schemas.js';
-import { commandEnvelope, queryEnvelope } from '@metad/contract/requests';
+import { OpenApiSchemaRegistry } from './named-schemas.js';
+import { commandEnvelopeSchema, queryOptionsSchema } from '@metad/contract/requests';
 
 type Schemas = Readonly<Record<string, JsonSchema>>;
 
@@ -37,16 +47,16 @@ export function openApiDocument(kinds: ActiveKinds, release: string): JsonSchema
 /** Builds the OpenAPI paths and named schemas for all commands and queries. */
 class DescribedKinds {
   readonly paths: Record<string, JsonSchema> = {};
-  readonly schemas = new NamedSchemas(SHARED_SCHEMAS);
+  readonly schemas = new OpenApiSchemaRegistry(SHARED_OPENAPI_SCHEMAS);
   private readonly command = this.schemas.of(
-    commandEnvelope.omit({ namespace: true, command: true }),
+    commandEnvelopeSchema.omit({ namespace: true, command: true }),
   );
-  private readonly query = this.schemas.of(queryEnvelope);
+  private readonly query = this.schemas.of(queryOptionsSchema);
 
   constructor(kinds: ActiveKinds) {
     for (const kind of kinds.registry.kinds) this.addKind(kind);
     const reply = this.schemas.add('BatchReply', commandReplySchema(ANYTHING));
-    this.addCommand(BATCH, ALL_KINDS, SHARED_SCHEMAS.BatchData, { reply });
+    this.addCommand(BATCH_COMMAND_NAME, ALL_KINDS, SHARED_OPENAPI_SCHEMAS.BatchData, { reply });
     const queries = queryCatalogOf(kinds);
     for (const name of queries.names()) {
       if (this.paths[queryPath(name)] !== undefined) continue;
@@ -66,7 +76,7 @@ class DescribedKinds {
       const data =
         verb === 'rule'
           ? schemas.of(command.schema)
-          : schemas.portable(dataSchema(declaration, verb));
+          : schemas.portable(commandDataJsonSchema(declaration, verb));
       this.addCommand(command.name, kind.kind, data, { reply, expect });
     }
     const { get, list } = queryNames(declaration);

@@ -3,7 +3,7 @@ import { CommittedEvent, type StoredRecord } from '@metad/eventsourcing';
 import { canonicalJson } from '@metad/foundation';
 import {
   Projection,
-  READ_ONLY_VIEW_JOIN,
+  SQL_JOIN_TO_MAKE_VIEW_READ_ONLY,
   type ColumnType,
   type ProjectionHandler,
   type Row,
@@ -11,7 +11,7 @@ import {
   type TableShape,
 } from '@metad/projection';
 import { LEASE_COLUMN, OWNER_COLUMNS } from '@metad/kinds';
-import { HISTORY_START_EVENT, withMetadataCell } from '@metad/kinds/queries';
+import { HISTORY_START_EVENT, withMetadataValueGetter } from '@metad/kinds/queries';
 import { isJsonEqual } from './equal-data.js';
 
 /**
@@ -54,7 +54,7 @@ const changeView = (table: string, schema: string): readonly string[] => [
       format('m1.%s.%s.%s',
         (SELECT min(incarnation) FROM checkpoint WHERE projection = 'history'),
         partition, valid_from_index) AS position
-    FROM ${table}, ${READ_ONLY_VIEW_JOIN}`,
+    FROM ${table}, ${SQL_JOIN_TO_MAKE_VIEW_READ_ONLY}`,
   ...Object.entries(CHANGE_ABOUT).map(
     ([column, about]) => `COMMENT ON COLUMN change.${column} IS '${about}'`,
   ),
@@ -79,7 +79,7 @@ const CHANGE_ABOUT = {
 const optional = true;
 
 /** The columns for a record's owner and expiry times. */
-const OWNERSHIP_COLUMNS = [...OWNER_COLUMNS, LEASE_COLUMN].map(withMetadataCell);
+const OWNERSHIP_COLUMNS = [...OWNER_COLUMNS, LEASE_COLUMN].map(withMetadataValueGetter);
 const asNumber = (type: ColumnType): ColumnType => (type === 'timestamp' ? 'bigint' : type);
 
 const HISTORY_TABLE: TableShape = {

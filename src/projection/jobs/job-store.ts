@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
-import { backOffDelay, databaseTime, JobEntity, repositoryOf } from '@metad/projection';
+import { backOffDelay, currentDatabaseTimeSql, JobEntity, repositoryOf } from '@metad/projection';
 import type { JobKind, JobOptions, JobState, SqlDatabase, SqlSession } from '@metad/projection';
 import { In } from 'typeorm/find-options/operator/In.js';
 import { Not } from 'typeorm/find-options/operator/Not.js';
@@ -29,7 +29,7 @@ export interface JobStorePorts {
  * Returns true if a job is running or paused. Such a job is resumed when the node that runs it
  * restarts.
  */
-export const isUnfinished = (job: Job): boolean => UNFINISHED.includes(job.state);
+export const isJobUnfinished = (job: Job): boolean => UNFINISHED.includes(job.state);
 
 export function newJob(
   node: string,
@@ -66,7 +66,7 @@ export async function insertJob(session: SqlSession, job: Job): Promise<Job> {
 /** Saves the job's state and progress, unless the stored job has already reached a final state. */
 export async function saveJob(session: SqlSession, job: Job): Promise<Job> {
   const { jobId, state, node, report } = job;
-  const finishedAt = FINAL.includes(state) ? databaseTime : null;
+  const finishedAt = FINAL.includes(state) ? currentDatabaseTimeSql : null;
   const changes = { ...progressOf(job), state, node, report, finishedAt };
   const jobs = await repositoryOf(session, JobEntity);
   await jobs.update({ jobId, state: Not(In(FINAL)) }, changes);
@@ -98,7 +98,7 @@ export async function saveJobOutcome(
  * state that is being saved concurrently. Returns false if the stored job is no longer running or
  * paused.
  */
-export async function saveProgress(session: SqlSession, job: Job): Promise<boolean> {
+export async function saveJobProgress(session: SqlSession, job: Job): Promise<boolean> {
   const jobs = await repositoryOf(session, JobEntity);
   const result = await jobs.update({ jobId: job.jobId, state: In(UNFINISHED) }, progressOf(job));
   return result.affected === 1;
@@ -110,7 +110,7 @@ const progressOf = ({ done, total, rate, remainingMs, reason }: Job) => ({
   rate,
   remainingMs: remainingMs === null ? null : Math.round(remainingMs),
   reason,
-  updatedAt: databaseTime,
+  updatedAt: currentDatabaseTimeSql,
 });
 
 /** Returns the most recent jobs, newest first. */
@@ -139,7 +139,11 @@ export async function acquireBuildLock(
   };
   await jobs.update(
     { ...others, updatedAt: Raw((time) => `${time} < clock_timestamp() - ${ABANDONED_AFTER}`) },
-    { state: 'failed', reason: 'the node that ran this job stopped responding', finishedAt: databaseTime },
+    {
+      state: 'failed',
+      reason: 'the node that ran this job stopped responding',
+      finishedAt: currentDatabaseTimeSql,
+    },
   );
   const other = await jobs.findOneBy(others);
   if (!other) return;
@@ -151,7 +155,7 @@ export async function acquireBuildLock(
  * Returns the table version numbers of a projection that must not be dropped, because an unfinished
  * job uses them or they are waiting to be activated.
  */
-export async function versionsWithOpenJobs(
+export async function projectionVersionsWithOpenJobs(
   session: SqlSession,
   projection: string,
 ): Promise<ReadonlySet<number>> {
@@ -164,7 +168,7 @@ export async function versionsWithOpenJobs(
  * Returns the ID of the most recent rebuild job that created the given table version. There can be
  * several such jobs, because the numbers of dropped versions are reused.
  */
-export async function latestRebuildId(
+export async function latestRebuildJobId(
   session: SqlSession,
   projection: string,
   version: number,

@@ -4,7 +4,7 @@ import {
   listProjectionVersions,
   DatabaseWentBack,
   describeFailure,
-  createVersion,
+  createProjectionVersion,
   JobThrottle,
   type ProjectionDefinition,
   ProjectionVersion,
@@ -19,18 +19,18 @@ import { JobRun } from './job-run.js';
 import {
   acquireBuildLock,
   insertJob,
-  isUnfinished,
+  isJobUnfinished,
   loadJobs,
   newJob,
   saveJob,
   saveJobOutcome,
-  saveProgress,
+  saveJobProgress,
   type Job,
   type JobOptions,
 } from './job-store.js';
 import type { JobsPorts } from './jobs-ports.js';
-import { RollingRebuild, createWaitingStep } from './rolling-rebuild.js';
-import { verifyLiveVersion } from './verify-live-version.js';
+import { RollingRebuild, createPendingNodeRebuild } from './rolling-rebuild.js';
+import { verifyLiveProjectionTables } from './verify-live-version.js';
 
 type JobOutcome = Pick<Job, 'state' | 'reason' | 'report'>;
 
@@ -63,7 +63,7 @@ export class ProjectionJobs {
     const known = new Set(this.ports.definitions().map(({ name }) => name));
     const versions = await listProjectionVersions(this.ports.database);
     for (const job of await loadJobs(this.ports.database, historyMax)) {
-      if (!isUnfinished(job) || job.node !== this.ports.node) continue;
+      if (!isJobUnfinished(job) || job.node !== this.ports.node) continue;
       if (!known.has(job.projection)) {
         const reason = "the job's projection did not exist when the node restarted";
         await saveJob(this.ports.database, { ...job, state: 'failed', reason });
@@ -114,7 +114,7 @@ export class ProjectionJobs {
   async elsewhere(jobId: string): Promise<{ ask(verb: string): Promise<object> } | null> {
     const { node, peers } = this.ports;
     const job = (await this.list()).find((found) => found.jobId === jobId);
-    if (!job || !peers || job.node === node || !isUnfinished(job)) return null;
+    if (!job || !peers || job.node === node || !isJobUnfinished(job)) return null;
     return { ask: (verb) => peers.ask(job.node, 'job', verb, { jobId }) };
   }
 
@@ -141,7 +141,7 @@ export class ProjectionJobs {
       const isAlike = this.find(projection)?.matchesDeclaration === true;
       const options = { ...wanted, compareWithLive: wanted.compareWithLive && isAlike };
       return this.withBuildLock(projection, async (session) => {
-        const version = await createVersion(session, definition, options.source);
+        const version = await createProjectionVersion(session, definition, options.source);
         const made = newJob(this.ports.node, 'rebuild', projection, version, options);
         return insertJob(session, made);
       });
@@ -164,7 +164,7 @@ export class ProjectionJobs {
         rule: 'one-job-per-projection',
       });
     }
-    const report = { nodes: [node, ...others].sort().map(createWaitingStep) };
+    const report = { nodes: [node, ...others].sort().map(createPendingNodeRebuild) };
     const job: Job = { ...newJob(node, 'roll-out', projection, null, options), report };
     this.rollOut(await insertJob(this.ports.database, job));
     return job;
@@ -256,7 +256,7 @@ export class ProjectionJobs {
       return run.job;
     }
     const job = await this.show(jobId);
-    if (isUnfinished(job)) this.mustRun(jobId);
+    if (isJobUnfinished(job)) this.mustRun(jobId);
     if (job.state === 'failed' && job.kind === 'rebuild') await this.versions.dropFailed(job);
     if (job.state !== 'ready') return job;
     await this.versions.drop(job);
@@ -407,7 +407,9 @@ export class ProjectionJobs {
   private async check({ job, pace }: JobRun): Promise<JobOutcome> {
     const live = (): ProjectionVersion => this.live(job.projection);
     const run = new RebuildRun(this.ports, live(), pace, job.options);
-    const verification = await run.withRetry(() => verifyLiveVersion(this.ports, live, pace));
+    const verification = await run.withRetry(() =>
+      verifyLiveProjectionTables(this.ports, live, pace),
+    );
     const lacks = verification.missingIndexes.length > 0 ? 'indexes are missing' : null;
     const reason = verification.equal ? lacks : 'rows differ';
     return { state: 'done', reason, report: { verification } };
@@ -425,7 +427,7 @@ export class ProjectionJobs {
   private async saveAll(): Promise<void> {
     for (const run of this.runs.values()) {
       run.measure();
-      const isAtWork = await saveProgress(this.ports.database, run.job).catch(() => true);
+      const isAtWork = await saveJobProgress(this.ports.database, run.job).catch(() => true);
       if (!isAtWork) run.pace.end(new RunSuspended('the job was ended by another node or process'));
     }
   }

@@ -3,7 +3,7 @@ import { delay } from '@metad/foundation';
 import { describeFailure } from '@metad/projection';
 import type { PeerNodes } from '../projection-ports.js';
 import {
-  isUnfinished,
+  isJobUnfinished,
   saveJobOutcome,
   saveJob,
   type Job,
@@ -22,7 +22,7 @@ export interface NodeRebuildProgress {
   state: string;
 }
 
-export const createWaitingStep = (node: string): NodeRebuildProgress => ({
+export const createPendingNodeRebuild = (node: string): NodeRebuildProgress => ({
   node,
   jobId: null,
   state: 'waiting',
@@ -160,7 +160,7 @@ export class RollingRebuild {
 }
 
 const isPendingState = (state: string): boolean =>
-  isUnfinished({ state } as Job) || state === 'waiting';
+  isJobUnfinished({ state } as Job) || state === 'waiting';
 
 /** True if the node rejected the request with an error that a retry would repeat. */
 const isPermanentError = (error: unknown): boolean =>

@@ -5,7 +5,7 @@ import {
   type JobThrottle,
   type ProjectionVersion,
   type RecordsAtIndex,
-  verifyVersion,
+  verifyProjectionVersion,
   type VerificationReport,
 } from '@metad/projection';
 import { isMissingSchemaObjectError } from '../schema/read-model-schema.js';
@@ -21,7 +21,7 @@ const longest = 6;
  * projection is stopped, its tables are verified at their current checkpoint. Throws
  * `DatabaseWentBack` if the database has lost rows that were written.
  */
-export async function verifyLiveVersion(
+export async function verifyLiveProjectionTables(
   ports: Pick<JobsPorts, 'database' | 'source' | 'clock' | 'partitions' | 'processor' | 'present'>,
   live: () => ProjectionVersion,
   pace: JobThrottle,
@@ -61,14 +61,14 @@ export async function verifyLiveVersion(
   };
   let report: VerificationReport;
   try {
-    report = await verifyVersion({ database, source: known, clock, turn }, version);
+    report = await verifyProjectionVersion({ database, source: known, clock, turn }, version);
   } catch (error) {
     if (!isMissingSchemaObjectError(error)) throw error;
     // Another node may have replaced and dropped these tables. Wait for this node to open the new
     // tables, and then verify those.
     await backOffDelay(clock, longest);
     if (live() === version) throw error;
-    return verifyLiveVersion(ports, live, pace);
+    return verifyLiveProjectionTables(ports, live, pace);
   }
   for (const [partition, head] of isMoving() ? heads : []) {
     const held = report.partitions.find((found) => found.partition === partition)?.index ?? 0;

@@ -1,12 +1,12 @@
 import {
   listProjectionVersions,
-  dropVersion,
+  dropProjectionVersion,
   repositoryOf,
   type SqlDatabase,
   type SqlSession,
   VersionEntity,
 } from '@metad/projection';
-import { latestRebuildId, versionsWithOpenJobs, type Job } from './job-store.js';
+import { latestRebuildJobId, projectionVersionsWithOpenJobs, type Job } from './job-store.js';
 
 type JobVersion = Pick<Job, 'kind' | 'projection' | 'version'>;
 
@@ -25,7 +25,7 @@ export class ProjectionVersionCleaner {
    */
   async drop({ kind, projection, version }: JobVersion): Promise<void> {
     if (version === null || kind !== 'rebuild') return;
-    await this.durably((session) => dropVersion(session, projection, version));
+    await this.durably((session) => dropProjectionVersion(session, projection, version));
   }
 
   /**
@@ -49,8 +49,8 @@ export class ProjectionVersionCleaner {
   dropFailed({ jobId, projection, version }: Job): Promise<void> {
     return this.durably(async (session) => {
       if (version === null || !(await isBuilding(session, projection, version))) return;
-      const builder = await latestRebuildId(session, projection, version);
-      if (builder === jobId) await dropVersion(session, projection, version);
+      const builder = await latestRebuildJobId(session, projection, version);
+      if (builder === jobId) await dropProjectionVersion(session, projection, version);
     });
   }
 
@@ -62,7 +62,7 @@ export class ProjectionVersionCleaner {
     // Read the table versions first and the jobs second. In the opposite order, a rebuild that
     // another node starts in between would appear to have no job, and its tables would be dropped.
     const versions = await listProjectionVersions(this.ports.database);
-    const open = await versionsWithOpenJobs(this.ports.database, of);
+    const open = await projectionVersionsWithOpenJobs(this.ports.database, of);
     for (const { projection, version, state } of versions) {
       if (projection !== of || state !== 'building') continue;
       if (!open.has(version)) await this.tryDrop({ kind: 'rebuild', projection, version });

@@ -31,7 +31,7 @@ const KNOWN_MIGRATIONS: string[] = MIGRATIONS.map((migration) => new migration()
  * Returns the newer release of metad that the database schema requires, or null if the running
  * release can use the schema.
  */
-export async function requiredRelease(
+export async function newerReleaseRequiredBySchema(
   requirements: Repository<SchemaRequirementEntity>,
 ): Promise<string | null> {
   // The name of a migration ends with its timestamp.
@@ -119,6 +119,8 @@ async function rejectNewerSchema(runner: QueryRunner, schema: string): Promise<v
   const text = `SELECT FROM pg_tables WHERE schemaname = $1 AND tablename = 'schema_needs'`;
   const exists = (await runner.query(text, [schema])) as unknown[];
   if (exists.length === 0) return;
-  const release = await requiredRelease(runner.manager.getRepository(SchemaRequirementEntity));
+  const release = await newerReleaseRequiredBySchema(
+    runner.manager.getRepository(SchemaRequirementEntity),
+  );
   if (release !== null) throw new SchemaTooNew(schema, release);
 }

@@ -1,17 +1,22 @@
 import { PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
-import { databaseTime, PgDatabase, repositoryOf, type SqlDatabase } from '@metad/projection';
+import {
+  currentDatabaseTimeSql,
+  PgDatabase,
+  repositoryOf,
+  type SqlDatabase,
+} from '@metad/projection';
 import { In } from 'typeorm/find-options/operator/In.js';
 import { Not } from 'typeorm/find-options/operator/Not.js';
 import { Raw } from 'typeorm/find-options/operator/Raw.js';
 import type { ProjectionSettings } from '../projection-ports.js';
 import { ProjectionPauseEntity } from './projection-pause.entity.js';
-import { requiredRelease } from './read-model-schema.js';
+import { newerReleaseRequiredBySchema } from './read-model-schema.js';
 import { SchemaNodeEntity } from './schema-node.entity.js';
 import { SchemaOwnerEntity } from './schema-owner.entity.js';
 import { SchemaRequirementEntity } from './schema-requirement.entity.js';
 
 /** Identifies a cluster's log. Positions and rows are valid only for the log they came from. */
-export interface LogIdentity {
+export interface ClusterLogIdentity {
   readonly clusterId: string;
   readonly incarnation: string;
   /**
@@ -87,7 +92,7 @@ export class SchemaMembership {
 
   private constructor(
     private readonly database: SqlDatabase,
-    private readonly history: LogIdentity,
+    private readonly history: ClusterLogIdentity,
     private readonly ports: RegisterPorts,
   ) {
     const onTrouble = (error: unknown): void =>
@@ -99,7 +104,7 @@ export class SchemaMembership {
   static async join(
     database: SqlDatabase,
     schema: string,
-    history: LogIdentity,
+    history: ClusterLogIdentity,
     ports: RegisterPorts,
   ): Promise<SchemaMembership> {
     const owner = await claimSchema(database, history);
@@ -177,7 +182,9 @@ export class SchemaMembership {
    */
   private async refresh(): Promise<void> {
     const { database, ports, pauseChanges } = this;
-    const release = await requiredRelease(await repositoryOf(database, SchemaRequirementEntity));
+    const release = await newerReleaseRequiredBySchema(
+      await repositoryOf(database, SchemaRequirementEntity),
+    );
     if (release !== null) return ports.onLost(`the schema now needs metad ${release} or newer`);
 
     const owners = await repositoryOf(database, SchemaOwnerEntity);
@@ -189,7 +196,12 @@ export class SchemaMembership {
 
     const nodes = await repositoryOf(database, SchemaNodeEntity);
     await nodes.upsert(
-      { node: ports.node, fits: this.fits, projections: [...ports.brings], seenAt: databaseTime },
+      {
+        node: ports.node,
+        fits: this.fits,
+        projections: [...ports.brings],
+        seenAt: currentDatabaseTimeSql,
+      },
       ['node'],
     );
     const others = await nodes.findBy({
@@ -208,7 +220,7 @@ export class SchemaMembership {
 /** Makes this cluster the owner of the schema, even if another cluster owns it. */
 export async function adoptSchema(
   settings: ProjectionSettings,
-  history: LogIdentity,
+  history: ClusterLogIdentity,
 ): Promise<void> {
   const database = new PgDatabase({
     ...settings,
@@ -228,12 +240,12 @@ export async function adoptSchema(
  */
 function claimSchema(
   database: SqlDatabase,
-  { clusterId: cluster, incarnation, former = [] }: LogIdentity,
+  { clusterId: cluster, incarnation, former = [] }: ClusterLogIdentity,
   force = false,
 ): Promise<string> {
   return database.transaction(async (session) => {
     const owners = await repositoryOf(session, SchemaOwnerEntity);
-    const owner = { cluster, incarnation, since: databaseTime };
+    const owner = { cluster, incarnation, since: currentDatabaseTimeSql };
     await owners.createQueryBuilder().insert().values(owner).orIgnore().execute();
     await owners.update(force ? { single: true } : { incarnation: In(former) }, owner);
     return (await owners.findOneByOrFail({ single: true })).incarnation;

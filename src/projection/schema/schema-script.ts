@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
 import {
-  openLiveVersions,
+  openLiveProjectionVersions,
   quoteIdentifier,
   type ProjectionDefinition,
   type SqlDatabase,
@@ -44,7 +44,7 @@ export function parseSchemaFlags(
  * and functions in advance. The script contains the statements that a node would run on an empty
  * schema, so a node that starts afterwards has nothing to create.
  */
-export async function schemaScript(
+export async function generateSchemaSetupScript(
   definitions: readonly ProjectionDefinition[],
   { schema, role }: SchemaScriptOptions,
 ): Promise<string> {
@@ -53,7 +53,7 @@ export async function schemaScript(
   for (const migration of MIGRATIONS) {
     await new migration().up(runner as unknown as QueryRunner);
   }
-  await openLiveVersions(empty, definitions, true);
+  await openLiveProjectionVersions(empty, definitions, true);
   const name = quoteIdentifier(schema);
   const statements = [
     'BEGIN',

@@ -1,6 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
-import { leaderSearchMsMax } from '../../command/leader-search.js';
+import { leaderSearchTimeoutMs } from '../../command/leader-search.js';
 import { CLOCK } from '../../common/tokens.js';
 import { Consensus } from '../../consensus/consensus.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
@@ -54,7 +54,7 @@ export class LocalReadBarrier {
    * but no longer than a command would. Throws NO_LEADER.
    */
   readIndex(partition: PartitionId, timeoutMs: number): Promise<LogIndex> {
-    return this.consensus.readIndex(partition, Math.min(timeoutMs, leaderSearchMsMax));
+    return this.consensus.readIndex(partition, Math.min(timeoutMs, leaderSearchTimeoutMs));
   }
 
   /** Resolves when this node has applied `index`. Throws POSITION_NOT_REACHED. */

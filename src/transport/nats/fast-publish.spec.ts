@@ -3,7 +3,7 @@ import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { connect, headers, type NatsConnection } from '@nats-io/transport-node';
 import fc from 'fast-check';
-import { installFastPublish, createSingleHeader } from './fast-publish.js';
+import { installFastPublish, createSingleNatsHeader } from './fast-publish.js';
 
 const payloadBytesMax = 1_000_000;
 const info = { version: '2.9.10', proto: 1, headers: true, max_payload: payloadBytesMax };
@@ -54,14 +54,14 @@ const step = fc.record({
   endsTurn: fc.boolean(),
 });
 
-const headerByLibrary: typeof createSingleHeader = (name, value) => {
+const headerByLibrary: typeof createSingleNatsHeader = (name, value) => {
   const made = headers();
   made.set(name, value);
   return made;
 };
 
 describe('a connection with the fast publish path', () => {
-  it.each([headerByLibrary, createSingleHeader])(
+  it.each([headerByLibrary, createSingleNatsHeader])(
     'sends the same bytes as the library, with %p',
     async (own) => {
       const sides = [

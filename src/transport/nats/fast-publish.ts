@@ -65,7 +65,7 @@ export function installFastPublish(connection: NatsConnection): NatsConnection {
  * Creates NATS headers with a single entry. The name and value are not validated, so they must not
  * come from user input.
  */
-export const createSingleHeader = (name: string, value: string): MsgHdrs =>
+export const createSingleNatsHeader = (name: string, value: string): MsgHdrs =>
   new HeaderText(`NATS/1.0\r\n${name}: ${value}\r\n\r\n`) as unknown as MsgHdrs;
 
 /** Pre-encoded NATS headers. Implements only the methods of `MsgHdrs` that publishing calls. */

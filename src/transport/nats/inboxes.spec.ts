@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { InboxPolicy, newNodeInbox } from './inboxes.js';
+import { InboxPolicy, createNodeInboxPrefix } from './inboxes.js';
 
 const anywhere = new InboxPolicy(null);
 const elsewhere = new InboxPolicy('acme.inbox');
@@ -38,7 +38,7 @@ describe('an allowed reply subject', () => {
   });
 
   it('may be the inbox of a node only on subjects that nodes use', () => {
-    const inbox = `${newNodeInbox()}.1`;
+    const inbox = `${createNodeInboxPrefix()}.1`;
     for (const inboxes of [anywhere, elsewhere, apart]) {
       for (const namespace of ['prod', '$node', null]) {
         expect(inboxes.isAnswerable(inbox, namespace)).toBe(false);

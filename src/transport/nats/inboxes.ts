@@ -11,7 +11,8 @@ export const NODE_INBOX_PREFIX = '_INBOX.$node';
  * Returns a random NATS inbox prefix on which a node receives replies. The prefix cannot be
  * guessed, so only recipients of the node's requests can reply to it.
  */
-export const newNodeInbox = (): string => `${NODE_INBOX_PREFIX}.${randomBytes(16).toString('hex')}`;
+export const createNodeInboxPrefix = (): string =>
+  `${NODE_INBOX_PREFIX}.${randomBytes(16).toString('hex')}`;
 
 const INBOX = /^_INBOX[A-Za-z0-9_-]{0,64}\.[^\s*>]{1,200}$/;
 /**

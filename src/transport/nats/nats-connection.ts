@@ -9,7 +9,7 @@ import {
   type NodeConnectionOptions,
 } from '@nats-io/transport-node';
 import { requiresTls } from '@metad/foundation';
-import { newNodeInbox } from './inboxes.js';
+import { createNodeInboxPrefix } from './inboxes.js';
 import type { NatsSettings } from '../../config/configuration.js';
 import type { Logger } from '../../common/logger.js';
 import { parseBrokerLogin, splitBrokerUrls, type BrokerLogin } from '../../config/broker-url.js';
@@ -144,7 +144,7 @@ function connectionOptions(
     maxPingOut: 2,
     ignoreClusterUpdates: false,
     noAsyncTraces: true,
-    inboxPrefix: newNodeInbox(),
+    inboxPrefix: createNodeInboxPrefix(),
   };
   // Credentials are read at every connection attempt, so that a reconnect uses renewed ones.
   if (credsFile) options.authenticator = credsAuthenticator(() => readFileSync(credsFile));

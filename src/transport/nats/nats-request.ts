@@ -83,7 +83,7 @@ export class NatsRequest extends IncomingRequest {
 /**
  * Creates the request for a NATS message that holds a single request, and counts it as in flight.
  */
-export function createSingleRequest(endpoint: NatsEndpoint, message: Msg): NatsRequest {
+export function createUnbatchedNatsRequest(endpoint: NatsEndpoint, message: Msg): NatsRequest {
   const arrival = { at: performance.now() };
   endpoint.statistics.inFlight += 1;
   endpoint.unanswered.add(arrival);
@@ -102,7 +102,7 @@ export function createSingleRequest(endpoint: NatsEndpoint, message: Msg): NatsR
 export function handleRequestList(endpoint: NatsEndpoint, message: Msg): void {
   const bodies = splitJsonArray(message.data, LIMITS.listRequestsMax);
   if (bodies === null || bodies.length > LIMITS.listRequestsMax) {
-    return createSingleRequest(endpoint, message).reject(listError(bodies === null));
+    return createUnbatchedNatsRequest(endpoint, message).reject(listError(bodies === null));
   }
   if (bodies.length === 0) return answerProbe(endpoint, message);
 

@@ -15,7 +15,7 @@ import { EndpointStatistics } from './endpoint-statistics.js';
 import { InboxPolicy } from './inboxes.js';
 import {
   handleRequestList,
-  createSingleRequest,
+  createUnbatchedNatsRequest,
   type NatsEndpoint,
   type NatsRequest,
 } from './nats-request.js';
@@ -163,11 +163,11 @@ export class NatsServerStrategy extends HandlerRegistry {
         'NO_LEADER',
         'this node has stopped; send the request to another node',
       );
-      createSingleRequest(endpoint, message).reject(stopped);
+      createUnbatchedNatsRequest(endpoint, message).reject(stopped);
     } else if (endpoint.takesLists && startsWithJsonArray(message.data)) {
       handleRequestList(endpoint, message);
     } else {
-      endpoint.handle(createSingleRequest(endpoint, message));
+      endpoint.handle(createUnbatchedNatsRequest(endpoint, message));
     }
   }
 

@@ -15,7 +15,7 @@ const ID = 1;
  * every filter. A change needs one map lookup per combination of filter fields in use, however many
  * watchers there are.
  */
-export class ChannelIndex {
+export class WatchChannelIndex {
   private readonly byShape: Map<string, Set<WatchChannel>>[] = Array.from(
     { length: 8 },
     () => new Map<string, Set<WatchChannel>>(),

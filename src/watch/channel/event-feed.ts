@@ -5,7 +5,7 @@ import type { NatsConnection } from '@nats-io/transport-node';
 import type { Logger } from '../../common/logger.js';
 import { NATS_CONNECTION, LOGGER, SUBJECTS } from '../../common/tokens.js';
 import { Consensus } from '../../consensus/consensus.js';
-import { createSingleHeader } from '../../transport/nats/fast-publish.js';
+import { createSingleNatsHeader } from '../../transport/nats/fast-publish.js';
 import type { EventSource } from '../../events/event-source.js';
 import { LiveEventSource } from '../../events/live-event-source.js';
 import { WatchMessages } from '../watch-message.js';
@@ -61,7 +61,7 @@ export class EventFeed {
     for (const change of entry.changes) {
       const text = this.messages.liveText(entry, change);
       const subject = this.subjects.event(change.namespace, change.kind, change.key);
-      const headers = createSingleHeader('Metad-Position', text.position);
+      const headers = createSingleNatsHeader('Metad-Position', text.position);
       this.connection.publish(subject, text.plain, { headers });
     }
   }

@@ -35,7 +35,7 @@ export class WatchChannel {
     let encoded: Uint8Array[] | null = null;
     for (const watcher of this.members) {
       if (watcher.takes(partition, index, previous)) {
-        encoded ??= encodeEntryMessages(this.messages, entry, texts, previous);
+        encoded ??= encodeLogEntryWatchMessages(this.messages, entry, texts, previous);
         for (const message of encoded) watcher.send(message);
       } else if (watcher.behind.size > 0 && !watcher.catchingUp) this.onBehind(watcher);
     }
@@ -60,7 +60,7 @@ export class WatchChannel {
  * Encodes a log entry's events as watch messages. Each message's `previous` field holds the
  * position of the preceding event, so that a client can detect gaps.
  */
-export function encodeEntryMessages(
+export function encodeLogEntryWatchMessages(
   messages: WatchMessages,
   { partition, index }: AppliedEntry,
   texts: readonly EncodedChange[],

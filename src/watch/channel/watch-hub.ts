@@ -3,7 +3,7 @@ import type { AppliedEntry } from '@metad/eventsourcing';
 import { logIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
 import { PositionCompacted, type EventSource } from '../../events/event-source.js';
-import { ChannelIndex } from './channel-index.js';
+import { WatchChannelIndex } from './channel-index.js';
 import { WatchChannel } from './watch-channel.js';
 import { partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
 import { LOGGER } from '../../common/tokens.js';
@@ -26,7 +26,7 @@ export class WatchHub {
   private readonly cursors = new Map<PartitionId, number>();
   private readonly pumping = new Set<PartitionId>();
   private readonly channels = new Map<string, WatchChannel>();
-  private readonly index = new ChannelIndex();
+  private readonly index = new WatchChannelIndex();
   private stopListening: (() => void) | null = null;
   private history = 0;
   /** Called when a watcher has fallen behind. The catch-up reader sets this callback. */

@@ -1,7 +1,7 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { logIndex, type PartitionId } from '@metad/foundation';
 import type { EventSource } from '../../events/event-source.js';
-import { encodeEntryMessages } from '../channel/watch-channel.js';
+import { encodeLogEntryWatchMessages } from '../channel/watch-channel.js';
 import { changeMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
 import type { WatchHub } from '../channel/watch-hub.js';
 import type { EncodedChange } from '../encoded-change.js';
@@ -137,7 +137,7 @@ export class WatchCatchUpReader {
   ): CatchUpPosition {
     const passed = this.passing(watcher.filter, entry);
     if (passed.length === 0) return { cursor: entry.index, previous };
-    const encoded = encodeEntryMessages(this.messages, entry, passed, previous);
+    const encoded = encodeLogEntryWatchMessages(this.messages, entry, passed, previous);
     for (const message of encoded) watcher.send(message);
     return { cursor: entry.index, previous: entry.index };
   }

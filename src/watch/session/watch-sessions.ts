@@ -11,9 +11,9 @@ import { WatchHub } from '../channel/watch-hub.js';
 import { LocalRecords } from '../local-records.js';
 import { WatchMessages, type WatchResetReason } from '../watch-message.js';
 import type { WatchedPartitions, WatchedRecords, WatchSink } from '../watch-ports.js';
-import { watchStartIndex, type WatchStart } from '../watch-request.js';
+import { watchStartIndex, type WatchStartPosition } from '../watch-request.js';
 import { WatchConcurrencyLimits } from './watch-concurrency-limits.js';
-import { sendSnapshot } from './watch-snapshot.js';
+import { sendWatchSnapshot } from './watch-snapshot.js';
 import { Watcher } from './watcher.js';
 import { defaultFlowControlLimits } from './watch-window.js';
 
@@ -72,7 +72,7 @@ export class WatchSessions {
    * Opens a watch. Throws OVERLOADED if the namespace or the node has reached its limit of watches,
    * or NO_LEADER if this node does not hold the partitions yet.
    */
-  open(filter: WatchFilter, from: WatchStart, sink: WatchSink): Watcher {
+  open(filter: WatchFilter, from: WatchStartPosition, sink: WatchSink): Watcher {
     const { partitions, shares, clock, limits } = this;
     if (partitionsForFilter(filter, partitions).length === 0) throw starting();
     const watcher = new Watcher(filter, sink, () => clock.monotonic(), limits.window);
@@ -128,7 +128,7 @@ export class WatchSessions {
     for (const watcher of [...this.watchers]) this.reset(watcher, 'NODE_STOPPING');
   }
 
-  private begin(watcher: Watcher, from: WatchStart): void {
+  private begin(watcher: Watcher, from: WatchStartPosition): void {
     const { hub, partitions } = this;
     for (const partition of partitionsForFilter(watcher.filter, partitions)) {
       const index = watchStartIndex(partition, from);
@@ -142,7 +142,7 @@ export class WatchSessions {
   private async beginWithSnapshot(watcher: Watcher): Promise<void> {
     const { hub, partitions, records, messages, shares } = this;
     try {
-      await sendSnapshot(watcher, partitions, records, messages);
+      await sendWatchSnapshot(watcher, partitions, records, messages);
       if (watcher.ended) return;
       hub.join(watcher);
       this.catchUp.begin(watcher);

@@ -10,7 +10,7 @@ const recordsPerSlice = 500;
  * Sends every record that matches the filter, and then the position from which the watch continues.
  * Each partition is captured at one index, and its records stay in memory until they are sent.
  */
-export async function sendSnapshot(
+export async function sendWatchSnapshot(
   watcher: Watcher,
   partitions: WatchedPartitions,
   records: WatchedRecords,

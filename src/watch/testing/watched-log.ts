@@ -2,7 +2,7 @@ import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourc
 import { logIndex, partitionId, type LogIndex, type PartitionId } from '@metad/foundation';
 import { PositionCompacted, type EventSource } from '../../events/event-source.js';
 import { Replayer } from '../../events/replayer.js';
-import type { ReplayPorts } from '../../events/replay-ports.js';
+import type { LogReplayDependencies } from '../../events/replay-ports.js';
 import type { PartitionRecordSnapshot } from '../local-records.js';
 import type { WatchedPartitions, WatchedRecords } from '../watch-ports.js';
 
@@ -158,7 +158,7 @@ export class FakeWatchLog implements EventSource, WatchedPartitions, WatchedReco
     return JSON.stringify({ kind, namespace, id: key, version, data: value });
   }
 
-  private replayPorts(): ReplayPorts {
+  private replayPorts(): LogReplayDependencies {
     const entriesOf = (partition: PartitionId) => this.logs.get(partition) ?? [];
     return {
       log: {

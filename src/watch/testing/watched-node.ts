@@ -1,6 +1,6 @@
 import type { NatsConnection } from '@nats-io/transport-node';
 import { createSubjects } from '@metad/contract';
-import { DEFAULT_QUOTA, type NamespaceQuota } from '@metad/state-machine';
+import { DEFAULT_NAMESPACE_QUOTA, type NamespaceQuota } from '@metad/state-machine';
 import type { Logger } from '../../common/logger.js';
 import { NamespaceLimiters } from '../../limits/namespace-limiters.js';
 import { systemClock } from '@metad/client';
@@ -73,7 +73,7 @@ export class WatchTestNode {
     limits: Partial<WatchSessionLimits> = {},
     quota: Partial<NamespaceQuota> = {},
   ) {
-    const own = { ...DEFAULT_QUOTA, ...quota };
+    const own = { ...DEFAULT_NAMESPACE_QUOTA, ...quota };
     const shares = new WatchConcurrencyLimits(
       new NamespaceLimiters({ of: () => own }, systemClock),
     );

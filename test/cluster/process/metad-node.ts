@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { NODE_FLAGS } from '../../../tools/dev-cluster/launcher/node-process.js';
+import { NODE_PROCESS_V8_FLAGS } from '../../../tools/dev-cluster/launcher/node-process.js';
 import { Child, eventually } from './child.js';
 
 export interface MetadNodeOptions {
@@ -67,7 +67,7 @@ export class MetadNode {
     this.child = Child.start({
       command: this.options.binary ?? process.execPath,
       args: [
-        ...NODE_FLAGS,
+        ...NODE_PROCESS_V8_FLAGS,
         ...(this.options.nodeFlags ?? []),
         this.options.program ?? join(packageRoot(), 'dist/src/main.js'),
       ],

@@ -1,11 +1,11 @@
 import { PowerLoss } from '@metad/raft/testing';
-import type { CrashOutcome, DiskOperation, SimulatedDisk } from '@metad/raft/testing';
+import type { UnsyncedDataCrashPolicy, DiskOperation, SimulatedDisk } from '@metad/raft/testing';
 
 /**
  * The ways a node can crash: only the process dies, or the machine loses power and unsynced writes
  * may be lost.
  */
-export const ENDS: readonly (readonly [what: string, fate: CrashOutcome | null])[] = [
+export const ENDS: readonly (readonly [what: string, fate: UnsyncedDataCrashPolicy | null])[] = [
   ['the process is killed', null],
   ['all unsynced writes are lost', { data: 'lost', names: 'lost' }],
   ['all unsynced writes survive', { data: 'kept', names: 'kept' }],
@@ -28,7 +28,7 @@ export const isPowerLoss = (fault: unknown): boolean =>
 export async function cutDuring(
   disk: SimulatedDisk,
   step: number,
-  fate: CrashOutcome | null,
+  fate: UnsyncedDataCrashPolicy | null,
   live: () => Promise<unknown>,
 ): Promise<DiskOperation | null> {
   disk.cutPowerAfter(step);

@@ -1,4 +1,4 @@
-import type { NatsConnectionPort, NatsMessage, TurnScheduler } from '@metad/raft';
+import type { NatsConnectionPort, NatsMessage, EventLoopScheduler } from '@metad/raft';
 
 type Callback = (error: Error | null, message: NatsMessage) => void;
 interface Subscription {
@@ -12,7 +12,7 @@ export class MemoryBroker {
   onMessage: (message: NatsMessage) => boolean = () => true;
   private readonly subscriptions = new Set<Subscription>();
 
-  constructor(private readonly turns: TurnScheduler) {}
+  constructor(private readonly turns: EventLoopScheduler) {}
 
   connect(): NatsConnectionPort {
     return {

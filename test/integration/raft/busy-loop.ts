@@ -1,5 +1,5 @@
 import type { Clock } from '@metad/foundation';
-import type { TurnScheduler } from '@metad/raft';
+import type { EventLoopScheduler } from '@metad/raft';
 import type { TestTime } from './test-time.js';
 
 /**
@@ -17,7 +17,7 @@ export class BusyLoop {
     after: (delayMs, callback) => this.whenFree(delayMs, callback),
   };
 
-  readonly turns: TurnScheduler = { next: (callback) => void this.whenFree(0, callback) };
+  readonly turns: EventLoopScheduler = { next: (callback) => void this.whenFree(0, callback) };
 
   blockUntil(at: number): void {
     this.blockedUntil = at;

@@ -1,12 +1,12 @@
 import { systemClock } from '@metad/client';
 import type { Clock } from '@metad/foundation';
 import { setImmediateScheduler } from '@metad/raft';
-import type { TurnScheduler } from '@metad/raft';
+import type { EventLoopScheduler } from '@metad/raft';
 
 /** The source of time for a test, either real or virtual. */
 export interface TestTime {
   readonly clock: Clock;
-  readonly turns: TurnScheduler;
+  readonly turns: EventLoopScheduler;
   /** Lets `ms` milliseconds pass. */
   pass(ms: number): Promise<void>;
 }
@@ -44,7 +44,7 @@ export class VirtualTime implements TestTime {
     },
   };
 
-  readonly turns: TurnScheduler = { next: (callback) => void this.add(this.nowMs, callback) };
+  readonly turns: EventLoopScheduler = { next: (callback) => void this.add(this.nowMs, callback) };
 
   async pass(ms: number): Promise<void> {
     const end = this.nowMs + ms;

@@ -1,10 +1,14 @@
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { hashToken, newToken, type Role } from '../../../src/auth/tokens/tokens-file.js';
+import {
+  hashToken,
+  generateApiToken,
+  type AccessRole,
+} from '../../../src/auth/tokens/tokens-file.js';
 
 /** Tokens that the nodes under test accept, by role. */
-export const tokens = { reader: newToken(), operator: newToken() };
+export const tokens = { reader: generateApiToken(), operator: generateApiToken() };
 
 export const asOperator = { authorization: `Bearer ${tokens.operator}` };
 
@@ -12,7 +16,7 @@ export const asOperator = { authorization: `Bearer ${tokens.operator}` };
 export function writeTokensFile(): { readonly folder: string; readonly file: string } {
   const folder = mkdtempSync(join(tmpdir(), 'metad-tokens-'));
   const file = join(folder, 'tokens.json');
-  const entry = (role: Role & keyof typeof tokens) => ({
+  const entry = (role: AccessRole & keyof typeof tokens) => ({
     name: role,
     role,
     sha256: hashToken(tokens[role]).toString('hex'),

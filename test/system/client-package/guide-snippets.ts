@@ -2,8 +2,8 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { parse } from 'yaml';
-import { readKind } from '@metad/kinds/rules';
-import { typescriptOf } from '../../../src/cli/metactl/kinds/typescript.js';
+import { parseKindDeclaration } from '@metad/kinds/rules';
+import { generateTypeScript } from '../../../src/cli/metactl/kinds/typescript.js';
 import { nodeNext } from './nest-projects.js';
 import { repository, run, type PackedClient } from './packed-client.js';
 
@@ -26,7 +26,7 @@ function filesOf(page: string): Record<string, string> {
 function generatedKinds(): string {
   const guide = read('docs/guides/custom-kinds.md');
   const [, yaml = ''] = /gpu-pool\.yaml <<'END'\n(.*?)^END$/ms.exec(guide) ?? [];
-  return typescriptOf([readKind(parse(yaml), [])]);
+  return generateTypeScript([parseKindDeclaration(parse(yaml), [])]);
 }
 
 /** Writes the files into a project and compiles them to `dist`. Throws on a compiler error. */

@@ -5,7 +5,7 @@ import { connect } from '@nats-io/transport-node';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { startBroker } from './broker.js';
 import type { EmbeddedBroker } from './broker.js';
-import type { Delivery } from './link-faults.js';
+import type { PendingMessageDelivery } from './link-faults.js';
 
 let broker: EmbeddedBroker;
 const open: NatsConnection[] = [];
@@ -45,7 +45,7 @@ describe('a link of the embedded broker', () => {
     broker = await startBroker();
     const [sender, receiver] = [await client('n1'), await client('n2')];
     const got = await heard(receiver, 'x.*');
-    const seen: Delivery[] = [];
+    const seen: PendingMessageDelivery[] = [];
     broker.faults.rule = (delivery) => {
       seen.push(delivery);
       return delivery.subject === 'x.lost' ? 'drop' : 'deliver';

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { Outbox } from './outbox.js';
+import { ClientOutputBuffer } from './outbox.js';
 import { ProtocolParser } from './protocol-parser.js';
 import type { ProtocolHandler, PublishedMessage } from './protocol-parser.js';
 import { ProtocolViolation } from './protocol-violation.js';
@@ -16,7 +16,7 @@ export interface ConnectionLimits {
 }
 
 /** The broker operations that a client connection uses. */
-export interface MessageExchange {
+export interface BrokerMessageRouter {
   subscribe(subscription: Subscription): void;
   unsubscribe(subscription: Subscription): void;
   publish(from: ClientConnection, message: PublishedMessage): void;
@@ -48,7 +48,7 @@ const DEFAULTS: ConnectOptions = {
 /** A client connection, with its socket, subscriptions and CONNECT options. */
 export class ClientConnection implements ProtocolHandler {
   readonly subscriptions = new Map<string, Subscription>();
-  readonly outbox: Outbox;
+  readonly outbox: ClientOutputBuffer;
   options = DEFAULTS;
   isOpen = true;
   /** True if the client is queued for a flush at the end of this event loop iteration. */
@@ -60,11 +60,11 @@ export class ClientConnection implements ProtocolHandler {
   constructor(
     readonly id: number,
     readonly socket: Socket,
-    private readonly exchange: MessageExchange,
+    private readonly exchange: BrokerMessageRouter,
     private readonly limits: ConnectionLimits,
     private readonly isRefused: (name: string) => boolean,
   ) {
-    this.outbox = new Outbox(socket, limits.pendingBytesMax);
+    this.outbox = new ClientOutputBuffer(socket, limits.pendingBytesMax);
     this.parser = new ProtocolParser(this, limits.payloadBytesMax);
     socket.setNoDelay(true);
     socket.on('data', (chunk) => this.onData(chunk));

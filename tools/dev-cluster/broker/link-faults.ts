@@ -6,7 +6,7 @@ import type { Subscription } from './subscription.js';
  * A pending message delivery, which a test's fault rule inspects. `from` and `to` are client names
  * from CONNECT.
  */
-export interface Delivery {
+export interface PendingMessageDelivery {
   readonly from: string;
   readonly to: string;
   readonly subject: string;
@@ -29,7 +29,7 @@ const keptMessagesMax = 100_000;
  * then `releaseHeld`: the held messages arrive in order, as on a real network.
  */
 export class DeliveryFaultInjector {
-  rule: ((delivery: Delivery) => DeliveryAction) | null = null;
+  rule: ((delivery: PendingMessageDelivery) => DeliveryAction) | null = null;
   readonly counts = { dropped: 0, delayed: 0, held: 0 };
   private readonly held: (() => void)[] = [];
   private readonly timers = new Set<NodeJS.Timeout>();

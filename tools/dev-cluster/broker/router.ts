@@ -1,4 +1,4 @@
-import type { ClientConnection, MessageExchange } from './client-connection.js';
+import type { ClientConnection, BrokerMessageRouter } from './client-connection.js';
 import type { DeliveryFaultInjector } from './link-faults.js';
 import type { PublishedMessage } from './protocol-parser.js';
 import { subjectMatches } from './subject.js';
@@ -11,7 +11,7 @@ const NO_RESPONDERS = Buffer.from('NATS/1.0 503\r\n\r\n\r\n');
  * Routes published messages to the matching subscriptions, and batches socket writes per event loop
  * iteration.
  */
-export class Router implements MessageExchange {
+export class Router implements BrokerMessageRouter {
   private readonly index = new SubjectIndex();
   private readonly unflushed: ClientConnection[] = [];
   private flushScheduled = false;

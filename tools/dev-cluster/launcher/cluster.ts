@@ -4,11 +4,11 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { nextFreePort } from '../process/free-port.js';
 import { loadOrCreateSecret } from '../process/secret-file.js';
-import type { Infrastructure } from './infrastructure.js';
+import type { BrokerAndDatabase } from './infrastructure.js';
 import type { LaunchOptions } from './launch-options.js';
 import type { LogLine } from '@metad/foundation';
 import { SECRET_FILE_VARIABLES } from '../../../src/config/secrets.js';
-import { NodeProcess, type NodeExit, type NodeLaunchConfig } from './node-process.js';
+import { NodeProcess, type NodeProcessExitStatus, type NodeLaunchConfig } from './node-process.js';
 
 const restartDelayMs = 3_000;
 const restartDelayMsMax = 60_000;
@@ -59,7 +59,7 @@ export class LocalCluster {
   /** Starts all nodes and resolves when they are all ready. */
   async start(
     program: string,
-    infrastructure: Infrastructure,
+    infrastructure: BrokerAndDatabase,
     env: NodeJS.ProcessEnv,
   ): Promise<void> {
     await mkdir(this.options.dataDir, { recursive: true });
@@ -169,7 +169,12 @@ export class LocalCluster {
   private plan(
     name: string,
     program: string,
-    given: { infrastructure: Infrastructure; env: NodeJS.ProcessEnv; port: number; secret: string },
+    given: {
+      infrastructure: BrokerAndDatabase;
+      env: NodeJS.ProcessEnv;
+      port: number;
+      secret: string;
+    },
   ): NodeLaunchConfig {
     const own: Record<string, string> = {
       // Clear the variables that name secret files. The launcher has already read those files and
@@ -204,7 +209,7 @@ export class LocalCluster {
   }
 }
 
-function describe({ code, signal }: NodeExit): string {
+function describe({ code, signal }: NodeProcessExitStatus): string {
   return signal === null ? `exit code ${code}` : signal;
 }
 

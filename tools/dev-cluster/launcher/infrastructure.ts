@@ -15,7 +15,7 @@ import type { LaunchOptions } from './launch-options.js';
  * The NATS broker and the database that the nodes use. Each is either an existing server named in
  * the environment or a server that the launcher started.
  */
-export interface Infrastructure {
+export interface BrokerAndDatabase {
   readonly natsUrl: string;
   /** Connection URL of the database, or an empty string if the nodes run without a database. */
   readonly databaseUrl: string;
@@ -30,11 +30,11 @@ const external = (url: string): RunningServer => ({ url, stop: async () => undef
  * Starts a NATS broker and a database, unless the environment names existing ones. Tells the user
  * through `onNotice` which servers are used.
  */
-export async function startInfrastructure(
+export async function startBrokerAndDatabase(
   options: LaunchOptions,
   env: NodeJS.ProcessEnv,
   onNotice: Notice,
-): Promise<Infrastructure> {
+): Promise<BrokerAndDatabase> {
   const broker = await bringUpBroker(options, env, onNotice);
   try {
     const database = await bringUpDatabase(options, env, onNotice);

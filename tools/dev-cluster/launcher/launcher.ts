@@ -5,7 +5,7 @@ import { brokerAddressFromEnv } from '../../../src/cli/broker-address.js';
 import { ServiceRequester } from '../../../src/cli/service-requester.js';
 import { LocalCluster } from './cluster.js';
 import { lockDataFolder } from './data-folder.js';
-import { startInfrastructure, type Infrastructure } from './infrastructure.js';
+import { startBrokerAndDatabase, type BrokerAndDatabase } from './infrastructure.js';
 import type { LaunchOptions } from './launch-options.js';
 import { waitForAllLeaders } from './leaders.js';
 import { waitForListQueries } from './lists.js';
@@ -31,7 +31,7 @@ const nodeProgram = fileURLToPath(new URL('../../../src/main.js', import.meta.ur
 
 export class Launcher {
   private readonly cluster: LocalCluster;
-  private bringingUp: Promise<Infrastructure> | null = null;
+  private bringingUp: Promise<BrokerAndDatabase> | null = null;
   private release: () => Promise<void> = async () => undefined;
   private stopped: Promise<void> | null = null;
 
@@ -53,7 +53,7 @@ export class Launcher {
   async start(): Promise<void> {
     this.release = await lockDataFolder(this.options.dataDir);
     const isNew = !readdirSync(this.options.dataDir).includes('n1');
-    this.bringingUp = startInfrastructure(this.options, this.env, (text) =>
+    this.bringingUp = startBrokerAndDatabase(this.options, this.env, (text) =>
       this.terminal.notice(text),
     );
     const infrastructure = await this.bringingUp;
@@ -90,7 +90,7 @@ export class Launcher {
    * the number of partitions.
    */
   private async untilReady(
-    { natsUrl, databaseUrl }: Infrastructure,
+    { natsUrl, databaseUrl }: BrokerAndDatabase,
     expected: number | null,
   ): Promise<number> {
     const prefix = this.env['METAD_SUBJECT_PREFIX'] || 'metad.v1';
@@ -118,7 +118,7 @@ export class Launcher {
     }
   }
 
-  private announce(partitions: number, { natsUrl, databaseUrl }: Infrastructure): void {
+  private announce(partitions: number, { natsUrl, databaseUrl }: BrokerAndDatabase): void {
     const nodes = this.cluster.names;
     const addresses = nodes.map((node) => this.cluster.httpAddress(node));
     const shownUrl = maskedUrl(natsUrl);

@@ -3,7 +3,7 @@ import { createSubjects } from '@metad/contract';
 import type { Requester } from '../../../src/cli/service-requester.js';
 
 /** Leadership status of the partitions, as reported by the nodes. */
-export interface Leadership {
+export interface PartitionLeadershipStatus {
   /** User partitions known to any node, ascending. */
   readonly partitions: readonly number[];
   /** Partitions without a leader, including the system partition. */
@@ -23,7 +23,7 @@ async function readLeadership(
   requester: Requester,
   nodes: readonly string[],
   prefix: string,
-): Promise<Leadership> {
+): Promise<PartitionLeadershipStatus> {
   const subjects = createSubjects(prefix);
   const answers = await Promise.all(
     nodes.map((node) =>

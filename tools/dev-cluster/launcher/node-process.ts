@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
-import { withDeathSignal } from '../process/death-signal.js';
+import { withParentDeathSignal } from '../process/death-signal.js';
 import { NodeLog } from './node-log.js';
 import type { LogLine } from '@metad/foundation';
 
@@ -15,7 +15,7 @@ export interface NodeLaunchConfig {
   readonly envFile: string;
 }
 
-export interface NodeExit {
+export interface NodeProcessExitStatus {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
 }
@@ -31,7 +31,7 @@ export interface NodeExit {
  * at 64 MiB and let it grow to twice its live size. A larger heap would cost about 100 MB more per
  * node for at most 10% more throughput.
  */
-export const NODE_FLAGS = [
+export const NODE_PROCESS_V8_FLAGS = [
   '--enable-source-maps',
   '--max-semi-space-size=16',
   '--min-semi-space-size=4',
@@ -46,7 +46,7 @@ export class NodeProcess {
    * Resolves with the node's HTTP address when it is ready, or rejects if the process exits first.
    */
   readonly ready: Promise<string>;
-  readonly exited: Promise<NodeExit>;
+  readonly exited: Promise<NodeProcessExitStatus>;
   hasExited = false;
   readonly log: NodeLog;
   private readonly child: ChildProcess;
@@ -78,8 +78,8 @@ export class NodeProcess {
     if (!this.hasExited) this.child.kill(signal);
   }
 
-  private async untilExit(): Promise<NodeExit> {
-    const exit = await new Promise<NodeExit>((resolve) => {
+  private async untilExit(): Promise<NodeProcessExitStatus> {
+    const exit = await new Promise<NodeProcessExitStatus>((resolve) => {
       this.child.once('error', (error) => {
         this.log.add(Buffer.from(`${error.message}\n`));
         resolve({ code: 1, signal: null });
@@ -102,8 +102,8 @@ export class NodeProcess {
  * nodes.
  */
 function start(plan: NodeLaunchConfig): ChildProcess {
-  const command = [process.execPath, ...NODE_FLAGS, plan.program];
-  const [file = '', ...args] = withDeathSignal('TERM', command);
+  const command = [process.execPath, ...NODE_PROCESS_V8_FLAGS, plan.program];
+  const [file = '', ...args] = withParentDeathSignal('TERM', command);
   return spawn(file, args, {
     env: plan.env,
     stdio: ['ignore', 'pipe', 'pipe'],

@@ -5,7 +5,7 @@ import { rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { PGlite } from '@electric-sql/pglite';
-import { PGLITE_READY } from './pglite.js';
+import { PGLITE_READY_MESSAGE } from './pglite.js';
 import { TransactionPooler } from './transaction-pooler.js';
 
 const [dataDir = '', port, idleTransactionMs] = process.argv.slice(2);
@@ -16,7 +16,7 @@ try {
   const server = createServer((socket) => pooler.accept(socket));
   await once(server.listen(Number(port), '127.0.0.1'), 'listening');
   const stopped = once(process, 'SIGTERM');
-  process.stdout.write(`${PGLITE_READY} on 127.0.0.1:${port}\n`);
+  process.stdout.write(`${PGLITE_READY_MESSAGE} on 127.0.0.1:${port}\n`);
   await stopped;
   server.close();
   await pooler.close();

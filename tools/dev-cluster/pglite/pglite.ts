@@ -25,7 +25,7 @@ export interface PgliteOptions extends Pick<ServerProcessOptions, 'onNotice'> {
   readonly program?: string;
 }
 
-export const PGLITE_READY = 'PGlite accepts connections';
+export const PGLITE_READY_MESSAGE = 'PGlite accepts connections';
 
 /**
  * Starts PGlite, which is PostgreSQL compiled to WebAssembly, on 127.0.0.1. PGlite runs in a
@@ -46,7 +46,7 @@ export async function startPglite({
     program: process.execPath,
     args: [program, dataDir, String(port), String(idleTransactionMs)],
     logFile: join(dataDir, 'pglite.log'),
-    readyText: PGLITE_READY,
+    readyText: PGLITE_READY_MESSAGE,
     onNotice,
   });
   return { url: `postgres://postgres@127.0.0.1:${port}/postgres`, stop: () => server.stop() };

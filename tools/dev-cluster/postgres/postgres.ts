@@ -6,12 +6,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from 'pg';
 import { freePort } from '../process/free-port.js';
 import { loadOrCreateSecret } from '../process/secret-file.js';
-import { withDeathSignal } from '../process/death-signal.js';
+import { withParentDeathSignal } from '../process/death-signal.js';
 import { findPostgres } from './binaries.js';
-import { isProcessAlive, readPostmaster, reclaimDataDirectory } from './postmaster.js';
+import { isProcessAlive, readPostmasterPidFile, stopLeftoverPostgresServer } from './postmaster.js';
 import {
   chownToUser,
-  reachableDataFolder,
+  dataFolderAccessibleToUser,
   unprivilegedUser,
   type ProcessUserIds,
 } from './unprivileged-user.js';
@@ -68,10 +68,10 @@ interface Installation {
 export async function startPostgres(options: PostgresOptions): Promise<RunningPostgres> {
   const bin = await findPostgres();
   const runAs = unprivilegedUser();
-  const folder = await realpath(await reachableDataFolder(resolve(options.dataDir), runAs));
+  const folder = await realpath(await dataFolderAccessibleToUser(resolve(options.dataDir), runAs));
   const cluster = join(folder, 'cluster');
   const ownerFile = join(folder, 'owner.pid');
-  await reclaimDataDirectory(cluster, ownerFile);
+  await stopLeftoverPostgresServer(cluster, ownerFile);
   await writeFile(ownerFile, String(process.pid));
   const password = await loadOrCreateSecret(join(folder, 'password'));
   const installation = { bin, runAs, cluster, log: join(folder, 'postgres.log'), password };
@@ -170,7 +170,7 @@ function run(
 ): ChildProcess {
   const output = openSync(log, 'a', 0o600);
   try {
-    const [command, ...rest] = withDeathSignal('INT', [file, ...args]);
+    const [command, ...rest] = withParentDeathSignal('INT', [file, ...args]);
     const env = { PATH: process.env['PATH'], LC_ALL: 'C', TZ: 'UTC' };
     const stdio = ['ignore', output, output] as const;
     return spawn(command ?? file, rest, { ...runAs, env, stdio: [...stdio], detached: true });
@@ -184,7 +184,7 @@ async function untilReady(child: ChildProcess, at: Installation, port: number): 
   child.once('error', (error) => (failure = error));
   const deadline = Date.now() + startMsMax;
   for (;;) {
-    const found = await readPostmaster(at.cluster);
+    const found = await readPostmasterPidFile(at.cluster);
     if (found?.isReady && found.pid === child.pid && found.port === port) return;
     if (failure !== null) throw failure as Error;
     if (child.exitCode !== null || child.signalCode !== null || Date.now() > deadline) {

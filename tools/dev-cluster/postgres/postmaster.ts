@@ -12,7 +12,7 @@ interface Postmaster {
 const orphanStopMs = 30_000;
 const pollMs = 10;
 
-export async function readPostmaster(dataDir: string): Promise<Postmaster | null> {
+export async function readPostmasterPidFile(dataDir: string): Promise<Postmaster | null> {
   const text = await readFile(join(dataDir, 'postmaster.pid'), 'utf8').catch(() => null);
   if (text === null) return null;
   const lines = text.split('\n').map((line) => line.trim());
@@ -24,8 +24,11 @@ export async function readPostmaster(dataDir: string): Promise<Postmaster | null
  * launcher, and throws if the server's launcher is still running. Removes a stale postmaster.pid,
  * because a reused process id would prevent PostgreSQL from starting.
  */
-export async function reclaimDataDirectory(dataDir: string, ownerFile: string): Promise<void> {
-  const found = await readPostmaster(dataDir);
+export async function stopLeftoverPostgresServer(
+  dataDir: string,
+  ownerFile: string,
+): Promise<void> {
+  const found = await readPostmasterPidFile(dataDir);
   if (found === null) return;
   if (!(await serves(found.pid, dataDir))) {
     await rm(join(dataDir, 'postmaster.pid'), { force: true });

@@ -30,7 +30,10 @@ export function unprivilegedUser(): ProcessUserIds {
 }
 
 /** Returns `folder` if the user can access it, and otherwise a substitute folder under /var/tmp. */
-export async function reachableDataFolder(folder: string, user: ProcessUserIds): Promise<string> {
+export async function dataFolderAccessibleToUser(
+  folder: string,
+  user: ProcessUserIds,
+): Promise<string> {
   await mkdir(folder, { recursive: true, mode: 0o711 });
   if (user.uid === undefined) return folder;
   if (await canEnter(folder)) return folder;

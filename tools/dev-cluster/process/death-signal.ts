@@ -7,7 +7,10 @@ let isSupported: boolean | null = null;
  * `setpriv` from util-linux sets the parent-death signal and then executes the command, so the
  * process id is unchanged. If `setpriv` is unavailable, the command is returned as is.
  */
-export function withDeathSignal(signal: 'INT' | 'TERM', command: readonly string[]): string[] {
+export function withParentDeathSignal(
+  signal: 'INT' | 'TERM',
+  command: readonly string[],
+): string[] {
   isSupported ??=
     process.platform === 'linux' &&
     spawnSync('setpriv', ['--pdeathsig', 'INT', 'true'], { stdio: 'ignore' }).status === 0;

@@ -10,7 +10,7 @@ export interface BackoffOptions {
  * `retryAfterMs` that the server asked for, plus exponential backoff with full jitter, so that
  * clients that failed together do not retry together.
  */
-export function backoffMs(
+export function retryBackoffMs(
   options: BackoffOptions,
   attempt: number,
   random: Random,

@@ -82,7 +82,7 @@ export const isDefiniteRejection = ({ code }: MetadError): boolean =>
  * such an error is therefore replaced with OUTCOME_UNKNOWN. A rejection of the command itself is
  * returned unchanged.
  */
-export function finalCallError(
+export function errorAfterLastAttempt(
   last: MetadError,
   retryable: boolean,
   inDoubt: boolean,

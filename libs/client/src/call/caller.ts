@@ -5,13 +5,13 @@ import type { PartitionRoutes } from '../routing/partition-routes.js';
 import type { ConnectionFollower } from '../wire/connection-follower.js';
 import { readReply, type ReplyValue } from '../wire/reply.js';
 import type { NatsRequester, RequestOutcome } from '../wire/requester.js';
-import { abortReason, untilAborted } from './abort.js';
-import { backoffMs, type BackoffOptions } from './backoff.js';
-import { finalCallError, noReplyError, type PreparedCall } from './call.js';
+import { abortReason, rejectOnAbort } from './abort.js';
+import { retryBackoffMs, type BackoffOptions } from './backoff.js';
+import { errorAfterLastAttempt, noReplyError, type PreparedCall } from './call.js';
 import type { CallReport, RetryReport } from './call-statistics.js';
 
 /** The dependencies of a `Caller`, created once per client. */
-export interface CallerDependencies {
+export interface RetryingCallerDependencies {
   readonly requester: NatsRequester;
   readonly connection: ConnectionFollower;
   readonly routes: PartitionRoutes;
@@ -20,7 +20,7 @@ export interface CallerDependencies {
   readonly random: Random;
 }
 
-export interface CallerOptions {
+export interface RetryingCallerOptions {
   readonly attemptTimeoutMs: number;
   readonly backoff: BackoffOptions;
   readonly onCall: ((report: CallReport) => void) | null;
@@ -58,7 +58,7 @@ const LEADER_UNAVAILABLE_CODES: ReadonlySet<string> = new Set([
  * Retries a call until it succeeds, is definitely rejected or times out. All attempts carry the
  * same bytes, so the server sees one command however often it is sent.
  */
-export class Caller {
+export class RetryingCaller {
   calls = 0;
   failed = 0;
   retries = 0;
@@ -66,8 +66,8 @@ export class Caller {
   noResponders = 0;
 
   constructor(
-    private readonly parts: CallerDependencies,
-    private readonly options: CallerOptions,
+    private readonly parts: RetryingCallerDependencies,
+    private readonly options: RetryingCallerOptions,
   ) {}
 
   /** Sends the call with retries. Throws a MetadError, or the abort signal's reason. */
@@ -108,7 +108,7 @@ export class Caller {
       if (call.kind === 'command' && !reply.definite) progress.inDoubt = true;
       const waitMs = this.waitBeforeRetry(call, reply, outcome, progress);
       if (waitMs === null || this.parts.clock.monotonic() + waitMs >= progress.dueAt) {
-        throw finalCallError(reply, waitMs !== null, progress.inDoubt, progress.attempts);
+        throw errorAfterLastAttempt(reply, waitMs !== null, progress.inDoubt, progress.attempts);
       }
       this.retries += 1;
       this.options.onRetry?.({
@@ -151,7 +151,7 @@ export class Caller {
     if (connection.closed) return CLOSED;
     if (requester.size + connection.waiting >= requester.pendingMax) return FULL;
     const leftMs = progress.dueAt - clock.monotonic();
-    await untilAborted(connection.untilConnected(leftMs, call.signal), call.signal);
+    await rejectOnAbort(connection.untilConnected(leftMs, call.signal), call.signal);
     if (connection.connected) return this.send(call, progress);
     return connection.closed ? CLOSED : DISCONNECTED;
   }
@@ -167,11 +167,11 @@ export class Caller {
     if (partition === null) {
       const { subject, payload, namespace } = call;
       const answer = requester.request(subject, payload, timeoutMs, namespace);
-      return untilAborted(answer, call.signal);
+      return rejectOnAbort(answer, call.signal);
     }
     const isCommand = call.kind === 'command';
     const leader = isCommand ? subjects.leaderCommand(partition) : subjects.leaderQuery(partition);
-    return untilAborted(requester.gather(leader, call.payload, timeoutMs), call.signal);
+    return rejectOnAbort(requester.gather(leader, call.payload, timeoutMs), call.signal);
   }
 
   private unanswered(
@@ -208,13 +208,13 @@ export class Caller {
     if (!retryable && call.isOfLaggard?.(error) !== true) return null;
     const { retryAfterMs } = error.details;
     const askedMs = typeof retryAfterMs === 'number' && retryAfterMs > 0 ? retryAfterMs : 0;
-    return backoffMs(this.options.backoff, progress.attempts, this.parts.random, askedMs);
+    return retryBackoffMs(this.options.backoff, progress.attempts, this.parts.random, askedMs);
   }
 
   private pause(waitMs: number, signal: AbortSignal | undefined): Promise<void> {
     if (waitMs === 0) return Promise.resolve();
     const { clock } = this.parts;
-    return untilAborted(new Promise((resolve) => void clock.after(waitMs, resolve)), signal);
+    return rejectOnAbort(new Promise((resolve) => void clock.after(waitMs, resolve)), signal);
   }
 
   private report(call: PreparedCall, progress: Progress, result: CallReport['result']): void {

@@ -1,6 +1,6 @@
 import { setTimeout as after } from 'node:timers/promises';
 import type { LoggerService } from '@nestjs/common';
-import { backoffMs, type BackoffOptions } from '../call/backoff.js';
+import { retryBackoffMs, type BackoffOptions } from '../call/backoff.js';
 import { systemRandom } from '../client-core.js';
 import { WatchCursor } from '../watch/watch-cursor.js';
 import type { ChangeMessage, WatchMessage } from '../watch/watch-types.js';
@@ -24,7 +24,7 @@ export interface EventSubscriptionOptions {
   readonly backoff?: BackoffOptions;
 }
 
-export interface SubscriptionPorts {
+export interface EventSubscriptionDependencies {
   /** Streams committed events and progress messages, starting at the position `from`. */
   watch(from: string, signal: AbortSignal): AsyncIterable<WatchMessage>;
   readonly listeners: ReadonlyMap<string, readonly EventListener[]>;
@@ -50,7 +50,7 @@ export class EventSubscription {
   private failures = 0;
 
   constructor(
-    private readonly ports: SubscriptionPorts,
+    private readonly ports: EventSubscriptionDependencies,
     private readonly options: EventSubscriptionOptions,
   ) {}
 
@@ -184,7 +184,7 @@ export class EventSubscription {
   private async retryLater(what: string, error: unknown): Promise<void> {
     this.failures += 1;
     const { backoff = backoffDefault } = this.options;
-    const waitMs = Math.round(backoffMs(backoff, this.failures, systemRandom, 0));
+    const waitMs = Math.round(retryBackoffMs(backoff, this.failures, systemRandom, 0));
     const reason = error instanceof Error ? (error.stack ?? error.message) : String(error);
     this.ports.logger.error(`${what} (attempt ${this.failures}; again in ${waitMs} ms): ${reason}`);
     await this.wait(waitMs);

@@ -66,8 +66,8 @@ export type {
   CommandClass,
   EventClass,
   QueryClass,
-  SentCommandOptions,
-  SentQueryOptions,
+  BusCommandOptions,
+  BusQueryOptions,
 } from './classes.js';
 export { HistoryLost, RecordFound } from './event-listeners.js';
 export { MetadataCqrsModule } from './cqrs.module.js';

@@ -10,7 +10,7 @@ export interface BatchEntry {
   readonly expect?: Expectation;
 }
 
-export interface AnyKindCommands {
+export interface KindIndependentCommands {
   Batch: { readonly commands: readonly BatchEntry[] };
 }
 
@@ -23,7 +23,7 @@ interface Selection {
   readonly where?: Plain;
 }
 
-export interface AnyKindQueries {
+export interface KindIndependentQueries {
   GetHistory: {
     params: {
       readonly kind: KindName;

@@ -5,13 +5,13 @@ import type {
   DynamicKindQuery,
 } from './dynamic-kinds.js';
 import type { KindDeclaration, RoutingTableEvents, ShardMapEvents } from '@metad/kinds';
-import type { AnyKindCommands, AnyKindQueries } from './any-kind.js';
+import type { KindIndependentCommands, KindIndependentQueries } from './any-kind.js';
 import type {
-  DeclaredCommands,
-  DeclaredEvents,
-  DeclaredQueries,
+  BuiltInKindCommands,
+  BuiltInKindEvents,
+  BuiltInKindQueries,
   InstanceRecord,
-  RenewalCommands,
+  InstanceRenewalCommands,
   ResourceRecord,
   TenantRecord,
 } from './declared.js';
@@ -32,18 +32,18 @@ export type { Get, List, RecordOf } from './declared.js';
 /** Maps the name of each known command to the type of its `data`. */
 export interface Commands
   extends
-    DeclaredCommands,
-    RenewalCommands,
+    BuiltInKindCommands,
+    InstanceRenewalCommands,
     ShardMapCommands,
     RoutingTableCommands,
-    AnyKindCommands {}
+    KindIndependentCommands {}
 
 /** Maps the name of each known query to the types of its `params` and its `item` or `items`. */
 export interface Queries
-  extends DeclaredQueries, ShardMapQueries, RoutingTableQueries, AnyKindQueries {}
+  extends BuiltInKindQueries, ShardMapQueries, RoutingTableQueries, KindIndependentQueries {}
 
 /** Maps the name of each known event to the type of its `data`. */
-export interface Events extends DeclaredEvents, ShardMapEvents, RoutingTableEvents {}
+export interface Events extends BuiltInKindEvents, ShardMapEvents, RoutingTableEvents {}
 
 type Plain = Readonly<Record<string, unknown>>;
 

@@ -32,16 +32,16 @@ export interface ServiceRecord {
 }
 
 /** Commands whose `data` types are derived from the declarations of the built-in kinds. */
-export type DeclaredCommands = CommandsOf<typeof tenant> &
+export type BuiltInKindCommands = CommandsOf<typeof tenant> &
   CommandsOf<typeof resource> &
   CommandsOf<typeof instance>;
 
 /** Events whose `data` types are derived from the declarations of the built-in kinds. */
-export type DeclaredEvents = EventsOf<typeof tenant> &
+export type BuiltInKindEvents = EventsOf<typeof tenant> &
   EventsOf<typeof resource> &
   EventsOf<typeof instance>;
 
-export interface DeclaredQueries {
+export interface BuiltInKindQueries {
   GetTenant: Get<typeof tenant>;
   ListTenants: List<typeof tenant>;
   GetResource: Get<typeof resource>;
@@ -51,6 +51,6 @@ export interface DeclaredQueries {
   ListServices: { params: Readonly<Record<string, never>>; items: ServiceRecord };
 }
 
-export interface RenewalCommands {
+export interface InstanceRenewalCommands {
   RenewInstances: { readonly service: string; readonly instanceIds: readonly string[] };
 }

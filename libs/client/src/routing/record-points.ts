@@ -10,7 +10,7 @@ type Kinds = ReadonlyMap<string, KindDeclaration>;
  * can be computed if the request name is unknown or a key field is missing. The client sends such a
  * request to an arbitrary node, which validates and forwards it.
  */
-export class HashPointResolver {
+export class PartitionKeyHashResolver {
   private readonly byCommand: Kinds;
   /**
    * Maps the name of each single-record query to its record kind. Only these queries can be routed

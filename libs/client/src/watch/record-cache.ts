@@ -1,6 +1,6 @@
 import type { RecordBody } from '@metad/contract';
 import type { Watch } from './watch.js';
-import { passesFilter } from './record-filter.js';
+import { recordMatchesWatchFilter } from './record-filter.js';
 import type { ChangeMessage, WatchFilter } from './watch-types.js';
 
 export interface CacheOptions<R extends RecordBody> {
@@ -174,7 +174,7 @@ export class RecordCache<R extends RecordBody> {
 
   private change(change: ChangeMessage): void {
     const after = change.record as R | null;
-    const stays = after !== null && passesFilter(this.filter, after);
+    const stays = after !== null && recordMatchesWatchFilter(this.filter, after);
     const gone = (after ?? change.before ?? null) as R | null;
     if (gone === null) return;
     const before = stays ? this.copy.put(keyOf(after), after) : this.copy.remove(keyOf(gone));

@@ -6,7 +6,7 @@ import type { WatchFilter } from './watch-types.js';
  * also sends a change after which the record no longer matches. The cache calls this function to
  * recognize such records and remove them.
  */
-export function passesFilter(filter: WatchFilter, record: RecordBody): boolean {
+export function recordMatchesWatchFilter(filter: WatchFilter, record: RecordBody): boolean {
   return Object.entries(filter).every(([name, wanted]) => {
     if (name === 'kind' || name === 'id' || name === 'owner') return record[name] === wanted;
     if (name === 'label') return hasLabel(record.data['labels'], String(wanted));

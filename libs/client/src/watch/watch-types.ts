@@ -85,7 +85,7 @@ export interface WatchStatus {
 }
 
 /** The client functions that a `Watch` depends on. */
-export interface WatchPorts {
+export interface WatchTransport {
   readonly clock: Clock;
   /** Subscribes to a new NATS inbox. */
   subscribe(onMessage: (data: Uint8Array, reply: string) => void): WatchInbox;

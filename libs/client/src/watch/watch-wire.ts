@@ -1,11 +1,11 @@
 import { MetadError } from '@metad/contract';
-import { backoffMs } from '../call/backoff.js';
+import { retryBackoffMs } from '../call/backoff.js';
 import { noReplyError } from '../call/call.js';
 import { uuidV7 } from '../call/uuid-v7.js';
 import type { ClientCore } from '../client-core.js';
 import { readReply } from '../wire/reply.js';
 import type { RequestOutcome } from '../wire/requester.js';
-import type { WatchPorts } from './watch-types.js';
+import type { WatchTransport } from './watch-types.js';
 
 const openTimeoutMs = 5_000;
 const backoff = { baseMs: 50, capMs: 2_000 };
@@ -14,7 +14,7 @@ const backoff = { baseMs: 50, capMs: 2_000 };
  * Creates the functions through which a `Watch` communicates over NATS. These functions never
  * resend a request to open a watch, because the server would open a second watch.
  */
-export function createWatchPorts(core: ClientCore, namespace: string): WatchPorts {
+export function createWatchTransport(core: ClientCore, namespace: string): WatchTransport {
   const subject = core.subjects.watch(namespace);
   return {
     clock: core.clock,
@@ -33,7 +33,7 @@ export function createWatchPorts(core: ClientCore, namespace: string): WatchPort
     newId: () => uuidV7(core.clock.now()),
     backoff: (attempt) =>
       new Promise((resolve) => {
-        core.clock.after(backoffMs(backoff, attempt, core.random, 0), resolve);
+        core.clock.after(retryBackoffMs(backoff, attempt, core.random, 0), resolve);
       }),
     onRestored: (listener) => core.onRestored(listener),
     onClose: (listener) => core.onClose(listener),

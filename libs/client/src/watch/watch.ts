@@ -6,7 +6,7 @@ import type {
   WatchInbox,
   WatchMessage,
   WatchOptions,
-  WatchPorts,
+  WatchTransport,
   WatchStatus,
 } from './watch-types.js';
 
@@ -79,7 +79,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
   reopened = 0;
 
   constructor(
-    private readonly ports: WatchPorts,
+    private readonly ports: WatchTransport,
     private readonly filter: WatchFilter,
     private readonly options: WatchOptions = {},
   ) {

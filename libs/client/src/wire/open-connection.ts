@@ -1,6 +1,6 @@
 import { connect, errors, type NodeConnectionOptions } from '@nats-io/transport-node';
 import { requiresTls } from '@metad/foundation';
-import { DeferredConnection } from './deferred-connection.js';
+import { DeferredNatsConnection } from './deferred-connection.js';
 import type { WireConnection } from './wire-connection.js';
 
 /** Options for the NATS client (`@nats-io/transport-node`). Unlisted options are passed on too. */
@@ -38,12 +38,12 @@ export interface OpenOptions {
 }
 
 /** A NATS connection that the client opened and must close. */
-export interface OpenedConnection extends WireConnection {
+export interface ClosableNatsConnection extends WireConnection {
   close(): Promise<void>;
 }
 
 /** Connects to NATS. After the first success, the connection reconnects indefinitely. */
-export async function openConnection(options: OpenOptions): Promise<OpenedConnection> {
+export async function openConnection(options: OpenOptions): Promise<ClosableNatsConnection> {
   const natsOptions = natsOptionsOf(options);
   const open = () => connect({ ...natsOptions });
   if (options.waitForConnection !== false) return open();
@@ -52,7 +52,7 @@ export async function openConnection(options: OpenOptions): Promise<OpenedConnec
   } catch (error) {
     // Invalid options would fail on every retry.
     if (error instanceof errors.InvalidArgumentError) throw error;
-    return new DeferredConnection(open, error);
+    return new DeferredNatsConnection(open, error);
   }
 }
 

@@ -17,7 +17,7 @@ const answersBytes = LIMITS.listReplyBytesMax / 2;
  * together at the end of the iteration. Batches therefore grow with the load, without a timer that
  * would add latency.
  */
-export class RequestQueue<Request extends { readonly payload: string }> {
+export class RequestBatcher<Request extends { readonly payload: string }> {
   private waiting: Request[] = [];
   private chars = 0;
   private lengthMax: number = LIMITS.listRequestsMax;

@@ -2,7 +2,7 @@ import { splitJsonArray } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import { readReply } from './reply.js';
 import { ReplyInboxes, type InboxOptions } from './reply-inboxes.js';
-import { RequestQueue } from './request-queue.js';
+import { RequestBatcher } from './request-queue.js';
 import type { WireConnection, WireHeaders, WireMessage } from './wire-connection.js';
 
 export type RequestOutcome =
@@ -38,7 +38,7 @@ interface Sent {
    */
   readonly requests: readonly Pending[];
   /** The queue that batched the requests, or null if they were not queued. */
-  readonly queue: RequestQueue<BatchedRequest> | null;
+  readonly queue: RequestBatcher<BatchedRequest> | null;
   /**
    * True if the message was sent to a partition leader's subject. If the reply is slow, the client
    * sends a probe to that subject to check that the leader is alive.
@@ -84,7 +84,7 @@ const unsent = (reason: UnsentReason): RequestOutcome => ({ kind: 'noResponders'
 export class NatsRequester {
   private readonly inboxes: ReplyInboxes;
   private readonly sent = new Map<string, Sent>();
-  private readonly queues = new Map<string, RequestQueue<BatchedRequest>>();
+  private readonly queues = new Map<string, RequestBatcher<BatchedRequest>>();
   private pending = 0;
   private gone = { subject: '', at: 0 };
   /** The time of the last liveness probe, by leader subject. */
@@ -196,10 +196,10 @@ export class NatsRequester {
     return this.closed || this.connection.isClosed() ? unsent('closed') : null;
   }
 
-  private queueOf(subject: string): RequestQueue<BatchedRequest> {
+  private queueOf(subject: string): RequestBatcher<BatchedRequest> {
     let queue = this.queues.get(subject);
     if (queue !== undefined) return queue;
-    const made = new RequestQueue<BatchedRequest>((requests) => {
+    const made = new RequestBatcher<BatchedRequest>((requests) => {
       const at = this.clock.monotonic();
       this.publish(subject, textOf(requests), {
         subject,

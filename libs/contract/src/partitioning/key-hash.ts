@@ -32,7 +32,7 @@ function hash(text: string): void {
 }
 
 /** Returns the low 32 bits of a key's hash as a signed integer. Partition routing uses them. */
-export function hashLowSigned(text: string): number {
+export function hashLow32BitsSigned(text: string): number {
   hash(text);
   return signedHalves[LOW] as number;
 }

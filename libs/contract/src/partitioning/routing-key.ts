@@ -1,5 +1,5 @@
 import type { Brand } from '@metad/foundation';
-import { hashLowSigned } from './key-hash.js';
+import { hashLow32BitsSigned } from './key-hash.js';
 
 /** The position of a routing key in the hash space, an integer from 0 to 2³¹−1. */
 export type HashPoint = Brand<number, 'Point'>;
@@ -19,7 +19,7 @@ export function getPartitionKey(key: string): HashPoint {
 
 /** Hashes a whole string to a point in the hash space. */
 export function getPrefixPartitionKey(prefix: string): HashPoint {
-  const magnitude = Math.abs(hashLowSigned(prefix));
+  const magnitude = Math.abs(hashLow32BitsSigned(prefix));
   // The absolute value of −2³¹ does not fit in 31 bits, so it maps to 0.
   return (magnitude === HASH_SPACE_SIZE ? 0 : magnitude) as HashPoint;
 }

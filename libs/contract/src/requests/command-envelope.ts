@@ -1,5 +1,5 @@
 import { ALL_NAMESPACES, INVALID_NAME_MESSAGE, NAME_PATTERN } from '../subjects.js';
-import { RESERVED_PREFIX_MESSAGE, hasReservedIdentityPrefix } from '../identity.js';
+import { RESERVED_IDENTITY_PREFIX_MESSAGE, hasReservedIdentityPrefix } from '../identity.js';
 import { parseWithSchema } from '../schema-errors.js';
 import type { CommandRequest } from '../envelope.js';
 import { isObject } from '@metad/foundation';
@@ -14,14 +14,14 @@ const plainText = (charsMax: number) =>
 /** The actor name that a caller supplies. It must not look like an authenticated identity. */
 const claimedActor = plainText(256).refine(
   (name) => !hasReservedIdentityPrefix(name),
-  RESERVED_PREFIX_MESSAGE,
+  RESERVED_IDENTITY_PREFIX_MESSAGE,
 );
 
 /**
  * Schema of the request fields that all commands have. The contents of `data` and `expect` are
  * validated later, against the record kind that the command targets.
  */
-export const commandEnvelope = z.strictObject({
+export const commandEnvelopeSchema = z.strictObject({
   commandId: z.uuid().describe('Unique id of the command. Send the same id in every retry.'),
   data: z.record(z.string(), z.unknown()),
   expect: z
@@ -46,7 +46,7 @@ export const commandEnvelope = z.strictObject({
 });
 
 /** Schema of a `SetRecord` request, which uses the common command envelope. */
-export const setRecordSchema = commandEnvelope.omit({ command: true }).extend({
+export const setRecordSchema = commandEnvelopeSchema.omit({ command: true }).extend({
   namespace: z
     .string()
     .regex(NAME_PATTERN, INVALID_NAME_MESSAGE)
@@ -88,7 +88,7 @@ function isSimpleValidEnvelope(value: Readonly<Record<string, unknown>>): boolea
 }
 
 /** Validates a command envelope. Throws INVALID_ARGUMENT that lists every invalid field. */
-export function parseEnvelope(value: Readonly<Record<string, unknown>>): CommandRequest {
-  if (!isSimpleValidEnvelope(value)) parseWithSchema(commandEnvelope, value);
+export function parseCommandEnvelope(value: Readonly<Record<string, unknown>>): CommandRequest {
+  if (!isSimpleValidEnvelope(value)) parseWithSchema(commandEnvelopeSchema, value);
   return value as unknown as CommandRequest;
 }

@@ -1,8 +1,8 @@
 // Request parsing has its own entry point because it depends on zod. The client imports the main
 // entry point, and must neither load zod nor expose its types, which need TypeScript 5.4.
 export {
-  commandEnvelope,
-  parseEnvelope,
+  commandEnvelopeSchema,
+  parseCommandEnvelope,
   forwardedSetRecordSchema,
   setRecordSchema,
 } from './command-envelope.js';
@@ -13,7 +13,11 @@ export {
   resolveRequestName,
   resolveRequestNamespace,
 } from './names.js';
-export { parseQueryRequest, queryEnvelope } from './query-request.js';
+export { parseQueryRequest, queryOptionsSchema } from './query-request.js';
 export type { ValidatedQueryRequest } from './query-request.js';
-export { extractPacketId, readRequestBody, requestTooLargeError } from './request-body.js';
+export {
+  extractClientProxyPacketId,
+  readRequestBody,
+  requestTooLargeError,
+} from './request-body.js';
 export type { RequestBody } from './request-body.js';

@@ -1,5 +1,5 @@
 import { collectFieldErrors } from '../schema-errors.js';
-import { invalidArgument } from '../field-errors.js';
+import { invalidArgumentError } from '../field-errors.js';
 import { LIMITS } from '../limits.js';
 import type { Consistency, QueryRequest } from '../envelope.js';
 import { z } from 'zod';
@@ -20,7 +20,7 @@ const levels = ['linearizable', 'session', 'bounded', 'any'] as const;
 const positionCharsMax = 1_048_576;
 
 /** Schema of the options that every query accepts besides its parameters. */
-export const queryEnvelope = z
+export const queryOptionsSchema = z
   .strictObject({
     consistency: z
       .enum(levels)
@@ -48,13 +48,13 @@ export function parseQueryRequest(
   { params = {}, ...envelope }: QueryRequest,
 ): ValidatedQueryRequest {
   const inner = schema.safeParse(params);
-  const outer = queryEnvelope.safeParse(envelope);
+  const outer = queryOptionsSchema.safeParse(envelope);
   if (!inner.success || !outer.success) {
     const faults = [
-      collectFieldErrors(queryEnvelope, envelope, ''),
+      collectFieldErrors(queryOptionsSchema, envelope, ''),
       collectFieldErrors(schema, params, 'params'),
     ];
-    throw invalidArgument(faults.flat());
+    throw invalidArgumentError(faults.flat());
   }
   const { consistency, position, maxLagMs, limit, cursor } = outer.data;
   const read = inner.data as ValidatedQueryRequest['params'];

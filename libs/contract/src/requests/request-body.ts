@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { invalidArgument, invalidField, type FieldError } from '../field-errors.js';
+import { invalidArgumentError, invalidField, type FieldError } from '../field-errors.js';
 import { replaceInexactIntegers } from '../exact-json.js';
 import { MetadError } from '../errors.js';
 import { isObject } from '@metad/foundation';
@@ -110,7 +110,7 @@ function inspect(root: Record<string, unknown>): void {
       else open.push({ value: value as object, path: field, depth: next.depth + 1 });
     }
   }
-  if (faults.length > 0) throw invalidArgument(faults);
+  if (faults.length > 0) throw invalidArgumentError(faults);
 }
 
 function asClientProxyPacket(
@@ -129,7 +129,7 @@ const tailBytes = 96;
  * Returns the id of a Nest `ClientProxy` packet that was rejected without being parsed. The id is
  * read from the last bytes, because the packet may be too large or too deeply nested to parse.
  */
-export function extractPacketId(data: Uint8Array): string | null {
+export function extractClientProxyPacketId(data: Uint8Array): string | null {
   const bytes = asBuffer(data);
   if (bytes.toString('latin1', 0, PACKET_HEAD.length) !== PACKET_HEAD) return null;
   const tail = bytes.toString('latin1', Math.max(0, bytes.length - tailBytes));

@@ -6,7 +6,7 @@ import type {
   Decision,
   DomainEvent,
   KindCommand,
-  LeaseTarget,
+  LeaseRenewalTarget,
   RecordState,
 } from '../decider.js';
 import type { Value } from '../record.js';
@@ -118,7 +118,7 @@ export class WhenStep<V extends Value, E extends DomainEvent> {
   }
 
   /** Asserts that the command was accepted and only renewed the given lease. */
-  thenRenewed(renews: LeaseTarget): this {
+  thenRenewed(renews: LeaseRenewalTarget): this {
     assert.deepEqual(this.accepted(), { accepted: true, events: [], renews });
     return this;
   }

@@ -1,4 +1,4 @@
-import { invalidArgument, MetadError } from '@metad/contract';
+import { invalidArgumentError, MetadError } from '@metad/contract';
 import {
   reject,
   rejection,
@@ -8,11 +8,11 @@ import {
   type Value,
 } from '@metad/eventsourcing';
 import { recordKeyOf, type KindDeclaration } from '../index.js';
-import { SET_RECORD } from '../rules/declared/set-record.js';
-import { recordRouting, declaredCommands } from '../rules/commands.js';
+import { SET_RECORD_COMMAND_NAME } from '../rules/declared/set-record.js';
+import { recordRouting, buildStandardCommands } from '../rules/commands.js';
 import { buildKindDefinition } from '../rules/define-kind.js';
 import type { CommandDefinition, KindDefinition } from '../rules/kind.js';
-import { readKind, readNewKind } from '../rules/dynamic/read-kind.js';
+import { parseKindDeclaration, parseNewKindDeclaration } from '../rules/dynamic/read-kind.js';
 import type { AnyKindRules, CustomKind, CustomKindWithRules } from './custom-kind.js';
 
 /**
@@ -31,7 +31,7 @@ export function buildCustomKind(
   others: readonly KindDeclaration[],
   onFailure: RuleErrorHandler = () => undefined,
 ): KindDefinition {
-  const declared = readNewKind(written, others);
+  const declared = parseNewKindDeclaration(written, others);
   const plain = buildKindDefinition(declared);
   if (rules === undefined) return plain;
   const { commands = {}, events = [] } = rules;
@@ -75,7 +75,7 @@ function assertNamesAvailable(
       return reason === null ? [] : [{ field: `rules.${field}.${name}`, reason }];
     });
   const faults = [...faultsIn('commands', commands), ...faultsIn('events', events)];
-  if (faults.length > 0) throw invalidArgument(faults);
+  if (faults.length > 0) throw invalidArgumentError(faults);
 }
 
 /** Builds the definition of a custom command, which takes the record's key plus its own fields. */
@@ -86,8 +86,8 @@ function formOf(
   declared: KindDeclaration,
 ): CommandDefinition {
   const written = { kind, about: name, key, fields: commands[name] };
-  const form = withErrorPrefix(`command ${name}`, () => readKind(written, []));
-  const [definition] = declaredCommands({ ...form, commands: { [name]: 'put' } });
+  const form = withErrorPrefix(`command ${name}`, () => parseKindDeclaration(written, []));
+  const [definition] = buildStandardCommands({ ...form, commands: { [name]: 'put' } });
   return { ...(definition as CommandDefinition), ...recordRouting(declared) };
 }
 
@@ -122,7 +122,8 @@ function decideBy(
   };
   return (state, command, context) => {
     try {
-      if (command.name === SET_RECORD) return checked(plain.decide(state, command, context), null);
+      if (command.name === SET_RECORD_COMMAND_NAME)
+        return checked(plain.decide(state, command, context), null);
       const own = rules.decide(state, command, context);
       if (own !== null) return checked(own, command.data as Value);
       // Fall back to the standard handling for standard commands and for missing records. The

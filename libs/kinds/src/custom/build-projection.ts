@@ -2,15 +2,15 @@ import { parseWithSchema } from '@metad/contract';
 import { formatIsoTime, type StoredRecord, type Value } from '@metad/eventsourcing';
 import {
   rowKeyOf,
-  type Cell,
+  type ColumnValue,
   type ProjectionDefinition,
   type Row,
   type TableShape,
 } from '@metad/projection';
 import { columnName, type FieldDeclaration, type KindDeclaration } from '../index.js';
 import type { RecordColumn } from '../queries/record-columns.js';
-import { fieldColumnsWithCells } from '../queries/table.js';
-import { declaredCommands } from '../rules/commands.js';
+import { fieldColumnsWithValueGetters } from '../queries/table.js';
+import { buildStandardCommands } from '../rules/commands.js';
 import { fieldDefaultsFiller } from '../rules/declared/whole-record.js';
 import type { CommandDefinition } from '../rules/kind.js';
 import type { ValidatedProjection } from './validate-projections.js';
@@ -46,8 +46,8 @@ const wholeNumbers = (sums: Readonly<Record<string, string>>): Record<string, Fi
 export function buildCustomProjection(written: ValidatedProjection): ProjectionDefinition {
   const { name, version, of, key, sums, columns = {} } = written;
   const values = sums ? wholeNumbers(sums) : columns;
-  const ofKey = fieldColumnsWithCells(declared(key));
-  const rest = fieldColumnsWithCells(declared(values));
+  const ofKey = fieldColumnsWithValueGetters(declared(key));
+  const rest = fieldColumnsWithValueGetters(declared(values));
   const all: readonly RecordColumn[] = sums
     ? [...ofKey, RECORDS, ...rest.map((column) => ({ ...column, type: 'sum' as const }))]
     : [...(of.length > 1 ? [KIND] : []), ...OF_RECORD, ...ofKey, ...rest];
@@ -63,7 +63,7 @@ export function buildCustomProjection(written: ValidatedProjection): ProjectionD
       typeof index === 'string' ? [] : [index.map(columnName)],
     ),
   };
-  const [form] = declaredCommands(declared({ ...key, ...values }));
+  const [form] = buildStandardCommands(declared({ ...key, ...values }));
   const rowsOf = rowsBy(written, table, form as CommandDefinition);
   const kinds = new Set(of.map(({ kind }) => kind));
   const [only] = kinds;
@@ -157,7 +157,7 @@ function mergeDuplicateKeys(table: TableShape, rows: readonly Row[]): readonly R
         `two rows have the key ${key.split('\u0000').join(', ')}`,
       );
     }
-    const add = (cell: Cell, at: number): Cell =>
+    const add = (cell: ColumnValue, at: number): ColumnValue =>
       at <= keyColumns ? cell : String(BigInt(cell ?? 0) + BigInt(other?.[at] ?? 0));
     byKey.set(key, other === undefined ? row : row.map(add));
   }

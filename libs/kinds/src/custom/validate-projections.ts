@@ -1,4 +1,4 @@
-import { collectFieldErrors, invalidArgument, type FieldError } from '@metad/contract';
+import { collectFieldErrors, invalidArgumentError, type FieldError } from '@metad/contract';
 import { z } from 'zod';
 import type { KindDeclaration } from '../index.js';
 import { hasPostgresPrefix, isReservedKindName } from '../rules/dynamic/read-kind.js';
@@ -86,7 +86,7 @@ export function validateProjections(
     const known = kinds.filter(({ kind }) => seen.includes(kind));
     read.push({ ...written, of: known, from: projection.from });
   }
-  if (faults.length > 0) throw invalidArgument(faults);
+  if (faults.length > 0) throw invalidArgumentError(faults);
   return read;
 }
 

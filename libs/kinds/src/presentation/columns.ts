@@ -97,7 +97,7 @@ export const LEASE_COLUMN = {
 } as const;
 
 /** Metadata columns that the view of every kind has. */
-export const COMMON_COLUMNS = [
+export const RECORD_METADATA_COLUMNS = [
   { name: 'version', type: 'bigint', about: 'Changes with the record; never repeats for an id' },
   { name: 'created_at', type: 'timestamp', about: 'Log time of the creation' },
   { name: 'updated_at', type: 'timestamp', about: 'Log time of the last change' },
@@ -110,5 +110,5 @@ export const viewColumns = (kind: KindDeclaration): readonly ViewColumn[] => [
   ...fieldColumns(kind),
   ...(kind.owner === true ? OWNER_COLUMNS : []),
   ...(kind.ttl === undefined ? [] : [LEASE_COLUMN]),
-  ...COMMON_COLUMNS,
+  ...RECORD_METADATA_COLUMNS,
 ];

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import {
-  dataSchema,
+  commandDataJsonSchema,
   formFieldsFromSchema,
   commandLabel,
   instance,
@@ -17,7 +17,7 @@ function said(
   record: Readonly<Record<string, unknown>>,
   changes: Readonly<Record<string, string>>,
 ): Record<string, unknown> {
-  const fields = formFieldsFromSchema(dataSchema(kind, verb));
+  const fields = formFieldsFromSchema(commandDataJsonSchema(kind, verb));
   const values = fields.map((field) => {
     const before = formatFieldValue(field, record[field.name]);
     return [
@@ -33,7 +33,7 @@ const db = { ...key, node: 'a', type: 'db', labels: { zone: 'eu', 'app.io/name':
 
 describe('a form', () => {
   it('has the fields of its command, with their types', () => {
-    const fields = formFieldsFromSchema(dataSchema(instance, 'put'));
+    const fields = formFieldsFromSchema(commandDataJsonSchema(instance, 'put'));
     const types = fields.map(({ name, type, isRequired }) => [name, type, isRequired]);
     expect(types).toEqual([
       ['service', 'text', true],
@@ -69,7 +69,7 @@ describe('a form', () => {
 
   it('passes invalid values on for the server to reject, and throws for malformed text', () => {
     expect(said(instance, 'put', {}, { port: 'http' })).toEqual({ port: 'http' });
-    const [labels] = formFieldsFromSchema(dataSchema(resource, 'put')).filter(
+    const [labels] = formFieldsFromSchema(commandDataJsonSchema(resource, 'put')).filter(
       ({ name }) => name === 'labels',
     );
     expect(() => fieldValueToSend(labels as FormField, 'put', '', 'zone')).toThrow('name=value');

@@ -1,6 +1,6 @@
 import {
   fieldDefaultValue,
-  isOptional,
+  isOptionalField,
   keyFieldDeclaration,
   type CommandVerb,
   type FieldDeclaration,
@@ -23,9 +23,9 @@ const OWNED = { owner: TEXT, fence: WHOLE, ownedUntil: TIME };
 
 /** JSON Schema of a kind's records as replies, watches and history show them. */
 export function recordSchema(kind: KindDeclaration): JsonSchema {
-  const { properties } = dataSchema(kind, 'put');
+  const { properties } = commandDataJsonSchema(kind, 'put');
   const always = Object.entries(kind.fields).flatMap(([name, field]) =>
-    isOptional(field) && fieldDefaultValue(field) === null ? [] : [name],
+    isOptionalField(field) && fieldDefaultValue(field) === null ? [] : [name],
   );
   const required = [...kind.key, ...always, ...(kind.ttl === true ? ['ttlMs'] : [])];
   return {
@@ -49,7 +49,10 @@ type Properties = Readonly<Record<string, JsonSchema>>;
  * Returns the JSON Schema of a command's data. Limits on byte length are left out, because JSON
  * Schema cannot express them.
  */
-export function dataSchema(kind: KindDeclaration, verb: Exclude<CommandVerb, 'rule'>): JsonSchema {
+export function commandDataJsonSchema(
+  kind: KindDeclaration,
+  verb: Exclude<CommandVerb, 'rule'>,
+): JsonSchema {
   const key = Object.fromEntries(
     kind.key.map((name) => [name, valueSchema(keyFieldDeclaration(kind, name), false)]),
   );
@@ -85,9 +88,9 @@ function fieldsTakenBy({ fields, ttl }: KindDeclaration, verb: 'put' | 'merge' |
   const changes = verb !== 'put';
   const properties = Object.entries(fields).map(([name, field]) => {
     const schema = fieldSchema(field, changes);
-    return [name, changes && isOptional(field) ? orNone(schema) : schema] as const;
+    return [name, changes && isOptionalField(field) ? orNone(schema) : schema] as const;
   });
-  const stated = Object.keys(fields).filter((name) => !isOptional(fields[name] as never));
+  const stated = Object.keys(fields).filter((name) => !isOptionalField(fields[name] as never));
   const required = [...stated, ...(ttl === true ? ['ttlMs'] : [])];
   const lasting = ttl && { ttlMs: ttl === 'optional' && changes ? orNone(WHOLE) : WHOLE };
   return {

@@ -18,13 +18,13 @@ export {
   recordMatchesFilter,
 } from './watch-filter.js';
 export type { WatchFilter } from './watch-filter.js';
-export { withMetadataCell } from './record-columns.js';
+export { withMetadataValueGetter } from './record-columns.js';
 export type {
   BindSqlParameter,
   DispatchingQuery,
   QueryResultItem,
   ListQuery,
-  OutcomeQuery,
+  CommandOutcomeQuery,
   QueryDefinition,
   RecordQuery,
   RowQuery,

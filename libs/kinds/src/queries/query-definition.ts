@@ -70,7 +70,7 @@ export interface DispatchingQuery<P = never> {
 }
 
 /** A query that looks up the stored result of an earlier command by its command id. */
-export interface OutcomeQuery {
+export interface CommandOutcomeQuery {
   readonly mode: 'outcome';
   readonly name: string;
   readonly params: z.ZodType<{ readonly commandId: string; readonly key: string }>;
@@ -89,7 +89,7 @@ interface EventsQuery {
 }
 
 export type QueryDefinition =
-  RecordQuery | ListQuery | DispatchingQuery | RowQuery | OutcomeQuery | EventsQuery;
+  RecordQuery | ListQuery | DispatchingQuery | RowQuery | CommandOutcomeQuery | EventsQuery;
 
 /** Type-checks a record query, then erases its parameter type so that it fits in the catalog. */
 export const recordQuery = <P, V extends Value>(query: Omit<RecordQuery<P, V>, 'mode'>) =>

@@ -1,14 +1,15 @@
 import type { StoredRecord } from '@metad/eventsourcing';
-import type { Cell, Column } from '@metad/projection';
-import type { COMMON_COLUMNS, OWNER_COLUMNS, ViewColumn } from '../index.js';
+import type { ColumnValue, Column } from '@metad/projection';
+import type { RECORD_METADATA_COLUMNS, OWNER_COLUMNS, ViewColumn } from '../index.js';
 import type { QueryResultItem, SqlRow } from './query-definition.js';
 
 /** A table column with a function that computes its value from a record. */
 export interface RecordColumn extends Column {
-  cell(record: StoredRecord): Cell;
+  cell(record: StoredRecord): ColumnValue;
 }
 
-type CellName = (typeof OWNER_COLUMNS | typeof COMMON_COLUMNS)[number]['name'] | 'expires_at';
+type CellName =
+  (typeof OWNER_COLUMNS | typeof RECORD_METADATA_COLUMNS)[number]['name'] | 'expires_at';
 
 /** Functions that compute the metadata columns, which do not come from the record's data. */
 const CELLS: Readonly<Record<CellName | 'namespace', RecordColumn['cell']>> = {
@@ -27,7 +28,7 @@ const CELLS: Readonly<Record<CellName | 'namespace', RecordColumn['cell']>> = {
  * Takes the definition of a metadata column, such as `version` or `owner`, and adds the function
  * that reads the column's value from a record.
  */
-export const withMetadataCell = (column: ViewColumn): RecordColumn => ({
+export const withMetadataValueGetter = (column: ViewColumn): RecordColumn => ({
   ...column,
   ...(column.name === 'updated_at' && { past: 'c.changed_at' }),
   cell: CELLS[column.name as CellName],

@@ -3,9 +3,9 @@ import type { Value } from '@metad/eventsourcing';
 import { createTestRecord } from '@metad/eventsourcing/testing';
 import { projectionFor } from '../projections/projection.js';
 import { dynamicKindTableShape } from './table.js';
-import { readKind } from '../rules/dynamic/read-kind.js';
+import { parseKindDeclaration } from '../rules/dynamic/read-kind.js';
 
-const pool = readKind(
+const pool = parseKindDeclaration(
   {
     kind: 'gpu-pool',
     about: 'Pools of accelerators',

@@ -1,6 +1,6 @@
 import { parseIsoTime, type StoredRecord } from '@metad/eventsourcing';
 import { canonicalJson } from '@metad/foundation';
-import type { Cell, ColumnType, Row, TableShape } from '@metad/projection';
+import type { ColumnValue, ColumnType, Row, TableShape } from '@metad/projection';
 import {
   columnName,
   fieldDefaultValue,
@@ -11,22 +11,22 @@ import {
   type FieldColumn,
   type KindDeclaration,
 } from '../index.js';
-import { withMetadataCell, type RecordColumn } from './record-columns.js';
+import { withMetadataValueGetter, type RecordColumn } from './record-columns.js';
 
 /** A column that holds a field of the record's data. */
 interface FieldCells extends RecordColumn {
   readonly field: string;
 }
 
-const asText = (part: unknown): Cell => (typeof part === 'string' ? part : null);
-const asNumber = (part: unknown): Cell => (typeof part === 'number' ? part : null);
+const asText = (part: unknown): ColumnValue => (typeof part === 'string' ? part : null);
+const asNumber = (part: unknown): ColumnValue => (typeof part === 'number' ? part : null);
 
 /**
  * Functions that convert a record field to an SQL column value, by column type. A value of the
  * wrong type becomes null, because the log may contain records that predate the kind's current
  * declaration.
  */
-const CELL_OF: { readonly [T in ColumnType]: (part: unknown) => Cell } = {
+const CELL_OF: { readonly [T in ColumnType]: (part: unknown) => ColumnValue } = {
   text: asText,
   integer: asNumber,
   bigint: asNumber,
@@ -59,7 +59,7 @@ function withFieldCell(column: FieldColumn, missing: object | null): FieldCells 
 /**
  * Returns the columns for a kind's fields in order, each with a function that computes its value.
  */
-export const fieldColumnsWithCells = (kind: KindDeclaration): readonly FieldCells[] =>
+export const fieldColumnsWithValueGetters = (kind: KindDeclaration): readonly FieldCells[] =>
   fieldColumns(kind).map((column) => {
     const declared = kind.fields[column.field];
     return withFieldCell(column, declared === undefined ? null : fieldDefaultValue(declared));
@@ -98,8 +98,10 @@ function pastCell(field: string, type: ColumnType, missing: object | null): stri
 }
 
 function recordColumns(kind: KindDeclaration): readonly RecordColumn[] {
-  const cells = new Map(fieldColumnsWithCells(kind).map((column) => [column.name, column]));
-  return viewColumns(kind).map((column) => cells.get(column.name) ?? withMetadataCell(column));
+  const cells = new Map(fieldColumnsWithValueGetters(kind).map((column) => [column.name, column]));
+  return viewColumns(kind).map(
+    (column) => cells.get(column.name) ?? withMetadataValueGetter(column),
+  );
 }
 
 /** Returns the definition of a kind's SQL table, which has one row per record. */

@@ -1,21 +1,21 @@
 import {
   collectFieldErrors,
-  invalidArgument,
+  invalidArgumentError,
   LIMITS,
   MetadError,
-  unknownField,
+  unknownFieldError,
   unknownNameError,
   type FieldError,
 } from '@metad/contract';
 import { isObject } from '@metad/foundation';
-import type { Routing } from './kind.js';
+import type { PartitionRouting } from './kind.js';
 import type { KindRegistry, RegisteredCommand } from './kind-registry.js';
 
 /**
  * Name of the command that runs several commands atomically. Unlike other commands, it is not
  * specific to one kind of record.
  */
-export const BATCH = 'Batch';
+export const BATCH_COMMAND_NAME = 'Batch';
 
 /** A validated command, with the partition that it goes to and its individual steps. */
 export interface CheckedCommand {
@@ -35,7 +35,7 @@ export interface CheckedStep {
 }
 
 type Data = Readonly<Record<string, unknown>>;
-type PartitionOf = (routing: Routing) => number;
+type PartitionOf = (routing: PartitionRouting) => number;
 
 /**
  * Validates a command or a batch and finds its partition. Has no side effects.
@@ -50,7 +50,7 @@ export function checkCommand(
   request: { readonly data: Data; readonly expect?: unknown },
   partitionOf: PartitionOf,
 ): CheckedCommand {
-  if (command === BATCH) return checkBatch(registry, namespace, request, partitionOf);
+  if (command === BATCH_COMMAND_NAME) return checkBatch(registry, namespace, request, partitionOf);
   const registered = registry.command(command);
   if (registered === null) throw unknownNameError('UNKNOWN_COMMAND', command, namesIn(registry));
   return checkOne(registered, namespace, request, partitionOf);
@@ -118,7 +118,7 @@ function checkBatch(
 function batchOf(request: { readonly data: Data; readonly expect?: unknown }): unknown[] {
   const { commands, ...others } = request.data;
   const faults: FieldError[] = Object.keys(others).map((name) =>
-    unknownField(`data.${name}`, ['commands']),
+    unknownFieldError(`data.${name}`, ['commands']),
   );
   if (request.expect !== undefined) {
     faults.push({
@@ -150,10 +150,10 @@ function checkStep(
   }
   const { command, data, expect, ...others } = one;
   for (const name of Object.keys(others)) {
-    faults.push(unknownField(`${path}.${name}`, STEP_FIELDS));
+    faults.push(unknownFieldError(`${path}.${name}`, STEP_FIELDS));
   }
   const registered = typeof command === 'string' ? registry.command(command) : null;
-  if (registered === null && typeof command === 'string' && command !== BATCH) {
+  if (registered === null && typeof command === 'string' && command !== BATCH_COMMAND_NAME) {
     throw unknownNameError('UNKNOWN_COMMAND', command, namesIn(registry), { at });
   }
   if (registered === null || registered.definition.report !== undefined) {
@@ -178,9 +178,12 @@ function expectationFaults({ kind }: RegisteredCommand, expect: unknown, path: s
 }
 
 function refuseIf(faults: readonly FieldError[]): void {
-  if (faults.length > 0) throw invalidArgument(faults);
+  if (faults.length > 0) throw invalidArgumentError(faults);
 }
 
 const STEP_FIELDS = ['command', 'data', 'expect'];
 
-const namesIn = (registry: KindRegistry): string[] => [...registry.commandNames(), BATCH];
+const namesIn = (registry: KindRegistry): string[] => [
+  ...registry.commandNames(),
+  BATCH_COMMAND_NAME,
+];

@@ -1,6 +1,6 @@
 import { once } from '@metad/foundation';
 import {
-  isOptional,
+  isOptionalField,
   keyFieldDeclaration,
   partitionKeyOf,
   recordKeyOf,
@@ -58,7 +58,7 @@ function takenBy(verb: Exclude<CommandVerb, 'rule'>, kind: KindDeclaration): Fie
     case 'put': {
       const fields = Object.entries(kind.fields).map(([field, declared]) => {
         const { schemas, plain } = fieldRulesOf(declared);
-        const may = isOptional(declared);
+        const may = isOptionalField(declared);
         const changes = may && verb !== 'put';
         const schema = (): z.ZodType => {
           const { schema: whole, patch = whole } = schemas();
@@ -113,7 +113,7 @@ export function commandValidators(
  * Generates the definition (validation and partition routing) of each standard command of a kind.
  * Commands declared as `rule` are skipped, because their definitions are written by hand.
  */
-export function declaredCommands(kind: KindDeclaration): readonly CommandDefinition[] {
+export function buildStandardCommands(kind: KindDeclaration): readonly CommandDefinition[] {
   const about = recordRouting(kind) as Omit<CommandDefinition, 'name' | 'schema' | 'grows'>;
   return Object.entries(kind.commands).flatMap(([command, verb]) => {
     if (verb === 'rule') return [];

@@ -2,9 +2,9 @@ import type { Decider, DomainEvent, KindCommand, Value } from '@metad/eventsourc
 import { invariant, once } from '@metad/foundation';
 import type { z } from 'zod';
 import type { KindDeclaration } from '../index.js';
-import { declaredCommands, commandValidators } from './commands.js';
-import { DeclaredDecider } from './declared/declared.decider.js';
-import { SET_RECORD, type SetRecord } from './declared/set-record.js';
+import { buildStandardCommands, commandValidators } from './commands.js';
+import { StandardCommandDecider } from './declared/declared.decider.js';
+import { SET_RECORD_COMMAND_NAME, type SetRecord } from './declared/set-record.js';
 import { expectSchemaOf } from './expectation.js';
 import type {
   CommandDefinition,
@@ -35,9 +35,9 @@ export function buildKindDefinition<V extends Value, C extends KindCommand, E ex
   declaration: KindDeclaration,
   coded?: CodedRules<V, C, E>,
 ): KindDefinition {
-  const declared = new DeclaredDecider(declaration);
+  const declared = new StandardCommandDecider(declaration);
   const expectation = once(() => expectSchemaOf(declaration));
-  const commands = [...declaredCommands(declaration), ...(coded?.commands ?? [])];
+  const commands = [...buildStandardCommands(declaration), ...(coded?.commands ?? [])];
   const isWhole = Object.keys(declaration.commands).length === commands.length;
   invariant(isWhole, 'every command of a kind must be declared and have a schema');
   // The cast is safe because a decider receives only its own kind's records and commands.
@@ -55,7 +55,7 @@ export function buildKindDefinition<V extends Value, C extends KindCommand, E ex
       return expectation();
     },
     decide(state, command, context) {
-      if (command.name === SET_RECORD) {
+      if (command.name === SET_RECORD_COMMAND_NAME) {
         return declared.set(state, command as KindCommand<string, SetRecord>, restate);
       }
       return rules !== undefined && declaration.commands[command.name] === 'rule'

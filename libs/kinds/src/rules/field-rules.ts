@@ -26,7 +26,7 @@ import {
   arrayContainsFilter,
   jsonContainsFilter,
   labelFilter,
-  labelParam,
+  labelFilterSchema,
 } from '../queries/search/filters.js';
 import type { BindSqlParameter } from '../queries/query-definition.js';
 
@@ -133,7 +133,7 @@ const JSON_RULES = fixed(() => false, jsonValueSchema, {
   param: z.never(),
 });
 const LABELS = {
-  ...fixed(fastCheckLabels, labelsSchema, { patch: labelsPatchSchema, param: labelParam }),
+  ...fixed(fastCheckLabels, labelsSchema, { patch: labelsPatchSchema, param: labelFilterSchema }),
   filter: labelFilter,
 };
 

@@ -23,16 +23,16 @@ export const BUILT_IN_KINDS = new KindRegistry([
   ROUTING_TABLE_KIND,
 ]);
 
-export { BATCH, checkCommand, checkSetRecord } from './check-command.js';
-export { SET_RECORD } from './declared/set-record.js';
+export { BATCH_COMMAND_NAME, checkCommand, checkSetRecord } from './check-command.js';
+export { SET_RECORD_COMMAND_NAME } from './declared/set-record.js';
 export type { CheckedCommand, CheckedStep } from './check-command.js';
 export { KindRegistry } from './kind-registry.js';
 export type { RegisteredCommand } from './kind-registry.js';
-export type { KindDefinition, Routing } from './kind.js';
+export type { KindDefinition, PartitionRouting } from './kind.js';
 export { buildKindDefinition } from './define-kind.js';
 export { withFieldDefaults } from './declared/whole-record.js';
 export { UniqueIndex } from './declared/unique-values.js';
-export { readKind, readNewKind } from './dynamic/read-kind.js';
+export { parseKindDeclaration, parseNewKindDeclaration } from './dynamic/read-kind.js';
 export { ActiveKinds, kindsChangeSince, kindsStateAfter } from './dynamic/applied-kinds.js';
 export {
   diffDeclarations,

@@ -2,7 +2,7 @@ import type {
   Decider,
   Decision,
   DomainEvent,
-  LeaseTarget,
+  LeaseRenewalTarget,
   Rejection,
   StoredRecord,
   Value,
@@ -12,7 +12,7 @@ import type { KindDeclaration } from '../index.js';
 import type { FastValidator } from './plain-data.js';
 
 /** The key that is hashed to choose a command's partition. */
-export interface Routing {
+export interface PartitionRouting {
   readonly key: string;
   /** True to hash the whole key (`getPrefixPartitionKey`), false to hash up to its last `/`. */
   readonly prefix: boolean;
@@ -33,7 +33,7 @@ export interface CommandDefinition<D = unknown> {
    * Worthwhile for high-volume commands.
    */
   readonly plain?: FastValidator;
-  routing(namespace: string, data: D): Routing;
+  routing(namespace: string, data: D): PartitionRouting;
   /**
    * Returns the keys of the records that the command targets. Most commands target exactly one
    * record. A command that targets several must also define `report`.
@@ -84,7 +84,7 @@ export interface KindDefinition extends Decider {
   /** Schema of the `expect` conditions that the kind's commands accept. */
   readonly expectation: z.ZodType;
   /** Returns the event to emit when a record's TTL or its ownership's TTL runs out. */
-  expiryOf(lease: LeaseTarget, record: StoredRecord): DomainEvent;
+  expiryOf(lease: LeaseRenewalTarget, record: StoredRecord): DomainEvent;
   /** Returns a rejection if a record violates the declaration. Only dynamic kinds define this. */
   readonly misfitOf?: (record: StoredRecord, isNew: boolean) => Rejection | null;
   /**

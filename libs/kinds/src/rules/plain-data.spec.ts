@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { buildKindDefinition, BUILT_IN_KINDS, readKind } from './index.js';
+import { buildKindDefinition, BUILT_IN_KINDS, parseKindDeclaration } from './index.js';
 
 /** A kind with a field of every type that an application can declare. */
-const written = readKind(
+const written = parseKindDeclaration(
   {
     kind: 'own',
     about: 'Of every type',

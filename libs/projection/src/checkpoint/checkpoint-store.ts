@@ -1,5 +1,10 @@
 import { logIndex, logTime, partitionId, term, type PartitionId } from '@metad/foundation';
-import { Cursor, DatabaseWentBack, FencedError, type CheckpointMove } from './checkpoint.js';
+import {
+  ProjectionCursor,
+  DatabaseWentBack,
+  FencedError,
+  type CheckpointUpdate,
+} from './checkpoint.js';
 import type { ProjectionFault, ProjectionVersion } from '../processor/projection-version.js';
 import { RowDigest } from '../table/row-digest.js';
 import type { SqlSession } from '../postgres/sql-database.js';
@@ -58,7 +63,7 @@ export async function blockLiveTableWriters(
  */
 export async function lockCheckpoints(
   session: SqlSession,
-  moves: readonly CheckpointMove[],
+  moves: readonly CheckpointUpdate[],
 ): Promise<void> {
   const values = [
     moves.map((m) => m.cursor.projection),
@@ -68,7 +73,7 @@ export async function lockCheckpoints(
   await session.run({ name: 'lock checkpoints', text: LOCK, values });
 }
 
-const NONE: ReadonlySet<Cursor> = new Set();
+const NONE: ReadonlySet<ProjectionCursor> = new Set();
 
 /**
  * Moves the checkpoints of a batch by compare-and-set on index, term, incarnation and digest. The
@@ -78,12 +83,12 @@ const NONE: ReadonlySet<Cursor> = new Set();
  * detects the conflict before it writes any rows. Returns the cursors whose comparison failed.
  * Their checkpoints stay unchanged, and their rows must not be written.
  */
-export async function moveCheckpoints(
+export async function compareAndSetCheckpoints(
   session: SqlSession,
   incarnation: string,
-  moves: readonly CheckpointMove[],
+  moves: readonly CheckpointUpdate[],
   isShared = false,
-): Promise<ReadonlySet<Cursor>> {
+): Promise<ReadonlySet<ProjectionCursor>> {
   const values = [
     incarnation,
     moves.map((m) => m.cursor.projection),
@@ -165,7 +170,7 @@ const COLUMNS = 'projection, partition, index, term, log_time, digest, row_count
  * at index 0 for each partition that has none. Returns the cluster incarnation IDs found in the
  * checkpoints, so that the caller can detect rows that came from a different log.
  */
-export async function loadCursors(
+export async function loadProjectionCursors(
   session: SqlSession,
   version: ProjectionVersion,
   partitions: readonly number[],
@@ -198,7 +203,7 @@ export async function loadCursors(
  * stored checkpoints, in one statement. Skips partitions for which `isWanted` is false when the
  * result arrives.
  */
-export async function reloadCursors(
+export async function reloadProjectionCursors(
   session: SqlSession,
   versions: readonly ProjectionVersion[],
   partitions: readonly PartitionId[],
@@ -260,8 +265,8 @@ const cursorOf = (
   { name: projection, version }: ProjectionVersion,
   row: CheckpointRow,
   digest: RowDigest,
-): Cursor =>
-  new Cursor(
+): ProjectionCursor =>
+  new ProjectionCursor(
     { projection, version, partition: partitionId(row.partition) },
     {
       index: logIndex(Number(row.index)),

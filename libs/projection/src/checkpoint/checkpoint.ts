@@ -25,7 +25,7 @@ interface CheckpointKey {
  * The in-memory copy of a checkpoint: the last log entry of one partition that has been processed
  * for one version of a projection's tables.
  */
-export class Cursor {
+export class ProjectionCursor {
   readonly projection: string;
   readonly version: number;
   readonly partition: PartitionId;
@@ -51,8 +51,8 @@ export class Cursor {
 }
 
 /** One checkpoint update: the log position of a projection before a write batch and after it. */
-export interface CheckpointMove {
-  readonly cursor: Cursor;
+export interface CheckpointUpdate {
+  readonly cursor: ProjectionCursor;
   readonly from: Checkpoint;
   readonly to: Checkpoint;
 }

@@ -2,7 +2,7 @@ import type { AppliedEntry, RecordChange } from '@metad/eventsourcing';
 import { Column } from 'typeorm/decorator/columns/Column.js';
 import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
 import { Entity } from 'typeorm/decorator/entity/Entity.js';
-import { bigintToNumberTransformer, createReadTransformer } from '../postgres/columns.js';
+import { bigintToNumberTransformer, createColumnReadTransformer } from '../postgres/columns.js';
 
 export type DeadLetterState = 'waiting' | 'retried' | 'skipped';
 
@@ -10,7 +10,7 @@ export type DeadLetterState = 'waiting' | 'retried' | 'skipped';
  * Converts a timestamp to the form in which the API reports dead-letter times, which is
  * PostgreSQL's text format: `2026-01-31 12:00:00.123+00`.
  */
-const asSqlText = createReadTransformer((time: Date) =>
+const asSqlText = createColumnReadTransformer((time: Date) =>
   time.toISOString().replace('T', ' ').replace('Z', '+00'),
 );
 

@@ -2,8 +2,8 @@ import type { RecordChange } from '@metad/eventsourcing';
 import { partitionId, PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
 import { Any } from 'typeorm/find-options/operator/Any.js';
 import { FencedError } from '../checkpoint/checkpoint.js';
-import { reloadCursors } from '../checkpoint/checkpoint-store.js';
-import { databaseTime } from '../postgres/columns.js';
+import { reloadProjectionCursors } from '../checkpoint/checkpoint-store.js';
+import { currentDatabaseTimeSql } from '../postgres/columns.js';
 import { repositoryOf } from '../postgres/repository.js';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
 import { sealBatch, writeBatch } from '../processor/batch-writer.js';
@@ -156,7 +156,11 @@ export class DeadLetters {
         return waiting.length;
       } catch (error) {
         if (!(error instanceof FencedError) || attempt === attemptsMax) throw error;
-        await reloadCursors(this.ports.database, [version], [partitionId(letter.partition)]);
+        await reloadProjectionCursors(
+          this.ports.database,
+          [version],
+          [partitionId(letter.partition)],
+        );
       }
     }
   }
@@ -229,7 +233,7 @@ async function resolveLetters(
   const letters = await repositoryOf(session, DeadLetterEntity);
   const { affected } = await letters.update(
     { id: Any(ids), state: 'waiting' },
-    { state, decidedBy: actor, decidedAt: databaseTime },
+    { state, decidedBy: actor, decidedAt: currentDatabaseTimeSql },
   );
   if (affected !== ids.length)
     throw new FencedError('another node has already retried or skipped the dead letters');

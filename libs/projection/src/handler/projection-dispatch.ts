@@ -23,6 +23,6 @@ export interface ProjectionEventBus {
 }
 
 /** Calls the handler without a bus, for tests and benchmarks that run the engine without Nest. */
-export const directDispatch: ProjectionEventBus = {
+export const directProjectionEventBus: ProjectionEventBus = {
   publish: (event, { handler, rows }) => handler.handle(event, rows),
 };

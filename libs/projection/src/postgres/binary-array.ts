@@ -1,4 +1,4 @@
-import type { Cell } from '../table/table-shape.js';
+import type { ColumnValue } from '../table/table-shape.js';
 
 /** PostgreSQL's names for the element types that an array parameter may have. */
 export type PgArrayElementType = 'text' | 'integer' | 'bigint' | 'double precision' | 'boolean';
@@ -27,7 +27,7 @@ let scratch = Buffer.allocUnsafe(64 * 1024);
  * parsing. Throws TypeError if an element does not match `type`, because the server would misread
  * it.
  */
-export function encodeBinaryArray(type: PgArrayElementType, cells: readonly Cell[]): Buffer {
+export function encodeBinaryArray(type: PgArrayElementType, cells: readonly ColumnValue[]): Buffer {
   let at = HEADER_BYTES;
   let nulls = 0;
   for (const cell of cells) {

@@ -4,13 +4,15 @@ import type { ValueTransformer } from 'typeorm';
  * Returns the SQL expression for the database's current time. Timestamps that several nodes compare
  * use the database's clock, because the nodes' own clocks may differ.
  */
-export const databaseTime = (): string => 'clock_timestamp()';
+export const currentDatabaseTimeSql = (): string => 'clock_timestamp()';
 
 /** Returns a transformer that converts the values read from a column, except for null. */
-export const createReadTransformer = <T>(convert: (value: T) => unknown): ValueTransformer => ({
+export const createColumnReadTransformer = <T>(
+  convert: (value: T) => unknown,
+): ValueTransformer => ({
   from: (value: T | null) => (value === null ? null : convert(value)),
   to: (value: unknown) => value,
 });
 
 /** Reads a `bigint` column as a number. The driver returns it as a string. */
-export const bigintToNumberTransformer = createReadTransformer(Number);
+export const bigintToNumberTransformer = createColumnReadTransformer(Number);

@@ -57,7 +57,7 @@ export interface SqlDatabase extends SqlSession {
  * Wraps an open transaction as a `SqlDatabase`. A transaction that is started on the result runs
  * inside the already open transaction of `session`.
  */
-export const databaseInTransaction = (session: SqlSession): SqlDatabase => ({
+export const wrapTransactionAsDatabase = (session: SqlSession): SqlDatabase => ({
   run: (statement) => session.run(statement),
   transaction: (work) => work(session),
   close: async () => undefined,

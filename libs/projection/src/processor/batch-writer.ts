@@ -1,6 +1,10 @@
 import type { Batch, DeadLetter } from './batch.js';
-import { FencedError, type CheckpointMove, type Cursor } from '../checkpoint/checkpoint.js';
-import { lockCheckpoints, moveCheckpoints } from '../checkpoint/checkpoint-store.js';
+import {
+  FencedError,
+  type CheckpointUpdate,
+  type ProjectionCursor,
+} from '../checkpoint/checkpoint.js';
+import { lockCheckpoints, compareAndSetCheckpoints } from '../checkpoint/checkpoint-store.js';
 import { sqlStateOf, type SqlDatabase, type SqlSession } from '../postgres/sql-database.js';
 import type { RowBuffer } from '../table/row-buffer.js';
 import type { ProjectionFault, ProjectionVersion, VersionedTable } from './projection-version.js';
@@ -12,7 +16,7 @@ import { appendStatement, deleteStatement, upsertStatement } from '../table/stat
  */
 export interface SealedBatch {
   readonly batch: Batch;
-  readonly moves: readonly CheckpointMove[];
+  readonly moves: readonly CheckpointUpdate[];
 }
 
 export const sealBatch = (batch: Batch): SealedBatch => ({ batch, moves: batch.moves() });
@@ -89,11 +93,11 @@ export async function writeBatch(
   { database, incarnation, isShared }: BatchWriterPorts,
   { batch, moves }: SealedBatch,
   also?: (session: SqlSession) => Promise<void>,
-): Promise<ReadonlySet<Cursor>> {
+): Promise<ReadonlySet<ProjectionCursor>> {
   return database.transaction(
     async (session) => {
       if (isShared) await lockCheckpoints(session, moves);
-      const lost = await moveCheckpoints(session, incarnation, moves, isShared);
+      const lost = await compareAndSetCheckpoints(session, incarnation, moves, isShared);
       if (lost.size > 0 && isShared !== true) {
         const held = moves.length - lost.size;
         throw new FencedError(
@@ -118,7 +122,7 @@ export async function writeBatch(
 async function writeRows(
   session: SqlSession,
   buffer: RowBuffer,
-  lost: ReadonlySet<Cursor>,
+  lost: ReadonlySet<ProjectionCursor>,
 ): Promise<void> {
   const { table } = buffer;
   try {

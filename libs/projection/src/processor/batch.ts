@@ -4,12 +4,12 @@ import {
   type RecordChange,
   type StoredRecord,
 } from '@metad/eventsourcing';
-import type { Checkpoint, CheckpointMove, Cursor } from '../checkpoint/checkpoint.js';
+import type { Checkpoint, CheckpointUpdate, ProjectionCursor } from '../checkpoint/checkpoint.js';
 import { ProjectionDispatch, type ProjectionEventBus } from '../handler/projection-dispatch.js';
 import type { RowSink } from '../handler/projection-handler.js';
 import type { ProjectionVersion, VersionedTable } from './projection-version.js';
 import { RowBuffer } from '../table/row-buffer.js';
-import { rowKeyOf, rowText, type Row, type TableShape } from '../table/table-shape.js';
+import { rowKeyOf, encodeCopyRow, type Row, type TableShape } from '../table/table-shape.js';
 
 /**
  * A record change that is stored for an operator to retry or skip, because the projection's handler
@@ -17,7 +17,7 @@ import { rowKeyOf, rowText, type Row, type TableShape } from '../table/table-sha
  */
 export interface DeadLetter {
   /** The cursor of the projection version and partition that the change belongs to. */
-  readonly cursor: Cursor;
+  readonly cursor: ProjectionCursor;
   readonly entry: AppliedEntry;
   readonly change: RecordChange;
   readonly reason: string;
@@ -32,7 +32,7 @@ export interface DeadLetter {
  * the database.
  */
 export class Batch {
-  private readonly starts = new Map<Cursor, Checkpoint>();
+  private readonly starts = new Map<ProjectionCursor, Checkpoint>();
   private readonly buffers = new Map<VersionedTable, RowBuffer>();
   private readonly letters: DeadLetter[] = [];
   private readonly sink = new BatchSink(this);
@@ -62,7 +62,7 @@ export class Batch {
    * Marks the log up to `entry` as processed by advancing `cursor` to that entry. The cursor's
    * original position is saved first, for the compare-and-set on the stored checkpoint.
    */
-  move(cursor: Cursor, entry: AppliedEntry): void {
+  move(cursor: ProjectionCursor, entry: AppliedEntry): void {
     this.touch(cursor);
     cursor.index = entry.index;
     cursor.term = entry.term;
@@ -74,7 +74,7 @@ export class Batch {
    * The saved values are used for the compare-and-set on the stored checkpoint. Call this method
    * before modifying the cursor.
    */
-  touch(cursor: Cursor): void {
+  touch(cursor: ProjectionCursor): void {
     if (!this.starts.has(cursor)) this.starts.set(cursor, cursor.checkpoint());
   }
 
@@ -84,7 +84,7 @@ export class Batch {
    */
   applyChange(
     version: ProjectionVersion,
-    cursor: Cursor,
+    cursor: ProjectionCursor,
     change: RecordChange,
     entry: AppliedEntry,
   ): void {
@@ -98,7 +98,7 @@ export class Batch {
   }
 
   /** Adds the initial rows of a record during a rebuild from a snapshot. */
-  load(version: ProjectionVersion, cursor: Cursor, record: StoredRecord): void {
+  load(version: ProjectionVersion, cursor: ProjectionCursor, record: StoredRecord): void {
     const { handler } = version.definition;
     this.touch(cursor);
     this.changes += 1;
@@ -134,7 +134,7 @@ export class Batch {
    * Returns the old and new value of every checkpoint that this batch updates. Call this method
    * once, before the next batch starts to advance the same cursors.
    */
-  moves(): readonly CheckpointMove[] {
+  moves(): readonly CheckpointUpdate[] {
     return [...this.starts].map(([cursor, from]) => ({ cursor, from, to: cursor.checkpoint() }));
   }
 
@@ -150,11 +150,11 @@ export class Batch {
 /** The `RowSink` that handlers receive. Each batch has one, which is reused for every change. */
 class BatchSink implements RowSink {
   private version: ProjectionVersion | null = null;
-  private cursor: Cursor | null = null;
+  private cursor: ProjectionCursor | null = null;
 
   constructor(private readonly batch: Batch) {}
 
-  of(version: ProjectionVersion, cursor: Cursor): this {
+  of(version: ProjectionVersion, cursor: ProjectionCursor): this {
     this.version = version;
     this.cursor = cursor;
     return this;
@@ -173,7 +173,7 @@ class BatchSink implements RowSink {
   }
 
   /** Handles the common case in which a record has at most one row. */
-  private replaceOne(buffer: RowBuffer, cursor: Cursor, before?: Row, after?: Row): void {
+  private replaceOne(buffer: RowBuffer, cursor: ProjectionCursor, before?: Row, after?: Row): void {
     const { seed, shape } = buffer.table;
     if (before) {
       cursor.digest.subtract(seed, before);
@@ -192,7 +192,7 @@ class BatchSink implements RowSink {
    */
   private replaceMany(
     buffer: RowBuffer,
-    cursor: Cursor,
+    cursor: ProjectionCursor,
     before: readonly Row[],
     after: readonly Row[],
   ): void {
@@ -219,7 +219,7 @@ class BatchSink implements RowSink {
    */
   private replaceSums(
     buffer: RowBuffer,
-    cursor: Cursor,
+    cursor: ProjectionCursor,
     before: readonly Row[],
     after: readonly Row[],
   ): void {
@@ -229,7 +229,7 @@ class BatchSink implements RowSink {
     for (const row of after) this.add(buffer, cursor, row, 1n);
   }
 
-  private add(buffer: RowBuffer, cursor: Cursor, row: Row, times: bigint): void {
+  private add(buffer: RowBuffer, cursor: ProjectionCursor, row: Row, times: bigint): void {
     const { seed, shape } = buffer.table;
     cursor.digest.addSums(seed, shape, row, times);
     buffer.add(cursor, row, times);
@@ -237,12 +237,12 @@ class BatchSink implements RowSink {
 
   append(shape: TableShape, row: Row): void {
     const [table, cursor] = this.target(shape);
-    const text = rowText(row);
+    const text = encodeCopyRow(row);
     cursor.digest.addText(table.seed, text);
     this.batch.bufferOf(table).append(cursor, text);
   }
 
-  private target(shape: TableShape): [VersionedTable, Cursor] {
+  private target(shape: TableShape): [VersionedTable, ProjectionCursor] {
     const { version, cursor } = this;
     if (!version || !cursor)
       throw new TypeError('a RowSink can be used only while its handler is running');

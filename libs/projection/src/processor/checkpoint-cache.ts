@@ -4,7 +4,7 @@ import type { ExpectedTableProgress } from '../checkpoint/checkpoint-store.js';
 import type { EntrySource } from './entry-source.js';
 import { LagMeter } from './lag-meter.js';
 import type { ProjectionVersion } from './projection-version.js';
-import { Watermark } from './watermark.js';
+import { ProjectedIndexWatermark } from './watermark.js';
 
 export interface DurableCheckpoint {
   readonly partition: PartitionId;
@@ -17,7 +17,7 @@ export interface DurableCheckpoint {
  * result of `remembered` with the database.
  */
 export class CheckpointCache {
-  private readonly watermarks = new Map<string, Watermark>();
+  private readonly watermarks = new Map<string, ProjectedIndexWatermark>();
   private readonly checkpoints = new Map<string, Map<PartitionId, Checkpoint>>();
   private readonly meters = new Map<string, LagMeter>();
 
@@ -31,7 +31,7 @@ export class CheckpointCache {
   }
 
   private add(projection: string): void {
-    const watermark = new Watermark(this.clock, this.onAwaited);
+    const watermark = new ProjectedIndexWatermark(this.clock, this.onAwaited);
     this.watermarks.set(projection, watermark);
     this.meters.set(projection, new LagMeter(this.source, watermark, this.clock));
   }
@@ -58,7 +58,7 @@ export class CheckpointCache {
     return partitions;
   }
 
-  watermark(projection: string): Watermark | null {
+  watermark(projection: string): ProjectedIndexWatermark | null {
     return this.watermarks.get(projection) ?? null;
   }
 

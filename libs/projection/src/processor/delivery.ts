@@ -6,19 +6,19 @@ import {
   type SealedBatch,
   type BatchWriterPorts,
 } from './batch-writer.js';
-import { FencedError, type Cursor } from '../checkpoint/checkpoint.js';
+import { FencedError, type ProjectionCursor } from '../checkpoint/checkpoint.js';
 import { classifySqlError, sqlStateOf } from '../postgres/sql-database.js';
 
-export interface BackOff {
+export interface BackOffOptions {
   readonly firstMs: number;
   readonly mostMs: number;
 }
 
-export const defaultBackOff: BackOff = { firstMs: 50, mostMs: 2_000 };
+export const defaultBackOff: BackOffOptions = { firstMs: 50, mostMs: 2_000 };
 
 interface DeliveryPorts extends BatchWriterPorts {
   readonly clock: Clock;
-  readonly backOff: BackOff;
+  readonly backOff: BackOffOptions;
   /** Called with the error before each retry delay, and with null after a successful write. */
   onWaiting(reason: string | null): void;
   isStopped(): boolean;
@@ -47,8 +47,8 @@ export const isStatementTimeout = (error: unknown): boolean => sqlStateOf(error)
 export async function writeBatchWithRetry(
   ports: DeliveryPorts,
   sealed: SealedBatch,
-): Promise<ReadonlySet<Cursor>> {
-  let lost: ReadonlySet<Cursor> = new Set();
+): Promise<ReadonlySet<ProjectionCursor>> {
+  let lost: ReadonlySet<ProjectionCursor> = new Set();
   for (let attempt = 0; ; attempt += 1) {
     try {
       if (attempt > 0 && (await wasBatchCommitted(ports.database, sealed))) break;
@@ -66,7 +66,7 @@ export async function writeBatchWithRetry(
   return lost;
 }
 
-export const backOffMs = ({ firstMs, mostMs }: BackOff, attempt: number): number =>
+export const backOffMs = ({ firstMs, mostMs }: BackOffOptions, attempt: number): number =>
   Math.min(mostMs, firstMs * 2 ** Math.min(attempt, 16));
 
 /** Waits before retrying a failed operation. The delay doubles with each attempt, up to 2 s. */

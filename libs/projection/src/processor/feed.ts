@@ -1,7 +1,7 @@
 import type { AppliedEntry, RecordChange } from '@metad/eventsourcing';
 import { invariant, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { Batch } from './batch.js';
-import type { Cursor } from '../checkpoint/checkpoint.js';
+import type { ProjectionCursor } from '../checkpoint/checkpoint.js';
 import type { EntrySource } from './entry-source.js';
 import { recordKey, type ProjectionVersion } from './projection-version.js';
 
@@ -57,7 +57,7 @@ export interface BatchReadLimits {
  * Returns the last log index to read in a partition: either the newest applied index, or the index
  * at which a rebuild must stop.
  */
-export type ReadLimit = (partition: PartitionId) => LogIndex;
+export type LastIndexToRead = (partition: PartitionId) => LogIndex;
 
 /**
  * Reads entries of one partition into `batch` until the batch is full or the limit is reached. Each
@@ -69,7 +69,7 @@ export async function readPartitionIntoBatch(
   partition: PartitionId,
   versions: readonly ProjectionVersion[],
   batch: Batch,
-  limits: BatchReadLimits & { readonly limit: ReadLimit },
+  limits: BatchReadLimits & { readonly limit: LastIndexToRead },
 ): Promise<boolean> {
   const cursors = cursorsOf(versions, partition);
   const after = lowest(cursors);
@@ -104,7 +104,7 @@ export async function readPartitionIntoBatch(
   return entries.length > 0;
 }
 
-type VersionCursor = readonly [ProjectionVersion, Cursor];
+type VersionCursor = readonly [ProjectionVersion, ProjectionCursor];
 
 const cursorsOf = (
   versions: readonly ProjectionVersion[],
@@ -116,7 +116,7 @@ const cursorsOf = (
   });
 
 /** Returns the projections that are furthest behind in a partition's log. */
-export function slowestVersions(
+export function slowestProjectionVersions(
   partition: PartitionId,
   versions: readonly ProjectionVersion[],
 ): readonly ProjectionVersion[] {
@@ -179,7 +179,7 @@ function applyOrParkChange(
   entry: AppliedEntry,
   change: RecordChange,
   version: ProjectionVersion,
-  cursor: Cursor,
+  cursor: ProjectionCursor,
   batch: Batch,
 ): void {
   const parked = version.parked.size === 0 ? undefined : version.parked.get(recordKey(change));

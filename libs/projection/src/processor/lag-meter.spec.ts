@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, partitionId, seededRandom } from '@metad/foundation';
 import { LagMeter } from './lag-meter.js';
-import { Watermark } from './watermark.js';
+import { ProjectedIndexWatermark } from './watermark.js';
 
 const one = partitionId(1);
 
@@ -14,7 +14,7 @@ class Tables {
     monotonic: () => this.now,
     after: () => () => undefined,
   };
-  private readonly watermark = new Watermark(this.clock);
+  private readonly watermark = new ProjectedIndexWatermark(this.clock);
   private readonly source = {
     head: () => logIndex(this.appliedAt.length),
     read: async () => [],

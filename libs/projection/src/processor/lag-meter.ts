@@ -1,6 +1,6 @@
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
 import type { EntrySource } from './entry-source.js';
-import type { Watermark } from './watermark.js';
+import type { ProjectedIndexWatermark } from './watermark.js';
 
 /** A timestamp for log entries: those after index `above` were applied at time `at` or later. */
 interface Mark {
@@ -46,7 +46,7 @@ export class LagMeter {
 
   constructor(
     private readonly source: EntrySource,
-    private readonly watermark: Watermark,
+    private readonly watermark: ProjectedIndexWatermark,
     private readonly clock: Clock,
   ) {}
 

@@ -2,10 +2,10 @@ import type { AppliedEntry } from '@metad/eventsourcing';
 import type { Clock, PartitionId } from '@metad/foundation';
 import type { ProjectionEventBus } from '../handler/projection-dispatch.js';
 import type { SqlDatabase } from '../postgres/sql-database.js';
-import { defaultBackOff, type BackOff } from './delivery.js';
+import { defaultBackOff, type BackOffOptions } from './delivery.js';
 import type { EntrySource } from './entry-source.js';
 import type { ProjectionVersion } from './projection-version.js';
-import type { TableHints } from '../shared/table-hints.js';
+import type { TableSyncNotifier } from '../shared/table-hints.js';
 
 export interface ProcessorPorts {
   readonly source: EntrySource;
@@ -17,7 +17,7 @@ export interface ProcessorPorts {
   /** Returns false if another node should write the partition's rows. By default, always true. */
   writes?(partition: PartitionId): boolean;
   /** Notifications between nodes that share the tables. Without them, nodes rely on polling. */
-  readonly hints?: TableHints;
+  readonly hints?: TableSyncNotifier;
   /**
    * Checks that the checkpoints loaded from the database belong to this cluster's log. If they do
    * not, sets `version.fault`, which stops the projection.
@@ -43,7 +43,7 @@ export interface ProcessorOptions {
    * Raft processing is not delayed.
    */
   readonly sliceMs: number;
-  readonly backOff: BackOff;
+  readonly backOff: BackOffOptions;
 }
 
 export const defaultProcessorOptions: ProcessorOptions = {

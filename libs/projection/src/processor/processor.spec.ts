@@ -4,7 +4,7 @@ import { logIndex, logTime, partitionId, term, type Clock } from '@metad/foundat
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
 import type { EntrySource } from './entry-source.js';
-import { directDispatch } from '../handler/projection-dispatch.js';
+import { directProjectionEventBus } from '../handler/projection-dispatch.js';
 import { OrderedProcessor } from './processor.js';
 import { ProjectionVersion } from './projection-version.js';
 
@@ -146,7 +146,7 @@ function begin(answer: () => number, isSlow = false): void {
   troubles = [];
   processor = new OrderedProcessor(
     {
-      eventBus: directDispatch,
+      eventBus: directProjectionEventBus,
       source: log,
       database,
       clock,

@@ -2,16 +2,16 @@ import { delay, type PartitionId } from '@metad/foundation';
 import { Batch } from './batch.js';
 import { sealBatch, TableFailure } from './batch-writer.js';
 import { DatabaseWentBack, FencedError } from '../checkpoint/checkpoint.js';
-import { checkForLostCommits, loadCursors } from '../checkpoint/checkpoint-store.js';
+import { checkForLostCommits, loadProjectionCursors } from '../checkpoint/checkpoint-store.js';
 import { loadParkedRecords } from '../dead-letter/parked.js';
 import { backOffMs, writeBatchWithRetry, describeFailure, isStatementTimeout } from './delivery.js';
 import {
   HandlerFailure,
   lowestCursorIndex,
   readPartitionIntoBatch,
-  slowestVersions,
+  slowestProjectionVersions,
   type BatchReadLimits,
-  type ReadLimit,
+  type LastIndexToRead,
 } from './feed.js';
 import type { LagMeter } from './lag-meter.js';
 import {
@@ -20,10 +20,10 @@ import {
   type ProcessorPorts,
 } from './processor-options.js';
 import type { ProjectionVersion } from './projection-version.js';
-import { SharedCursors } from '../shared/shared-cursors.js';
+import { SharedTableCursorTracker } from '../shared/shared-cursors.js';
 import { InterruptibleSleep } from './sleep.js';
 import { TimeSlicer } from './time-slicer.js';
-import type { Watermark } from './watermark.js';
+import type { ProjectedIndexWatermark } from './watermark.js';
 import { CheckpointCache, type DurableCheckpoint } from './checkpoint-cache.js';
 
 type ProcessorState = 'starting' | 'running' | 'waiting' | 'stopped';
@@ -67,7 +67,7 @@ export class OrderedProcessor {
   private readonly written: CheckpointCache;
   private readonly dirty = new Set<PartitionId>();
   private readonly exclusives: ExclusiveTask[] = [];
-  private readonly shared: SharedCursors;
+  private readonly shared: SharedTableCursorTracker;
   private readonly pause: InterruptibleSleep;
   /**
    * True while the processor deliberately waits to collect more changes into the next batch. New
@@ -108,7 +108,7 @@ export class OrderedProcessor {
     });
     this.pause = new InterruptibleSleep(ports.clock);
     const shared = { ...ports, live: () => this.live, hurry: () => this.hurry() };
-    this.shared = new SharedCursors(shared, this.written);
+    this.shared = new SharedTableCursorTracker(shared, this.written);
   }
 
   get versions(): readonly ProjectionVersion[] {
@@ -147,7 +147,7 @@ export class OrderedProcessor {
     this.state = 'stopped';
   }
 
-  watermark(projection: string): Watermark | null {
+  watermark(projection: string): ProjectedIndexWatermark | null {
     return this.written.watermark(projection);
   }
 
@@ -236,7 +236,7 @@ export class OrderedProcessor {
     await this.shared.loading();
     if (this.isLoaded) await this.confirm();
     for (const version of this.live) {
-      const incarnations = await loadCursors(database, version, partitions, incarnation);
+      const incarnations = await loadProjectionCursors(database, version, partitions, incarnation);
       await loadParkedRecords(database, version);
       await this.ports.inspect?.(version, incarnations);
     }
@@ -323,7 +323,7 @@ export class OrderedProcessor {
   private async feed(
     partition: PartitionId,
     batch: Batch,
-    limits: BatchReadLimits & { limit: ReadLimit },
+    limits: BatchReadLimits & { limit: LastIndexToRead },
   ) {
     if (!this.live.some((version) => version.cursors.has(partition))) {
       this.reload ||= this.ports.partitions().includes(partition);
@@ -334,7 +334,7 @@ export class OrderedProcessor {
     } catch (error) {
       if (this.ports.isCompacted?.(error) !== true) throw error;
       const reason = describeFailure(error);
-      for (const version of slowestVersions(partition, this.live)) {
+      for (const version of slowestProjectionVersions(partition, this.live)) {
         version.fault = { kind: 'compacted', reason };
       }
       this.ports.onTrouble?.(reason, error);

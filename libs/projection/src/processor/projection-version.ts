@@ -1,6 +1,6 @@
 import { LEASE_PROLONGED_EVENT, type RecordChange } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
-import type { Cursor } from '../checkpoint/checkpoint.js';
+import type { ProjectionCursor } from '../checkpoint/checkpoint.js';
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
 import type { PendingTableDeclaration } from './pending-table-declaration.js';
 import { tableHashSeed } from '../table/row-digest.js';
@@ -66,7 +66,7 @@ interface Parked {
  */
 export class ProjectionVersion {
   readonly tables: readonly VersionedTable[];
-  readonly cursors = new Map<PartitionId, Cursor>();
+  readonly cursors = new Map<PartitionId, ProjectionCursor>();
   /**
    * The records whose changes are being stored as dead letters, keyed by `recordKey`. Always empty
    * unless the projection's failure policy is `park`.

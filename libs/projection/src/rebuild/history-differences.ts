@@ -2,14 +2,14 @@ import { createEvent, type AppliedEntry } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { RowSink } from '../handler/projection-handler.js';
 import type { ProjectionVersion, VersionedTable } from '../processor/projection-version.js';
-import { rowKeyOf, rowText, type Row, type TableShape } from '../table/table-shape.js';
+import { rowKeyOf, encodeCopyRow, type Row, type TableShape } from '../table/table-shape.js';
 import {
   differingColumns,
   RowDifferenceCollector,
-  type KeyDifference,
-  type PartitionScan,
+  type RowDifference,
+  type PartitionScanContext,
 } from './row-differences.js';
-import { scanRows } from './row-scan.js';
+import { scanTableRows } from './row-scan.js';
 
 /** Reads the log entries that are still available, for the verification of history tables. */
 export interface HistoryLogSource {
@@ -33,10 +33,10 @@ const entriesMax = 1_000;
  * which the table was built.
  */
 export async function findHistoryDifferences(
-  { session, version, partition, slices }: PartitionScan,
+  { session, version, partition, slices }: PartitionScanContext,
   source: HistoryLogSource,
   end: LogIndex,
-): Promise<readonly KeyDifference[]> {
+): Promise<readonly RowDifference[]> {
   const found = new RowDifferenceCollector(partition);
   const early = new RowDifferenceCollector(partition);
   let hasBegun = false;
@@ -49,13 +49,17 @@ export async function findHistoryDifferences(
     if (!last) break;
     const { rows: made, begins } = regenerateHistoryRows(version, read);
     for (const [table, missing] of made) {
-      for await (const rows of scanRows(session, table, partition, { after, to: last.index })) {
+      for await (const rows of scanTableRows(session, table, partition, {
+        after,
+        to: last.index,
+      })) {
         for (const { row } of rows) {
           const key = rowKeyOf(table.shape, row);
           const expected = missing.get(key);
           missing.delete(key);
-          if (expected && rowText(expected) === rowText(row)) first = Math.min(first, indexOf(row));
-          else if (begins.has(rowText(row))) hasBegun = true;
+          if (expected && encodeCopyRow(expected) === encodeCopyRow(row))
+            first = Math.min(first, indexOf(row));
+          else if (begins.has(encodeCopyRow(row))) hasBegun = true;
           else if (!expected) found.add(table, key, 'unexpected');
           else found.add(table, key, 'changed', differingColumns(table.shape, expected, row));
           if (slices.isOver) await slices.next();
@@ -98,7 +102,7 @@ function regenerateHistoryRows(
   const made = sinkOf((shape, row) =>
     rows.get(version.tableOf(shape))?.set(rowKeyOf(shape, row), row),
   );
-  const begun = sinkOf((_shape, row) => begins.add(rowText(row)));
+  const begun = sinkOf((_shape, row) => begins.add(encodeCopyRow(row)));
   for (const entry of entries) {
     for (const change of [...entry.changes, ...entry.prolonged]) {
       if (!version.handles(change.type)) continue;

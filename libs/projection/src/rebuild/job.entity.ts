@@ -1,7 +1,7 @@
 import { Column } from 'typeorm/decorator/columns/Column.js';
 import { PrimaryColumn } from 'typeorm/decorator/columns/PrimaryColumn.js';
 import { Entity } from 'typeorm/decorator/entity/Entity.js';
-import { bigintToNumberTransformer, createReadTransformer } from '../postgres/columns.js';
+import { bigintToNumberTransformer, createColumnReadTransformer } from '../postgres/columns.js';
 
 export type JobState = 'running' | 'paused' | 'ready' | 'done' | 'failed' | 'cancelled';
 /** A `roll-out` rebuilds a projection on all nodes, one after the other. */
@@ -17,7 +17,7 @@ export interface JobOptions {
   readonly compareWithLive: boolean;
 }
 
-const asIsoString = createReadTransformer((time: Date) => time.toISOString());
+const asIsoString = createColumnReadTransformer((time: Date) => time.toISOString());
 
 /** A rebuild, rollback or verification. Jobs are stored so that they survive a restart. */
 @Entity('projection_job')

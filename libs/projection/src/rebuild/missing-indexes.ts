@@ -28,7 +28,7 @@ const SELECT_MISSING_INDEXES = `
  * An index may have been dropped, or its creation may have failed. To learn which indexes should
  * exist, this function creates temporary empty copies of the tables.
  */
-export function missingIndexes(
+export function findMissingTableIndexes(
   database: SqlDatabase,
   version: ProjectionVersion,
 ): Promise<readonly string[]> {

@@ -1,6 +1,6 @@
 import { delay, logIndex, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
-import { loadCursors, reloadCursors } from '../checkpoint/checkpoint-store.js';
-import { FencedError, type Checkpoint, type Cursor } from '../checkpoint/checkpoint.js';
+import { loadProjectionCursors, reloadProjectionCursors } from '../checkpoint/checkpoint-store.js';
+import { FencedError, type Checkpoint, type ProjectionCursor } from '../checkpoint/checkpoint.js';
 import { loadParkedRecords } from '../dead-letter/parked.js';
 import type { Batch } from '../processor/batch.js';
 import { sealBatch, writeBatch } from '../processor/batch-writer.js';
@@ -16,7 +16,7 @@ import type { OrderedProcessor } from '../processor/processor.js';
 import { recordKey, type ProjectionVersion } from '../processor/projection-version.js';
 import {
   classifySqlError,
-  databaseInTransaction,
+  wrapTransactionAsDatabase,
   type SqlDatabase,
   type SqlSession,
 } from '../postgres/sql-database.js';
@@ -24,10 +24,10 @@ import type { RowDigest } from '../table/row-digest.js';
 import { analyzeTables } from '../table/table-statistics.js';
 import type { JobThrottle } from './job-throttle.js';
 import { loadRowsFromSnapshots } from './snapshot-load.js';
-import { activateVersion } from './version-catalog.js';
+import { activateProjectionVersion } from './version-catalog.js';
 import {
   digestRecords,
-  verifyVersion,
+  verifyProjectionVersion,
   type RecordsAtIndex,
   type RecordSource,
   type StateMachineDigests,
@@ -198,7 +198,7 @@ export class RebuildRun {
     const ports = { source, database, clock, turn: () => this.pace.turn() };
     const report = await this.withRetry(async () => {
       const known = await this.machineDigests(ports);
-      return verifyVersion(ports, this.version, known);
+      return verifyProjectionVersion(ports, this.version, known);
     });
     if (!report.equal) throw new VerificationFailed(report);
     return report;
@@ -251,7 +251,7 @@ export class RebuildRun {
       for (const partition of this.ports.partitions()) await this.catchUp(partition);
       return processor.exclusive(async () => {
         let equal: boolean | null = null;
-        await activateVersion(database, this.version, async (session, inUse) => {
+        await activateProjectionVersion(database, this.version, async (session, inUse) => {
           wasJoined = session.isExclusive === true;
           equal = await this.catchUpWithLive(session, inUse);
         });
@@ -274,11 +274,11 @@ export class RebuildRun {
     // Another node has just activated a different version, which this node will open shortly.
     if (inUse !== null && inUse !== live?.version)
       throw new NodeBehindError(`version ${inUse} has just been activated`);
-    if (live) await reloadCursors(session, [live], partitions);
+    if (live) await reloadProjectionCursors(session, [live], partitions);
     // Copy the cursors now: a concurrent poll of the checkpoints may still return older values.
     const cursors = live && !live.fault ? [...live.cursors.values()] : [];
     this.held = new Map(cursors.map((cursor) => [cursor.partition, cursor.checkpoint()]));
-    this.joined = session.isExclusive ? databaseInTransaction(session) : null;
+    this.joined = session.isExclusive ? wrapTransactionAsDatabase(session) : null;
     try {
       for (const partition of partitions) await this.catchUp(partition, false);
       return this.equalsLive(this.held);
@@ -294,7 +294,12 @@ export class RebuildRun {
    */
   private async load(): Promise<void> {
     const read = async (database: SqlDatabase): Promise<void> => {
-      await loadCursors(database, this.version, this.ports.partitions(), this.ports.incarnation);
+      await loadProjectionCursors(
+        database,
+        this.version,
+        this.ports.partitions(),
+        this.ports.incarnation,
+      );
       await loadParkedRecords(database, this.version);
     };
     if (this.joined) await read(this.joined);
@@ -439,7 +444,7 @@ export class RebuildRun {
 
   private equalsLive(held: ReadonlyMap<PartitionId, Checkpoint>): boolean | null {
     if (this.options.compareWithLive === false || held.size === 0) return null;
-    return [...this.version.cursors.values()].every((cursor: Cursor) => {
+    return [...this.version.cursors.values()].every((cursor: ProjectionCursor) => {
       const other = held.get(cursor.partition);
       return other?.index === cursor.index && other.digest.equals(cursor.digest);
     });

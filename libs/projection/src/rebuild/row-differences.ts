@@ -1,15 +1,15 @@
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
-import type { Cursor } from '../checkpoint/checkpoint.js';
+import type { ProjectionCursor } from '../checkpoint/checkpoint.js';
 import type { SqlSession } from '../postgres/sql-database.js';
 import type { ProjectionVersion, VersionedTable } from '../processor/projection-version.js';
 import type { TimeSlicer } from '../processor/time-slicer.js';
 import { rowHash } from '../table/row-digest.js';
-import { RowSums } from '../table/sums.js';
+import { RowSumAccumulator } from '../table/sums.js';
 import { rowKeyOf, type Row, type TableShape } from '../table/table-shape.js';
-import { scanRows } from './row-scan.js';
+import { scanTableRows } from './row-scan.js';
 
-export interface KeyDifference {
+export interface RowDifference {
   readonly table: string;
   readonly partition: PartitionId;
   readonly key: readonly string[];
@@ -21,7 +21,7 @@ export interface KeyDifference {
 /** Maximum number of differing keys that a verification report lists. */
 export const maxReportedDifferences = 100;
 
-export interface PartitionScan {
+export interface PartitionScanContext {
   readonly session: SqlSession;
   readonly version: ProjectionVersion;
   readonly partition: PartitionId;
@@ -31,15 +31,15 @@ export interface PartitionScan {
 /** Calls `visit` once for each row that the state machine's records should produce. */
 type ExpectedRows = (visit: (table: VersionedTable, row: Row) => void) => Promise<void>;
 
-export function expectedRows(
+export function createExpectedRowsVisitor(
   version: ProjectionVersion,
-  { partition, index }: Cursor,
+  { partition, index }: ProjectionCursor,
   source: RecordSource,
   slices: TimeSlicer,
 ): ExpectedRows {
   return async (visit) => {
     const { records } = await source.recordsAt(partition, index);
-    await visitRows(version, records, slices, visit);
+    await forEachProjectedRow(version, records, slices, visit);
   };
 }
 
@@ -47,7 +47,7 @@ export function expectedRows(
  * Calls `visit` for each row that the records produce. Yields the event loop regularly, because a
  * partition may hold hundreds of thousands of records.
  */
-export async function visitRows(
+export async function forEachProjectedRow(
   version: ProjectionVersion,
   records: Iterable<StoredRecord>,
   slices: TimeSlicer,
@@ -55,7 +55,7 @@ export async function visitRows(
 ): Promise<void> {
   const { handler } = version.definition;
   const summed = version.tables.filter(({ shape }) => shape.writes === 'sum');
-  const sums = new Map(summed.map((table) => [table, new RowSums(table.shape)]));
+  const sums = new Map(summed.map((table) => [table, new RowSumAccumulator(table.shape)]));
   for (const record of records) {
     for (const { table: shape, rows } of handler.rowsOf?.(record) ?? []) {
       const table = version.tableOf(shape);
@@ -83,9 +83,9 @@ interface RecordSource {
  * again to find out which columns differ.
  */
 export async function findRowDifferences(
-  scan: PartitionScan,
+  scan: PartitionScanContext,
   expected: ExpectedRows,
-): Promise<readonly KeyDifference[]> {
+): Promise<readonly RowDifference[]> {
   const { session, version, partition, slices } = scan;
   const hashes = new Map(version.tables.map((table) => [table, new Map<string, string>()]));
   await expected((table, row) => {
@@ -94,7 +94,7 @@ export async function findRowDifferences(
   const found = new RowDifferenceCollector(partition);
   const changed = new Map<string, Row>();
   for (const [table, missing] of hashes) {
-    for await (const rows of scanRows(session, table, partition)) {
+    for await (const rows of scanTableRows(session, table, partition)) {
       for (const { row } of rows) {
         const key = rowKeyOf(table.shape, row);
         const hash = missing.get(key);
@@ -123,7 +123,7 @@ export const differingColumns = ({ columns }: TableShape, row: Row, other: Row):
 
 /** Collects the first `maxReportedDifferences` differing keys of a partition. */
 export class RowDifferenceCollector {
-  readonly all: KeyDifference[] = [];
+  readonly all: RowDifference[] = [];
 
   constructor(private readonly partition: PartitionId) {}
 
@@ -134,7 +134,7 @@ export class RowDifferenceCollector {
   add(
     { name: table }: VersionedTable,
     key: string,
-    difference: KeyDifference['difference'],
+    difference: RowDifference['difference'],
     columns?: readonly string[],
   ): void {
     if (this.isFull) return;

@@ -3,8 +3,8 @@ import type { SqlSession } from '../postgres/sql-database.js';
 import type { VersionedTable } from '../processor/projection-version.js';
 import type { TimeSlicer } from '../processor/time-slicer.js';
 import { RowDigest } from '../table/row-digest.js';
-import { quoteIdentifier, selectCellSql } from '../table/statements.js';
-import type { Cell, Column, Row } from '../table/table-shape.js';
+import { quoteIdentifier, selectColumnValueSql } from '../table/statements.js';
+import type { ColumnValue, Column, Row } from '../table/table-shape.js';
 
 const FETCH_ROWS = 2_000;
 
@@ -27,7 +27,7 @@ interface LogSpan {
  * projection produced. In a REPEATABLE READ transaction, the rows are consistent with the
  * checkpoints read in that transaction. If `partition` is null, all partitions are read.
  */
-export async function* scanRows(
+export async function* scanTableRows(
   session: SqlSession,
   table: VersionedTable,
   partition: PartitionId | null,
@@ -40,7 +40,7 @@ export async function* scanRows(
   const cursor = quoteIdentifier(`scan ${table.name}`);
   await session.run({
     text: `DECLARE ${cursor} NO SCROLL CURSOR FOR
-      SELECT ${columns.map(selectCellSql).join(', ')}, partition AS "metad partition"
+      SELECT ${columns.map(selectColumnValueSql).join(', ')}, partition AS "metad partition"
       FROM ${quoteIdentifier(table.name)} ${where}`,
   });
   const fetch = () => session.run({ text: `FETCH ${FETCH_ROWS} FROM ${cursor}` });
@@ -62,7 +62,7 @@ export async function* scanRows(
  * Converts a column value returned by PostgreSQL back to the JavaScript value that the projection
  * wrote, such as a number for a `bigint` string.
  */
-function cellOf(column: Column, found: unknown): Cell {
+function cellOf(column: Column, found: unknown): ColumnValue {
   if (found === null || found === undefined) return null;
   switch (column.type) {
     case 'bigint':
@@ -76,19 +76,19 @@ function cellOf(column: Column, found: unknown): Cell {
     case 'number':
     case 'boolean':
     case 'sum':
-      return found as Cell;
+      return found as ColumnValue;
   }
 }
 
 /** Computes each partition's digest from the rows that are stored in the tables. */
-export async function digestRows(
+export async function digestStoredRows(
   session: SqlSession,
   tables: readonly VersionedTable[],
   slices: TimeSlicer,
 ): Promise<ReadonlyMap<PartitionId, RowDigest>> {
   const digests = new Map<PartitionId, RowDigest>();
   for (const table of tables) {
-    for await (const rows of scanRows(session, table, null)) {
+    for await (const rows of scanTableRows(session, table, null)) {
       for (const { partition, row } of rows) {
         let digest = digests.get(partition);
         if (!digest) digests.set(partition, (digest = new RowDigest()));

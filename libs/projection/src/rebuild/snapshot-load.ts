@@ -1,5 +1,5 @@
 import type { PartitionId } from '@metad/foundation';
-import type { Cursor } from '../checkpoint/checkpoint.js';
+import type { ProjectionCursor } from '../checkpoint/checkpoint.js';
 import type { SqlDatabase } from '../postgres/sql-database.js';
 import type { Batch } from '../processor/batch.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
@@ -50,7 +50,7 @@ export async function loadRowsFromSnapshots(
 async function clear(
   database: SqlDatabase,
   version: ProjectionVersion,
-  cursor: Cursor,
+  cursor: ProjectionCursor,
 ): Promise<void> {
   await database.transaction(async (session) => {
     for (const { name } of version.tables) {

@@ -7,7 +7,7 @@ import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
 import { RowDigest, tableHashSeed } from '../table/row-digest.js';
 import { createTestRecord } from '@metad/eventsourcing/testing';
 import type { Row, TableShape } from '../table/table-shape.js';
-import { verifyVersion, type RecordSource } from './verification.js';
+import { verifyProjectionVersion, type RecordSource } from './verification.js';
 
 const shape: TableShape = {
   name: 'thing',
@@ -93,7 +93,7 @@ async function verified(stored: readonly string[], held: readonly string[]) {
     clock: { monotonic: () => time.now },
     turn: async () => undefined,
   };
-  const report = await verifyVersion(ports, slowVersion(time));
+  const report = await verifyProjectionVersion(ports, slowVersion(time));
   isOver = true;
   return { report, asked, longestSlice: Math.max(longestSlice, time.now - turnedAt) };
 }
@@ -139,7 +139,7 @@ describe('a verification', () => {
     };
     const turn = () => Promise.reject(new Error('cancelled'));
     const begun = [{}, { turn }, {}, {}].map((one) =>
-      verifyVersion({ ...ports, ...one }, slowVersion({ now: 0 })),
+      verifyProjectionVersion({ ...ports, ...one }, slowVersion({ now: 0 })),
     );
     const ends = (await Promise.allSettled(begun)).map(({ status }) => status);
     expect(ends).toEqual(['fulfilled', 'rejected', 'fulfilled', 'fulfilled']);

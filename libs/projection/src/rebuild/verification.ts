@@ -1,21 +1,21 @@
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { Clock, LogIndex, LogTime, PartitionId, Term } from '@metad/foundation';
-import type { Cursor } from '../checkpoint/checkpoint.js';
-import { loadCursors } from '../checkpoint/checkpoint-store.js';
+import type { ProjectionCursor } from '../checkpoint/checkpoint.js';
+import { loadProjectionCursors } from '../checkpoint/checkpoint-store.js';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
 import { ProjectionVersion, type VersionedTable } from '../processor/projection-version.js';
 import { TimeSlicer } from '../processor/time-slicer.js';
 import { RowDigest } from '../table/row-digest.js';
 import { findHistoryDifferences, type HistoryLogSource } from './history-differences.js';
 import {
-  expectedRows,
+  createExpectedRowsVisitor,
   findRowDifferences,
   maxReportedDifferences,
-  visitRows,
-  type KeyDifference,
+  forEachProjectedRow,
+  type RowDifference,
 } from './row-differences.js';
-import { missingIndexes } from './missing-indexes.js';
-import { digestRows } from './row-scan.js';
+import { findMissingTableIndexes } from './missing-indexes.js';
+import { digestStoredRows } from './row-scan.js';
 import type { Row } from '../table/table-shape.js';
 
 /** The records of one partition's state machine at one log index. */
@@ -58,7 +58,7 @@ export interface VerificationReport {
    * The keys of rows that differ from the state machine, or from the log in the case of history
    * tables. At most `maxReportedDifferences` are listed.
    */
-  readonly differences: readonly KeyDifference[];
+  readonly differences: readonly RowDifference[];
   /** The statements that recreate indexes which are missing from the tables. */
   readonly missingIndexes: readonly string[];
 }
@@ -90,7 +90,7 @@ const queues = new WeakMap<SqlDatabase, Promise<unknown>>();
  * writers also use. `known` holds precomputed state machine digests, which are used if their log
  * index matches.
  */
-export function verifyVersion(
+export function verifyProjectionVersion(
   ports: VerificationPorts,
   version: ProjectionVersion,
   known: StateMachineDigests = new Map(),
@@ -126,14 +126,14 @@ async function verify(
 ): Promise<VerificationReport> {
   const { database, source } = ports;
   await ports.turn();
-  const lacking = await missingIndexes(database, version);
+  const lacking = await findMissingTableIndexes(database, version);
   return database.transaction(
     async (session) => {
       const slices = new ThrottledTimeSlicer(ports);
       const cursors = await frozenCursors(session, version);
-      const found = await digestRows(session, version.tables, slices);
+      const found = await digestStoredRows(session, version.tables, slices);
       const partitions: PartitionFinding[] = [];
-      const differences: KeyDifference[] = [];
+      const differences: RowDifference[] = [];
       const isPresent = version.definition.handler.rowsOf !== undefined;
       const isPast = version.tables.every(({ shape }) => shape.writes === 'append');
       for (const cursor of cursors) {
@@ -144,7 +144,7 @@ async function verify(
         partitions.push(finding);
         if (finding.equal) continue;
         const scan = { session, version, partition, slices };
-        const expected = expectedRows(version, cursor, source, slices);
+        const expected = createExpectedRowsVisitor(version, cursor, source, slices);
         if (isPresent) differences.push(...(await findRowDifferences(scan, expected)));
         else if (isPast) differences.push(...(await findHistoryDifferences(scan, source, index)));
       }
@@ -169,14 +169,14 @@ async function verify(
 async function frozenCursors(
   session: SqlSession,
   version: ProjectionVersion,
-): Promise<readonly Cursor[]> {
+): Promise<readonly ProjectionCursor[]> {
   const frozen = new ProjectionVersion(version.definition, version.version);
-  await loadCursors(session, frozen, [], '');
+  await loadProjectionCursors(session, frozen, [], '');
   return [...frozen.cursors.values()];
 }
 
 function compareDigests(
-  cursor: Cursor,
+  cursor: ProjectionCursor,
   found: RowDigest,
   machine: RowDigest | null,
 ): PartitionFinding {
@@ -195,7 +195,7 @@ function compareDigests(
 async function machineDigest(
   ports: VerificationPorts,
   version: ProjectionVersion,
-  { partition, index }: Cursor,
+  { partition, index }: ProjectionCursor,
   known: StateMachineDigests,
 ): Promise<RowDigest> {
   const held = known.get(partition);
@@ -212,6 +212,6 @@ export async function digestRecords(
 ): Promise<RowDigest> {
   const digest = new RowDigest();
   const add = (table: VersionedTable, row: Row): void => digest.include(table, row);
-  await visitRows(version, records, new ThrottledTimeSlicer(ports), add);
+  await forEachProjectedRow(version, records, new ThrottledTimeSlicer(ports), add);
   return digest;
 }

@@ -4,7 +4,7 @@ import { Not } from 'typeorm/find-options/operator/Not.js';
 import { blockLiveTableWriters } from '../checkpoint/checkpoint-store.js';
 import { DeadLetterEntity } from '../dead-letter/dead-letter.entity.js';
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
-import { databaseTime } from '../postgres/columns.js';
+import { currentDatabaseTimeSql } from '../postgres/columns.js';
 import { repositoryOf } from '../postgres/repository.js';
 import { sqlStateOf } from '../postgres/sql-database.js';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
@@ -15,9 +15,9 @@ import { statisticsTargetStatements } from '../table/table-statistics.js';
 import { viewHasAllColumns, createOrReplaceView } from '../table/table-view.js';
 import { tableName, type TableShape } from '../table/table-shape.js';
 import { JobEntity } from './job.entity.js';
-import { VersionEntity, type VersionState } from './version.entity.js';
+import { VersionEntity, type ProjectionVersionState } from './version.entity.js';
 
-const NOT_LIVE = Not<VersionState>('live');
+const NOT_LIVE = Not<ProjectionVersionState>('live');
 
 type CataloguedVersion = Pick<VersionEntity, 'projection' | 'version' | 'state' | 'source'>;
 
@@ -66,7 +66,7 @@ const WRITERS_TIMEOUT = `SET LOCAL lock_timeout = '2s'`;
  * declaration has changed, its old tables are returned with a fault set, and stay live until new
  * ones are built.
  */
-export function openLiveVersions(
+export function openLiveProjectionVersions(
   database: SqlDatabase,
   definitions: readonly ProjectionDefinition[],
   createAll = false,
@@ -99,7 +99,7 @@ async function openVersion(
   if (isRecreated) await forgetProjection(session, name);
   if (live && !isRecreated) return openLive(session, definition, live);
   if (applied && !createAll) return null;
-  const version = await createVersion(session, definition, 'log');
+  const version = await createProjectionVersion(session, definition, 'log');
   await makeLive(session, definition, version);
   return new ProjectionVersion(definition, version);
 }
@@ -162,7 +162,7 @@ async function outdate(session: SqlSession, definition: ProjectionDefinition): P
     {
       state: 'failed',
       reason: "the projection's table declaration changed before this job finished",
-      finishedAt: databaseTime,
+      finishedAt: currentDatabaseTimeSql,
     },
   );
 }
@@ -234,7 +234,7 @@ async function dropTables(
  * Returns false if any of the projection's tables is locked, or if the current database role may
  * not write to it.
  */
-export async function isWritable(
+export async function areProjectionTablesWritable(
   database: SqlDatabase,
   { tables }: ProjectionVersion,
 ): Promise<boolean> {
@@ -253,7 +253,7 @@ export async function isWritable(
 /**
  * Creates a new version of a projection's tables, initially empty, and returns its version number.
  */
-export async function createVersion(
+export async function createProjectionVersion(
   session: SqlSession,
   definition: ProjectionDefinition,
   source: string,
@@ -282,7 +282,7 @@ export async function createVersion(
  * Drops one version of a projection's tables, unless it is the live version. Also deletes its
  * checkpoints and dead letters, because a later rebuild may reuse the version number.
  */
-export async function dropVersion(
+export async function dropProjectionVersion(
   session: SqlSession,
   projection: string,
   version: number,
@@ -303,7 +303,7 @@ export async function dropVersion(
  * The views are locked briefly. If a long query holds them, the switch fails with SQLSTATE 55P03
  * instead of making new queries wait, and the caller retries.
  */
-export async function activateVersion(
+export async function activateProjectionVersion(
   database: SqlDatabase,
   version: ProjectionVersion,
   catchUp: (session: SqlSession, liveVersion: number | null) => Promise<void>,
@@ -326,5 +326,8 @@ async function makeLive(
   const catalog = await repositoryOf(session, VersionEntity);
   for (const shape of definition.tables) await createOrReplaceView(session, shape, version);
   await catalog.update({ projection, state: 'live' }, { state: 'previous' });
-  await catalog.update({ projection, version }, { state: 'live', activatedAt: databaseTime });
+  await catalog.update(
+    { projection, version },
+    { state: 'live', activatedAt: currentDatabaseTimeSql },
+  );
 }

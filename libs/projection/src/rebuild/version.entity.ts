@@ -4,7 +4,7 @@ import { Entity } from 'typeorm/decorator/entity/Entity.js';
 import { bigintToNumberTransformer } from '../postgres/columns.js';
 
 /** A version is `outdated` when the declaration of its tables has changed since it was built. */
-export type VersionState = 'building' | 'live' | 'previous' | 'outdated';
+export type ProjectionVersionState = 'building' | 'live' | 'previous' | 'outdated';
 
 /** One version of a projection's tables. The views show the version that is `live`. */
 @Entity('projection_version')
@@ -16,7 +16,7 @@ export class VersionEntity {
   readonly version!: number;
 
   @Column('text')
-  readonly state!: VersionState;
+  readonly state!: ProjectionVersionState;
 
   @Column('text')
   readonly source!: string;

@@ -2,19 +2,19 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { partitionId, type PartitionId } from '@metad/foundation';
 import { ManualClock } from '../../../client/src/testing/index.js';
 import { CheckpointPoller } from './checkpoint-poller.js';
-import type { TableHint } from './table-hints.js';
+import type { TableSyncNotification } from './table-hints.js';
 
 let clock: ManualClock;
 let followed: CheckpointPoller;
 let awaited: PartitionId[];
 let looks: number;
-let told: TableHint[];
+let told: TableSyncNotification[];
 let fails: boolean;
 
 beforeEach(() => {
   [clock, awaited, looks, told, fails] = [new ManualClock(), [], 0, [], false];
   const hints = {
-    publish: (hint: TableHint) => void told.push(hint),
+    publish: (hint: TableSyncNotification) => void told.push(hint),
     subscribe: () => () => undefined,
   };
   followed = new CheckpointPoller({

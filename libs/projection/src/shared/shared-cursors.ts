@@ -1,13 +1,13 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { DatabaseWentBack, FencedError } from '../checkpoint/checkpoint.js';
-import { reloadCursors } from '../checkpoint/checkpoint-store.js';
+import { reloadProjectionCursors } from '../checkpoint/checkpoint-store.js';
 import { loadParkedRecords } from '../dead-letter/parked.js';
 import { lowestCursorIndex } from '../processor/feed.js';
 import type { ProcessorPorts } from '../processor/processor-options.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
 import type { CheckpointCache } from '../processor/checkpoint-cache.js';
 import { CheckpointPoller } from './checkpoint-poller.js';
-import type { TableHint } from './table-hints.js';
+import type { TableSyncNotification } from './table-hints.js';
 
 /**
  * How long this node writes rows without the usual batching delay, after another node announces
@@ -33,7 +33,7 @@ interface SharedPorts extends ProcessorPorts {
  * - While another node is the writer, this node polls the partition's checkpoints, so that local
  *   queries learn when the rows that they wait for have arrived.
  */
-export class SharedCursors {
+export class SharedTableCursorTracker {
   /** The partitions that this node writes and whose cursors are known to be current. */
   private readonly mine = new Set<PartitionId>();
   /** The partitions that other nodes write and whose last known checkpoints lag behind the log. */
@@ -82,7 +82,7 @@ export class SharedCursors {
     return this.ports.clock.monotonic() < this.hurriedUntil;
   }
 
-  private onHint({ what, partitions }: TableHint): void {
+  private onHint({ what, partitions }: TableSyncNotification): void {
     if (what === 'written') {
       if (partitions.some((partition) => !this.mine.has(partition))) this.followed.hurry();
     } else if (what === 'awaited' && partitions.some((partition) => this.mine.has(partition))) {
@@ -208,7 +208,7 @@ export class SharedCursors {
     // If this node becomes a partition's writer while the query runs, ignore the result for that
     // partition: it could overwrite a newer in-memory position.
     const isOthers = (partition: PartitionId): boolean => !this.mine.has(partition);
-    await reloadCursors(this.ports.database, live, partitions, isOthers);
+    await reloadProjectionCursors(this.ports.database, live, partitions, isOthers);
     for (const [place, partition] of partitions.entries()) {
       if (!isOthers(partition)) continue;
       // Keep the log entries after the new checkpoint in memory, in case this node becomes the

@@ -1,7 +1,7 @@
 import type { PartitionId } from '@metad/foundation';
 
 /** A notification between nodes that write the same tables. */
-export interface TableHint {
+export interface TableSyncNotification {
   readonly what:
     /** The sender has written rows of the listed partitions. */
     | 'written'
@@ -20,10 +20,10 @@ export interface TableHint {
  * only makes a node poll the database sooner. A lost hint therefore delays a node by at most one
  * poll interval, and a false hint causes only an extra poll.
  */
-export interface TableHints {
-  publish(hint: TableHint): void;
+export interface TableSyncNotifier {
+  publish(hint: TableSyncNotification): void;
   /**
    * Subscribes to all hints, possibly including this node's own. Returns an unsubscribe function.
    */
-  subscribe(listener: (hint: TableHint) => void): () => void;
+  subscribe(listener: (hint: TableSyncNotification) => void): () => void;
 }

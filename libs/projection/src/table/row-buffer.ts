@@ -1,12 +1,12 @@
 import type { PartitionId } from '@metad/foundation';
-import type { Cursor } from '../checkpoint/checkpoint.js';
+import type { ProjectionCursor } from '../checkpoint/checkpoint.js';
 import type { VersionedTable } from '../processor/projection-version.js';
-import { RowSums } from './sums.js';
+import { RowSumAccumulator } from './sums.js';
 import { rowKeyOf, type Row } from './table-shape.js';
 
 /** The last write to one key in a batch. A null `row` means that the key is deleted. */
 interface Write {
-  readonly cursor: Cursor;
+  readonly cursor: ProjectionCursor;
   readonly key: Row;
   readonly row: Row | null;
 }
@@ -19,8 +19,8 @@ export interface PartitionedRow {
 /** Buffers the writes of one batch to one table. */
 export class RowBuffer {
   private readonly writes = new Map<string, Write>();
-  private readonly lines = new Map<Cursor, string>();
-  private readonly sums = new Map<Cursor, RowSums>();
+  private readonly lines = new Map<ProjectionCursor, string>();
+  private readonly sums = new Map<ProjectionCursor, RowSumAccumulator>();
 
   constructor(readonly table: VersionedTable) {}
 
@@ -28,16 +28,16 @@ export class RowBuffer {
     return this.writes.size === 0 && this.lines.size === 0 && this.sums.size === 0;
   }
 
-  put(cursor: Cursor, row: Row): void {
+  put(cursor: ProjectionCursor, row: Row): void {
     this.writes.set(rowKeyOf(this.table.shape, row), { cursor, key: row, row });
   }
 
-  remove(cursor: Cursor, row: Row): void {
+  remove(cursor: ProjectionCursor, row: Row): void {
     this.writes.set(rowKeyOf(this.table.shape, row), { cursor, key: row, row: null });
   }
 
   /** Buffers a row for an append-only table. `text` is the row in COPY's text format. */
-  append(cursor: Cursor, text: string): void {
+  append(cursor: ProjectionCursor, text: string): void {
     const before = this.lines.get(cursor) ?? '';
     this.lines.set(cursor, `${before}${text}\t${cursor.partition}\n`);
   }
@@ -46,9 +46,9 @@ export class RowBuffer {
    * Adds a row's values to the buffered totals for its key in an aggregate table. Subtracts the
    * values if `times` is -1.
    */
-  add(cursor: Cursor, row: Row, times: bigint): void {
+  add(cursor: ProjectionCursor, row: Row, times: bigint): void {
     let sums = this.sums.get(cursor);
-    if (!sums) this.sums.set(cursor, (sums = new RowSums(this.table.shape)));
+    if (!sums) this.sums.set(cursor, (sums = new RowSumAccumulator(this.table.shape)));
     sums.add(row, times);
   }
 
@@ -56,7 +56,7 @@ export class RowBuffer {
    * Returns the amounts to add to the totals stored in an aggregate table. Omits the partitions
    * that another node wrote first, whose cursors are in `lost`.
    */
-  added(lost: ReadonlySet<Cursor>): readonly PartitionedRow[] {
+  added(lost: ReadonlySet<ProjectionCursor>): readonly PartitionedRow[] {
     const rows: PartitionedRow[] = [];
     for (const [cursor, sums] of this.sums) {
       if (lost.has(cursor)) continue;
@@ -69,7 +69,7 @@ export class RowBuffer {
    * Returns the buffered rows of an append-only table as input for `COPY`, one line per row. Omits
    * the partitions that another node wrote first, whose cursors are in `lost`.
    */
-  appended(lost: ReadonlySet<Cursor>): string {
+  appended(lost: ReadonlySet<ProjectionCursor>): string {
     let all = '';
     for (const [cursor, lines] of this.lines) if (!lost.has(cursor)) all += lines;
     return all;
@@ -79,7 +79,7 @@ export class RowBuffer {
    * Returns the buffered rows to insert or overwrite. Omits the partitions that another node wrote
    * first, whose cursors are in `lost`.
    */
-  upserts(lost: ReadonlySet<Cursor>): readonly PartitionedRow[] {
+  upserts(lost: ReadonlySet<ProjectionCursor>): readonly PartitionedRow[] {
     const rows: PartitionedRow[] = [];
     for (const { cursor, row } of this.writes.values()) {
       if (row && !lost.has(cursor)) rows.push({ partition: cursor.partition, row });
@@ -91,7 +91,7 @@ export class RowBuffer {
    * Returns the buffered rows to delete. Omits the partitions that another node wrote first, whose
    * cursors are in `lost`.
    */
-  deletes(lost: ReadonlySet<Cursor>): readonly PartitionedRow[] {
+  deletes(lost: ReadonlySet<ProjectionCursor>): readonly PartitionedRow[] {
     const rows: PartitionedRow[] = [];
     for (const { cursor, key, row } of this.writes.values()) {
       if (!row && !lost.has(cursor)) rows.push({ partition: cursor.partition, row: key });

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { RowDigest, rowHash, tableHashSeed } from './row-digest.js';
-import { RowSums } from './sums.js';
+import { RowSumAccumulator } from './sums.js';
 import { canonicalJson } from '@metad/foundation';
-import { rowText, type Row, type TableShape } from './table-shape.js';
+import { encodeCopyRow, type Row, type TableShape } from './table-shape.js';
 
 const seed = tableHashSeed('resource');
 const rows: readonly Row[] = [
@@ -74,7 +74,7 @@ describe('a digest of sums', () => {
     for (const row of rows) digest.include({ seed, shape }, row);
     return digest;
   };
-  const sums = new RowSums(shape);
+  const sums = new RowSumAccumulator(shape);
   for (const row of given) sums.add(row, 1n);
 
   it('is the same for the individual rows and for their totals', () => {
@@ -106,7 +106,9 @@ describe('a digest of sums', () => {
 
 describe('the text of a row', () => {
   it('is a COPY line: tabs between cells, \\N for null, and special characters escaped', () => {
-    expect(rowText(['a\tb', null, 1, false, 'c\\d\n'])).toBe('a\\tb\t\\N\t1\tfalse\tc\\\\d\\n');
+    expect(encodeCopyRow(['a\tb', null, 1, false, 'c\\d\n'])).toBe(
+      'a\\tb\t\\N\t1\tfalse\tc\\\\d\\n',
+    );
   });
 });
 

@@ -1,4 +1,4 @@
-import { rowKeyOf, rowText, type Row, type TableShape } from './table-shape.js';
+import { rowKeyOf, encodeCopyRow, type Row, type TableShape } from './table-shape.js';
 
 /**
  * An order-independent digest of a set of rows: the sum of their hashes modulo 2⁶⁴, stored in two
@@ -46,11 +46,11 @@ export class RowDigest {
   }
 
   add(seed: number, row: Row): void {
-    this.addText(seed, rowText(row));
+    this.addText(seed, encodeCopyRow(row));
   }
 
   subtract(seed: number, row: Row): void {
-    mix(seed, rowText(row));
+    mix(seed, encodeCopyRow(row));
     this.move(-lane.high, -lane.low);
     this.rows -= 1;
   }
@@ -101,7 +101,7 @@ const TWO_TO_32 = 2 ** 32;
 
 /** Returns the hash of one row as a string, which verification compares key by key. */
 export function rowHash(seed: number, row: Row): string {
-  mix(seed, rowText(row));
+  mix(seed, encodeCopyRow(row));
   return hex(lane.high) + hex(lane.low);
 }
 

@@ -2,7 +2,7 @@ import { encodeBinaryArray, type PgArrayElementType } from '../postgres/binary-a
 import type { VersionedTable } from '../processor/projection-version.js';
 import type { PartitionedRow } from './row-buffer.js';
 import type { Statement } from '../postgres/sql-database.js';
-import { parseRowText, type Cell, type Column, type ColumnType } from './table-shape.js';
+import { parseCopyRow, type ColumnValue, type Column, type ColumnType } from './table-shape.js';
 
 /**
  * Builds the bulk write statements. Append-only tables use `COPY`; other tables get one array per
@@ -51,7 +51,7 @@ function stored(column: Column): string {
  * Returns the SELECT expression that reads a column in the form in which the projection wrote it,
  * so that verification can hash the value.
  */
-export function selectCellSql(column: Column): string {
+export function selectColumnValueSql(column: Column): string {
   const name = quoteIdentifier(column.name);
   switch (column.type) {
     case 'timestamp':
@@ -124,7 +124,7 @@ function deleteText(table: VersionedTable): string {
 }
 
 function columnArrays(columns: readonly Column[], rows: readonly PartitionedRow[]): Buffer[] {
-  const cells = new Array<Cell>(rows.length);
+  const cells = new Array<ColumnValue>(rows.length);
   const arrays = columns.map(({ type }, column) => {
     for (let at = 0; at < rows.length; at += 1) cells[at] = rows[at]?.row[column] ?? null;
     return encodeBinaryArray(ELEMENT[type], cells);
@@ -179,7 +179,7 @@ export function appendStatement(table: VersionedTable, lines: string): Statement
  */
 function insertStatement(table: VersionedTable, lines: string): Statement {
   const { columns } = table.shape;
-  const rows = lines.split('\n').slice(0, -1).map(parseRowText);
+  const rows = lines.split('\n').slice(0, -1).map(parseCopyRow);
   const values = Array.from({ length: columns.length + 1 }, (_, at) => rows.map((row) => row[at]));
   return { text: insertText(table), values };
 }

@@ -1,4 +1,4 @@
-import { rowKeyOf, type Cell, type Row, type TableShape } from './table-shape.js';
+import { rowKeyOf, type ColumnValue, type Row, type TableShape } from './table-shape.js';
 
 interface Sum {
   readonly row: Row;
@@ -15,7 +15,7 @@ interface Sum {
  * A row is deleted when its `records` count reaches 0, but not when only its sums do. Each
  * partition has its own rows, so that they have one writer at a time and can be verified.
  */
-export class RowSums {
+export class RowSumAccumulator {
   private readonly sums = new Map<string, Sum>();
 
   constructor(private readonly shape: TableShape) {}
@@ -39,7 +39,7 @@ export class RowSums {
     const rows: Row[] = [];
     for (const { row, totals } of this.sums.values()) {
       if (totals.every((total) => total === 0n)) continue;
-      const key: readonly Cell[] = row.slice(0, this.shape.keyColumns);
+      const key: readonly ColumnValue[] = row.slice(0, this.shape.keyColumns);
       rows.push(key.concat(totals.map(String)));
     }
     return rows;

@@ -24,10 +24,10 @@ export type ColumnType =
  * One column value of a row. Only primitives are allowed, because rows are built and hashed in
  * large numbers.
  */
-export type Cell = string | number | boolean | null;
+export type ColumnValue = string | number | boolean | null;
 
 /** The column values of one row, in the order of the table's columns. A row is never modified. */
-export type Row = readonly Cell[];
+export type Row = readonly ColumnValue[];
 
 export interface Column {
   readonly name: string;
@@ -103,13 +103,13 @@ export function rowKeyOf(shape: TableShape, row: Row): string {
  * Encodes a row in the tab-separated text format of `COPY`. The text is used for hashing and for
  * appending rows. Different rows of one table never have the same text.
  */
-export function rowText(row: Row): string {
+export function encodeCopyRow(row: Row): string {
   let text = cellText(row[0] ?? null);
   for (let at = 1; at < row.length; at += 1) text += `\t${cellText(row[at] ?? null)}`;
   return text;
 }
 
-function cellText(cell: Cell): string {
+function cellText(cell: ColumnValue): string {
   if (cell === null) return '\\N';
   if (typeof cell !== 'string') return String(cell);
   return SPECIAL.test(cell)
@@ -118,7 +118,7 @@ function cellText(cell: Cell): string {
 }
 
 /** Splits a line in COPY's text format into its column values, each a string or null. */
-export function parseRowText(text: string): (string | null)[] {
+export function parseCopyRow(text: string): (string | null)[] {
   const unescape = (cell: string): string =>
     cell.replace(/\\./g, (found) => UNESCAPED[found] ?? found);
   return text.split('\t').map((cell) => (cell === '\\N' ? null : unescape(cell)));

@@ -113,14 +113,14 @@ function selectOf(
     const key = shape.columns.slice(0, shape.keyColumns).map(({ name }) => quoteIdentifier(name));
     return `SELECT ${selected.join(', ')} FROM ${table} GROUP BY ${key.join(', ')}`;
   }
-  return `SELECT ${selected.join(', ')} FROM ${table}, ${READ_ONLY_VIEW_JOIN}`;
+  return `SELECT ${selected.join(', ')} FROM ${table}, ${SQL_JOIN_TO_MAKE_VIEW_READ_ONLY}`;
 }
 
 /**
  * A subquery with one row and no columns. Joining it makes a view read-only at no cost, because
  * PostgreSQL does not allow writes through a view of more than one table.
  */
-export const READ_ONLY_VIEW_JOIN = '(SELECT) AS read_only';
+export const SQL_JOIN_TO_MAKE_VIEW_READ_ONLY = '(SELECT) AS read_only';
 
 /** Returns the SQL expression for a column's value in a table that predates the column. */
 function missingOf(column: Column): string {

@@ -7,4 +7,4 @@ export {
   writeSnapshotMeta,
   readSnapshotMeta,
 } from './conf-codec.js';
-export { LOG_MARK_OFFSETS, LOG_MARK_BYTES, isOlderMark, markId } from './log-mark.js';
+export { LOG_MARK_OFFSETS, LOG_MARK_BYTES, isOlderLogMark, getLogMarkId } from './log-mark.js';

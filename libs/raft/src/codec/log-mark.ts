@@ -15,13 +15,13 @@ export const LOG_MARK_OFFSETS = { life: 0, batch: 4, seal: 10 } as const;
  * Returns a short id for a log mark (a token that identifies a write to the write-ahead log). The
  * id is the first four bytes of the mark's check value.
  */
-export const markId = (mark: Uint8Array): number => u32At(mark, LOG_MARK_OFFSETS.seal);
+export const getLogMarkId = (mark: Uint8Array): number => u32At(mark, LOG_MARK_OFFSETS.seal);
 
 /**
  * Compares two log marks, which identify writes to a peer's write-ahead log. Returns true if the
  * received mark (`heard`) refers to an earlier write than the stored mark (`kept`), and the peer
  * did not reopen its log in between. This happens when network frames arrive out of order.
  */
-export const isOlderMark = (heard: Uint8Array, kept: Uint8Array): boolean =>
+export const isOlderLogMark = (heard: Uint8Array, kept: Uint8Array): boolean =>
   u32At(heard, LOG_MARK_OFFSETS.life) === u32At(kept, LOG_MARK_OFFSETS.life) &&
   u48At(heard, LOG_MARK_OFFSETS.batch) < u48At(kept, LOG_MARK_OFFSETS.batch);

@@ -17,7 +17,7 @@ import type {
   ReplicaOptions,
   ReplicaStatus,
 } from './replica.js';
-import { onDurableVote, startPreVote } from './roles/election.js';
+import { countOwnVoteIfDurable, startPreVote } from './roles/election.js';
 import { maybeCommit } from './leading/commit.js';
 import { proposeCommands, proposeConf } from './leading/propose.js';
 import { requestRead } from './leading/reads.js';
@@ -180,7 +180,7 @@ class RaftReplica implements Replica {
   persisted(lastIndex: LogIndex, lastTerm: Term, snapshotIndex: LogIndex): void {
     const { raft } = this;
     raft.log.written(lastIndex, lastTerm, snapshotIndex);
-    onDurableVote(raft);
+    countOwnVoteIfDurable(raft);
     const { leadership } = raft;
     if (leadership?.self?.acknowledge(raft.log.stableIndex) === true) maybeCommit(raft, leadership);
     this.check();

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { logIndex, nodeName, term } from '@metad/foundation';
 import { createConfState, testReplicaOptions, ReplicaGroup } from '../testing/replica-group.js';
 import { MemoryLog } from '../testing/memory-log.js';
-import { internalRaftState } from '../testing/simulation/nodes/raft-internals.js';
+import { getInternalRaftState } from '../testing/simulation/nodes/raft-internals.js';
 import {
   createReplica,
   type Entry,
@@ -66,8 +66,8 @@ describe('a leader', () => {
   it('counts uncommitted bytes, unlike a follower', () => {
     const { leader, follower } = group();
     leader.propose([new Uint8Array(10)]);
-    expect(internalRaftState(leader).leadership?.uncommittedBytes).toBe(58);
-    expect(internalRaftState(follower).leadership).toBe(null);
+    expect(getInternalRaftState(leader).leadership?.uncommittedBytes).toBe(58);
+    expect(getInternalRaftState(follower).leadership).toBe(null);
   });
 
   it('neither campaigns nor forgets that it is the leader', () => {

@@ -1,5 +1,5 @@
 import { isVoter } from './membership/configuration.js';
-import { highestQuorumValue } from './membership/quorum.js';
+import { highestValueReachedByQuorum } from './membership/quorum.js';
 import { startPreVote } from './roles/election.js';
 import { maybeLeaveJoint } from './leading/commit.js';
 import type { LeaderState } from './leading/leadership.js';
@@ -46,7 +46,7 @@ const activeOf = (peer: PeerProgress): number => (peer.recentActive ? 1 : 0);
 /** A leader that has not heard from a quorum for an election timeout steps down (thesis §6.2). */
 function checkQuorum(raft: RaftState, leadership: LeaderState): boolean {
   if (leadership.self !== null) leadership.self.recentActive = true;
-  const active = highestQuorumValue(leadership.electorate, activeOf) >= 1;
+  const active = highestValueReachedByQuorum(leadership.electorate, activeOf) >= 1;
   for (const peer of leadership.peers) {
     peer.wasActive = peer.recentActive;
     peer.recentActive = false;

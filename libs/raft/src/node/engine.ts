@@ -5,8 +5,13 @@ import { Failover, isVoteRequest } from './leadership/failover.js';
 import { LeaderBalancer } from './leadership/leader-balancer.js';
 import { LocalHeartbeat } from './leadership/local-heartbeat.js';
 import { FRAME_KIND } from './frame/round-frame.js';
-import { tickTimes, type NodeLimits, type RaftNodeOptions } from './node-options.js';
-import { countFrames, countPartitions, NodeStats, type NodeStatsSnapshot } from './node-stats.js';
+import { computeTickTiming, type NodeLimits, type RaftNodeOptions } from './node-options.js';
+import {
+  sumPeerLinkStats,
+  countPartitionsByState,
+  NodeStats,
+  type NodeStatsSnapshot,
+} from './node-stats.js';
 import type { Partition } from './partition/partition.js';
 import { RecoveryManager } from './partition/recovery-manager.js';
 import { DeadlineSweeper } from './partition/deadline-sweeper.js';
@@ -15,7 +20,7 @@ import { PeerLogMarks } from './peer/marks.js';
 import { Peers } from './peer/peers.js';
 import type { LeaderChange } from './raft-node-port.js';
 import { Ticker } from './round/ticker.js';
-import { Applier } from './round/applier.js';
+import { CommittedEntryApplier } from './round/applier.js';
 import { RaftLoop } from './round/raft-loop.js';
 import { SnapshotManager } from './snapshot/snapshot-manager.js';
 
@@ -41,7 +46,7 @@ export class RaftEngine {
   readonly tickListeners: (() => void)[] = []; // Called after every tick.
   draining = false;
   stopped = false;
-  private readonly applier: Applier;
+  private readonly applier: CommittedEntryApplier;
   private readonly failover: Failover;
   private readonly spreader: LeaderBalancer;
   private readonly spreadTicks: number;
@@ -59,7 +64,7 @@ export class RaftEngine {
     private readonly limits: NodeLimits,
   ) {
     const { random, log, coreUse = null } = options;
-    const { tickMs } = tickTimes(limits);
+    const { tickMs } = computeTickTiming(limits);
     this.tickMs = tickMs;
     this.ticker = new Ticker(options.clock, options.turns, tickMs, (late) => this.tick(late));
     this.retryMs = Math.max(tickMs, limits.electionMs / 4);
@@ -70,7 +75,7 @@ export class RaftEngine {
     this.peers = new Peers(options, limits, this.peerEvents());
     const keepTicks = Math.ceil(limits.keepMarksMs / tickMs);
     this.marks = new PeerLogMarks(options.log, this.peers, this.beat, keepTicks);
-    this.applier = new Applier({
+    this.applier = new CommittedEntryApplier({
       entriesPerTurn: limits.applyEntriesPerTurn,
       entriesPerPartitionTurn: limits.applyEntriesPerPartitionTurn,
       onApplied: (partition, count) => this.onApplied(partition, count),
@@ -152,8 +157,8 @@ export class RaftEngine {
     const { taken: snapshotsTaken, failures: snapshotFailures } = this.snapshots;
     return {
       ...this.stats.counters(),
-      ...countPartitions(this.partitions.values()),
-      ...countFrames(this.peers.all()),
+      ...countPartitionsByState(this.partitions.values()),
+      ...sumPeerLinkStats(this.peers.all()),
       proposalsInFlight,
       snapshotsTaken,
       snapshotFailures,

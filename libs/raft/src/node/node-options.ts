@@ -4,7 +4,7 @@ import type { SnapshotStore } from '../storage/snapshot-port.js';
 import type { Transport } from '../transport/transport-port.js';
 import type { Replayer } from '../replay/replayer-port.js';
 import type { StateMachineFactory } from './state-machine-port.js';
-import type { TurnScheduler } from './turns.js';
+import type { EventLoopScheduler } from './turns.js';
 
 /** The dependencies of a Raft node, which supply all of its time, randomness and I/O. */
 export interface RaftNodeOptions {
@@ -15,7 +15,7 @@ export interface RaftNodeOptions {
   readonly stateMachine: StateMachineFactory;
   readonly clock: Clock;
   readonly random: Random;
-  readonly turns: TurnScheduler;
+  readonly turns: EventLoopScheduler;
   /**
    * Called when a log write or fsync fails. The node has then stopped voting and sending, and the
    * process must exit.
@@ -182,7 +182,7 @@ interface TickTimes {
   readonly electionTicks: number;
 }
 
-export function tickTimes(limits: NodeLimits): TickTimes {
+export function computeTickTiming(limits: NodeLimits): TickTimes {
   const tickMs = limits.heartbeatMs / HEARTBEAT_TICKS;
   return { tickMs, electionTicks: Math.max(3, Math.round(limits.electionMs / tickMs)) };
 }

@@ -127,7 +127,7 @@ export class NodeStats implements LoopCounters {
   }
 }
 
-export function countPartitions(
+export function countPartitionsByState(
   all: Iterable<Partition>,
 ): Pick<NodeStatsSnapshot, 'partitions' | 'quietPartitions' | 'leaders'> {
   const counts = { partitions: 0, quietPartitions: 0, leaders: 0 };
@@ -139,7 +139,7 @@ export function countPartitions(
   return counts;
 }
 
-export function countFrames(
+export function sumPeerLinkStats(
   links: Iterable<PeerLink>,
 ): Pick<NodeStatsSnapshot, 'framesInFlight' | 'gatheredBytes' | 'droppedMessages'> {
   const counts = { framesInFlight: 0, gatheredBytes: 0, droppedMessages: 0 };

@@ -6,7 +6,7 @@ import type {
   MembershipStep,
   WantedReplicas,
 } from '../core/index.js';
-import { JOINING_REPLICA_REASON, type RecoveredPartition } from '../storage/log-port.js';
+import { JOINING_REPLICA_NO_VOTE_REASON, type RecoveredPartition } from '../storage/log-port.js';
 import { RaftEngine } from './engine.js';
 import { DEFAULT_NODE_LIMITS, type NodeLimits, type RaftNodeOptions } from './node-options.js';
 import type { NodeStatsSnapshot } from './node-stats.js';
@@ -14,7 +14,7 @@ import { openPartition } from './partition/open-partition.js';
 import type { Partition } from './partition/partition.js';
 import { planMembershipStep } from './partition/plan-membership-step.js';
 import { Proposal } from './partition/proposal-list.js';
-import type { ProposalBudget } from './partition/proposals.js';
+import type { InFlightProposalBudget } from './partition/proposals.js';
 import {
   NoLeaderError,
   type LeaderChange,
@@ -38,7 +38,7 @@ class RaftDriver implements RaftNode {
   readonly self: NodeName;
   private readonly limits: NodeLimits;
   private readonly engine: RaftEngine;
-  private readonly admission: ProposalBudget;
+  private readonly admission: InFlightProposalBudget;
   private readonly recovered: ReadonlyMap<PartitionId, RecoveredPartition>;
   private readonly opening = new Map<PartitionId, Promise<void>>();
   private readonly transfers: LeadershipTransfers;
@@ -178,7 +178,7 @@ class RaftDriver implements RaftNode {
     const partition = this.engine.partitions.get(id);
     if (partition === undefined) return null;
     const { reason, stored } = partition;
-    const isJoining = partition.state === 'corrupt' && reason === JOINING_REPLICA_REASON;
+    const isJoining = partition.state === 'corrupt' && reason === JOINING_REPLICA_NO_VOTE_REASON;
     const state = isJoining ? 'joining' : partition.state;
     const firstIndex = stored.firstIndex();
     // Report the state machine's applied index. During startup, the Raft core's applied index may
@@ -255,7 +255,7 @@ class RaftDriver implements RaftNode {
     const found = this.recovered.get(id) ?? null;
     if (found === null) {
       const beginning = { index: logIndex(0), term: term(0), conf: bootstrap };
-      options.log.create(id, beginning, isNewcomer ? JOINING_REPLICA_REASON : null);
+      options.log.create(id, beginning, isNewcomer ? JOINING_REPLICA_NO_VOTE_REASON : null);
     }
     const sharedTo = this.backlogs.sharedTo(id);
     const partition = await openPartition(id, found, options, limits, admission, sharedTo);

@@ -2,12 +2,12 @@
  * Yields to the event loop: `next` runs a callback in a later turn, after the input that has
  * already arrived. The simulation implements this interface to control the order of turns.
  */
-export interface TurnScheduler {
+export interface EventLoopScheduler {
   next(callback: () => void): void;
 }
 
 /** Schedules callbacks with `setImmediate`, so that they run right after pending I/O. */
-export const setImmediateScheduler: TurnScheduler = {
+export const setImmediateScheduler: EventLoopScheduler = {
   next: (callback) => {
     setImmediate(callback);
   },

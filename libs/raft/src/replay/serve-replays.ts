@@ -7,7 +7,7 @@ import { readSnapshot } from '../storage/snapshots/snapshot-file.js';
 import type { ReplayAnswer, ReplayRequest } from './replay-messages.js';
 
 /** Runs in the worker of a `ReplayThread` and answers its requests. */
-export function serveReplays(machineOf: StateMachineFactory): void {
+export function serveLogReplayRequests(machineOf: StateMachineFactory): void {
   const port = parentPort;
   invariant(!isMainThread && port !== null, 'replays run in a worker thread');
   const answer = (said: ReplayAnswer): void => {

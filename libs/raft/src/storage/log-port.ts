@@ -14,14 +14,14 @@ import type { Entry, HardState, SnapshotMeta, StoredLog } from '../core/index.js
  * The reason given for marking a partition as corrupt when the log has lost records and contains
  * nothing for that partition. The lost records may have belonged to the partition.
  */
-export const RECORDS_LOST_REASON = 'records of unknown partitions were lost in this log';
+export const LOST_LOG_RECORDS_DAMAGE_REASON = 'records of unknown partitions were lost in this log';
 
 /**
  * The reason recorded for a new replica that must not vote yet because it is joining an existing
  * partition. The replica has lost no data, but its log and membership may be far out of date. This
  * text is stored in the log and compared, so it must not change.
  */
-export const JOINING_REPLICA_REASON = 'new here: it takes in what the others have';
+export const JOINING_REPLICA_NO_VOTE_REASON = 'new here: it takes in what the others have';
 
 /**
  * The changes that one log write makes to one partition. All of them are optional. They are applied

@@ -4,10 +4,10 @@
  * `libs/raft/SPEC.md` lists the invariants that these tools check.
  */
 export { ReplicaGroup, processReady } from './replica-group.js';
-export { runInteractionScript, readScriptPurpose } from './interaction/script.js';
+export { runInteractionScript, readScriptHeaderComment } from './interaction/script.js';
 export { SimulatedDisk, PowerLoss } from './simulated-disk.js';
-export type { CrashOutcome, DiskOperation } from './simulated-disk.js';
-export { generateSimulationPlan, restrictPlan } from './simulation/faults/plan.js';
+export type { UnsyncedDataCrashPolicy, DiskOperation } from './simulated-disk.js';
+export { generateSimulationPlan, restrictSimulationPlan } from './simulation/faults/plan.js';
 export { ALL_PLANTED_BUGS as PLANTED_BUGS } from './simulation/faults/planted-bugs.js';
 export type { PlantedBug } from './simulation/faults/planted-bugs.js';
 export { simulate } from './simulation/simulate.js';

@@ -18,7 +18,7 @@ interface SimulatedDiskOptions {
 }
 
 /** Determines whether unsynced file contents and directory entries survive a power loss. */
-export interface CrashOutcome {
+export interface UnsyncedDataCrashPolicy {
   readonly data: UnsyncedWriteOutcome;
   readonly names: UnsyncedWriteOutcome;
 }
@@ -35,7 +35,7 @@ interface NameChange {
 export type DiskOperation =
   'mkdir' | 'create' | 'rename' | 'remove' | 'sync directory' | 'write' | 'truncate' | 'sync';
 
-const RANDOM_CRASH_OUTCOME: CrashOutcome = { data: 'chance', names: 'chance' };
+const RANDOM_CRASH_OUTCOME: UnsyncedDataCrashPolicy = { data: 'chance', names: 'chance' };
 
 const systemError = (code: string, what: string): Error =>
   Object.assign(new Error(`${code}: ${what}`), { code });
@@ -92,7 +92,7 @@ export class SimulatedDisk implements FileSystem {
    * Simulates a power cycle: `fate` decides which unsynced changes survive, and all file handles
    * and locks become invalid.
    */
-  crash(fate: CrashOutcome = RANDOM_CRASH_OUTCOME): void {
+  crash(fate: UnsyncedDataCrashPolicy = RANDOM_CRASH_OUTCOME): void {
     this.kill();
     this.failures = { writes: 0, syncs: 0 };
     const changes = this.nameChanges.length;

@@ -6,13 +6,13 @@ import { TransportCounters } from './transport-counters.js';
 import { ReplayWindow } from './replay-window.js';
 import type {
   FrameHandler,
-  Membership,
+  TransportMembershipOptions,
   ReplyHandler,
   Transport,
   TransportStats,
 } from './transport-port.js';
 
-export interface NatsTransportOptions extends Membership {
+export interface NatsTransportOptions extends TransportMembershipOptions {
   readonly connection: NatsConnectionPort;
   readonly clock: Clock;
   readonly random: Random;

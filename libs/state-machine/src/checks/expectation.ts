@@ -1,4 +1,4 @@
-import { rejection, hasSameContent } from '@metad/eventsourcing';
+import { rejection, hasSameJsonContent } from '@metad/eventsourcing';
 import type { Rejection, StoredRecord, Value } from '@metad/eventsourcing';
 
 /**
@@ -32,7 +32,7 @@ function checkOne(name: string, wanted: unknown, record: StoredRecord | null): R
 function checkField(name: string, wanted: unknown, record: StoredRecord | null): Rejection | null {
   if (record === null) return unmet('expect-field', 'there is no such record', { field: name });
   const actual = actualOf(name, record);
-  if (hasSameContent(actual, wanted)) return null;
+  if (hasSameJsonContent(actual, wanted)) return null;
   return unmet('expect-field', `${name} is not as expected`, {
     field: name,
     expected: wanted ?? null,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { StateMachineHarness } from '../testing/machine-log.js';
-import { MemoryShareGuard } from './memory-share-guard.js';
+import { NamespaceMemoryLimiter } from './memory-share-guard.js';
 
 const log = new StateMachineHarness(BUILT_IN_KINDS);
 const place = (namespace: string, count: number): void => {
@@ -9,7 +9,7 @@ const place = (namespace: string, count: number): void => {
     log.send('PlaceTenant', { tenantId: `t${at}`, cell: 'eu' }, { namespace });
   }
 };
-const room = new MemoryShareGuard(() => [log.machine.records]);
+const room = new NamespaceMemoryLimiter(() => [log.machine.records]);
 const check =
   (namespace: string, left: number, grown = 1) =>
   () =>
@@ -31,7 +31,7 @@ describe('the memory share of a namespace', () => {
 
   it('is computed once per memory measurement', () => {
     let counted = 0;
-    const counting = new MemoryShareGuard(() => {
+    const counting = new NamespaceMemoryLimiter(() => {
       counted += 1;
       return [log.machine.records];
     });

@@ -16,7 +16,7 @@ type Store = Pick<RecordStore, 'shareOf' | 'bytes'>;
  * once its records use more memory than the node still has free. The limit does not apply if no
  * other namespace has records.
  */
-export class MemoryShareGuard {
+export class NamespaceMemoryLimiter {
   /**
    * Bytes used by each namespace whose records take more memory than the node has free, or null for
    * a namespace that takes less. The cache is cleared whenever memory is measured again.

@@ -26,7 +26,7 @@ export interface NamespaceQuota {
   readonly lists: number;
 }
 
-export const DEFAULT_QUOTA: NamespaceQuota = {
+export const DEFAULT_NAMESPACE_QUOTA: NamespaceQuota = {
   records: 1_000_000,
   recordBytes: 256 * 1024 * 1024,
   commands: 4_096,

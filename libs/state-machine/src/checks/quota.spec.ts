@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
 import { checkCommand, BUILT_IN_KINDS } from '@metad/kinds/rules';
-import { DEFAULT_QUOTA, type NamespaceQuota } from './namespace-quota.js';
+import { DEFAULT_NAMESPACE_QUOTA, type NamespaceQuota } from './namespace-quota.js';
 import { checkQuota } from './quota.js';
 import { StateMachineHarness } from '../testing/machine-log.js';
 
@@ -23,7 +23,13 @@ const check = (
   const request = { commandId: '00000000-0000-4000-8000-00000000ffff', data };
   const digest = machine.digest();
   const grownBytes = () => machine.dryRun(namespace, command, request, log.stamp()).grownBytes;
-  checkQuota(machine.records, namespace, checked, { ...DEFAULT_QUOTA, ...quota }, grownBytes);
+  checkQuota(
+    machine.records,
+    namespace,
+    checked,
+    { ...DEFAULT_NAMESPACE_QUOTA, ...quota },
+    grownBytes,
+  );
   expect(machine.digest()).toBe(digest);
 };
 const refusal = (...args: Parameters<typeof check>): MetadError => {

@@ -1,7 +1,7 @@
 import { MetadError } from '@metad/contract';
 import { hashContent } from '@metad/eventsourcing';
 import type { CheckedCommand, CheckedStep } from '@metad/kinds/rules';
-import { MERGED_BATCH_CHANGES_LEVEL } from '../feature-level.js';
+import { MERGED_BATCH_CHANGES_FEATURE_LEVEL } from '../feature-level.js';
 import type { RecordStore } from '../records/record-store.js';
 
 /**
@@ -83,7 +83,7 @@ function workOfBatch(
     sizes.set(name, size);
     const isJoined =
       before !== undefined &&
-      level >= MERGED_BATCH_CHANGES_LEVEL &&
+      level >= MERGED_BATCH_CHANGES_FEATURE_LEVEL &&
       MERGEABLE_VERBS.includes(kind.declaration.commands[definition.name]);
     work += isJoined ? size * MERGED_CHANGE_COST : size;
   }

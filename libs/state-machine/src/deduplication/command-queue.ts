@@ -1,11 +1,11 @@
 import { invariant, type LogAge } from '@metad/foundation';
 import { NO_ROW, RowHashIndex } from '../off-heap/row-index.js';
-import { ROW_MASK } from '../off-heap/page-queue.js';
+import { ROW_NUMBER_WRAP_MASK } from '../off-heap/page-queue.js';
 import { TextQueue } from '../off-heap/text-queue.js';
 import { parseCommandId, commandIdWords } from './command-id.js';
 import {
   DeduplicationRows,
-  copyRows,
+  copyDeduplicationRows,
   DEDUPLICATION_ROW_BYTES,
   type RejectionReason,
   type DeduplicationEntry,
@@ -85,7 +85,7 @@ export class DeduplicationQueue {
       link = index.after(link);
     if (link === NO_ROW) return null;
     const row = link - 1;
-    const number = this.first + ((row - this.first) & ROW_MASK);
+    const number = this.first + ((row - this.first) & ROW_NUMBER_WRAP_MASK);
     const known = { commandId, ...rows.contentOf(row) };
     const brief = rows.outcomeOf(row);
     if (number < this.brief || namespace === SHARED_NAMESPACE_NUMBER) {
@@ -101,7 +101,7 @@ export class DeduplicationQueue {
    * Appends an applied command. `age` is the current value of the partition's elapsed-time clock.
    */
   add(command: DeduplicationEntry, namespace: number, age: LogAge): void {
-    const row = this.next & ROW_MASK;
+    const row = this.next & ROW_NUMBER_WRAP_MASK;
     parseCommandId(command.commandId);
     this.rows.put(row, commandIdWords, command, age, namespace);
     this.index.add(row, this.rows.hashOfId(commandIdWords));
@@ -118,7 +118,7 @@ export class DeduplicationQueue {
    * elapsed-time clock.
    */
   hasCommandOlderThan(age: number): boolean {
-    return this.first < this.next && this.rows.ageOf(this.first & ROW_MASK) <= age;
+    return this.first < this.next && this.rows.ageOf(this.first & ROW_NUMBER_WRAP_MASK) <= age;
   }
 
   /**
@@ -127,12 +127,12 @@ export class DeduplicationQueue {
    */
   drop(forgotten: EvictedCommandIds): void {
     if (this.brief === this.first) this.shorten();
-    const row = this.first & ROW_MASK;
+    const row = this.first & ROW_NUMBER_WRAP_MASK;
     this.index.remove(row);
     const madeAt = this.rows.idTimestampOf(row);
     if (madeAt !== null) forgotten.add(this.rows.namespaceOf(row), madeAt);
     this.first += 1;
-    this.rows.dropBefore(this.first & ROW_MASK);
+    this.rows.dropBefore(this.first & ROW_NUMBER_WRAP_MASK);
   }
 
   /**
@@ -150,7 +150,7 @@ export class DeduplicationQueue {
    * the snapshot is released.
    */
   image(): DeduplicationQueueSnapshot {
-    const [row, count] = [this.first & ROW_MASK, this.size];
+    const [row, count] = [this.first & ROW_NUMBER_WRAP_MASK, this.size];
     const pages = this.rows.hold(row, count);
     const { full } = this;
     const lines = full === 0 ? null : this.texts.imageFrom(this.textOf(this.brief));
@@ -158,7 +158,7 @@ export class DeduplicationQueue {
       count,
       full,
       reasons: [...this.rows.reasons],
-      rows: () => copyRows(pages, row, count),
+      rows: () => copyDeduplicationRows(pages, row, count),
       *outcomes() {
         for (const written of lines?.written ?? []) yield Buffer.from(written);
       },
@@ -184,7 +184,7 @@ export class DeduplicationQueue {
    */
   restoreRows(rows: Buffer): void {
     for (let at = 0; at < rows.length; at += DEDUPLICATION_ROW_BYTES) {
-      const row = this.next & ROW_MASK;
+      const row = this.next & ROW_NUMBER_WRAP_MASK;
       this.rows.putBytes(row, rows, at);
       this.index.add(row, this.rows.hashOf(row));
       this.next += 1;
@@ -205,12 +205,12 @@ export class DeduplicationQueue {
     for (const [at, line] of lines.entries()) {
       invariant(/^O\d+ /.test(line), 'a snapshot must contain every full command outcome');
       const text = this.texts.push(`${line}\n`);
-      this.rows.setText((this.brief + at) & ROW_MASK, text);
+      this.rows.setText((this.brief + at) & ROW_NUMBER_WRAP_MASK, text);
       this.bytes += this.texts.numberAt(text);
     }
   }
 
   private textOf(number: number): number {
-    return this.rows.textOf(number & ROW_MASK);
+    return this.rows.textOf(number & ROW_NUMBER_WRAP_MASK);
   }
 }

@@ -2,7 +2,7 @@ import { invariant, type LogAge, type LogIndex, type LogTime } from '@metad/foun
 import type { ErrorCode } from '@metad/contract';
 import type { CommandOutcome } from '../outcome.js';
 import { uuidV7Timestamp } from './command-id.js';
-import { PageQueue, PAGE_ROWS } from '../off-heap/page-queue.js';
+import { PageQueue, ROWS_PER_PAGE } from '../off-heap/page-queue.js';
 import type { OffHeapChunk, PinnedChunks } from '../off-heap/chunks.js';
 
 /**
@@ -141,11 +141,11 @@ export class DeduplicationRows {
    * that text has been discarded.
    */
   textOf(row: number): number {
-    return this.pages.pageOf(row).words[row & (PAGE_ROWS - 1)] as number;
+    return this.pages.pageOf(row).words[row & (ROWS_PER_PAGE - 1)] as number;
   }
 
   setText(row: number, place: number): void {
-    this.pages.pageOf(row).words[row & (PAGE_ROWS - 1)] = place;
+    this.pages.pageOf(row).words[row & (ROWS_PER_PAGE - 1)] = place;
   }
 
   ageOf(row: number): LogAge {
@@ -225,22 +225,22 @@ export class DeduplicationRows {
 const idWords = new Uint32Array(4);
 
 const offsetOf = (row: number): number =>
-  PAGE_ROWS * HEAD_BYTES + (row & (PAGE_ROWS - 1)) * DEDUPLICATION_ROW_BYTES;
+  ROWS_PER_PAGE * HEAD_BYTES + (row & (ROWS_PER_PAGE - 1)) * DEDUPLICATION_ROW_BYTES;
 
 /** Yields copies of `count` consecutive rows, starting at row `first` in the first pinned page. */
-export function* copyRows(
+export function* copyDeduplicationRows(
   { chunks }: PinnedChunks,
   first: number,
   count: number,
 ): Generator<Buffer> {
-  const begin = first & (PAGE_ROWS - 1);
+  const begin = first & (ROWS_PER_PAGE - 1);
   const end = begin + count;
   for (let from = begin; from < end; from += CHUNK_ROWS) {
     const to = Math.min(from + CHUNK_ROWS, end);
     const chunk = Buffer.allocUnsafeSlow((to - from) * DEDUPLICATION_ROW_BYTES);
     for (let row = from; row < to;) {
-      const rows = Math.min(PAGE_ROWS - (row & (PAGE_ROWS - 1)), to - row);
-      const { bytes } = chunks[Math.floor(row / PAGE_ROWS)] as OffHeapChunk;
+      const rows = Math.min(ROWS_PER_PAGE - (row & (ROWS_PER_PAGE - 1)), to - row);
+      const { bytes } = chunks[Math.floor(row / ROWS_PER_PAGE)] as OffHeapChunk;
       const at = offsetOf(row);
       bytes.copy(
         chunk,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { logAge, logIndex, logTime } from '@metad/foundation';
 import fc from 'fast-check';
-import { DEFAULT_SETTINGS, type MachineSettings } from '../machine-settings.js';
+import { DEFAULT_MACHINE_SETTINGS, type MachineSettings } from '../machine-settings.js';
 import type { CommandOutcome } from '../outcome.js';
 import { commandIdTimestamp } from './command-id.js';
 import type { DeduplicationEntry } from './command-rows.js';
@@ -42,7 +42,7 @@ const commandAt = (n: number, time: number): DeduplicationEntry => ({
 });
 
 const settingsOf = (some: Partial<MachineSettings>): MachineSettings => ({
-  ...DEFAULT_SETTINGS,
+  ...DEFAULT_MACHINE_SETTINGS,
   ...some,
 });
 

@@ -1,4 +1,4 @@
-import { stringifyCached, type Rejection, type StoredRecord } from '@metad/eventsourcing';
+import { stringifyJsonCached, type Rejection, type StoredRecord } from '@metad/eventsourcing';
 import { invariant } from '@metad/foundation';
 import type { AcceptedOutcome, CommandOutcome } from '../outcome.js';
 import { eventsToJson } from '../record-text.js';
@@ -38,7 +38,7 @@ function encodeRecord(record: StoredRecord, outcome: CommandOutcome): string {
   if (updatedAt !== outcome.time) text += `,"updatedAt":${updatedAt}`;
   if (ownership !== null) text += `,"ownership":${JSON.stringify(ownership)}`;
   if (lease !== null) text += `,"lease":${JSON.stringify(lease)}`;
-  if (value !== dataOf(outcome)) text += `,"value":${stringifyCached(value)}`;
+  if (value !== dataOf(outcome)) text += `,"value":${stringifyJsonCached(value)}`;
   return `${text}}`;
 }
 

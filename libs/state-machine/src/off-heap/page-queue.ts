@@ -4,13 +4,13 @@ import type { OffHeapChunk, PinnedChunks } from './chunks.js';
 
 const ROW_BITS = 9;
 /** Number of rows in a page. */
-export const PAGE_ROWS = 1 << ROW_BITS;
+export const ROWS_PER_PAGE = 1 << ROW_BITS;
 /**
  * Bit mask that makes row numbers wrap around at 2³¹. Numbers never collide, because a queue holds
  * far fewer rows at any time.
  */
-export const ROW_MASK = 0x7fff_ffff;
-const PAGE_MASK = ROW_MASK >>> ROW_BITS;
+export const ROW_NUMBER_WRAP_MASK = 0x7fff_ffff;
+const PAGE_MASK = ROW_NUMBER_WRAP_MASK >>> ROW_BITS;
 
 /**
  * FIFO queue of fixed-size rows, stored in off-heap pages and released one page at a time. Pages
@@ -24,7 +24,7 @@ export class PageQueue {
   private first = 0;
 
   constructor(rowBytes: number) {
-    this.pool = new ChunkPool(PAGE_ROWS * rowBytes);
+    this.pool = new ChunkPool(ROWS_PER_PAGE * rowBytes);
   }
 
   /** Returns the page that contains a row. */

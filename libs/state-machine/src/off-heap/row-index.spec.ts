@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { ROW_MASK } from './page-queue.js';
+import { ROW_NUMBER_WRAP_MASK } from './page-queue.js';
 import { NO_ROW, RowHashIndex } from './row-index.js';
 
 const HASHES = 300;
@@ -12,23 +12,26 @@ function found(index: RowHashIndex, hash: number): number[] {
 }
 
 describe('the row hash index', () => {
-  it.each([0, 100, ROW_MASK - 700])('finds every stored row, starting at row %i', (start) => {
-    const index = new RowHashIndex();
-    const held = new Set<number>();
-    for (let at = 0; at < 3_000; at += 1) {
-      const row = (start + at) & ROW_MASK;
-      index.add(row, hashOf(row));
-      held.add(row);
-      if (at % 3 !== 0) continue;
-      const oldest = held.values().next().value as number;
-      index.remove(oldest);
-      held.delete(oldest);
-    }
-    expect(index.size).toBe(held.size);
-    for (let row = 0; row < HASHES; row += 1) {
-      const hash = hashOf(row);
-      const same = [...held].filter((other) => hashOf(other) === hash).sort((a, b) => a - b);
-      expect(found(index, hash)).toEqual(same);
-    }
-  });
+  it.each([0, 100, ROW_NUMBER_WRAP_MASK - 700])(
+    'finds every stored row, starting at row %i',
+    (start) => {
+      const index = new RowHashIndex();
+      const held = new Set<number>();
+      for (let at = 0; at < 3_000; at += 1) {
+        const row = (start + at) & ROW_NUMBER_WRAP_MASK;
+        index.add(row, hashOf(row));
+        held.add(row);
+        if (at % 3 !== 0) continue;
+        const oldest = held.values().next().value as number;
+        index.remove(oldest);
+        held.delete(oldest);
+      }
+      expect(index.size).toBe(held.size);
+      for (let row = 0; row < HASHES; row += 1) {
+        const hash = hashOf(row);
+        const same = [...held].filter((other) => hashOf(other) === hash).sort((a, b) => a - b);
+        expect(found(index, hash)).toEqual(same);
+      }
+    },
+  );
 });

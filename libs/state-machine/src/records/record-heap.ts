@@ -1,6 +1,6 @@
 import { invariant } from '@metad/foundation';
 import { CHUNK_BYTES, ChunkPool, type OffHeapChunk } from '../off-heap/chunks.js';
-import { DELETED_MARK_OFFSET, RECORD_PREFIX_BYTES, RecordSnapshot } from './record-snapshot.js';
+import { TOMBSTONE_FIELD_OFFSET, RECORD_PREFIX_BYTES, RecordSnapshot } from './record-snapshot.js';
 import type { KindAndNamespace } from './record-names.js';
 import type { RecordRows } from './record-rows.js';
 import { recordEndOffset } from './stored-record.js';
@@ -55,7 +55,7 @@ export class RecordHeap {
     const { view, end } = chunk;
     const start = this.startIn(chunk);
     view.setUint32(end, row, true);
-    view.setUint32(end + DELETED_MARK_OFFSET, 0, true);
+    view.setUint32(end + TOMBSTONE_FIELD_OFFSET, 0, true);
     chunk.end = recordEndOffset(view, start);
     const bytes = chunk.end - end;
     this.count(chunk, bytes);
@@ -72,7 +72,7 @@ export class RecordHeap {
     const number = this.rows.chunkOf(row);
     const chunk = this.chunk(number);
     const start = this.rows.offsetOf(row) - RECORD_PREFIX_BYTES;
-    chunk.view.setUint32(start + DELETED_MARK_OFFSET, this.images + 1, true);
+    chunk.view.setUint32(start + TOMBSTONE_FIELD_OFFSET, this.images + 1, true);
     const bytes = recordEndOffset(chunk.view, start + RECORD_PREFIX_BYTES) - start;
     this.count(chunk, -bytes);
     if (chunk.live === 0 && number !== this.newest) this.remove(number);
@@ -152,7 +152,8 @@ export class RecordHeap {
     for (let at = 0, next: number; this.chunks[number] === chunk; at = next) {
       invariant(at < chunk.end, 'scanning a chunk must find all of its live records');
       next = recordEndOffset(view, at + RECORD_PREFIX_BYTES);
-      if (view.getUint32(at + DELETED_MARK_OFFSET, true) === 0) this.move(view.getUint32(at, true));
+      if (view.getUint32(at + TOMBSTONE_FIELD_OFFSET, true) === 0)
+        this.move(view.getUint32(at, true));
     }
   }
 

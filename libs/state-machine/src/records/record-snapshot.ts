@@ -12,7 +12,7 @@ export const BLOCK_HEADER_BYTES = 8;
  * first snapshot that excludes the record, or 0 while it is live (4 bytes).
  */
 export const RECORD_PREFIX_BYTES = 8;
-export const DELETED_MARK_OFFSET = 4;
+export const TOMBSTONE_FIELD_OFFSET = 4;
 
 /**
  * Point-in-time view of a partition's records. Taking the snapshot copies no records, because their
@@ -80,7 +80,7 @@ export class RecordSnapshot {
         at < end;
         at = recordEndOffset(view, at) + RECORD_PREFIX_BYTES
       ) {
-        const died = view.getUint32(at - RECORD_PREFIX_BYTES + DELETED_MARK_OFFSET, true);
+        const died = view.getUint32(at - RECORD_PREFIX_BYTES + TOMBSTONE_FIELD_OFFSET, true);
         if (died > 0 && died <= this.number) continue;
         if (this.names[readKindNamespaceNumber(view, at)] !== null) yield [chunk, at];
       }

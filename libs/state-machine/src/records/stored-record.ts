@@ -1,5 +1,5 @@
 import type { LogAge, LogIndex, LogTime } from '@metad/foundation';
-import { stringifyCached } from '@metad/eventsourcing';
+import { stringifyJsonCached } from '@metad/eventsourcing';
 import type { Lease, StoredRecord, Value } from '@metad/eventsourcing';
 import type { RecordHeap } from './record-heap.js';
 import type { KindAndNamespace } from './record-names.js';
@@ -60,7 +60,7 @@ export function writeRecord(
 ): number {
   const { key, version, ownership, index, createdAt, updatedAt, value } = record;
   const owner = ownership === null ? '' : ownership.owner;
-  const text = stringifyCached(value);
+  const text = stringifyJsonCached(value);
   const textBytesMax = bytesMaxOf(key) + bytesMaxOf(owner) + bytesMaxOf(text);
   const chunk = heap.roomFor(HEAD_BYTES + LEASE_BYTES * 2 + FIXED_BYTES + textBytesMax);
   const start = heap.startIn(chunk);

@@ -2,7 +2,7 @@ import { invariant, type LogIndex, type Term } from '@metad/foundation';
 import { hashContent } from '@metad/eventsourcing';
 import type { KindsState } from '@metad/kinds/rules';
 import type { SnapshotMeta, StateSnapshot } from '@metad/raft';
-import { assertLevelSupported, type FeatureLevels } from '../feature-level.js';
+import { assertFeatureLevelSupported, type FeatureLevels } from '../feature-level.js';
 import type { LogClock } from '../log-clock.js';
 import type { MachineSettings } from '../machine-settings.js';
 import { applyKindsChange, type MachineState } from './machine-state.js';
@@ -167,7 +167,7 @@ export async function restoreState(
 ): Promise<void> {
   const reader = new SnapshotReader(chunks);
   const header = JSON.parse(await reader.line()) as Header;
-  assertLevelSupported(header.level, levels);
+  assertFeatureLevelSupported(header.level, levels);
   readHeader(state, header);
   const footer = await readLines(state, reader);
   invariant(await reader.isAtEnd(), 'a snapshot must have no data after its footer');

@@ -1,14 +1,19 @@
 import { describe, expect, it } from '@jest/globals';
-import { updateActiveRules, type ActiveRules, type RulesFingerprint } from './active-rules.js';
+import {
+  recordNodeRulesFingerprint,
+  type ClusterRulesFingerprints,
+  type RulesFingerprint,
+} from './active-rules.js';
 
 const members = ['n1', 'n2', 'n3'].map((node) => ({ node, disk: 'd' as const }));
 const first = { pool: 'rules 1' };
 const second = { pool: 'rules 2' };
 
 /** Returns the active rules of a three-node cluster after the nodes report these rules in order. */
-const after = (...said: [string, RulesFingerprint][]): ActiveRules | undefined =>
-  said.reduce<ActiveRules | undefined>(
-    (rules, [node, own]) => updateActiveRules({ members, ...(rules && { rules }) }, node, own),
+const after = (...said: [string, RulesFingerprint][]): ClusterRulesFingerprints | undefined =>
+  said.reduce<ClusterRulesFingerprints | undefined>(
+    (rules, [node, own]) =>
+      recordNodeRulesFingerprint({ members, ...(rules && { rules }) }, node, own),
     undefined,
   );
 

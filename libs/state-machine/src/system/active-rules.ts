@@ -1,4 +1,4 @@
-import { hasSameContent } from '@metad/eventsourcing';
+import { hasSameJsonContent } from '@metad/eventsourcing';
 import type { SystemState } from './system-state.js';
 
 /**
@@ -11,7 +11,7 @@ export type RulesFingerprint = Readonly<Record<string, string>>;
  * The fingerprint of the custom business logic that the cluster has agreed to run, and the
  * fingerprints of the members whose binaries differ from it.
  */
-export interface ActiveRules {
+export interface ClusterRulesFingerprints {
   readonly agreed: RulesFingerprint;
   /**
    * Fingerprints of the members whose custom business logic differs from the cluster's, by node
@@ -24,13 +24,13 @@ export interface ActiveRules {
  * The agreed business logic of a cluster in which every member runs stock metad, without custom
  * kinds.
  */
-export const BUILT_IN_RULES: ActiveRules = { agreed: {}, others: {} };
+export const DEFAULT_RULES_FINGERPRINTS: ClusterRulesFingerprints = { agreed: {}, others: {} };
 
 /**
  * Returns the `rules` property of a new cluster's state, which records the fingerprint of the
  * binary's custom kinds. Returns an empty object if the binary is stock metad.
  */
-export const initialActiveRules = (own: RulesFingerprint = {}): Pick<SystemState, 'rules'> =>
+export const initialRulesFingerprints = (own: RulesFingerprint = {}): Pick<SystemState, 'rules'> =>
   Object.keys(own).length === 0 ? {} : { rules: { agreed: own, others: {} } };
 
 /**
@@ -38,16 +38,16 @@ export const initialActiveRules = (own: RulesFingerprint = {}): Pick<SystemState
  * a fingerprint once more than half of the members have reported it, and keeps the previous
  * fingerprint until then.
  */
-export function updateActiveRules(
-  { members, rules = BUILT_IN_RULES }: Pick<SystemState, 'members' | 'rules'>,
+export function recordNodeRulesFingerprint(
+  { members, rules = DEFAULT_RULES_FINGERPRINTS }: Pick<SystemState, 'members' | 'rules'>,
   node: string,
   own: RulesFingerprint,
-): ActiveRules {
+): ClusterRulesFingerprints {
   const has = (member: string): RulesFingerprint =>
     member === node ? own : (rules.others[member] ?? rules.agreed);
   const names = members.map((member): string => member.node);
-  const alike = names.filter((name) => hasSameContent(has(name), own)).length;
+  const alike = names.filter((name) => hasSameJsonContent(has(name), own)).length;
   const agreed = alike * 2 > names.length ? own : rules.agreed;
-  const others = names.filter((name) => !hasSameContent(has(name), agreed));
+  const others = names.filter((name) => !hasSameJsonContent(has(name), agreed));
   return { agreed, others: Object.fromEntries(others.map((name) => [name, has(name)])) };
 }

@@ -4,7 +4,7 @@ import {
   type SystemCommandOfType,
   type SystemDecision,
 } from './decision.js';
-import { initialActiveRules } from './active-rules.js';
+import { initialRulesFingerprints } from './active-rules.js';
 import type { Member, SystemState } from './system-state.js';
 
 /**
@@ -51,7 +51,7 @@ export function beginIncarnation(
     forgotten: forgottenBy(state, Object.values(disks)),
     kinds: kinds ?? state.kinds,
     ...(state.quotas && { quotas: state.quotas }),
-    ...initialActiveRules(command.rules),
+    ...initialRulesFingerprints(command.rules),
   });
 }
 

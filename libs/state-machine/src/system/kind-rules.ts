@@ -1,11 +1,16 @@
-import { invalidArgument, MetadError, unknownNameError, type FieldError } from '@metad/contract';
-import { hasSameContent } from '@metad/eventsourcing';
+import {
+  invalidArgumentError,
+  MetadError,
+  unknownNameError,
+  type FieldError,
+} from '@metad/contract';
+import { hasSameJsonContent } from '@metad/eventsourcing';
 import type { KindDeclaration } from '@metad/kinds';
 import {
   isStricterDeclaration,
   immutablePropertyErrors,
-  readKind,
-  readNewKind,
+  parseKindDeclaration,
+  parseNewKindDeclaration,
   type DynamicKind,
   type ActiveKinds,
   type KindsState,
@@ -60,8 +65,8 @@ function applyKind(state: ActiveKinds, { written }: CommandOf<'ApplyKind'>): Kin
   const known = state.applied.find(({ kind }) => kind === name);
   const declared = registry.kinds.map(({ declaration }) => declaration);
   const others = declared.filter(({ kind }) => known === undefined || kind !== name);
-  const isSame = known !== undefined && hasSameContent(known.next ?? known.written, written);
-  const after = (isSame ? readKind : readNewKind)(written, others);
+  const isSame = known !== undefined && hasSameJsonContent(known.next ?? known.written, written);
+  const after = (isSame ? parseKindDeclaration : parseNewKindDeclaration)(written, others);
   const generation = state.generation + 1;
   const { kind } = after;
   if (known === undefined) {
@@ -75,7 +80,7 @@ function applyKind(state: ActiveKinds, { written }: CommandOf<'ApplyKind'>): Kin
   assertNoPendingChange(known);
   const before = declared.find((one) => one.kind === kind) as typeof after;
   const faults = [...immutablePropertyErrors(before, after), ...parentTtlErrors(after, others)];
-  if (faults.length > 0) throw invalidArgument(faults);
+  if (faults.length > 0) throw invalidArgumentError(faults);
   const { since } = known;
   return isStricterDeclaration(before, after)
     ? becomes(state, { kind, written: known.written, since, generation, next: written })

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeName, partitionId } from '@metad/foundation';
-import { lacksMajority } from './member-status.js';
-import { memberDisks, bootstrapReplicas, desiredReplicas } from './placement.js';
+import { lacksLiveVoterMajority } from './member-status.js';
+import { diskIdsOfMembers, bootstrapReplicas, desiredReplicas } from './placement.js';
 import { decideSystemCommand } from './system-rules.js';
 import type { SystemCommand, SystemState } from './system-state.js';
 
@@ -40,7 +40,7 @@ const forgotten = (node: string, disk: string): SystemCommand => ({
 describe('members', () => {
   it('join with an empty disk once they are expected, and then hold replicas', () => {
     const state = after(expected('n4'), admitted('n4', 'd')) as SystemState;
-    expect(memberDisks(state)).toEqual({ ...began.disks, n4: 'd' });
+    expect(diskIdsOfMembers(state)).toEqual({ ...began.disks, n4: 'd' });
     const { voters, learners } = desiredReplicas(state, one);
     expect([...voters, ...learners].sort()).toEqual(['n1', 'n2', 'n3', 'n4']);
     expect(voters).toHaveLength(3);
@@ -57,7 +57,7 @@ describe('members', () => {
   it('still count until they are removed from every partition', () => {
     const leaving = after(dismissed('n3')) as SystemState;
     expect(desiredReplicas(leaving, one)).toEqual({ voters: ['n1', 'n2'], learners: [] });
-    expect(memberDisks(leaving)).toHaveProperty('n3');
+    expect(diskIdsOfMembers(leaving)).toHaveProperty('n3');
     const gone = after(dismissed('n3'), forgotten('n3', 'c'));
     expect(members(gone)).toEqual([
       { node: 'n1', disk: 'a' },
@@ -67,9 +67,9 @@ describe('members', () => {
 
   it('rejoin under the same name with a new disk, never with the old one', () => {
     const replaced = [dismissed('n3', true), forgotten('n3', 'c')];
-    expect(memberDisks(after(...replaced) as SystemState)).toEqual({ n1: 'a', n2: 'b' });
+    expect(diskIdsOfMembers(after(...replaced) as SystemState)).toEqual({ n1: 'a', n2: 'b' });
     const state = after(...replaced, admitted('n3', 'new')) as SystemState;
-    expect(memberDisks(state)).toEqual({ n1: 'a', n2: 'b', n3: 'new' });
+    expect(diskIdsOfMembers(state)).toEqual({ n1: 'a', n2: 'b', n3: 'new' });
     expect(state.forgotten).toEqual({ n3: 'c' });
   });
 
@@ -117,11 +117,15 @@ describe('pinned voters', () => {
       (...names: readonly string[]) =>
       (name: string) =>
         names.includes(name);
-    expect(lacksMajority(state, one, votes('n1', 'n2', 'n3'), alive('n1', 'n3'))).toBe(false);
-    expect(lacksMajority(state, one, votes('n1', 'n2', 'n3'), alive('n1', 'n2'))).toBe(true);
+    expect(lacksLiveVoterMajority(state, one, votes('n1', 'n2', 'n3'), alive('n1', 'n3'))).toBe(
+      false,
+    );
+    expect(lacksLiveVoterMajority(state, one, votes('n1', 'n2', 'n3'), alive('n1', 'n2'))).toBe(
+      true,
+    );
     // n3 has a new disk and is still a learner.
-    expect(lacksMajority(state, one, votes('n1', 'n2'), alive('n1', 'n3'))).toBe(true);
+    expect(lacksLiveVoterMajority(state, one, votes('n1', 'n2'), alive('n1', 'n3'))).toBe(true);
     const changing = { ...votes('n1', 'n3'), votersOutgoing: votes('n1', 'n2').voters };
-    expect(lacksMajority(state, one, changing, alive('n1', 'n3'))).toBe(true);
+    expect(lacksLiveVoterMajority(state, one, changing, alive('n1', 'n3'))).toBe(true);
   });
 });

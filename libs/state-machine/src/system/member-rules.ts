@@ -1,4 +1,4 @@
-import { updateActiveRules } from './active-rules.js';
+import { recordNodeRulesFingerprint } from './active-rules.js';
 import {
   acceptWithState,
   rejectSystemCommand,
@@ -31,7 +31,7 @@ export function allowMemberToJoin(
   return acceptWithState(withMember(state, { node, disk: null }));
 }
 
-export function admitDisk(
+export function admitJoiningNode(
   state: SystemState,
   { node, disk }: SystemCommandOfType<'AdmitDisk'>,
 ): SystemDecision {
@@ -63,7 +63,7 @@ export function startMemberRemoval(
   return acceptWithState(withMember(unpinned(state, node), { ...known, leaving }));
 }
 
-export function retireDisk(
+export function finishMemberRemoval(
   state: SystemState,
   { node, disk }: SystemCommandOfType<'ForgetDisk'>,
 ): SystemDecision {
@@ -105,7 +105,9 @@ export function setMemberRulesAndZone(
   { node, rules, zone }: SystemCommandOfType<'SetRules'>,
 ): SystemDecision {
   const isUsual = state.rules === undefined && Object.keys(rules).length === 0;
-  const next = isUsual ? state : { ...state, rules: updateActiveRules(state, node, rules) };
+  const next = isUsual
+    ? state
+    : { ...state, rules: recordNodeRulesFingerprint(state, node, rules) };
   const known = find(state, node);
   if (known === undefined || known.zone === zone) return acceptWithState(next);
   const { zone: _before, ...rest } = known;

@@ -42,7 +42,7 @@ export function describeMember(
  * down. The current voters matter too, because changing the Raft configuration needs their
  * majority.
  */
-export function lacksMajority(
+export function lacksLiveVoterMajority(
   state: SystemState,
   of: PartitionId,
   { voters, votersOutgoing }: Pick<ConfState, 'voters' | 'votersOutgoing'>,

@@ -33,5 +33,5 @@ function divided(places: readonly VoterCandidate[], voters: readonly NodeName[])
  * Returns the disk id of each member, including members that are leaving. A node's Raft votes and
  * acknowledgements count only if it has this disk id.
  */
-export const memberDisks = ({ members }: Pick<SystemState, 'members'>): DiskIdsByNode =>
+export const diskIdsOfMembers = ({ members }: Pick<SystemState, 'members'>): DiskIdsByNode =>
   Object.fromEntries(members.flatMap(({ node, disk }) => (disk === null ? [] : [[node, disk]])));

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { DEFAULT_QUOTA, type NamespaceQuota } from '../checks/namespace-quota.js';
+import { DEFAULT_NAMESPACE_QUOTA, type NamespaceQuota } from '../checks/namespace-quota.js';
 import { EVERY_NAMESPACE, effectiveQuotas } from './quota-rules.js';
 import { decideSystemCommand } from './system-rules.js';
 import type { SystemState } from './system-state.js';
@@ -29,8 +29,8 @@ describe('the quota of a namespace', () => {
   it('is the default except for its overrides, and keeps fields that an update omits', () => {
     set('prod', { records: 5 });
     set('prod', { watches: 7 });
-    expect(quotaOf('prod')).toEqual({ ...DEFAULT_QUOTA, records: 5, watches: 7 });
-    expect(quotaOf('dev')).toEqual(DEFAULT_QUOTA);
+    expect(quotaOf('prod')).toEqual({ ...DEFAULT_NAMESPACE_QUOTA, records: 5, watches: 7 });
+    expect(quotaOf('dev')).toEqual(DEFAULT_NAMESPACE_QUOTA);
   });
 
   it('follows the wildcard quota for fields that it does not override', () => {
@@ -49,12 +49,12 @@ describe('the quota of a namespace', () => {
   });
 
   it('can be set for a namespace that is named like a property of Object.prototype', () => {
-    expect(quotaOf('constructor').records).toBe(DEFAULT_QUOTA.records);
+    expect(quotaOf('constructor').records).toBe(DEFAULT_NAMESPACE_QUOTA.records);
     for (const name of ['__proto__', 'constructor']) set(name, { records: 3 });
     state = JSON.parse(JSON.stringify(state)) as SystemState;
     expect(quotaOf('__proto__').records).toBe(3);
     expect(quotaOf('constructor').records).toBe(3);
-    expect(quotaOf('dev').records).toBe(DEFAULT_QUOTA.records);
+    expect(quotaOf('dev').records).toBe(DEFAULT_NAMESPACE_QUOTA.records);
   });
 
   it('is rejected below its feature level, with advice', () => {

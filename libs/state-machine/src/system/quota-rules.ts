@@ -1,5 +1,5 @@
-import { DEFAULT_QUOTA, type NamespaceQuota } from '../checks/namespace-quota.js';
-import { QUOTAS_LEVEL } from '../feature-level.js';
+import { DEFAULT_NAMESPACE_QUOTA, type NamespaceQuota } from '../checks/namespace-quota.js';
+import { QUOTAS_FEATURE_LEVEL } from '../feature-level.js';
 import {
   acceptWithState,
   rejectSystemCommand,
@@ -23,8 +23,8 @@ export function setQuota(
   command: SystemCommandOfType<'SetQuota'>,
 ): SystemDecision {
   const { namespace, quota } = command;
-  if (state.featureLevel < QUOTAS_LEVEL) {
-    const message = `setting quotas requires feature level ${QUOTAS_LEVEL}`;
+  if (state.featureLevel < QUOTAS_FEATURE_LEVEL) {
+    const message = `setting quotas requires feature level ${QUOTAS_FEATURE_LEVEL}`;
     return rejectSystemCommand(
       'level-knows-quotas',
       `${message}; run metactl cluster level --raise`,
@@ -50,7 +50,7 @@ export function effectiveQuotas({ quotas = {} }: Pick<SystemState, 'quotas'>): {
   readonly own: ReadonlyMap<string, NamespaceQuota>;
 } {
   const stated = new Map(Object.entries(quotas));
-  const usual = { ...DEFAULT_QUOTA, ...stated.get(EVERY_NAMESPACE) };
+  const usual = { ...DEFAULT_NAMESPACE_QUOTA, ...stated.get(EVERY_NAMESPACE) };
   stated.delete(EVERY_NAMESPACE);
   const own = [...stated].map(([name, quota]) => [name, { ...usual, ...quota }] as const);
   return { usual, own: new Map(own) };

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { logIndex, logTime, term } from '@metad/foundation';
 import { encodeEntry, type DigestAtIndex } from '../command-codec.js';
-import { NO_MEMBERS } from '../testing/machine-log.js';
+import { EMPTY_RAFT_CONFIG } from '../testing/machine-log.js';
 import { SystemMachine } from './system-machine.js';
 import { newestBackupTime } from './system-rules.js';
 import type { SystemCommand, SystemState } from './system-state.js';
@@ -87,7 +87,10 @@ describe('partition 0', () => {
     const seen: SystemState[] = [];
     const copy = new SystemMachine((state) => seen.push(state));
     const image = machine.capture();
-    await copy.restore({ index: image.index, term: term(1), conf: NO_MEMBERS }, image.chunks());
+    await copy.restore(
+      { index: image.index, term: term(1), conf: EMPTY_RAFT_CONFIG },
+      image.chunks(),
+    );
     image.release();
     expect(copy.digest()).toBe(machine.digest());
     expect(seen).toEqual([machine.state()]);

@@ -1,9 +1,9 @@
 import { invariant, type LogIndex, type LogTime } from '@metad/foundation';
-import { Digest, hashContent, hasSameContent } from '@metad/eventsourcing';
+import { Digest, hashContent, hasSameJsonContent } from '@metad/eventsourcing';
 import type { Entry, SnapshotMeta, StateSnapshot, StateMachine } from '@metad/raft';
 import { decodeEntry, type DigestPayload } from '../command-codec.js';
 import { DigestCheckedStateMachine } from '../digest-checked-state-machine.js';
-import { FEATURE_LEVELS, assertLevelSupported, UnreadableEntry } from '../feature-level.js';
+import { FEATURE_LEVELS, assertFeatureLevelSupported, UnreadableEntry } from '../feature-level.js';
 import { decideSystemCommand } from './system-rules.js';
 import type { SystemCommand, SystemResult, SystemState } from './system-state.js';
 
@@ -86,7 +86,7 @@ export class SystemMachine extends DigestCheckedStateMachine implements StateMac
     const parts: Uint8Array[] = [];
     for await (const chunk of chunks) parts.push(chunk);
     const image = JSON.parse(Buffer.concat(parts).toString('utf8')) as SystemImage;
-    assertLevelSupported(image.level, this.levels, image.state?.levelKnownBy);
+    assertFeatureLevelSupported(image.level, this.levels, image.state?.levelKnownBy);
     invariant(
       image.index === meta.index,
       'snapshot data must have the log index given in its metadata',
@@ -100,13 +100,14 @@ export class SystemMachine extends DigestCheckedStateMachine implements StateMac
   private decide(command: SystemCommand): SystemResult {
     const { state, refusal } = decideSystemCommand(this.current, command);
     if (refusal !== null) return refusal;
-    const changed = !hasSameContent(state, this.current);
+    const changed = !hasSameJsonContent(state, this.current);
     if (changed) this.become(state);
     return { accepted: true, changed };
   }
 
   private become(state: SystemState | null): void {
-    if (state !== null) assertLevelSupported(state.featureLevel, this.levels, state.levelKnownBy);
+    if (state !== null)
+      assertFeatureLevelSupported(state.featureLevel, this.levels, state.levelKnownBy);
     this.current = state;
     if (state !== null) this.onChange(state);
   }

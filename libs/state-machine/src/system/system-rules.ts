@@ -1,5 +1,5 @@
 import { kindsStateAfter } from '@metad/kinds/rules';
-import { initialActiveRules } from './active-rules.js';
+import { initialRulesFingerprints } from './active-rules.js';
 import {
   acceptWithState,
   rejectSystemCommand,
@@ -8,10 +8,10 @@ import {
 } from './decision.js';
 import { beginIncarnation } from './incarnation-rules.js';
 import {
-  admitDisk,
+  admitJoiningNode,
   startMemberRemoval,
   allowMemberToJoin,
-  retireDisk,
+  finishMemberRemoval,
   pinVoters,
   setMemberRulesAndZone,
 } from './member-rules.js';
@@ -30,11 +30,11 @@ export function decideSystemCommand(
     case 'ExpectMember':
       return allowMemberToJoin(state, command);
     case 'AdmitDisk':
-      return admitDisk(state, command);
+      return admitJoiningNode(state, command);
     case 'DismissMember':
       return startMemberRemoval(state, command);
     case 'ForgetDisk':
-      return retireDisk(state, command);
+      return finishMemberRemoval(state, command);
     case 'PinVoters':
       return pinVoters(state, command);
     case 'RaiseFeatureLevel':
@@ -82,7 +82,7 @@ function initCluster(
     .map((node): Member => ({ node, disk: began.disks[node] as string }));
   const kinds = { generation: 0, applied: [] };
   const begun = { clusterId, incarnation, featureLevel, began, members, kinds };
-  return acceptWithState({ ...begun, ...initialActiveRules(rules) });
+  return acceptWithState({ ...begun, ...initialRulesFingerprints(rules) });
 }
 
 function raiseLevel(
@@ -100,7 +100,7 @@ function raiseLevel(
 }
 
 /** First feature level at which partition 0 records backups. */
-export const BACKUPS_LEVEL = 2;
+export const BACKUP_TRACKING_FEATURE_LEVEL = 2;
 
 /**
  * Returns the time up to which the newest backup contains every commit. Returns 0 if there is no
@@ -109,7 +109,9 @@ export const BACKUPS_LEVEL = 2;
 export const newestBackupTime = (
   state: Pick<SystemState, 'featureLevel' | 'backedUpUntil'> | null,
 ): number | null =>
-  state === null || state.featureLevel < BACKUPS_LEVEL ? null : (state.backedUpUntil ?? 0);
+  state === null || state.featureLevel < BACKUP_TRACKING_FEATURE_LEVEL
+    ? null
+    : (state.backedUpUntil ?? 0);
 
 function noteBackup(
   state: SystemState,
@@ -119,7 +121,7 @@ function noteBackup(
   if (newest === null) {
     return rejectSystemCommand(
       'level-knows-backups',
-      `recording a backup requires feature level ${BACKUPS_LEVEL}`,
+      `recording a backup requires feature level ${BACKUP_TRACKING_FEATURE_LEVEL}`,
     );
   }
   return acceptWithState(until <= newest ? state : { ...state, backedUpUntil: until });

@@ -1,7 +1,7 @@
 import type { KindsChange, KindsState } from '@metad/kinds/rules';
 import type { InitialClusterConfig, DiskIdsByNode } from '@metad/raft';
 import type { NamespaceQuota } from '../checks/namespace-quota.js';
-import type { ActiveRules, RulesFingerprint } from './active-rules.js';
+import type { ClusterRulesFingerprints, RulesFingerprint } from './active-rules.js';
 import type { QuotaOverrides } from './quota-rules.js';
 
 /** The cluster-wide state that partition 0 replicates to every node. It is plain JSON. */
@@ -52,7 +52,7 @@ export interface SystemState {
    * Fingerprints of the custom business logic that the members run. Absent while all members have
    * only the built-in kinds.
    */
-  readonly rules?: ActiveRules;
+  readonly rules?: ClusterRulesFingerprints;
 }
 
 /** A node that belongs to the cluster: it has a replica of every partition. */

@@ -1,3 +1,7 @@
-export { StateMachineHarness, NO_MEMBERS } from './machine-log.js';
+export { StateMachineHarness, EMPTY_RAFT_CONFIG } from './machine-log.js';
 export { errorOf, replyOf } from './reply-of.js';
-export { PREVIOUS_RELEASE_LEVELS, NEXT_RELEASE_KINDS, NEXT_RELEASE_LEVELS } from './notes.js';
+export {
+  PREVIOUS_RELEASE_FEATURE_LEVELS,
+  NEXT_RELEASE_KINDS,
+  NEXT_RELEASE_FEATURE_LEVELS,
+} from './notes.js';

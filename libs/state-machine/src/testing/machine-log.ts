@@ -3,7 +3,7 @@ import type { CommandRequest } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { Entry } from '@metad/raft';
 import { kindsChangeSince, type KindRegistry } from '@metad/kinds/rules';
-import { encodeCommand, encodeEntry, type EntryStamp } from '../command-codec.js';
+import { encodeCommand, encodeEntry, type LogEntryHeaderFields } from '../command-codec.js';
 import { FEATURE_LEVELS } from '../feature-level.js';
 import type { MachineSettings } from '../machine-settings.js';
 import type { ApplyResult } from '../outcome.js';
@@ -101,7 +101,7 @@ export class StateMachineHarness {
   }
 
   /** Returns the header fields for a new log entry: the leader's clocks and the feature level. */
-  stamp(level = 1): EntryStamp {
+  stamp(level = 1): LogEntryHeaderFields {
     return { time: logTime(this.now + this.wallOffset), monotonic: this.now, level };
   }
 
@@ -126,7 +126,7 @@ export class StateMachineHarness {
   async restored(source: PartitionMachine = this.machine): Promise<PartitionMachine> {
     const machine = this.newMachine(() => undefined);
     const image = source.capture();
-    const meta = { index: image.index, term: source.appliedTerm(), conf: NO_MEMBERS };
+    const meta = { index: image.index, term: source.appliedTerm(), conf: EMPTY_RAFT_CONFIG };
     await machine.restore(meta, image.chunks());
     image.release();
     return machine;
@@ -145,7 +145,7 @@ export class StateMachineHarness {
   }
 }
 
-export const NO_MEMBERS = {
+export const EMPTY_RAFT_CONFIG = {
   voters: [],
   votersOutgoing: [],
   learners: [],

@@ -48,6 +48,6 @@ export const NEXT_RELEASE_KINDS = new KindRegistry([
 ]);
 
 /** The feature levels that the simulated next release supports. */
-export const NEXT_RELEASE_LEVELS = ['notes', 'short notes'];
+export const NEXT_RELEASE_FEATURE_LEVELS = ['notes', 'short notes'];
 /** The feature levels that the simulated previous release supports. */
-export const PREVIOUS_RELEASE_LEVELS = ['notes'];
+export const PREVIOUS_RELEASE_FEATURE_LEVELS = ['notes'];

@@ -1,8 +1,8 @@
-import { NODE_FLAG, requestSubcommand, type SubcommandAction } from '../action.js';
+import { NODE_FLAG, subcommandWithRequestTimeout, type SubcommandAction } from '../action.js';
 import { parseIntegerInRange } from '../flags.js';
 import type { Printer } from '../output/printer.js';
 import type { Row } from '../output/table.js';
-import { rowsByNode, replyRows } from '../session/session.js';
+import { nodeRepliesToTableRows, replyItemsToTableRows } from '../session/session.js';
 
 /**
  * Defines a subcommand that passes its arguments to the admin API as the fields of the request. An
@@ -19,30 +19,34 @@ export function adminSubcommand(
     return Object.fromEntries(fields.filter(([name]) => name !== 'node'));
   };
   if (names[0] === 'node') {
-    return requestSubcommand({}, async (session, _values, ...args) =>
+    return subcommandWithRequestTimeout({}, async (session, _values, ...args) =>
       show(session.printer, await session.admin(args[0] ?? '', noun, verb, bodyOf(args))),
     );
   }
-  return requestSubcommand({ node: NODE_FLAG }, async (session, { node }, ...args) => {
+  return subcommandWithRequestTimeout({ node: NODE_FLAG }, async (session, { node }, ...args) => {
     if (node === undefined) {
-      session.printer.rows(rowsByNode(await session.each(node, noun, verb, bodyOf(args))));
+      session.printer.rows(
+        nodeRepliesToTableRows(await session.each(node, noun, verb, bodyOf(args))),
+      );
     } else show(session.printer, await session.admin(node, noun, verb, bodyOf(args)));
   });
 }
 
 function show(printer: Printer, reply: Row): void {
-  if (Array.isArray(reply['items'])) printer.rows(replyRows(reply));
+  if (Array.isArray(reply['items'])) printer.rows(replyItemsToTableRows(reply));
   else printer.record(reply);
 }
 
-export const setLogLevel = requestSubcommand({}, async (session, _values, node = '', level) =>
-  session.printer.record(await session.admin(node, 'log-level', 'set', { level })),
+export const setLogLevel = subcommandWithRequestTimeout(
+  {},
+  async (session, _values, node = '', level) =>
+    session.printer.record(await session.admin(node, 'log-level', 'set', { level })),
 );
 
 export const parsePartitionNumber = (text = ''): number =>
   parseIntegerInRange('<partition>', text, 0, 1_000_000);
 
-export const transferLeadership = requestSubcommand(
+export const transferLeadership = subcommandWithRequestTimeout(
   { node: NODE_FLAG },
   async (session, { node }, partition, to) => {
     const body = { partition: parsePartitionNumber(partition), to };

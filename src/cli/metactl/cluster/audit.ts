@@ -5,17 +5,17 @@ import {
   type AuditChainVerification,
 } from '../../../audit/audit-chain-verifier.js';
 import { CheckFailedError, UsageError } from '../../errors.js';
-import { NODE_FLAG, requestSubcommand } from '../action.js';
+import { NODE_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { stringFlag, integerFlag } from '../flags.js';
 import {
   fieldColumn,
   fieldColumns,
   timeColumn,
-  truncatedFirst,
+  markColumnToTruncateFirst,
   type Column,
   type Row,
 } from '../output/table.js';
-import { rowsByNode, replyRows, type Session } from '../session/session.js';
+import { nodeRepliesToTableRows, replyItemsToTableRows, type Session } from '../session/session.js';
 
 const timeOf = ({ at }: Row): string => (typeof at === 'string' ? at : '');
 const COLUMNS: readonly Column[] = [
@@ -26,7 +26,7 @@ const COLUMNS: readonly Column[] = [
   // like authenticated identities.
   { title: 'by', of: ({ provedBy, actor }) => provedBy ?? actor },
   ...fieldColumns('action', 'namespace', 'outcome'),
-  truncatedFirst(fieldColumn('details')),
+  markColumnToTruncateFirst(fieldColumn('details')),
 ];
 
 const FLAGS = {
@@ -41,11 +41,14 @@ const FLAGS = {
  * Lists audit events, newest first. Each node has its own audit log, so all nodes are asked unless
  * `--node` is given.
  */
-export const listAuditEvents = requestSubcommand(
+export const listAuditEvents = subcommandWithRequestTimeout(
   FLAGS,
   async (session, { node, kind, actor, limit, cursor }) => {
     const answers = await session.each(node, 'audit', 'list', { kind, actor, limit, cursor });
-    const rows = rowsByNode(answers).map(({ error, ...row }): Row => ({ details: error, ...row }));
+    const rows = nodeRepliesToTableRows(answers).map(({ error, ...row }): Row => ({
+      details: error,
+      ...row,
+    }));
     rows.sort((a, b) => timeOf(b).localeCompare(timeOf(a)));
     session.printer.rows(rows, COLUMNS);
     const next = node === undefined ? undefined : answers[0]?.reply['cursor'];
@@ -71,28 +74,31 @@ type SavedAuditRow = Pick<AuditChainVerification, 'kind' | 'place' | 'hash'> & {
 };
 
 /** Reads the complete audit log of each node and recomputes its hash chains. */
-export const verifyAuditLog = requestSubcommand(VERIFYING, async (session, { node, against }) => {
-  const known = against === undefined ? [] : readSavedRows(against);
-  const verdicts: Row[] = [];
-  for (const { node: each, error } of await session.each(node, 'audit', 'list', { limit: 1 })) {
-    const read = (): Promise<Row[]> => verifyChains(session, each, known);
-    const found = error === null ? await read() : [{ node: each, fault: error }];
-    // Repeat a failed verification once. The node may have deleted its oldest audit rows during the
-    // first read, which would look like a broken hash chain.
-    verdicts.push(...(error === null && found.some(isFaulty) ? await read() : found));
-  }
-  const columns = fieldColumns('node', 'kind', 'rows', 'place');
-  session.printer.rows(verdicts, [
-    ...columns,
-    truncatedFirst(fieldColumn('hash')),
-    fieldColumn('fault'),
-  ]);
-  if (verdicts.some(isFaulty))
-    throw new CheckFailedError(
-      'audit verification failed: the audit log was modified or could not be read',
-    );
-  session.printer.note('the audit hash chains are intact');
-});
+export const verifyAuditLog = subcommandWithRequestTimeout(
+  VERIFYING,
+  async (session, { node, against }) => {
+    const known = against === undefined ? [] : readSavedRows(against);
+    const verdicts: Row[] = [];
+    for (const { node: each, error } of await session.each(node, 'audit', 'list', { limit: 1 })) {
+      const read = (): Promise<Row[]> => verifyChains(session, each, known);
+      const found = error === null ? await read() : [{ node: each, fault: error }];
+      // Repeat a failed verification once. The node may have deleted its oldest audit rows during the
+      // first read, which would look like a broken hash chain.
+      verdicts.push(...(error === null && found.some(isFaulty) ? await read() : found));
+    }
+    const columns = fieldColumns('node', 'kind', 'rows', 'place');
+    session.printer.rows(verdicts, [
+      ...columns,
+      markColumnToTruncateFirst(fieldColumn('hash')),
+      fieldColumn('fault'),
+    ]);
+    if (verdicts.some(isFaulty))
+      throw new CheckFailedError(
+        'audit verification failed: the audit log was modified or could not be read',
+      );
+    session.printer.note('the audit hash chains are intact');
+  },
+);
 
 const isFaulty = ({ fault }: Row): boolean => fault !== null;
 
@@ -108,7 +114,7 @@ async function verifyChains(
   let cursor: unknown;
   do {
     const page = await session.admin(node, 'audit', 'list', { limit: 1_000, cursor });
-    for (const row of replyRows(page)) {
+    for (const row of replyItemsToTableRows(page)) {
       const event = { place: null, hash: null, ...row, at: Date.parse(String(row['at'])) };
       for (const check of checks) check.take(event as unknown as StoredAuditEvent);
     }

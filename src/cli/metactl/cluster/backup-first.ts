@@ -3,7 +3,7 @@ import type { Session } from '../session/session.js';
 import { resolveBackupLocation } from './backup-location.js';
 
 /** Flags of irreversible subcommands, which create a backup before they change anything. */
-export const BACKUP_FIRST_FLAGS = {
+export const BACKUP_BEFORE_CHANGE_FLAGS = {
   backup: stringFlag('<place>', 'location of the backup to create first (default: METAD_BACKUP)'),
   noBackup: booleanFlag('do not create a backup first'),
 };

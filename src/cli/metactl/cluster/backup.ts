@@ -15,7 +15,7 @@ import { systemClock } from '@metad/client';
 import { CheckFailedError, CliTimeoutError, CliRejectedError, UsageError } from '../../errors.js';
 import {
   NODE_FLAG,
-  connectedSubcommand,
+  subcommandWithClusterConnection,
   offlineSubcommand,
   createInterruptSignal,
 } from '../action.js';
@@ -90,12 +90,14 @@ export function backUpWithProgress(
  * `metactl backup create /backups/prod` creates a full backup, or adds the new entries to an
  * existing one.
  */
-export const createBackup = connectedSubcommand(CREATE_FLAGS, async (session, values, place) =>
-  printManifest(
-    session.printer,
-    resolveBackupLocation(place),
-    await backUpWithProgress(session, resolveBackupLocation(place), values),
-  ),
+export const createBackup = subcommandWithClusterConnection(
+  CREATE_FLAGS,
+  async (session, values, place) =>
+    printManifest(
+      session.printer,
+      resolveBackupLocation(place),
+      await backUpWithProgress(session, resolveBackupLocation(place), values),
+    ),
 );
 
 const every: Flag<number> = {
@@ -109,7 +111,7 @@ const every: Flag<number> = {
 };
 
 /** `metactl backup follow /backups/prod --every 10s` keeps a backup up to date until Ctrl-C. */
-export const runContinuousBackup = connectedSubcommand(
+export const runContinuousBackup = subcommandWithClusterConnection(
   { ...CREATE_FLAGS, every },
   async (session, values, place) => {
     const { printer } = session;

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { requestSubcommand } from '../action.js';
+import { subcommandWithRequestTimeout } from '../action.js';
 import { CheckFailedError } from '../../errors.js';
 import { integerFlag } from '../flags.js';
 import type { Session } from '../session/session.js';
@@ -36,7 +36,7 @@ export function findHealthProblems({
   return faults;
 }
 
-export const checkHealth = requestSubcommand({}, async (session) =>
+export const checkHealth = subcommandWithRequestTimeout({}, async (session) =>
   printCheckResult(session, 'health', findHealthProblems(await fetchClusterOverview(session))),
 );
 
@@ -49,7 +49,7 @@ const lagLimitFlag = (unit: string) =>
   );
 const LAG_FLAGS = { maxEntries: lagLimitFlag('entries'), maxMs: lagLimitFlag('milliseconds') };
 
-export const checkLag = requestSubcommand(
+export const checkLag = subcommandWithRequestTimeout(
   LAG_FLAGS,
   async (session, { maxEntries = 10_000, maxMs = 10_000 }) => {
     const { partitions, reports } = await fetchClusterOverview(session);
@@ -70,7 +70,7 @@ export const checkLag = requestSubcommand(
 const comparisonsMax = 20;
 const comparisonPauseMs = 250;
 
-export const checkDigests = requestSubcommand({}, async (session) => {
+export const checkDigests = subcommandWithRequestTimeout({}, async (session) => {
   const compared = new Set<number>();
   const faults: string[] = [];
   let missed = 0;

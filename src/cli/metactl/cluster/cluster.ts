@@ -1,9 +1,9 @@
-import { newestBackupOf } from '../../../dashboard/page/data/newest-backup.js';
+import { latestReportedBackupTime } from '../../../dashboard/page/data/newest-backup.js';
 import type { PartitionView } from '../../../dashboard/cluster/snapshot.js';
 import { EXIT_CODES } from '../../errors.js';
-import { NODE_FLAG, requestSubcommand } from '../action.js';
-import { fieldColumn, fieldColumns, truncatedFirst, type Row } from '../output/table.js';
-import { rowsByNode } from '../session/session.js';
+import { NODE_FLAG, subcommandWithRequestTimeout } from '../action.js';
+import { fieldColumn, fieldColumns, markColumnToTruncateFirst, type Row } from '../output/table.js';
+import { nodeRepliesToTableRows } from '../session/session.js';
 import { parsePartitionNumber } from './admin.js';
 import { maxReplicaLag, fetchClusterOverview } from './overview.js';
 
@@ -11,7 +11,7 @@ const REPLICA_COLUMNS = [
   ...fieldColumns('partition', 'node', 'role', 'term'),
   ...['first', 'last', 'commit', 'applied'].map((name) => fieldColumn(name, `${name}Index`)),
   ...fieldColumns('voters', 'learners'),
-  truncatedFirst(fieldColumn('digest')),
+  markColumnToTruncateFirst(fieldColumn('digest')),
 ];
 
 /**
@@ -20,7 +20,7 @@ const REPLICA_COLUMNS = [
  */
 const NODE_COLUMNS = [
   ...fieldColumns('node', 'state', 'leads', 'replicas', 'lag', 'http', 'version'),
-  truncatedFirst(fieldColumn('started')),
+  markColumnToTruncateFirst(fieldColumn('started')),
 ];
 
 function summary(view: PartitionView): Row {
@@ -33,11 +33,11 @@ function summary(view: PartitionView): Row {
  * Prints the nodes and partitions. Exits with code 7 if a node is unreachable or a partition has no
  * leader.
  */
-export const showClusterStatus = requestSubcommand({}, async (session) => {
+export const showClusterStatus = subcommandWithRequestTimeout({}, async (session) => {
   const { nodes: all, away, partitions: groups, reports } = await fetchClusterOverview(session);
   const { printer } = session;
   const rows = groups.map(summary);
-  const until = newestBackupOf(reports.map(({ facts }) => facts));
+  const until = latestReportedBackupTime(reports.map(({ facts }) => facts));
   const backup = until && new Date(until).toISOString();
   if (printer.format !== 'table') {
     printer.value({ nodes: all, partitions: rows, backedUpUntil: backup || null });
@@ -56,19 +56,19 @@ export const showClusterStatus = requestSubcommand({}, async (session) => {
   if (away.length + leaderless.length > 0) process.exitCode = EXIT_CODES.degraded;
 });
 
-export const listNodes = requestSubcommand({}, async (session) =>
+export const listNodes = subcommandWithRequestTimeout({}, async (session) =>
   session.printer.rows((await fetchClusterOverview(session)).nodes, NODE_COLUMNS),
 );
 
-export const listPartitions = requestSubcommand({}, async (session) =>
+export const listPartitions = subcommandWithRequestTimeout({}, async (session) =>
   session.printer.rows((await fetchClusterOverview(session)).partitions.map(summary)),
 );
 
-export const describePartition = requestSubcommand(
+export const describePartition = subcommandWithRequestTimeout(
   { node: NODE_FLAG },
   async (session, { node }, text) => {
     const partition = parsePartitionNumber(text);
     const answers = await session.each(node, 'partition', 'describe', { partition });
-    session.printer.rows(rowsByNode(answers), REPLICA_COLUMNS);
+    session.printer.rows(nodeRepliesToTableRows(answers), REPLICA_COLUMNS);
   },
 );

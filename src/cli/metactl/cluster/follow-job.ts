@@ -28,7 +28,7 @@ const ENDED = new Set(['done', 'ready', 'failed', 'cancelled']);
  * Displays the progress of a job until it ends, and returns its final status, even if the job
  * failed.
  */
-export async function followJob(
+export async function showJobProgressUntilDone(
   session: Session,
   node: string,
   jobId: string,

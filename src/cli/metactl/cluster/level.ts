@@ -1,13 +1,13 @@
 import type { FeatureLevelRaiseResult } from '../../../consensus/membership/feature-level-raiser.js';
-import { requestSubcommand } from '../action.js';
-import { BACKUP_FIRST_FLAGS, backUpBeforeChange } from './backup-first.js';
+import { subcommandWithRequestTimeout } from '../action.js';
+import { BACKUP_BEFORE_CHANGE_FLAGS, backUpBeforeChange } from './backup-first.js';
 import { UsageError } from '../../errors.js';
 import { booleanFlag } from '../flags.js';
 import { fieldColumn, fieldColumns } from '../output/table.js';
-import { rowsByNode, type Session } from '../session/session.js';
+import { nodeRepliesToTableRows, type Session } from '../session/session.js';
 
 const FLAGS = {
-  ...BACKUP_FIRST_FLAGS,
+  ...BACKUP_BEFORE_CHANGE_FLAGS,
   raise: booleanFlag(
     'raise the feature level to the latest one, if all members support it; this cannot be undone',
   ),
@@ -26,12 +26,15 @@ const COLUMNS = [
  * determines which features nodes may use). `--raise` increases the feature level after all nodes
  * have been upgraded.
  */
-export const showOrRaiseFeatureLevel = requestSubcommand(
+export const showOrRaiseFeatureLevel = subcommandWithRequestTimeout(
   FLAGS,
   async (session, { raise, dryRun = false, ...first }) => {
     if (raise === true) return raiseLevel(session, dryRun, first);
     if (dryRun) throw new UsageError('--dry-run requires --raise');
-    session.printer.rows(rowsByNode(await session.each(undefined, 'node', 'describe')), COLUMNS);
+    session.printer.rows(
+      nodeRepliesToTableRows(await session.each(undefined, 'node', 'describe')),
+      COLUMNS,
+    );
   },
 );
 

@@ -1,17 +1,17 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isTransientError, UsageError } from '../../errors.js';
-import { requestSubcommand, type SubcommandAction } from '../action.js';
+import { subcommandWithRequestTimeout, type SubcommandAction } from '../action.js';
 import { stringFlag, booleanFlag } from '../flags.js';
 import { ProgressBar } from '../output/progress.js';
-import { fieldColumn, fieldColumns, truncatedFirst, type Row } from '../output/table.js';
-import { replyRows, type Session } from '../session/session.js';
+import { fieldColumn, fieldColumns, markColumnToTruncateFirst, type Row } from '../output/table.js';
+import { replyItemsToTableRows, type Session } from '../session/session.js';
 import { parsePartitionNumber } from './admin.js';
 import { fetchClusterOverview } from './overview.js';
 
 const pollMs = 250;
 const COLUMNS = [
   ...fieldColumns('node', 'state', 'zone', 'votes', 'learns', 'behind'),
-  truncatedFirst(fieldColumn('disk')),
+  markColumnToTruncateFirst(fieldColumn('disk')),
 ];
 
 interface MemberRow extends Row {
@@ -23,10 +23,10 @@ interface MemberRow extends Row {
 }
 
 const list = async (session: Session): Promise<readonly MemberRow[]> =>
-  replyRows(await session.admin('_any', 'member', 'list')) as readonly MemberRow[];
+  replyItemsToTableRows(await session.admin('_any', 'member', 'list')) as readonly MemberRow[];
 
 /** Lists the cluster members and the nodes that have asked to join. */
-export const listMembers = requestSubcommand({}, async (session) => {
+export const listMembers = subcommandWithRequestTimeout({}, async (session) => {
   const [rows, { nodes }] = await Promise.all([list(session), fetchClusterOverview(session)]);
   const behind = (node: string): unknown => nodes.find((one) => one['node'] === node)?.['lag'];
   session.printer.rows(
@@ -80,7 +80,7 @@ const membershipSubcommand = (
   title: string,
   countDone: (row: MemberRow, partitions: number) => number,
 ): SubcommandAction =>
-  requestSubcommand(WAIT, async (session, { wait }, node = '') => {
+  subcommandWithRequestTimeout(WAIT, async (session, { wait }, node = '') => {
     const row = await session.admin('_any', 'member', verb, { node });
     if (wait === true) await follow(session, node, title, countDone);
     else session.printer.record(row);
@@ -108,14 +108,17 @@ const VOTERS = {
   ),
 };
 
-export const showOrPinReplicas = requestSubcommand(VOTERS, async (session, { voters }, given) => {
-  const partition = parsePartitionNumber(given);
-  if (voters === undefined) {
-    session.printer.record(await session.admin('_any', 'partition', 'replicas', { partition }));
-    return;
-  }
-  const names = voters === 'auto' ? null : voters.split(',');
-  if (names?.includes('') === true) throw new UsageError('--voters contains an empty node name');
-  const body = { partition, voters: names };
-  session.printer.record(await session.admin('_any', 'partition', 'pin', body));
-});
+export const showOrPinReplicas = subcommandWithRequestTimeout(
+  VOTERS,
+  async (session, { voters }, given) => {
+    const partition = parsePartitionNumber(given);
+    if (voters === undefined) {
+      session.printer.record(await session.admin('_any', 'partition', 'replicas', { partition }));
+      return;
+    }
+    const names = voters === 'auto' ? null : voters.split(',');
+    if (names?.includes('') === true) throw new UsageError('--voters contains an empty node name');
+    const body = { partition, voters: names };
+    session.printer.record(await session.admin('_any', 'partition', 'pin', body));
+  },
+);

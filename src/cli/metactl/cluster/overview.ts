@@ -1,4 +1,4 @@
-import { partitionViews } from '../../../dashboard/cluster/partition-views.js';
+import { buildPartitionViews } from '../../../dashboard/cluster/partition-views.js';
 import type { PartitionView } from '../../../dashboard/cluster/snapshot.js';
 import { nodeReportSchema, type NodeReport } from '../../../dashboard/node/node-report.js';
 import type { Row } from '../output/table.js';
@@ -21,7 +21,7 @@ export async function fetchClusterOverview(session: Session): Promise<ClusterOve
   const reports = answers
     .filter(({ error }) => error === null)
     .map(({ reply }) => nodeReportSchema.parse(reply));
-  const partitions = partitionViews(reports);
+  const partitions = buildPartitionViews(reports);
   const nodes = answers.map(({ node, error }): Row => {
     const facts = reports.find((report) => report.node === node)?.facts;
     if (facts === undefined) return { node, state: error };

@@ -1,5 +1,5 @@
 import { MetadError } from '@metad/contract';
-import { NODE_FLAG, requestSubcommand, type SubcommandAction } from '../action.js';
+import { NODE_FLAG, subcommandWithRequestTimeout, type SubcommandAction } from '../action.js';
 import { EXIT_CODES } from '../../errors.js';
 import { enumFlag, stringFlag, booleanFlag, integerFlag } from '../flags.js';
 import { confirm } from '../input/confirm.js';
@@ -7,12 +7,12 @@ import {
   fieldColumn,
   fieldColumns,
   timeColumn,
-  truncatedFirst,
+  markColumnToTruncateFirst,
   type Column,
   type Row,
 } from '../output/table.js';
-import { rowsByNode, replyRows, type Session } from '../session/session.js';
-import { followJob, type JobStatusReply } from './follow-job.js';
+import { nodeRepliesToTableRows, replyItemsToTableRows, type Session } from '../session/session.js';
+import { showJobProgressUntilDone, type JobStatusReply } from './follow-job.js';
 
 const VERSION_COLUMNS = [
   fieldColumn('node'),
@@ -33,13 +33,15 @@ const CHECKPOINT_COLUMNS = [
 ];
 
 const listed = async (session: Session, node: string | undefined): Promise<readonly Row[]> =>
-  rowsByNode(await session.each(node, 'projection', 'list'));
+  nodeRepliesToTableRows(await session.each(node, 'projection', 'list'));
 
-export const listProjections = requestSubcommand({ node: NODE_FLAG }, async (session, { node }) =>
-  session.printer.rows(await listed(session, node), PROJECTION_COLUMNS),
+export const listProjections = subcommandWithRequestTimeout(
+  { node: NODE_FLAG },
+  async (session, { node }) =>
+    session.printer.rows(await listed(session, node), PROJECTION_COLUMNS),
 );
 
-export const showProjectionStatus = requestSubcommand(
+export const showProjectionStatus = subcommandWithRequestTimeout(
   { node: NODE_FLAG },
   async (session, { node }, wanted?: string) => {
     const all = await listed(session, node);
@@ -48,7 +50,7 @@ export const showProjectionStatus = requestSubcommand(
     printer.rows(rows, PROJECTION_COLUMNS);
     if (printer.format !== 'table' || wanted === undefined) return;
     const checkpoints = rows.flatMap(({ node: of, name, version, checkpoints: items }) =>
-      replyRows({ items }).map((each) => ({ node: of, name, version, ...each })),
+      replyItemsToTableRows({ items }).map((each) => ({ node: of, name, version, ...each })),
     );
     printer.text('');
     printer.rows(checkpoints, CHECKPOINT_COLUMNS);
@@ -60,11 +62,16 @@ const JOB_COLUMNS: readonly Column[] = [
   { title: 'state', of: (job) => stateOf(job as JobStatusReply) },
   { title: 'proof', of: (job) => proofOf(job as JobStatusReply) },
   timeColumn('began', 'createdAt'),
-  truncatedFirst({ title: 'reason', of: ({ reason, error }) => reason ?? error }),
+  markColumnToTruncateFirst({ title: 'reason', of: ({ reason, error }) => reason ?? error }),
 ];
 
-export const listJobs = requestSubcommand({ node: NODE_FLAG }, async (session, { node }) =>
-  session.printer.rows(rowsByNode(await session.each(node, 'job', 'list')), JOB_COLUMNS),
+export const listJobs = subcommandWithRequestTimeout(
+  { node: NODE_FLAG },
+  async (session, { node }) =>
+    session.printer.rows(
+      nodeRepliesToTableRows(await session.each(node, 'job', 'list')),
+      JOB_COLUMNS,
+    ),
 );
 
 const JOB_FLAGS = {
@@ -77,7 +84,7 @@ const JOB_FLAGS = {
  * time.
  */
 const jobSubcommand = (verb: string): SubcommandAction =>
-  requestSubcommand(JOB_FLAGS, (session, { node, detach }, name) =>
+  subcommandWithRequestTimeout(JOB_FLAGS, (session, { node, detach }, name) =>
     runJobOnEachNode(session, { verb, node, detach, request: { name } }),
   );
 export const activateProjection = jobSubcommand('activate');
@@ -99,20 +106,23 @@ const REBUILD_FLAGS = {
 };
 
 /** Rebuilds a projection: `metactl projection rebuild resource --node n2`. */
-export const rebuildProjection = requestSubcommand(REBUILD_FLAGS, async (session, values, name) => {
-  const { source, throttle, noActivate, allNodes, detach } = values;
-  const activation = noActivate === true ? { activate: false } : {};
-  const request = { name, source, throttle, ...activation, allNodes };
-  // With `--all-nodes`, one node coordinates the job, which continues after metactl exits.
-  const node = values.node ?? (allNodes === true ? (await session.nodes())[0] : undefined);
-  await runJobOnEachNode(session, { verb: 'rebuild', node, detach, request });
-});
+export const rebuildProjection = subcommandWithRequestTimeout(
+  REBUILD_FLAGS,
+  async (session, values, name) => {
+    const { source, throttle, noActivate, allNodes, detach } = values;
+    const activation = noActivate === true ? { activate: false } : {};
+    const request = { name, source, throttle, ...activation, allNodes };
+    // With `--all-nodes`, one node coordinates the job, which continues after metactl exits.
+    const node = values.node ?? (allNodes === true ? (await session.nodes())[0] : undefined);
+    await runJobOnEachNode(session, { verb: 'rebuild', node, detach, request });
+  },
+);
 
 /**
  * Prints the SQL that creates the schema: `metactl schema print --role metad_node | psql
  * "$OWNERS_URL"`.
  */
-export const printSchema = requestSubcommand(
+export const printSchema = subcommandWithRequestTimeout(
   {
     role: stringFlag(
       '<role>',
@@ -126,7 +136,7 @@ export const printSchema = requestSubcommand(
   },
 );
 
-export const adoptSchema = requestSubcommand(
+export const adoptSchema = subcommandWithRequestTimeout(
   { yes: booleanFlag('do not ask for confirmation'), node: NODE_FLAG },
   async (session, { yes, node }) => {
     if (yes !== true) {
@@ -134,7 +144,7 @@ export const adoptSchema = requestSubcommand(
         'Take over the tables of the other cluster? Its SQL list queries will stop working.',
       );
     }
-    session.printer.rows(rowsByNode(await session.each(node, 'schema', 'adopt')));
+    session.printer.rows(nodeRepliesToTableRows(await session.each(node, 'schema', 'adopt')));
   },
 );
 
@@ -188,7 +198,12 @@ async function runJobOnNode(
     return;
   }
   const startedAt = performance.now();
-  const facts = await followJob(session, node, String(jobId), `${verb} ${request.name} on ${node}`);
+  const facts = await showJobProgressUntilDone(
+    session,
+    node,
+    String(jobId),
+    `${verb} ${request.name} on ${node}`,
+  );
   const seconds = Number(((performance.now() - startedAt) / 1_000).toFixed(1));
   if (printer.format !== 'table') printer.value({ node, seconds, ...facts });
   else printer.record({ ...about, ...verdictOf(facts), seconds, jobId });

@@ -1,10 +1,10 @@
 import { formatByteSize } from '@metad/foundation';
 import type { NamespaceQuota, NodeNamespaceUsage } from '@metad/state-machine';
 import { UsageError } from '../../errors.js';
-import { requestSubcommand } from '../action.js';
+import { subcommandWithRequestTimeout } from '../action.js';
 import { byteSizeFlag, booleanFlag, integerFlag } from '../flags.js';
 import { fieldColumn, type Column } from '../output/table.js';
-import { replyRows } from '../session/session.js';
+import { replyItemsToTableRows } from '../session/session.js';
 
 const LIMITS = {
   records: integerFlag('<n>', 'maximum number of records per partition', 0, 1e12),
@@ -55,9 +55,9 @@ const USED = [
   ...ON_NODE,
 ];
 
-export const listQuotas = requestSubcommand({}, async (session) => {
+export const listQuotas = subcommandWithRequestTimeout({}, async (session) => {
   const reply = await session.admin('_any', 'quota', 'list');
-  session.printer.rows(replyRows(reply), USED);
+  session.printer.rows(replyItemsToTableRows(reply), USED);
   session.printer.note(
     'records and bytes refer to the fullest partition; the other limits apply per node',
   );
@@ -65,7 +65,7 @@ export const listQuotas = requestSubcommand({}, async (session) => {
   if (left !== 0) session.printer.note(`${String(left)} smaller namespaces are not shown`);
 });
 
-export const setQuota = requestSubcommand(
+export const setQuota = subcommandWithRequestTimeout(
   FLAGS,
   async (session, { reset, ...given }, namespace) => {
     const limits = Object.entries(given).filter(([name]) => Object.hasOwn(LIMITS, name));

@@ -9,12 +9,12 @@ import {
   type ReplicaReport,
 } from '../../../backup/recovery/plan.js';
 import { readManifest } from '../../../backup/read/open-backup.js';
-import { hasSameContent } from '@metad/eventsourcing';
+import { hasSameJsonContent } from '@metad/eventsourcing';
 import { UsageError } from '../../errors.js';
-import { requestSubcommand, connectedSubcommand } from '../action.js';
+import { subcommandWithRequestTimeout, subcommandWithClusterConnection } from '../action.js';
 import { stringFlag, booleanFlag } from '../flags.js';
 import { fieldColumn, fieldColumns } from '../output/table.js';
-import { rowsByNode, type Session } from '../session/session.js';
+import { nodeRepliesToTableRows, type Session } from '../session/session.js';
 import { backUpWithProgress } from './backup.js';
 
 const node = stringFlag(
@@ -25,7 +25,7 @@ const node = stringFlag(
 /** Collects the replica status from every reachable node. */
 async function survey(session: Session, by?: string): Promise<readonly ReplicaReport[]> {
   const answers = await session.among(await session.nodes(by), 'partition', 'describe');
-  const reports = rowsByNode(answers.filter(({ error }) => error === null));
+  const reports = nodeRepliesToTableRows(answers.filter(({ error }) => error === null));
   return reports as unknown as readonly ReplicaReport[];
 }
 
@@ -35,7 +35,7 @@ const COLUMNS = [
 ];
 
 /** Lists the surviving replicas and shows which partitions have lost their majority. */
-export const inspectSurvivors = requestSubcommand({ node }, async (session, values) => {
+export const inspectSurvivors = subcommandWithRequestTimeout({ node }, async (session, values) => {
   const { printer } = session;
   const reports = await survey(session, values.node);
   const { lost, silent } = findUnresponsiveVoters(reports);
@@ -74,7 +74,7 @@ async function planFor(
 }
 
 /** Writes a recovery plan to stdout, to be saved in a file. Does not change the cluster. */
-export const printRecoveryPlan = requestSubcommand(
+export const printRecoveryPlan = subcommandWithRequestTimeout(
   PLANNING,
   async (session, { dead = '', ...values }) => {
     const names = dead.split(',').filter((name) => name !== '');
@@ -96,7 +96,7 @@ const APPLYING = {
  * Implements `metactl recover apply`, which creates a backup from the replicas on the surviving
  * nodes. The operator then recreates the cluster from that backup with `metad restore`.
  */
-export const applyRecoveryPlan = connectedSubcommand(
+export const applyRecoveryPlan = subcommandWithClusterConnection(
   APPLYING,
   async (session, { iAcceptLoss, ...values }, file = '', place = '') => {
     const wanted = planIn(file);
@@ -107,7 +107,7 @@ export const applyRecoveryPlan = connectedSubcommand(
     }
     await mustBeNew(place);
     const now = await planFor(session, wanted.dead, values.node);
-    if (!hasSameContent(now, wanted)) {
+    if (!hasSameJsonContent(now, wanted)) {
       throw new UsageError(
         'the cluster has changed since the plan was created: run metactl recover plan again',
       );

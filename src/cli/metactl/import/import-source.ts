@@ -2,7 +2,7 @@ import { createReadStream } from 'node:fs';
 import type { Readable } from 'node:stream';
 import type { KindDeclaration } from '@metad/kinds';
 import { UsageError } from '../../errors.js';
-import { parseAssignments } from '../input/assignments.js';
+import { parseKeyValueArguments } from '../input/assignments.js';
 import { coerceFieldTypes } from '../input/coerce-field-types.js';
 import { readCsv } from './csv.js';
 import {
@@ -123,7 +123,10 @@ function commandOf(
     .map(([field, column]) => [field, fields[header.indexOf(column)] ?? ''] as const)
     .filter(([, value]) => value !== '')
     .map(([field, value]) => `${field}=${value}`);
-  const said = { ...structuredClone(mapping.constants), ...parseAssignments('--column', pairs) };
+  const said = {
+    ...structuredClone(mapping.constants),
+    ...parseKeyValueArguments('--column', pairs),
+  };
   const data = kind === null ? said : coerceFieldTypes(kind, said);
   return { namespace: mapping.namespace, command: mapping.command, data };
 }

@@ -33,7 +33,7 @@ export const emptyImportCounts = (): ImportCounts => ({
  * with each line.
  */
 export const initialImportDigest = '';
-export function continueDigest(digest: string, text: string): string {
+export function addLineToImportDigest(digest: string, text: string): string {
   return createHash('sha256').update(digest).update('\n').update(text).digest('base64url');
 }
 

@@ -1,5 +1,5 @@
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
-import { connectedSubcommand } from '../action.js';
+import { subcommandWithClusterConnection } from '../action.js';
 import { EXIT_CODES, UsageError } from '../../errors.js';
 import {
   enumFlag,
@@ -9,7 +9,7 @@ import {
   integerFlag,
   type FlagValues,
 } from '../flags.js';
-import { parseAssignments } from '../input/assignments.js';
+import { parseKeyValueArguments } from '../input/assignments.js';
 import { ProgressBar, formatRate } from '../output/progress.js';
 import { sendCommand } from '../sending/send.js';
 import { validateSubjectToken } from '../session/session.js';
@@ -61,53 +61,57 @@ type Values = FlagValues<typeof FLAGS>;
  * `metactl import commands.ndjson` sends the commands in a file. Running it again resumes an
  * interrupted import.
  */
-export const importFile = connectedSubcommand(FLAGS, async (session, values, path = '') => {
-  const { printer, namespaceOrNull: namespace } = session;
-  const format = values.format ?? (path.endsWith('.csv') ? 'csv' : 'ndjson');
-  const mapping = format === 'csv' ? mappingOf(values, namespace) : null;
-  const kind = mapping === null ? null : await session.kinds.ofCommand(mapping.command);
-  if (path !== '-' && !existsSync(path)) throw new UsageError(`file ${path} does not exist`);
-  const files = filesOf(path, values);
-  const before = values.restart || files.state === null ? null : await loadImportState(files.state);
-  const header = format === 'csv' ? 1 : 0;
-  const total = ((await countLines(path)) ?? header) - header;
-  const progress = new ProgressBar(`import ${path}`, 'lines');
-  // The client requires a namespace, but this one is never used: each imported line specifies its
-  // own namespace.
-  const client = await session.client({ namespace: 'metactl' });
-  const { concurrency = concurrencyDefault, patience = patienceMsDefault, label = '' } = values;
-  const importer = new Importer(
-    async (own, ...command) =>
-      sendCommand(client.in(validateSubjectToken('namespace', own)), ...command, patience),
-    session.kinds,
-    { concurrency, label, failFast: values.failFast === true },
-    {
-      onRejected: ({ number, text: line }, { code, message }) => {
-        const refusal = { line: number, code, message, text: line };
-        appendFileSync(files.rejected, `${JSON.stringify(refusal)}\n`);
+export const importFile = subcommandWithClusterConnection(
+  FLAGS,
+  async (session, values, path = '') => {
+    const { printer, namespaceOrNull: namespace } = session;
+    const format = values.format ?? (path.endsWith('.csv') ? 'csv' : 'ndjson');
+    const mapping = format === 'csv' ? mappingOf(values, namespace) : null;
+    const kind = mapping === null ? null : await session.kinds.ofCommand(mapping.command);
+    if (path !== '-' && !existsSync(path)) throw new UsageError(`file ${path} does not exist`);
+    const files = filesOf(path, values);
+    const before =
+      values.restart || files.state === null ? null : await loadImportState(files.state);
+    const header = format === 'csv' ? 1 : 0;
+    const total = ((await countLines(path)) ?? header) - header;
+    const progress = new ProgressBar(`import ${path}`, 'lines');
+    // The client requires a namespace, but this one is never used: each imported line specifies its
+    // own namespace.
+    const client = await session.client({ namespace: 'metactl' });
+    const { concurrency = concurrencyDefault, patience = patienceMsDefault, label = '' } = values;
+    const importer = new Importer(
+      async (own, ...command) =>
+        sendCommand(client.in(validateSubjectToken('namespace', own)), ...command, patience),
+      session.kinds,
+      { concurrency, label, failFast: values.failFast === true },
+      {
+        onRejected: ({ number, text: line }, { code, message }) => {
+          const refusal = { line: number, code, message, text: line };
+          appendFileSync(files.rejected, `${JSON.stringify(refusal)}\n`);
+        },
+        onProgress: (settled, counts) =>
+          progress.update(settled, Math.max(total, settled), noteOf(counts)),
+        onState: async (state) => {
+          if (files.state !== null) await saveImportState(files.state, state);
+        },
       },
-      onProgress: (settled, counts) =>
-        progress.update(settled, Math.max(total, settled), noteOf(counts)),
-      onState: async (state) => {
-        if (files.state !== null) await saveImportState(files.state, state);
-      },
-    },
-    before,
-  );
-  const isInterrupted = onInterrupt(() => importer.stop());
-  const startedAt = performance.now();
-  const { lines, counts } = await importer
-    .run(openImportSource({ path, format, namespace, mapping, kind }))
-    .finally(() => progress.end());
-  const seconds = (performance.now() - startedAt) / 1_000;
-  const perSecond = formatRate((lines - (before?.lines ?? 0)) / Math.max(seconds, 0.001));
-  printer.record({ lines, ...counts, seconds: Number(seconds.toFixed(1)), perSecond });
-  if (isInterrupted())
-    printer.note('the import was interrupted: run the same command again to resume it');
-  if (counts.rejected === 0) return;
-  printer.note(`the rejected lines were written to ${files.rejected}`);
-  process.exitCode = EXIT_CODES.rejected;
-});
+      before,
+    );
+    const isInterrupted = onInterrupt(() => importer.stop());
+    const startedAt = performance.now();
+    const { lines, counts } = await importer
+      .run(openImportSource({ path, format, namespace, mapping, kind }))
+      .finally(() => progress.end());
+    const seconds = (performance.now() - startedAt) / 1_000;
+    const perSecond = formatRate((lines - (before?.lines ?? 0)) / Math.max(seconds, 0.001));
+    printer.record({ lines, ...counts, seconds: Number(seconds.toFixed(1)), perSecond });
+    if (isInterrupted())
+      printer.note('the import was interrupted: run the same command again to resume it');
+    if (counts.rejected === 0) return;
+    printer.note(`the rejected lines were written to ${files.rejected}`);
+    process.exitCode = EXIT_CODES.rejected;
+  },
+);
 
 function filesOf(path: string, values: Values): { state: string | null; rejected: string } {
   if (path === '-') return { state: values.state ?? null, rejected: 'import.rejected.ndjson' };
@@ -139,7 +143,7 @@ function mappingOf(values: Values, given: string | null): CsvMapping {
     command,
     namespace,
     columns: { ...file.columns, ...columns },
-    constants: { ...file.constants, ...parseAssignments('--set', values.set ?? []) },
+    constants: { ...file.constants, ...parseKeyValueArguments('--set', values.set ?? []) },
   };
 }
 

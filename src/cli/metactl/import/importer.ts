@@ -3,10 +3,10 @@ import type { CommandReply, CommandRequest } from '@metad/contract';
 import { isPermanentRejection, UsageError } from '../../errors.js';
 import type { KindResolver } from '../session/kinds.js';
 import { deriveCommandId } from '../sending/command-id.js';
-import { continueDigest, initialImportDigest, emptyImportCounts } from './import-state.js';
+import { addLineToImportDigest, initialImportDigest, emptyImportCounts } from './import-state.js';
 import type { ImportCounts, ImportState } from './import-state.js';
 import type { ImportCommand, ImportLine } from './import-line.js';
-import { ImportConflictTracker, recordPath } from './line-order.js';
+import { ImportConflictTracker, resolveCommandRecordPath } from './line-order.js';
 
 /** Sends one command and retries until the cluster has either accepted or rejected it. */
 type Send = (namespace: string, command: string, request: CommandRequest) => Promise<CommandReply>;
@@ -86,7 +86,7 @@ export class Importer {
     let last = 0;
     try {
       for await (const line of lines) {
-        digest = continueDigest(digest, line.text);
+        digest = addLineToImportDigest(digest, line.text);
         last = line.number;
         if (line.number <= this.head) this.mustBeKnown(line, digest);
         else await this.take(line, digest);
@@ -108,7 +108,7 @@ export class Importer {
       this.reject(line, { code: 'INVALID_LINE', message: line.fault ?? '' });
       return;
     }
-    const path = await recordPath(command, this.kinds);
+    const path = await resolveCommandRecordPath(command, this.kinds);
     while (this.underWay.size >= this.options.concurrency || !this.order.admits(path)) {
       await Promise.race(this.underWay);
       if (this.failure !== null || this.isStopped) return;

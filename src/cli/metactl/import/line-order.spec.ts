@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { KindResolver } from '../session/kinds.js';
-import { ImportConflictTracker, recordPath } from './line-order.js';
+import { ImportConflictTracker, resolveCommandRecordPath } from './line-order.js';
 
 /** Dynamic kinds for the test: slots belong to pools, which belong to tenants. */
 const APPLIED: Readonly<Record<string, object>> = {
@@ -20,7 +20,7 @@ const kinds = new KindResolver(async (_verb, { kind }: { readonly kind?: string 
   return { declaration };
 });
 const path = (command: string, data: Record<string, unknown>): Promise<readonly string[]> =>
-  recordPath({ namespace: 'prod', command, data }, kinds);
+  resolveCommandRecordPath({ namespace: 'prod', command, data }, kinds);
 const db1 = await path('AssignResource', { tenantId: 'acme', resourceId: 'db-1' });
 const db2 = await path('AssignResource', { tenantId: 'acme', resourceId: 'db-2' });
 const acme = await path('EvictTenant', { tenantId: 'acme' });

@@ -46,7 +46,7 @@ export class ImportConflictTracker {
  * Returns the path of a command's record: its namespace, kind and key. The path of a child record
  * begins with that of its parent.
  */
-export async function recordPath(
+export async function resolveCommandRecordPath(
   { namespace, command, data }: ImportCommand,
   kinds: KindResolver,
 ): Promise<readonly string[]> {

@@ -3,13 +3,21 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { MetadError, uuidV7 } from '@metad/client';
 import { ConsulSource } from '../../mirror/consul-source.js';
 import { EtcdSource } from '../../mirror/etcd-source.js';
-import { KeyMappings, keyMappingsSchema, type MappedCommand } from '../../mirror/key-mapping.js';
+import {
+  KeyToCommandMapper,
+  keyMappingsSchema,
+  type MirroredKeyCommand,
+} from '../../mirror/key-mapping.js';
 import { MirrorStateFile } from '../../mirror/keys-file.js';
-import { Mirror } from '../../mirror/mirror.js';
-import { SourceFault, type KeySource } from '../../mirror/key-source.js';
+import { KeyValueStoreMirror } from '../../mirror/mirror.js';
+import { SourceFault, type KeyValueStoreSource } from '../../mirror/key-source.js';
 import { parse } from 'yaml';
 import { CannotConnect, EXIT_CODES, UsageError } from '../../errors.js';
-import { connectedSubcommand, NAMESPACE_FLAG, createInterruptSignal } from '../action.js';
+import {
+  subcommandWithClusterConnection,
+  NAMESPACE_FLAG,
+  createInterruptSignal,
+} from '../action.js';
 import { stringFlag, booleanFlag } from '../flags.js';
 import { coerceFieldTypes } from '../input/coerce-field-types.js';
 import { ProgressBar } from '../output/progress.js';
@@ -32,7 +40,7 @@ const againAfterMs = 2_000;
  * Mirrors another key-value store until Ctrl-C: `metactl mirror etcd http://127.0.0.1:2379 --map
  * keys.yaml -n prod`.
  */
-export const mirrorStore = connectedSubcommand(
+export const mirrorStore = subcommandWithClusterConnection(
   FLAGS,
   async (session, values, store = '', url = '') => {
     const { printer, namespace } = session;
@@ -43,17 +51,22 @@ export const mirrorStore = connectedSubcommand(
     const known = await MirrorStateFile.open(state, `${source.name}, for ${namespace}`);
     const progress = new ProgressBar(source.name, 'changes');
     let isLevel = false;
-    const carried = new Mirror(meanings, known, await createCommandSender(session, source.name), {
-      onProgress: (done, total) => progress.update(done, total),
-      onLevel: (standing, changes, counts) => {
-        if (isLevel && changes === 0) return;
-        isLevel = true;
-        progress.end();
-        const { keys, refused, leftOut } = counts;
-        const others = `${refused} rejected, ${leftOut} unmapped`;
-        printer.note(`caught up with ${source.name}, ${standing}: ${keys} keys, ${others}`);
+    const carried = new KeyValueStoreMirror(
+      meanings,
+      known,
+      await createCommandSender(session, source.name),
+      {
+        onProgress: (done, total) => progress.update(done, total),
+        onLevel: (standing, changes, counts) => {
+          if (isLevel && changes === 0) return;
+          isLevel = true;
+          progress.end();
+          const { keys, refused, leftOut } = counts;
+          const others = `${refused} rejected, ${leftOut} unmapped`;
+          printer.note(`caught up with ${source.name}, ${standing}: ${keys} keys, ${others}`);
+        },
       },
-    });
+    );
     const interrupted = createInterruptSignal();
     await until(interrupted, async () => {
       await carried.run(source, interrupted, values.once).catch(async (error: unknown) => {
@@ -80,7 +93,7 @@ async function until(signal: AbortSignal, work: () => Promise<boolean>): Promise
   }
 }
 
-function readMap(path: string): KeyMappings {
+function readMap(path: string): KeyToCommandMapper {
   let written: unknown;
   try {
     written = parse(readFileSync(path, 'utf8'));
@@ -88,7 +101,7 @@ function readMap(path: string): KeyMappings {
     throw new UsageError(`--map ${path}: ${(error as Error).message}`);
   }
   const read = keyMappingsSchema.safeParse(written);
-  if (read.success) return new KeyMappings(read.data);
+  if (read.success) return new KeyToCommandMapper(read.data);
   const faults = read.error.issues.map((issue) => `  ${issue.path.join('.')}: ${issue.message}`);
   throw new UsageError(
     `--map ${path}: expected a list of {keys, put, remove, fields?, set?}\n${faults.join('\n')}`,
@@ -99,7 +112,7 @@ function readMap(path: string): KeyMappings {
  * Creates the etcd or Consul source. Credentials come from the environment variables that etcdctl
  * and consul use.
  */
-function sourceOf(store: string, url: string, prefix: string): KeySource {
+function sourceOf(store: string, url: string, prefix: string): KeyValueStoreSource {
   if (!/^https?:\/\//.test(url))
     throw new UsageError(`the URL must have the form http://host:port, not "${url}"`);
   if (store === 'consul') {
@@ -118,7 +131,7 @@ function sourceOf(store: string, url: string, prefix: string): KeySource {
  */
 async function createCommandSender(session: Session, from: string) {
   const client = await session.client();
-  return async ({ command, data, isRemoval }: MappedCommand): Promise<string | null> => {
+  return async ({ command, data, isRemoval }: MirroredKeyCommand): Promise<string | null> => {
     const kind = await session.kinds.ofCommand(command);
     const request = {
       commandId: uuidV7(Date.now()),

@@ -1,12 +1,12 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from '@jest/globals';
 import { formatMetactlCommand } from '@metad/kinds';
-import { parseAssignments, parseExpectation } from './assignments.js';
+import { parseKeyValueArguments, parseCommandPreconditions } from './assignments.js';
 
 describe('assignments', () => {
   it('parse strings, JSON and nested fields', () => {
     const texts = ['a=1', 'b:=1', 'c.d=x', 'c.e:=[true]', 'url=http://h?q=1', 'empty='];
-    expect(parseAssignments('--set', texts)).toEqual({
+    expect(parseKeyValueArguments('--set', texts)).toEqual({
       a: '1',
       b: 1,
       c: { d: 'x', e: [true] },
@@ -23,12 +23,14 @@ describe('assignments', () => {
     ['__proto__.polluted=1', /field name is not allowed/],
     ['a.constructor=1', /field name is not allowed/],
   ])('reject %s', (text, words) => {
-    expect(() => parseAssignments('--set', [text])).toThrow(words);
+    expect(() => parseKeyValueArguments('--set', [text])).toThrow(words);
     expect(({} as Record<string, unknown>)['polluted']).toBeUndefined();
   });
 
   it('reject a field that is both a value and an object', () => {
-    expect(() => parseAssignments('--set', ['a=1', 'a.b=2'])).toThrow(/a already has a value/);
+    expect(() => parseKeyValueArguments('--set', ['a=1', 'a.b=2'])).toThrow(
+      /a already has a value/,
+    );
   });
 });
 
@@ -38,11 +40,11 @@ describe('expectations', () => {
     [['absent'], { absent: true }],
     [['exists=true', 'node=n'], { exists: true, node: 'n' }],
   ])('%j', (texts, expected) => {
-    expect(parseExpectation(texts)).toEqual(expected);
+    expect(parseCommandPreconditions(texts)).toEqual(expected);
   });
 
   it('require the version to be a number', () => {
-    expect(() => parseExpectation(['version=new'])).toThrow(/must be a whole number/);
+    expect(() => parseCommandPreconditions(['version=new'])).toThrow(/must be a whole number/);
   });
 });
 
@@ -69,8 +71,8 @@ describe('the metactl command that the dashboard shows', () => {
     const words = execFileSync('sh', ['-c', script], { encoding: 'utf8' }).split('\0').slice(0, -1);
     const at = words.indexOf('--expect');
     expect(words.slice(0, 6)).toEqual(['metactl', 'cmd', 'PutThing', '-n', 'prod', '--set']);
-    expect(parseAssignments('--set', words.slice(6, at))).toEqual(data);
-    expect(parseExpectation(words.slice(at + 1))).toEqual({ version: 7, owner: 'me' });
+    expect(parseKeyValueArguments('--set', words.slice(6, at))).toEqual(data);
+    expect(parseCommandPreconditions(words.slice(at + 1))).toEqual({ version: 7, owner: 'me' });
   });
 
   it('can require that a record is absent', () => {

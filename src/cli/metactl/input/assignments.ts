@@ -5,7 +5,10 @@ import { UsageError } from '../../errors.js';
  * Parses the arguments of `--set`, `--where` and `--expect` into an object. Accepts `key=value` for
  * strings, `key:=json` for other types, and dotted keys such as `labels.zone=eu`.
  */
-export function parseAssignments(flag: string, texts: readonly string[]): Record<string, unknown> {
+export function parseKeyValueArguments(
+  flag: string,
+  texts: readonly string[],
+): Record<string, unknown> {
   const result: Record<string, unknown> = {};
   for (const text of texts) assign(result, flag, text);
   return result;
@@ -49,9 +52,9 @@ function parseJson(flag: string, text: string, raw: string): unknown {
  * Parses command preconditions such as `--expect version=7`, `--expect absent` and `--expect
  * node=node-a`.
  */
-export function parseExpectation(texts: readonly string[]): Record<string, unknown> {
+export function parseCommandPreconditions(texts: readonly string[]): Record<string, unknown> {
   const written = texts.map((text) => (/^(absent|exists)$/.test(text) ? `${text}:=true` : text));
-  const expectation = parseAssignments('--expect', written);
+  const expectation = parseKeyValueArguments('--expect', written);
   const { version } = expectation;
   if (typeof version === 'string') {
     if (!/^\d+$/.test(version))

@@ -1,16 +1,16 @@
 import { readFileSync } from 'node:fs';
 import { MetadError, type FieldError } from '@metad/contract';
 import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
-import { requestSubcommand } from '../action.js';
+import { subcommandWithRequestTimeout } from '../action.js';
 import { EXIT_CODES, CliRejectedError, UsageError } from '../../errors.js';
 import { stringListFlag, booleanFlag } from '../flags.js';
 import type { Printer } from '../output/printer.js';
 import type { Session } from '../session/session.js';
-import { readDeclarations, type ParsedDeclaration } from './declaration-file.js';
-import { sortParentsFirst } from './parents-first.js';
+import { parseKindDeclarations, type KindDeclarationWithLocations } from './declaration-file.js';
+import { sortKindsParentsFirst } from './parents-first.js';
 
 /** A kind declaration together with the name of its source file. */
-interface Source extends ParsedDeclaration {
+interface Source extends KindDeclarationWithLocations {
   readonly file: string;
   readonly kind?: unknown;
   readonly parent?: { readonly kind?: unknown } | undefined;
@@ -62,7 +62,7 @@ const APPLY_FLAGS = {
  * `metactl kind apply -f gpu-pool.yaml` applies the declarations in the files. If one fails
  * validation, none is applied.
  */
-export const applyKinds = requestSubcommand(
+export const applyKinds = subcommandWithRequestTimeout(
   APPLY_FLAGS,
   async (session, { file: files = [], dryRun }) => {
     const sources = sourcesIn(files);
@@ -88,7 +88,7 @@ export const applyKinds = requestSubcommand(
   kindChangeTimeoutMs,
 );
 
-export const diffKinds = requestSubcommand(
+export const diffKinds = subcommandWithRequestTimeout(
   { file: FILES },
   async (session, { file: files = [] }) => {
     const planned = await plan(session, sourcesIn(files));
@@ -106,7 +106,7 @@ function sourcesIn(files: readonly string[]): readonly Source[] {
   const faults: string[] = [];
   const sources = files.flatMap((path) => {
     const file = path === '-' ? '<stdin>' : path;
-    const read = readDeclarations(textOf(path));
+    const read = parseKindDeclarations(textOf(path));
     faults.push(...read.faults.map(({ place, reason }) => `${file}:${place}  ${reason}`));
     return read.found.map((found): Source => {
       const { kind, parent } = (found.written ?? {}) as Pick<Source, 'kind' | 'parent'>;
@@ -117,7 +117,7 @@ function sourcesIn(files: readonly string[]): readonly Source[] {
     throw new UsageError(['the input is not valid YAML', ...faults].join('\n'));
   if (sources.length === 0)
     throw new UsageError(`no kind declaration was found in ${files.join(', ')}`);
-  return sortParentsFirst(sources);
+  return sortKindsParentsFirst(sources);
 }
 
 function textOf(path: string): string {
@@ -179,7 +179,7 @@ async function declarationOf(
   { written, parent }: Source,
   sources: readonly Source[],
 ): Promise<KindDeclaration> {
-  const { readNewKind } = await import('@metad/kinds/rules');
+  const { parseNewKindDeclaration: readNewKind } = await import('@metad/kinds/rules');
   if (parent === undefined) return readNewKind(written, BUILT_IN_DECLARATIONS);
   const above = sources.find(({ kind }) => kind === parent.kind);
   const of = above

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { readDeclarations } from './declaration-file.js';
+import { parseKindDeclarations } from './declaration-file.js';
 
 const text = `# Two of them.
 kind: gpu-pool
@@ -23,7 +23,7 @@ fields:
 `;
 
 describe('a file of declarations', () => {
-  const { found, faults } = readDeclarations(text);
+  const { found, faults } = parseKindDeclarations(text);
 
   it('yields every declaration in the file', () => {
     expect(faults).toEqual([]);
@@ -31,8 +31,8 @@ describe('a file of declarations', () => {
       'gpu-pool',
       'other',
     ]);
-    expect(readDeclarations('').found).toEqual([]);
-    expect(readDeclarations('# nothing\n').found).toEqual([]);
+    expect(parseKindDeclarations('').found).toEqual([]);
+    expect(parseKindDeclarations('# nothing\n').found).toEqual([]);
   });
 
   it.each([
@@ -59,11 +59,11 @@ describe('a file of declarations', () => {
   it('counts lines across documents', () => expect(found[1]?.placeOf('key.0')).toBe('18:10'));
 
   it('reports YAML syntax errors', () => {
-    expect(readDeclarations('kind: a\nkey: [b\nfields: {}\n').faults[0]).toMatchObject({
+    expect(parseKindDeclarations('kind: a\nkey: [b\nfields: {}\n').faults[0]).toMatchObject({
       place: expect.stringMatching(/^[23]:/),
       reason: expect.stringMatching(/./),
     });
-    expect(readDeclarations('kind: a\nkind: b\n').faults).toEqual([
+    expect(parseKindDeclarations('kind: a\nkind: b\n').faults).toEqual([
       { place: '2:1', reason: 'Map keys must be unique' },
     ]);
   });

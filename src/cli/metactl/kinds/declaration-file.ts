@@ -2,7 +2,7 @@ import { isAlias, isMap, isScalar, isSeq, LineCounter, parseAllDocuments } from 
 import type { Document, Node, Pair } from 'yaml';
 
 /** A kind declaration parsed from a file, with the source locations of its fields. */
-export interface ParsedDeclaration {
+export interface KindDeclarationWithLocations {
   readonly written: unknown;
   /**
    * Returns the line and column, such as `7:13`, of the field at a path such as `fields.size.min`.
@@ -19,8 +19,8 @@ interface YamlSyntaxError {
 /**
  * Parses kind declarations from YAML or JSON text. Multiple declarations are separated by `---`.
  */
-export function readDeclarations(text: string): {
-  readonly found: readonly ParsedDeclaration[];
+export function parseKindDeclarations(text: string): {
+  readonly found: readonly KindDeclarationWithLocations[];
   readonly faults: readonly YamlSyntaxError[];
 } {
   const lines = new LineCounter();

@@ -1,4 +1,9 @@
-import { dataSchema, queryNames, type JsonSchema, type KindDeclaration } from '@metad/kinds';
+import {
+  commandDataJsonSchema,
+  queryNames,
+  type JsonSchema,
+  type KindDeclaration,
+} from '@metad/kinds';
 import { queriesOf } from '@metad/kinds/queries';
 import { z } from 'zod';
 
@@ -10,9 +15,9 @@ import { z } from 'zod';
 export function generateJsonSchema(kinds: readonly KindDeclaration[]): object {
   const definitions = kinds.flatMap((kind): [string, JsonSchema][] => [
     // A record has the same schema as the data of its `put` command.
-    [queryNames(kind).get.replace(/^Get/, ''), dataSchema(kind, 'put')],
+    [queryNames(kind).get.replace(/^Get/, ''), commandDataJsonSchema(kind, 'put')],
     ...Object.entries(kind.commands).flatMap(([name, verb]): [string, JsonSchema][] =>
-      verb === 'rule' ? [] : [[name, dataSchema(kind, verb)]],
+      verb === 'rule' ? [] : [[name, commandDataJsonSchema(kind, verb)]],
     ),
     ...queriesOf(kind).queries.map(({ name, params }): [string, JsonSchema] => {
       const { $schema: _dialect, ...rest } = z.toJSONSchema(params, { io: 'input' });

@@ -1,12 +1,12 @@
 import { Document, isPair, visit } from 'yaml';
 import { MetadError } from '@metad/contract';
 import { CliRejectedError } from '../../errors.js';
-import { requestSubcommand } from '../action.js';
-import { BACKUP_FIRST_FLAGS, backUpBeforeChange } from '../cluster/backup-first.js';
+import { subcommandWithRequestTimeout } from '../action.js';
+import { BACKUP_BEFORE_CHANGE_FLAGS, backUpBeforeChange } from '../cluster/backup-first.js';
 import { booleanFlag } from '../flags.js';
 import { confirm } from '../input/confirm.js';
 import { formatCliError } from '../output/error-text.js';
-import { fieldColumn, fieldColumns, truncatedFirst, type Row } from '../output/table.js';
+import { fieldColumn, fieldColumns, markColumnToTruncateFirst, type Row } from '../output/table.js';
 import { kindChangeTimeoutMs } from './apply.js';
 
 /**
@@ -19,16 +19,16 @@ const reasonOf = (refused: unknown): string | undefined =>
 const COLUMNS = [
   ...fieldColumns('kind', 'state', 'fields'),
   { title: 'origin', of: ({ applied }: Row) => (applied === true ? 'applied' : 'built in') },
-  truncatedFirst(fieldColumn('about')),
+  markColumnToTruncateFirst(fieldColumn('about')),
   { title: 'refused change', of: ({ refused }: Row) => reasonOf(refused) },
 ];
 
-export const listKinds = requestSubcommand({}, async ({ kinds, printer }) =>
+export const listKinds = subcommandWithRequestTimeout({}, async ({ kinds, printer }) =>
   printer.rows(await kinds.list(), COLUMNS),
 );
 
 /** Prints the declaration of a record kind, in the format that `metactl kind apply` accepts. */
-export const showKind = requestSubcommand({}, async (session, _values, kind) => {
+export const showKind = subcommandWithRequestTimeout({}, async (session, _values, kind) => {
   const { printer } = session;
   const shown = await session.admin('_any', 'kind', 'show', { kind });
   if (printer.format !== 'table') {
@@ -59,12 +59,12 @@ function declarationText(written: unknown): string {
 }
 
 const REMOVE_FLAGS = {
-  ...BACKUP_FIRST_FLAGS,
+  ...BACKUP_BEFORE_CHANGE_FLAGS,
   withRecords: booleanFlag('also permanently delete the records of the kind in all namespaces'),
   yes: booleanFlag('do not ask for confirmation before deleting records'),
 };
 
-export const removeKind = requestSubcommand(
+export const removeKind = subcommandWithRequestTimeout(
   REMOVE_FLAGS,
   async (session, { withRecords, yes, ...first }, kind) => {
     if (withRecords === true && yes !== true) {

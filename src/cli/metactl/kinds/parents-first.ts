@@ -7,7 +7,7 @@ interface MayHaveParent {
  * Sorts kinds so that parents precede their children, as required for applying kinds and importing
  * records.
  */
-export function sortParentsFirst<K extends MayHaveParent>(kinds: readonly K[]): readonly K[] {
+export function sortKindsParentsFirst<K extends MayHaveParent>(kinds: readonly K[]): readonly K[] {
   const seen = new Set<K>();
   const sorted: K[] = [];
   const add = (one: K): void => {

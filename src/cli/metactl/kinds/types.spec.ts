@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { readKind } from '@metad/kinds/rules';
+import { parseKindDeclaration } from '@metad/kinds/rules';
 import { z } from 'zod';
 import { generateJsonSchema } from './json-schema.js';
 
-const pool = readKind(
+const pool = parseKindDeclaration(
   {
     kind: 'gpu-pool',
     about: 'Pools',

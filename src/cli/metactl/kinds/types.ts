@@ -1,6 +1,6 @@
 import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
 import { UsageError } from '../../errors.js';
-import { requestSubcommand } from '../action.js';
+import { subcommandWithRequestTimeout } from '../action.js';
 import { enumFlag } from '../flags.js';
 import type { KindResolver } from '../session/kinds.js';
 
@@ -13,7 +13,7 @@ const FLAGS = {
  * Generates types for the record kinds that were created with `metactl kind apply`. Example:
  * `metactl kind types > src/metad-kinds.ts`.
  */
-export const generateKindTypes = requestSubcommand(
+export const generateKindTypes = subcommandWithRequestTimeout(
   FLAGS,
   async ({ kinds, printer }, { language }, ...words) => {
     const chosen = await chosenKinds(kinds, words);

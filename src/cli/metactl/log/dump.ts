@@ -1,5 +1,5 @@
 import { partitionId } from '@metad/foundation';
-import { dumpLog, type DumpedRecord, type Entry } from '@metad/raft';
+import { dumpLog, type DumpedLogRecord, type Entry } from '@metad/raft';
 import { UnreadableEntry, decodeEntry } from '@metad/state-machine';
 import { offlineSubcommand } from '../action.js';
 import { integerFlag } from '../flags.js';
@@ -25,7 +25,7 @@ export const printLogDump = offlineSubcommand(
   },
 );
 
-function shown(record: DumpedRecord): object {
+function shown(record: DumpedLogRecord): object {
   const { entries, hardState, standing, ...rest } = record;
   return {
     ...rest,

@@ -13,7 +13,7 @@ import {
 } from '@metad/raft';
 import { encodeEntry, SystemMachine, type SystemCommand } from '@metad/state-machine';
 import { systemClock } from '@metad/client';
-import { addIdentityCheck } from './verify-identity.js';
+import { verifyDataDirectoryIdentity } from './verify-identity.js';
 
 // Tests the comparison of a data directory's identity with the one registered in its copy of
 // partition 0.
@@ -66,7 +66,8 @@ async function compacted(entries: readonly Entry[]): Promise<void> {
   await log.close();
 }
 
-const verdict = async () => addIdentityCheck(await verifyDirectory({ directory }), directory);
+const verdict = async () =>
+  verifyDataDirectoryIdentity(await verifyDirectory({ directory }), directory);
 const put = (text: string): void => writeFileSync(join(directory, 'identity'), text);
 
 beforeEach(async () => {

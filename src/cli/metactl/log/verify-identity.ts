@@ -1,7 +1,7 @@
 import {
   DirectoryError,
   FileDiskIdentity,
-  readPartition,
+  readPartitionFromDisk,
   type DirectoryVerificationResult,
   type StoredPartition,
 } from '@metad/raft';
@@ -29,7 +29,7 @@ export interface DataDirectoryReport extends DirectoryVerificationResult {
  * has registered for the node. The registered id is read from the directory's own copy of the
  * system partition.
  */
-export async function addIdentityCheck(
+export async function verifyDataDirectoryIdentity(
   verdict: DirectoryVerificationResult,
   directory: string,
 ): Promise<DataDirectoryReport> {
@@ -94,7 +94,7 @@ function identityIn(
  * copy of the system partition is missing or damaged.
  */
 async function registeredIn(directory: string, node: string): Promise<string | null> {
-  const stored = readPartition({ directory, partition: SYSTEM_PARTITION });
+  const stored = readPartitionFromDisk({ directory, partition: SYSTEM_PARTITION });
   if (stored === null) return null;
   try {
     const state = await stateOf(stored);

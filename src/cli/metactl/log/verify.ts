@@ -5,7 +5,7 @@ import { stringFlag } from '../flags.js';
 import type { Printer } from '../output/printer.js';
 import { fieldColumn } from '../output/table.js';
 import { directoryErrorToUsageError } from './directory-errors.js';
-import { addIdentityCheck, type DataDirectoryReport } from './verify-identity.js';
+import { verifyDataDirectoryIdentity, type DataDirectoryReport } from './verify-identity.js';
 
 const PARTITION_COLUMNS = [
   fieldColumn('partition'),
@@ -32,7 +32,7 @@ export const verifyLog = offlineSubcommand(
       ...(node !== undefined && { node }),
     };
     const verdict = await verifyDirectory({ directory, ...owner })
-      .then((found) => addIdentityCheck(found, directory))
+      .then((found) => verifyDataDirectoryIdentity(found, directory))
       .catch((fault: unknown) => {
         if (printer.format !== 'table') printRefusal(printer, fault);
         throw directoryErrorToUsageError(fault);

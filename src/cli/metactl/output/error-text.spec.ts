@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { invalidArgument, unknownNameError } from '@metad/contract';
+import { invalidArgumentError, unknownNameError } from '@metad/contract';
 import { formatCliError } from './error-text.js';
 
 const faulty = (...fields: string[]): string =>
-  formatCliError(invalidArgument(fields.map((field) => ({ field, reason: 'cannot be' }))));
+  formatCliError(invalidArgumentError(fields.map((field) => ({ field, reason: 'cannot be' }))));
 
 describe('the formatting of a rejection', () => {
   it('adds the syntax hint only for invalid data fields', () => {
@@ -11,7 +11,7 @@ describe('the formatting of a rejection', () => {
       /^INVALID_ARGUMENT: data\.ttlMs cannot be\nHint: write numbers/,
     );
     expect(faulty('namespace')).toBe('INVALID_ARGUMENT: namespace cannot be');
-    const lacking = invalidArgument([{ field: 'data.node', reason: 'is required' }]);
+    const lacking = invalidArgumentError([{ field: 'data.node', reason: 'is required' }]);
     expect(formatCliError(lacking)).toBe('INVALID_ARGUMENT: data.node is required');
   });
 

@@ -1,5 +1,5 @@
 import { stringify } from 'yaml';
-import { formatCell, inferColumns, renderTable, type Column, type Row } from './table.js';
+import { formatTableCell, inferColumns, renderTable, type Column, type Row } from './table.js';
 
 export const OUTPUT_FORMATS = ['table', 'json', 'yaml'] as const;
 export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
@@ -33,7 +33,7 @@ export class Printer {
     const entries = Object.entries(record);
     const width = Math.max(0, ...entries.map(([key]) => key.length));
     const lines = entries.map(([key, each]) =>
-      `${key.padEnd(width)}  ${formatCell(each)}`.trimEnd(),
+      `${key.padEnd(width)}  ${formatTableCell(each)}`.trimEnd(),
     );
     this.text(lines.join('\n'));
   }

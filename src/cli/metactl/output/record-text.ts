@@ -1,15 +1,18 @@
-import { formatCell, type Row } from './table.js';
+import { formatTableCell, type Row } from './table.js';
 
 /** Formats the non-empty fields on one line, such as `tenantId=acme node=node-a`. */
-export const formatFields = (fields: Row): string =>
+export const formatFieldsAsKeyValuePairs = (fields: Row): string =>
   Object.entries(fields)
-    .map(([name, value]) => [name, formatCell(value)] as const)
+    .map(([name, value]) => [name, formatTableCell(value)] as const)
     .filter(([, value]) => value !== '-')
     .map(([name, value]) => `${name}=${value}`)
     .join(' ');
 
 /** Formats a record on one line, with its id, owner and data. */
 export function formatRecordSummary({ id, owner, data }: Row): string {
-  const said = formatFields({ ...(owner === undefined ? {} : { owner }), ...(data as Row) });
+  const said = formatFieldsAsKeyValuePairs({
+    ...(owner === undefined ? {} : { owner }),
+    ...(data as Row),
+  });
   return `${String(id)} (${said})`;
 }

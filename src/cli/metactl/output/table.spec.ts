@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { formatDuration, formatRateAndEta } from './progress.js';
-import { formatCell, fieldColumn, renderTable, truncatedFirst } from './table.js';
+import { formatTableCell, fieldColumn, renderTable, markColumnToTruncateFirst } from './table.js';
 
 const rows = [
   { name: 'n1', lag: 7, labels: { zone: 'eu', tier: 'gold' } },
@@ -25,7 +25,7 @@ describe('a table', () => {
 
   it('truncates the marked columns first, and drops empty columns', () => {
     const reasons = fieldColumn('reason');
-    const narrow = [fieldColumn('name'), reasons, truncatedFirst(fieldColumn('labels'))];
+    const narrow = [fieldColumn('name'), reasons, markColumnToTruncateFirst(fieldColumn('labels'))];
     expect(renderTable(rows, narrow, 60).split('\n')[0]).toBe('NAME                REASON  LABELS');
     expect(renderTable(rows, narrow, 32).split('\n')).toEqual([
       'NAME                LABELS',
@@ -42,7 +42,7 @@ describe('a table', () => {
   });
 
   it('does not pass control characters to the terminal', () => {
-    expect(formatCell('a\u001b[31mb\nc')).toBe('a [31mb c');
+    expect(formatTableCell('a\u001b[31mb\nc')).toBe('a [31mb c');
   });
 });
 

@@ -19,7 +19,7 @@ export interface Column {
  * Marks a column to be truncated first. Use it for long values, which `--output json` shows in
  * full.
  */
-export const truncatedFirst = (column: Column): Column => ({ ...column, yields: true });
+export const markColumnToTruncateFirst = (column: Column): Column => ({ ...column, yields: true });
 
 /** True for id fields, which are never truncated so that users can copy them into commands. */
 const isId = (name: string): boolean => /^id$|Id$/.test(name);
@@ -60,7 +60,7 @@ const columnCharsMin = 6;
  */
 export function renderTable(rows: readonly Row[], all: readonly Column[], width: number): string {
   const columns = fitting(rows, all, width);
-  const cells = rows.map((row) => columns.map((column) => formatCell(column.of(row))));
+  const cells = rows.map((row) => columns.map((column) => formatTableCell(column.of(row))));
   const widths = widthsOf(rows, columns);
   shrink(widths, width, (at) => columns[at]?.yields === true);
   shrink(widths, width, (at) => columns[at]?.isWhole !== true);
@@ -87,12 +87,12 @@ function fitting(
   width: number,
 ): readonly Column[] {
   if (totalOf(widthsOf(rows, columns)) <= width) return columns;
-  return columns.filter((column) => rows.some((row) => formatCell(column.of(row)) !== '-'));
+  return columns.filter((column) => rows.some((row) => formatTableCell(column.of(row)) !== '-'));
 }
 
 const widthsOf = (rows: readonly Row[], columns: readonly Column[]): number[] =>
   columns.map(({ title, of }) =>
-    Math.max(title.length, ...rows.map((row) => formatCell(of(row)).length)),
+    Math.max(title.length, ...rows.map((row) => formatTableCell(of(row)).length)),
   );
 
 const totalOf = (widths: readonly number[]): number =>
@@ -112,7 +112,7 @@ function shrink(widths: number[], width: number, gives: (at: number) => boolean)
   }
 }
 
-export function formatCell(value: unknown): string {
+export function formatTableCell(value: unknown): string {
   if (value === undefined || value === null) return '-';
   if (typeof value === 'string') return value.replace(/[\u0000-\u001f\u007f]/g, ' ');
   if (Array.isArray(value) && value.every((each) => typeof each !== 'object')) {

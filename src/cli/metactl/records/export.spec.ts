@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { readKind } from '@metad/kinds/rules';
+import { parseKindDeclaration } from '@metad/kinds/rules';
 import { formatExportLine } from './export.js';
 
 const flag = {
@@ -13,7 +13,7 @@ const record = { kind: 'flag', namespace: 'prod', id: 'shop/cart', version: 7, d
 
 describe('an exported record', () => {
   it.each(['optional', 'required'])('keeps its time to live where it is %s', (ttl) => {
-    const kind = readKind({ ...flag, ttl }, []);
+    const kind = parseKindDeclaration({ ...flag, ttl }, []);
     expect(JSON.parse(formatExportLine('commands', kind, record))).toEqual({
       namespace: 'prod',
       command: 'PutFlag',

@@ -8,16 +8,16 @@ import {
   dataFieldsOf,
   type KindDeclaration,
 } from '@metad/kinds';
-import { requestSubcommand } from '../action.js';
+import { subcommandWithRequestTimeout } from '../action.js';
 import { UsageError } from '../../errors.js';
 import { enumFlag, stringFlag } from '../flags.js';
 import { ProgressBar } from '../output/progress.js';
-import { sortParentsFirst } from '../kinds/parents-first.js';
-import { formatCell, type Row } from '../output/table.js';
-import { isForbidden } from '../session/kinds.js';
+import { sortKindsParentsFirst } from '../kinds/parents-first.js';
+import { formatTableCell, type Row } from '../output/table.js';
+import { isPermissionDeniedError } from '../session/kinds.js';
 import type { Session } from '../session/session.js';
 import { flattenRecord, resolveListQuery } from './shape.js';
-import { QUERY_FLAGS_ANY_NAMESPACE, fetchPages, buildQueryRequest } from './query-request.js';
+import { QUERY_FLAGS_ANY_NAMESPACE, fetchQueryPages, buildQueryRequest } from './query-request.js';
 
 const FORMATS = ['records', 'commands', 'csv'] as const;
 const FLAGS = {
@@ -32,14 +32,14 @@ const FLAGS = {
  */
 async function allKinds({ kinds, printer }: Session): Promise<readonly KindDeclaration[]> {
   const listed = await kinds.list().catch((error: unknown) => {
-    if (!isForbidden(error)) throw error;
+    if (!isPermissionDeniedError(error)) throw error;
     printer.note(
       `exporting only the built-in kinds, because the others cannot be listed: ${(error as Error).message}`,
     );
     return BUILT_IN_DECLARATIONS;
   });
   const found = await Promise.all(listed.map(({ kind }) => kinds.find(String(kind))));
-  return sortParentsFirst(
+  return sortKindsParentsFirst(
     found.filter((kind) => kind !== null).filter((kind) => createCommandName(kind) !== undefined),
   );
 }
@@ -48,33 +48,36 @@ async function allKinds({ kinds, printer }: Session): Promise<readonly KindDecla
  * Exports records. `metactl export -n prod --as commands --file prod.ndjson` writes a file for
  * `metactl import`.
  */
-export const exportRecords = requestSubcommand(FLAGS, async (session, values, ...words) => {
-  const { as: format = 'records', file } = values;
-  const kinds =
-    words.length > 0
-      ? await Promise.all(words.map((word) => session.kinds.named(word)))
-      : await allKinds(session);
-  const out = file === undefined ? process.stdout : createWriteStream(file);
-  const progress = new ProgressBar('export', 'records');
-  let done = 0;
-  for (const kind of kinds) {
-    if (format === 'csv') await write(out, `${columnsOf(kind).join(',')}\n`);
-    for await (const { items } of fetchPages(
-      session,
-      resolveListQuery(kind).query,
-      buildQueryRequest(values),
-    )) {
-      await write(out, items.map((item) => `${formatExportLine(format, kind, item)}\n`).join(''));
-      done += items.length;
-      progress.update(done, done);
+export const exportRecords = subcommandWithRequestTimeout(
+  FLAGS,
+  async (session, values, ...words) => {
+    const { as: format = 'records', file } = values;
+    const kinds =
+      words.length > 0
+        ? await Promise.all(words.map((word) => session.kinds.named(word)))
+        : await allKinds(session);
+    const out = file === undefined ? process.stdout : createWriteStream(file);
+    const progress = new ProgressBar('export', 'records');
+    let done = 0;
+    for (const kind of kinds) {
+      if (format === 'csv') await write(out, `${columnsOf(kind).join(',')}\n`);
+      for await (const { items } of fetchQueryPages(
+        session,
+        resolveListQuery(kind).query,
+        buildQueryRequest(values),
+      )) {
+        await write(out, items.map((item) => `${formatExportLine(format, kind, item)}\n`).join(''));
+        done += items.length;
+        progress.update(done, done);
+      }
     }
-  }
-  progress.end();
-  if (file === undefined) return;
-  out.end();
-  await once(out, 'finish');
-  session.printer.note(`${done} records written to ${file}`);
-});
+    progress.end();
+    if (file === undefined) return;
+    out.end();
+    await once(out, 'finish');
+    session.printer.note(`${done} records written to ${file}`);
+  },
+);
 
 export function formatExportLine(
   format: (typeof FORMATS)[number],
@@ -105,7 +108,7 @@ const columnsOf = (kind: KindDeclaration): readonly string[] => [
 
 /** Formats a value as a CSV field. A missing value becomes an empty field. */
 function csvCell(value: unknown): string {
-  const text = formatCell(value);
+  const text = formatTableCell(value);
   const cell = text === '-' && typeof value !== 'string' ? '' : text;
   return /[",\r\n]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell;
 }

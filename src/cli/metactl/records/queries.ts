@@ -1,21 +1,21 @@
 import { LIMITS, type QueryReply } from '@metad/contract';
 import { queryNames } from '@metad/kinds';
-import { requestSubcommand } from '../action.js';
+import { subcommandWithRequestTimeout } from '../action.js';
 import { UsageError } from '../../errors.js';
 import { stringFlag, booleanFlag, integerFlag } from '../flags.js';
 import type { Printer } from '../output/printer.js';
-import { formatFields } from '../output/record-text.js';
-import { formatCell, type Row } from '../output/table.js';
+import { formatFieldsAsKeyValuePairs } from '../output/record-text.js';
+import { formatTableCell, type Row } from '../output/table.js';
 import { flattenRecord, parseRecordId, resolveListQuery } from './shape.js';
 import {
   QUERY_FLAGS_ONE_NAMESPACE,
   QUERY_FLAGS_ANY_NAMESPACE,
-  fetchPages,
+  fetchQueryPages,
   buildQueryRequest,
 } from './query-request.js';
 
 /** Prints one record: `metactl get resource acme/db-1 -n prod`. */
-export const getRecord = requestSubcommand(
+export const getRecord = subcommandWithRequestTimeout(
   QUERY_FLAGS_ONE_NAMESPACE,
   async (session, values, word = '', id = '') => {
     const kind = await session.kinds.named(word);
@@ -32,32 +32,35 @@ const LIST_FLAGS = {
 };
 
 /** Lists the records of a kind: `metactl list resources -n prod --where node=node-a`. */
-export const listRecords = requestSubcommand(LIST_FLAGS, async (session, values, word = '') => {
-  const { query: name, columns } = resolveListQuery(await session.kinds.named(word), word);
-  const wanted = values.all === true ? Infinity : (values.limit ?? rowsDefault);
-  const rows: Row[] = [];
-  let isWhole = true;
-  for await (const { items, isLast } of fetchPages(
-    session,
-    name,
-    buildQueryRequest(values),
-    wanted,
-  )) {
-    rows.push(...items);
-    isWhole = isLast;
-  }
-  session.printer.rows(rows, columns ?? undefined);
-  if (isWhole) return;
-  session.printer.note(
-    `showing the first ${rows.length} rows: pass --all or a larger --limit to see more`,
-  );
-});
+export const listRecords = subcommandWithRequestTimeout(
+  LIST_FLAGS,
+  async (session, values, word = '') => {
+    const { query: name, columns } = resolveListQuery(await session.kinds.named(word), word);
+    const wanted = values.all === true ? Infinity : (values.limit ?? rowsDefault);
+    const rows: Row[] = [];
+    let isWhole = true;
+    for await (const { items, isLast } of fetchQueryPages(
+      session,
+      name,
+      buildQueryRequest(values),
+      wanted,
+    )) {
+      rows.push(...items);
+      isWhole = isLast;
+    }
+    session.printer.rows(rows, columns ?? undefined);
+    if (isWhole) return;
+    session.printer.note(
+      `showing the first ${rows.length} rows: pass --all or a larger --limit to see more`,
+    );
+  },
+);
 
 /**
  * Looks up a shard or route: `metactl resolve shard users user-42` or `metactl resolve route web
  * --where host=example.org`.
  */
-export const resolveShardOrRoute = requestSubcommand(
+export const resolveShardOrRoute = subcommandWithRequestTimeout(
   QUERY_FLAGS_ONE_NAMESPACE,
   async (session, values, what = '', name, key) => {
     if (what !== 'shard' && what !== 'route') {
@@ -77,14 +80,14 @@ const HISTORY_FLAGS = {
   ...QUERY_FLAGS_ANY_NAMESPACE,
 };
 /** Prints the changes of a record: `metactl history resource acme/db-1 -n prod`. */
-export const showRecordHistory = requestSubcommand(
+export const showRecordHistory = subcommandWithRequestTimeout(
   HISTORY_FLAGS,
   async (session, values, word = '', id) => {
     const { from, to } = values;
     const { kind, key } = await session.kinds.named(word);
     const request = buildQueryRequest(values, { kind, id, from, to });
     const changes: Row[] = [];
-    for await (const { items } of fetchPages(session, 'GetHistory', request))
+    for await (const { items } of fetchQueryPages(session, 'GetHistory', request))
       changes.push(...items);
     const { printer } = session;
     if (printer.format !== 'table') printer.value(changes);
@@ -102,19 +105,19 @@ export const showRecordHistory = requestSubcommand(
 function changeText(change: Row, key: readonly string[]): string {
   const { validFrom, type, actor, provedBy, reason, record } = change;
   const version = (record as Row | null | undefined)?.['version'];
-  const who = [actor, provedBy === undefined ? null : `(proved: ${formatCell(provedBy)})`];
+  const who = [actor, provedBy === undefined ? null : `(proved: ${formatTableCell(provedBy)})`];
   const by = who.filter((word) => typeof word === 'string').join(' ');
   const first = [
-    formatCell(validFrom),
-    formatCell(type),
-    ...(version === undefined ? [] : [`version ${formatCell(version)}`]),
+    formatTableCell(validFrom),
+    formatTableCell(type),
+    ...(version === undefined ? [] : [`version ${formatTableCell(version)}`]),
     ...(by === '' ? [] : [`by ${by}`]),
     ...(typeof reason === 'string' ? [`for: ${reason}`] : []),
   ].join('  ');
   const data = Object.entries((change['data'] ?? {}) as Row).filter(
     ([name]) => !key.includes(name),
   );
-  const said = formatFields(Object.fromEntries(data));
+  const said = formatFieldsAsKeyValuePairs(Object.fromEntries(data));
   return said === '' ? first : `${first}\n    ${said}`;
 }
 
@@ -130,7 +133,7 @@ const AS_OF_FLAGS = {
  * Prints a record as it was at a given time: `metactl as-of resource acme/db-1 --at
  * 2026-11-22T12:00:00Z -n prod`.
  */
-export const getRecordAsOf = requestSubcommand(
+export const getRecordAsOf = subcommandWithRequestTimeout(
   AS_OF_FLAGS,
   async (session, values, word = '', id) => {
     const { kind } = await session.kinds.named(word);
@@ -151,15 +154,18 @@ const QUERY_FLAGS = {
 };
 
 /** Runs any query by name: `metactl query CountBy -n prod --where kind=resource field=node`. */
-export const runQuery = requestSubcommand(QUERY_FLAGS, async (session, values, name = '') => {
-  const { limit, cursor } = values;
-  const { printer } = session;
-  const reply = await session.query(name, { ...buildQueryRequest(values), limit, cursor });
-  if (reply.items === undefined || printer.format !== 'table') printer.value(reply);
-  else printer.rows(reply.items.map(flattenRecord));
-  if (reply.cursor !== undefined)
-    printer.note(`to see the next page, add --cursor ${reply.cursor}`);
-});
+export const runQuery = subcommandWithRequestTimeout(
+  QUERY_FLAGS,
+  async (session, values, name = '') => {
+    const { limit, cursor } = values;
+    const { printer } = session;
+    const reply = await session.query(name, { ...buildQueryRequest(values), limit, cursor });
+    if (reply.items === undefined || printer.format !== 'table') printer.value(reply);
+    else printer.rows(reply.items.map(flattenRecord));
+    if (reply.cursor !== undefined)
+      printer.note(`to see the next page, add --cursor ${reply.cursor}`);
+  },
+);
 
 function printItem(printer: Printer, reply: QueryReply): void {
   if (printer.format !== 'table') printer.value(reply);

@@ -1,7 +1,7 @@
 import { LIMITS, type QueryReply } from '@metad/contract';
 import { NAMESPACE_FLAG, NAMESPACE_OR_ALL_FLAG } from '../action.js';
 import { enumFlag, keyValueFlag, stringFlag, integerFlag, type FlagValues } from '../flags.js';
-import { parseAssignments } from '../input/assignments.js';
+import { parseKeyValueArguments } from '../input/assignments.js';
 import type { Session } from '../session/session.js';
 
 const CONSISTENCIES = ['linearizable', 'session', 'bounded', 'any'] as const;
@@ -27,7 +27,7 @@ export const buildQueryRequest = (
   values: FlagValues<typeof QUERY_FLAGS_ONE_NAMESPACE>,
   params: object = {},
 ): object => ({
-  params: { ...params, ...parseAssignments('--where', values.where ?? []) },
+  params: { ...params, ...parseKeyValueArguments('--where', values.where ?? []) },
   consistency: values.consistency,
   position: values.position,
   maxLagMs: values.maxLag,
@@ -36,7 +36,7 @@ export const buildQueryRequest = (
 /**
  * Yields the pages of a list query until the last page, or until `wanted` rows have been fetched.
  */
-export async function* fetchPages(
+export async function* fetchQueryPages(
   session: Session,
   query: string,
   request: object,

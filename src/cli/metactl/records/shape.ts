@@ -1,7 +1,7 @@
 import { queryNames, type KindDeclaration } from '@metad/kinds';
 import { UsageError } from '../../errors.js';
-import { fieldColumn, truncatedFirst, type Column, type Row } from '../output/table.js';
-import { singular } from '../session/kinds.js';
+import { fieldColumn, markColumnToTruncateFirst, type Column, type Row } from '../output/table.js';
+import { stripPluralSuffix } from '../session/kinds.js';
 
 /**
  * Maps list names such as `shard` in `metactl list shards` to their queries. These queries return
@@ -26,7 +26,7 @@ interface Listing {
  * the name of a derived list, such as `shards`.
  */
 export function resolveListQuery(kind: KindDeclaration, word = kind.kind): Listing {
-  const query = LISTS[singular(word)];
+  const query = LISTS[stripPluralSuffix(word)];
   if (query !== undefined) return { query, columns: null };
   return { query: queryNames(kind).list, columns: columnsOfRecords(kind) };
 }
@@ -51,7 +51,7 @@ function columnsOfRecords({ fields, owner }: KindDeclaration): Column[] {
     ...names.filter((name) => !isLong(name)).map(column),
     ...(owner === true ? [fieldColumn('owner')] : []),
     fieldColumn('version'),
-    ...names.filter(isLong).map(column).map(truncatedFirst),
+    ...names.filter(isLong).map(column).map(markColumnToTruncateFirst),
   ];
 }
 

@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { uuidV7 } from '@metad/client';
-import { executeUndoPlan, type RevertRecord } from '../../undo/execute-plan.js';
+import { executeUndoPlan, type RevertRecordFunction } from '../../undo/execute-plan.js';
 import { conflictToReportRow, buildUndoReport, type UndoReportRow } from '../../undo/report.js';
-import { fetchDeclarationsWithAncestors } from '../../undo/declarations.js';
+import { fetchKindDeclarationsWithAncestors } from '../../undo/declarations.js';
 import { planUndo, type UndoPlan } from '../../undo/plan.js';
 import { buildRevertRequest, type ChangedRecord } from '../../undo/changed-record.js';
 import { EXIT_CODES, isPermanentRejection, isTransientError, UsageError } from '../../errors.js';
 import { currentUserAtHost } from '../../service-requester.js';
-import { NAMESPACE_OR_ALL_FLAG, requestSubcommand } from '../action.js';
+import { NAMESPACE_OR_ALL_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { stringFlag, booleanFlag, type FlagValues } from '../flags.js';
 import { confirm } from '../input/confirm.js';
 import { parsePastTime } from '../input/past-time.js';
@@ -15,13 +15,13 @@ import { ProgressBar } from '../output/progress.js';
 import {
   fieldColumn,
   fieldColumns,
-  truncatedFirst,
+  markColumnToTruncateFirst,
   type Column,
   type Row,
 } from '../output/table.js';
 import type { Session } from '../session/session.js';
-import { fetchPages } from './query-request.js';
-import { formatFields } from '../output/record-text.js';
+import { fetchQueryPages } from './query-request.js';
+import { formatFieldsAsKeyValuePairs } from '../output/record-text.js';
 
 const recordsMax = 100_000;
 /** How long to retry reverting one record. This is longer than a leader election takes. */
@@ -47,10 +47,11 @@ const FLAGS = {
 const COLUMNS = [
   ...fieldColumns('kind', 'namespace', 'id'),
   ...['now', 'then'].map((title) => {
-    const said = ({ [title]: data }: Row) => (data === null ? 'none' : formatFields(data as Row));
-    return truncatedFirst({ title, of: said });
+    const said = ({ [title]: data }: Row) =>
+      data === null ? 'none' : formatFieldsAsKeyValuePairs(data as Row);
+    return markColumnToTruncateFirst({ title, of: said });
   }),
-  ...['conflict', 'owner'].map((name) => truncatedFirst(fieldColumn(name))),
+  ...['conflict', 'owner'].map((name) => markColumnToTruncateFirst(fieldColumn(name))),
 ];
 
 function show({ printer }: Session, rows: readonly UndoReportRow[]): void {
@@ -59,35 +60,38 @@ function show({ printer }: Session, rows: readonly UndoReportRow[]): void {
 }
 
 /** Reverts recent changes to records: `metactl undo -n prod --since 2h --actor ann --apply`. */
-export const undoChanges = requestSubcommand(FLAGS, async (session, { apply, yes, ...which }) => {
-  const { printer } = session;
-  const { since, records } = await fetchChangedRecords(session, which);
-  const names = records.map(({ kind }) => kind);
-  const plan = planUndo(
-    records,
-    await fetchDeclarationsWithAncestors(names, (kind) => session.kinds.find(kind)),
-  );
-  const planned = plan.rounds.flat().length;
-  const isTable = printer.format === 'table';
-  if (isTable) show(session, buildUndoReport(plan));
-  if (apply && planned > 0 && !yes) await confirm(`Revert ${planned} records?`);
-  const by = which.actor === undefined ? '' : ` by ${which.actor}`;
-  const reason = `undo of changes${by} since ${since}`;
-  const refused = apply ? await executeWithProgress(session, plan, reason) : [];
-  const count = planned - refused.length;
-  const conflicts = plan.conflicts.length + refused.length;
-  if (isTable) {
-    if (refused.length > 0) show(session, refused.map(conflictToReportRow));
-    const verdict = `${count} ${apply ? 'changed' : 'to change'} back, ${conflicts} in conflict`;
-    printer.note(`since ${since}: ${verdict}`);
-    if (!apply && count > 0)
-      printer.note('nothing was changed: pass --apply to revert the records');
-  } else {
-    const records = buildUndoReport(plan, refused);
-    printer.value({ since, isApplied: apply === true, count, conflicts, records });
-  }
-  if (apply && conflicts > 0) process.exitCode = EXIT_CODES.rejected;
-});
+export const undoChanges = subcommandWithRequestTimeout(
+  FLAGS,
+  async (session, { apply, yes, ...which }) => {
+    const { printer } = session;
+    const { since, records } = await fetchChangedRecords(session, which);
+    const names = records.map(({ kind }) => kind);
+    const plan = planUndo(
+      records,
+      await fetchKindDeclarationsWithAncestors(names, (kind) => session.kinds.find(kind)),
+    );
+    const planned = plan.rounds.flat().length;
+    const isTable = printer.format === 'table';
+    if (isTable) show(session, buildUndoReport(plan));
+    if (apply && planned > 0 && !yes) await confirm(`Revert ${planned} records?`);
+    const by = which.actor === undefined ? '' : ` by ${which.actor}`;
+    const reason = `undo of changes${by} since ${since}`;
+    const refused = apply ? await executeWithProgress(session, plan, reason) : [];
+    const count = planned - refused.length;
+    const conflicts = plan.conflicts.length + refused.length;
+    if (isTable) {
+      if (refused.length > 0) show(session, refused.map(conflictToReportRow));
+      const verdict = `${count} ${apply ? 'changed' : 'to change'} back, ${conflicts} in conflict`;
+      printer.note(`since ${since}: ${verdict}`);
+      if (!apply && count > 0)
+        printer.note('nothing was changed: pass --apply to revert the records');
+    } else {
+      const records = buildUndoReport(plan, refused);
+      printer.value({ since, isApplied: apply === true, count, conflicts, records });
+    }
+    if (apply && conflicts > 0) process.exitCode = EXIT_CODES.rejected;
+  },
+);
 
 async function executeWithProgress(session: Session, plan: UndoPlan, reason: string) {
   const progress = new ProgressBar('undo', 'records');
@@ -116,7 +120,7 @@ async function fetchChangedRecords(
   const named = kind === undefined ? undefined : (await session.kinds.named(kind)).kind;
   const records: ChangedRecord[] = [];
   const request = { params: { since, kind: named, id, actor } };
-  for await (const { items } of fetchPages(session, 'ChangedSince', request, recordsMax + 1)) {
+  for await (const { items } of fetchQueryPages(session, 'ChangedSince', request, recordsMax + 1)) {
     records.push(...(items as unknown as readonly ChangedRecord[]));
   }
   if (records.length <= recordsMax) return { since, records };
@@ -129,7 +133,7 @@ async function fetchChangedRecords(
  * id until the timeout.
  */
 const createReverter =
-  (session: Session, reason: string): RevertRecord =>
+  (session: Session, reason: string): RevertRecordFunction =>
   async (record) => {
     const { namespace } = record;
     const meta = { actor: currentUserAtHost(), reason };

@@ -1,11 +1,15 @@
 import type { Watch, WatchFilter, WatchMessage } from '@metad/client';
 import { stringify } from 'yaml';
-import { NAMESPACE_FLAG, connectedSubcommand, createInterruptSignal } from '../action.js';
+import {
+  NAMESPACE_FLAG,
+  subcommandWithClusterConnection,
+  createInterruptSignal,
+} from '../action.js';
 import { keyValueFlag, stringFlag } from '../flags.js';
-import { parseAssignments } from '../input/assignments.js';
+import { parseKeyValueArguments } from '../input/assignments.js';
 import type { OutputFormat, Printer } from '../output/printer.js';
-import { formatCell, type Row } from '../output/table.js';
-import { formatFields } from '../output/record-text.js';
+import { formatTableCell, type Row } from '../output/table.js';
+import { formatFieldsAsKeyValuePairs } from '../output/record-text.js';
 import { flattenRecord } from './shape.js';
 
 const patienceMs = 3_000;
@@ -19,14 +23,14 @@ const FLAGS = {
 };
 
 /** `metactl watch -n prod --kind resource --from snapshot` prints changes until Ctrl-C. */
-export const watchChanges = connectedSubcommand(
+export const watchChanges = subcommandWithClusterConnection(
   FLAGS,
   async (session, { kind, id, where = [], from = 'now' }) => {
     const { printer } = session;
     const filter = {
       ...(kind !== undefined && { kind: (await session.kinds.named(kind)).kind }),
       ...(id !== undefined && { id }),
-      ...(parseAssignments('--where', where) as WatchFilter),
+      ...(parseKeyValueArguments('--where', where) as WatchFilter),
     };
     const progress = printer.format !== 'table';
     const client = await session.client();
@@ -68,8 +72,8 @@ function lineOf(message: WatchMessage, format: OutputFormat): string | null {
   if (message.event !== 'change') return null;
   const { type, kind, id, record, position, time, actor, provedBy } = message;
   const what = record === null ? `${kind} ${id} is gone` : recordText(record);
-  const by = actor === null ? '' : `  by ${formatCell(actor)}`;
-  const proof = provedBy === undefined ? '' : `  proved ${formatCell(provedBy)}`;
+  const by = actor === null ? '' : `  by ${formatTableCell(actor)}`;
+  const proof = provedBy === undefined ? '' : `  proved ${formatTableCell(provedBy)}`;
   return `${time}  ${type}  ${what}  ${position}${by}${proof}`;
 }
 
@@ -78,6 +82,6 @@ function recordText(record: object): string {
   const { kind, namespace, id, version, createdAt, updatedAt, ...rest } = flattenRecord(
     record as Row,
   );
-  const where = `${formatCell(namespace)}/${formatCell(id)}`;
-  return `${formatCell(kind)} ${where} v${formatCell(version)}  ${formatFields(rest)}`;
+  const where = `${formatTableCell(namespace)}/${formatTableCell(id)}`;
+  return `${formatTableCell(kind)} ${where} v${formatTableCell(version)}  ${formatFieldsAsKeyValuePairs(rest)}`;
 }

@@ -1,5 +1,5 @@
 import { MetadError, type MetadClient } from '@metad/client';
-import { connectedSubcommand, timeoutFlag } from '../action.js';
+import { subcommandWithClusterConnection, timeoutFlag } from '../action.js';
 import { enumFlag, stringFlag, integerFlag, type FlagValues } from '../flags.js';
 import type { Row } from '../output/table.js';
 
@@ -25,7 +25,7 @@ interface Tally {
  * leaders. The result depends on this machine and client as much as on the cluster, so use
  * `benchmark/` for comparisons.
  */
-export const runBenchmark = connectedSubcommand(FLAGS, async (session, values) => {
+export const runBenchmark = subcommandWithClusterConnection(FLAGS, async (session, values) => {
   const { outstanding = 64, seconds = 10, namespace = 'bench' } = values;
   const client = await session.client({ namespace, routing: 'leader' });
   const tally: Tally = { latencies: [], failures: {} };

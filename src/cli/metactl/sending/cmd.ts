@@ -2,11 +2,11 @@ import { readFileSync } from 'node:fs';
 import { uuidV7, type CommandReply } from '@metad/client';
 import { parseJsonLosslessly, type CommandRequest } from '@metad/contract';
 import { isObject } from '@metad/foundation';
-import { formatFields } from '../output/record-text.js';
-import { NAMESPACE_FLAG, connectedSubcommand, timeoutFlag } from '../action.js';
+import { formatFieldsAsKeyValuePairs } from '../output/record-text.js';
+import { NAMESPACE_FLAG, subcommandWithClusterConnection, timeoutFlag } from '../action.js';
 import { UsageError } from '../../errors.js';
 import { keyValueFlag, stringFlag, booleanFlag, type FlagValues } from '../flags.js';
-import { parseAssignments, parseExpectation } from '../input/assignments.js';
+import { parseKeyValueArguments, parseCommandPreconditions } from '../input/assignments.js';
 import { coerceFieldTypes } from '../input/coerce-field-types.js';
 import type { KindDeclaration } from '@metad/kinds';
 import { defaultCommandTimeoutMs, sendCommand } from './send.js';
@@ -36,22 +36,25 @@ const FLAGS = {
  * Sends one command: `metactl cmd AssignResource -n prod --set tenantId=acme resourceId=db-1
  * node=node-a`.
  */
-export const runCommand = connectedSubcommand(FLAGS, async (session, values, command = '') => {
-  const { printer } = session;
-  let lastMessage = '';
-  const client = await session.client({
-    onRetry: ({ error }) => {
-      if (error.message !== lastMessage) printer.note(`${error.message}; trying again …`);
-      lastMessage = error.message;
-    },
-  });
-  const isTyped = values.set !== undefined || values.expect !== undefined;
-  const kind = isTyped ? await session.kinds.ofCommand(command) : null;
-  const request = requestOf(values, kind);
-  const reply = await sendCommand(client, command, request, values.timeout);
-  if (printer.format === 'table') printer.text(summaryOf(reply));
-  else printer.value(reply);
-});
+export const runCommand = subcommandWithClusterConnection(
+  FLAGS,
+  async (session, values, command = '') => {
+    const { printer } = session;
+    let lastMessage = '';
+    const client = await session.client({
+      onRetry: ({ error }) => {
+        if (error.message !== lastMessage) printer.note(`${error.message}; trying again …`);
+        lastMessage = error.message;
+      },
+    });
+    const isTyped = values.set !== undefined || values.expect !== undefined;
+    const kind = isTyped ? await session.kinds.ofCommand(command) : null;
+    const request = requestOf(values, kind);
+    const reply = await sendCommand(client, command, request, values.timeout);
+    if (printer.format === 'table') printer.text(summaryOf(reply));
+    else printer.value(reply);
+  },
+);
 
 /**
  * Builds a command request from the flags. If `kind` is known, values are converted to the types of
@@ -68,8 +71,8 @@ function requestOf(values: FlagValues<typeof FLAGS>, kind: KindDeclaration | nul
   const meta = { ...(actor !== undefined && { actor }), ...(reason !== undefined && { reason }) };
   return {
     commandId: values.commandId ?? uuidV7(Date.now()),
-    data: { ...fromFile, ...typed(parseAssignments('--set', set)) },
-    ...(expect !== undefined && { expect: typed(parseExpectation(expect)) }),
+    data: { ...fromFile, ...typed(parseKeyValueArguments('--set', set)) },
+    ...(expect !== undefined && { expect: typed(parseCommandPreconditions(expect)) }),
     ...(deadline !== undefined && { deadline }),
     ...(Object.keys(meta).length > 0 && { meta }),
     ...(dryRun === true && { dryRun }),
@@ -109,4 +112,5 @@ function summaryOf({ outcome, version, fence, brief, events, record }: CommandRe
   return `${outcome}: ${facts.filter((fact) => fact !== '').join(', ')}`;
 }
 
-const said = (data: Readonly<Record<string, unknown>>): string => `(${formatFields(data)})`;
+const said = (data: Readonly<Record<string, unknown>>): string =>
+  `(${formatFieldsAsKeyValuePairs(data)})`;

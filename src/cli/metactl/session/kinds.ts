@@ -1,4 +1,4 @@
-import { didYouMean, MetadError } from '@metad/contract';
+import { formatNameSuggestion, MetadError } from '@metad/contract';
 import { findClosestName } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
 import { NotPermitted, UsageError } from '../../errors.js';
@@ -13,7 +13,7 @@ const KINDS_BY_PART: Readonly<Record<string, string>> = {
   route: 'routing-table',
 };
 
-export const singular = (word: string): string => word.replace(/s$/, '');
+export const stripPluralSuffix = (word: string): string => word.replace(/s$/, '');
 
 const builtIn = (kind: string): KindDeclaration | undefined =>
   BUILT_IN.find((one) => one.kind === kind);
@@ -41,14 +41,14 @@ export class KindResolver {
    * unknown, throws a `UsageError` that suggests the closest name.
    */
   async named(word: string): Promise<KindDeclaration> {
-    const one = singular(word);
+    const one = stripPluralSuffix(word);
     const found = builtIn(KINDS_BY_PART[one] ?? one) ?? (await this.applied(word));
     if (found !== null) return found;
     const meant = one === word ? null : await this.applied(one);
     if (meant !== null) return meant;
     const names = (await this.list()).map(({ kind }) => String(kind));
     const near = findClosestName(word, names);
-    const hint = near === null ? `; known: ${names.join(', ')}` : didYouMean(near);
+    const hint = near === null ? `; known: ${names.join(', ')}` : formatNameSuggestion(near);
     throw new UsageError(`UNKNOWN_KIND: there is no kind ${word}${hint}`);
   }
 
@@ -61,7 +61,7 @@ export class KindResolver {
     const [, name] = NAMED_AFTER.exec(command) ?? [];
     if (known !== undefined || name === undefined) return known ?? null;
     return this.applied(kindIn(name)).catch((error: unknown) => {
-      if (isForbidden(error)) return null;
+      if (isPermissionDeniedError(error)) return null;
       throw error;
     });
   }
@@ -110,5 +110,5 @@ const isUnknown = (error: unknown): boolean =>
  * True for a permission error. Users who may only send commands and queries cannot read kind
  * declarations.
  */
-export const isForbidden = (error: unknown): boolean =>
+export const isPermissionDeniedError = (error: unknown): boolean =>
   error instanceof NotPermitted || (error instanceof MetadError && error.status === 403);

@@ -116,7 +116,9 @@ export class Session {
    * the node to ask; by default any node answers.
    */
   async nodes(by = '_any'): Promise<string[]> {
-    const [system] = replyRows(await this.admin(by, 'partition', 'describe', { partition: 0 }));
+    const [system] = replyItemsToTableRows(
+      await this.admin(by, 'partition', 'describe', { partition: 0 }),
+    );
     const { voters = [], learners = [] } = (system ?? {}) as Readonly<Record<string, string[]>>;
     return [...new Set([...voters, ...learners])].sort();
   }
@@ -181,17 +183,17 @@ export class Session {
 }
 
 /** Returns the `items` of a reply as table rows. */
-export const replyRows = ({ items }: Row): readonly Row[] =>
+export const replyItemsToTableRows = ({ items }: Row): readonly Row[] =>
   Array.isArray(items) ? (items as readonly Row[]) : [];
 
 /**
  * Converts the admin replies of several nodes into table rows that start with the node name. A list
  * reply gives one row per item. Any other reply, or an error, gives a single row.
  */
-export const rowsByNode = (answers: readonly NodeAnswer[]): readonly Row[] =>
+export const nodeRepliesToTableRows = (answers: readonly NodeAnswer[]): readonly Row[] =>
   answers.flatMap(({ node, reply, error }): readonly Row[] => {
     if (error !== null) return [{ node, error }];
-    const rows = Array.isArray(reply['items']) ? replyRows(reply) : [reply];
+    const rows = Array.isArray(reply['items']) ? replyItemsToTableRows(reply) : [reply];
     return rows.map((row) => ({ node, ...row }));
   });
 

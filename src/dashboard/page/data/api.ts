@@ -21,7 +21,7 @@ export class ApiError extends Error {
 const KEY = 'metad-token';
 
 /** The bearer token (an API token or a user's ID token). It is stored until the tab is closed. */
-export const token = {
+export const storedBearerToken = {
   get: (): string => sessionStorage.getItem(KEY) ?? '',
   set: (value: string): void => {
     if (value === '') sessionStorage.removeItem(KEY);
@@ -39,7 +39,7 @@ export function setAccessDeniedListener(listener: typeof onRefused): void {
 /** Sends a request with the bearer token. Throws a TypeError if the node is unreachable. */
 export function fetchWithToken(path: string, init: RequestInit = {}): Promise<Response> {
   const headers = new Headers(init.headers);
-  const held = token.get();
+  const held = storedBearerToken.get();
   if (held !== '') headers.set('Authorization', `Bearer ${held}`);
   return fetch(path, { ...init, headers, cache: 'no-store' });
 }
@@ -68,7 +68,7 @@ async function post<Reply>(path: string, body: object): Promise<Reply> {
  */
 let lastWritePosition: string | undefined;
 
-export async function query<Reply>(namespace: string, name: string, body: object): Promise<Reply> {
+export async function runApiQuery<Reply>(namespace: string, name: string, body: object): Promise<Reply> {
   const position = lastWritePosition;
   const path = `/api/v1/queries/${encodeURIComponent(namespace)}/${name}`;
   const reply = await post<Reply>(path, { position, ...body });
@@ -131,8 +131,8 @@ async function errorOf(response: Response): Promise<ApiError> {
  */
 function wordsFor(status: number): string | null {
   if (status !== 401) return null;
-  if (token.get() === '') return 'this node requires authentication';
-  if (readUserNameFromToken(token.get()) === null) return null;
-  token.set('');
+  if (storedBearerToken.get() === '') return 'this node requires authentication';
+  if (readUserNameFromToken(storedBearerToken.get()) === null) return null;
+  storedBearerToken.set('');
   return 'your session has expired';
 }

@@ -1,20 +1,20 @@
-export interface StreamEvent {
+export interface ServerSentEvent {
   readonly event: string;
   readonly data: string;
 }
 
 /** Parses server-sent events from response text that arrives in arbitrary chunks. */
-export class EventParser {
+export class ServerSentEventParser {
   private rest = '';
 
-  feed(text: string): StreamEvent[] {
+  feed(text: string): ServerSentEvent[] {
     const blocks = (this.rest + text).split('\n\n');
     this.rest = blocks.pop() ?? '';
     return blocks.map(parseBlock).filter(({ data }) => data !== '');
   }
 }
 
-function parseBlock(block: string): StreamEvent {
+function parseBlock(block: string): ServerSentEvent {
   let event = 'message';
   const data: string[] = [];
   for (const line of block.split('\n')) {

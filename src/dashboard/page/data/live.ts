@@ -1,6 +1,6 @@
 import { ApiError, fetchOrThrow } from './api.js';
 import { loadPermissions } from './rights.js';
-import { EventParser, type StreamEvent } from './event-parser.js';
+import { ServerSentEventParser, type ServerSentEvent } from './event-parser.js';
 
 /** The state of the dashboard's connection to its node. */
 export type ConnectionState =
@@ -36,7 +36,7 @@ export class DashboardConnection {
 
   constructor(
     private readonly path: string,
-    private readonly onEvent: (event: StreamEvent) => void,
+    private readonly onEvent: (event: ServerSentEvent) => void,
     /** Called whenever the state of the dashboard's connection to the node changes. */
     private readonly onChange: () => void,
   ) {}
@@ -68,7 +68,7 @@ export class DashboardConnection {
   private async read(): Promise<never> {
     this.attempt = new AbortController();
     this.listenForSilence();
-    const parser = new EventParser();
+    const parser = new ServerSentEventParser();
     await loadPermissions();
     const response = await fetchOrThrow(this.path, { signal: this.attempt.signal });
     const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
@@ -80,7 +80,7 @@ export class DashboardConnection {
     }
   }
 
-  private take(event: StreamEvent): void {
+  private take(event: ServerSentEvent): void {
     if (event.event === 'closing') return;
     this.failures = 0;
     this.link = { kind: 'live' };

@@ -3,7 +3,7 @@ import type { NodeMetricsReport } from '../../node/node-report.js';
 /**
  * Returns the latest backup time that any node reports: 0 if there is no backup, null if unknown.
  */
-export const newestBackupOf = (
+export const latestReportedBackupTime = (
   nodes: readonly (Pick<NodeMetricsReport, 'backedUpUntil'> | null)[],
 ): number | null =>
   nodes

@@ -5,7 +5,7 @@ import type { CommandSummary } from '../../node/node-report.js';
  * report the same command, a copy with an error message is preferred. Rejected and successful
  * commands have separate limits, so that rejections stay visible when many commands succeed.
  */
-export function newestCommands(
+export function mergeRecentCommands(
   told: readonly CommandSummary[],
   othersMax: number,
   refusalsMax: number,

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '../../cluster/snapshot.js';
-import type { StreamEvent } from './event-parser.js';
-import { newestCommands } from './newest-commands.js';
+import type { ServerSentEvent } from './event-parser.js';
+import { mergeRecentCommands } from './newest-commands.js';
 
 /**
  * Maximum number of recent successful commands that the dashboard keeps in the browser. Rejected
@@ -9,7 +9,7 @@ import { newestCommands } from './newest-commands.js';
 const commandsMax = 400;
 const refusalsMax = 200;
 /** Number of commit rate samples (one per second) kept for the sparkline. */
-export const rateSamplesMax = 90;
+export const commitRateSamplesMax = 90;
 
 /** The current cluster state that the views render, assembled from the stream's events. */
 export interface DashboardState extends ClusterSnapshot {
@@ -17,7 +17,7 @@ export interface DashboardState extends ClusterSnapshot {
 }
 
 /** Applies a `snapshot` or `delta` event to the cluster state, and returns the new state. */
-export function applyStreamEvent(seen: DashboardState | null, { event, data }: StreamEvent): DashboardState {
+export function applyStreamEvent(seen: DashboardState | null, { event, data }: ServerSentEvent): DashboardState {
   const news = JSON.parse(data) as ClusterSnapshot;
   const { partitions = [], commands = [], rates = [] } = seen ?? {};
   const known = event === 'delta' ? partitions : [];
@@ -26,7 +26,7 @@ export function applyStreamEvent(seen: DashboardState | null, { event, data }: S
   return {
     ...news,
     partitions: [...views.values()].sort((a, b) => a.partition - b.partition),
-    commands: newestCommands([...commands, ...news.commands], commandsMax, refusalsMax),
-    rates: [...rates, news.committedRate].filter((rate) => rate !== null).slice(-rateSamplesMax),
+    commands: mergeRecentCommands([...commands, ...news.commands], commandsMax, refusalsMax),
+    rates: [...rates, news.committedRate].filter((rate) => rate !== null).slice(-commitRateSamplesMax),
   };
 }

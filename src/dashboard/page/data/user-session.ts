@@ -1,6 +1,6 @@
 import { completeSignIn, beginSignIn, type SignInOptions } from '../../../auth/browser/sign-in.js';
 import { readUserNameFromToken } from '../../../auth/browser/person-name.js';
-import { token } from './api.js';
+import { storedBearerToken } from './api.js';
 
 let offered: SignInOptions = { signIn: null, isAway: false };
 
@@ -9,7 +9,7 @@ export const signInOptions = (): SignInOptions => offered;
 
 /** Returns the label of the sign-in button: the user's name, or a prompt to authenticate. */
 export function signInButtonLabel(): string {
-  const held = token.get();
+  const held = storedBearerToken.get();
   if (held === '') return offered.signIn === null ? 'Token' : 'Sign in';
   return readUserNameFromToken(held) ?? 'Token held';
 }
@@ -37,7 +37,7 @@ export async function initializeSignIn(): Promise<void> {
   history.replaceState(null, '', `/${hash}`);
   const back = await completeSignIn(offered.signIn, { origin, search, hash }, sessionStorage);
   history.replaceState(null, '', `/${back.hash}`);
-  token.set(back.token);
+  storedBearerToken.set(back.token);
   // The user started signing in on another page, such as /docs. Reload to show that page again.
   if (location.pathname !== '/') location.reload();
 }

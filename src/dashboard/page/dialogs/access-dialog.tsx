@@ -1,8 +1,8 @@
 import { readUserNameFromToken } from '../../../auth/browser/person-name.js';
-import { token } from '../data/api.js';
+import { storedBearerToken } from '../data/api.js';
 import type { DashboardConnection as LiveStream } from '../data/live.js';
 import { signInOptions, signIn } from '../data/user-session.js';
-import { Button, Field } from '../parts/parts.js';
+import { Button, LabelledFormField } from '../parts/parts.js';
 import { openDialog, type DialogOptions } from './dialog.js';
 
 const WHY =
@@ -12,7 +12,7 @@ type Live = Pick<LiveStream, 'retry'>;
 let open: HTMLDialogElement | null = null;
 
 function use(value: string, live: Live): void {
-  token.set(value);
+  storedBearerToken.set(value);
   live.retry();
 }
 
@@ -20,11 +20,11 @@ function use(value: string, live: Live): void {
  * Opens the dialog in which the user signs in or enters an API token, unless that dialog is already
  * open. `why` tells the user why authentication is needed.
  */
-export function openAccessDialog(live: Live, why?: string): void {
+export function openSignInDialog(live: Live, why?: string): void {
   if (open?.isConnected) return;
-  const person = readUserNameFromToken(token.get());
+  const person = readUserNameFromToken(storedBearerToken.get());
   if (person !== null) open = openDialog(signedIn(person, live, why));
-  else if (signInOptions().signIn !== null && token.get() === '')
+  else if (signInOptions().signIn !== null && storedBearerToken.get() === '')
     open = openDialog(signedOut(live, why));
   else open = openDialog(withToken(live, why));
 }
@@ -58,15 +58,15 @@ const signedOut = (
 });
 
 function withToken(live: Live, why = WHY): DialogOptions {
-  const isHeld = token.get() !== '';
+  const isHeld = storedBearerToken.get() !== '';
   return {
     title: 'Access token',
     lead: why,
     content: (
       <>
-        <Field name="Token">
+        <LabelledFormField name="Token">
           <input name="token" type="password" autocomplete="off" aria-describedby="token-note" />
-        </Field>
+        </LabelledFormField>
         <p class="muted small" id="token-note">
           {isHeld
             ? 'This tab already has a token. Enter a new one to replace it, or leave the field empty to remove it.'

@@ -1,8 +1,8 @@
 import type { NodeView, PartitionView } from '../../cluster/snapshot.js';
 import { runAdminOperation } from '../data/api.js';
 import { adminDeniedReason } from '../data/rights.js';
-import { Field } from '../parts/parts.js';
-import { openActionsDialog, openDialog, notifyWhenAccepted } from './dialog.js';
+import { LabelledFormField } from '../parts/parts.js';
+import { openActionsDialog, openDialog, awaitRequestAndShowToast } from './dialog.js';
 
 interface NodeAct {
   readonly title: string;
@@ -62,7 +62,7 @@ export function openNodeDialog(view: NodeView): void {
 }
 
 /** Asks for confirmation, then adds a joining node to the cluster. */
-export const confirmAcceptNode = (node: string): void =>
+export const openAcceptJoiningNodeDialog = (node: string): void =>
   confirm(node, {
     title: 'Accept',
     noun: 'member',
@@ -83,12 +83,12 @@ function confirm(node: string, one: Omit<NodeAct, 'isPossible'>): void {
     whyNot: adminDeniedReason(),
     line: () => `metactl ${noun} ${verb} ${node}`,
     onSubmit: () =>
-      notifyWhenAccepted(`${title} ${node}`, runAdminOperation(asked, noun, verb, body)),
+      awaitRequestAndShowToast(`${title} ${node}`, runAdminOperation(asked, noun, verb, body)),
   });
 }
 
 /** Opens a dialog that transfers a partition's leadership to another voter. */
-export function openLeaderDialog({ partition, leader, voters }: PartitionView): void {
+export function openLeadershipTransferDialog({ partition, leader, voters }: PartitionView): void {
   const others = voters.filter((node) => node !== leader);
   const to = (form: FormData): string => form.get('to') as string;
   openDialog({
@@ -97,20 +97,20 @@ export function openLeaderDialog({ partition, leader, voters }: PartitionView): 
       `The current leader is ${leader ?? 'unknown'}. Commands pause briefly during the transfer. ` +
       'If one node leads all partitions, leadership returns to it automatically.',
     content: (
-      <Field name="New leader">
+      <LabelledFormField name="New leader">
         <select name="to">
           {others.map((node) => (
             <option>{node}</option>
           ))}
         </select>
-      </Field>
+      </LabelledFormField>
     ),
     submit: 'Move',
     whyNot: others.length === 0 ? 'This partition has no other voter.' : adminDeniedReason(),
     line: (form) => `metactl partition transfer ${partition} ${to(form)}`,
     onSubmit: (form) => {
       const body = { partition, to: to(form) };
-      return notifyWhenAccepted(
+      return awaitRequestAndShowToast(
         `Partition ${partition} to ${to(form)}`,
         runAdminOperation('_any', 'partition', 'transfer', body),
       );

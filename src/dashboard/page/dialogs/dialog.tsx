@@ -100,10 +100,10 @@ function splitFormErrors(fault: unknown, form: HTMLFormElement | null) {
   });
   const atFields = Object.fromEntries(named.filter(([name]) => name !== ''));
   const isAll = named.length > 0 && named.every(([name]) => name !== '');
-  return { atFields, others: isAll ? 'See the fields above.' : messageOf(fault) };
+  return { atFields, others: isAll ? 'See the fields above.' : errorMessageForDisplay(fault) };
 }
 
-export const messageOf = (error: unknown): string =>
+export const errorMessageForDisplay = (error: unknown): string =>
   error instanceof Error ? error.message : String(error);
 
 /** An action offered in a dialog. Choosing it opens a confirmation dialog. */
@@ -164,7 +164,10 @@ export function showNotification(text: string, tone: 'ok' | 'bad' = 'ok'): void 
  * Waits for the request behind a dashboard action, and shows a notification once the node has
  * accepted the request. Rejects if the request fails.
  */
-export async function notifyWhenAccepted(what: string, work: Promise<unknown>): Promise<void> {
+export async function awaitRequestAndShowToast(
+  what: string,
+  work: Promise<unknown>,
+): Promise<void> {
   await work;
   showNotification(`${what} – accepted`);
 }

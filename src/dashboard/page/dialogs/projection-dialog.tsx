@@ -1,8 +1,8 @@
 import type { JobSummary, ProjectionView } from '../../cluster/snapshot.js';
 import { runAdminOperation } from '../data/api.js';
 import { adminDeniedReason } from '../data/rights.js';
-import { Field } from '../parts/parts.js';
-import { openActionsDialog, openDialog, notifyWhenAccepted } from './dialog.js';
+import { LabelledFormField } from '../parts/parts.js';
+import { openActionsDialog, openDialog, awaitRequestAndShowToast } from './dialog.js';
 
 interface ActedProjection {
   readonly name: string;
@@ -71,7 +71,7 @@ function confirm([verb, title, , does]: Act, target: ActedProjection): void {
     look: DANGEROUS.has(verb) ? 'danger' : 'primary',
     onSubmit: (form) => {
       const body = { name, ...(isRebuild ? rebuildBody(form) : {}) };
-      return notifyWhenAccepted(
+      return awaitRequestAndShowToast(
         `${title}: ${titleOf(target)}`,
         runAdminOperation(node, 'projection', verb, body),
       );
@@ -83,15 +83,15 @@ const titleOf = ({ name, nodes }: ActedProjection): string => `${name} of ${node
 
 const REBUILD_OPTIONS = (
   <>
-    <Field name="Source">
+    <LabelledFormField name="Source">
       <select name="source">
         <option value="log">Log, from its beginning (history included)</option>
         <option value="snapshot">Newest snapshot (faster)</option>
       </select>
-    </Field>
-    <Field name="Maximum rows per second">
+    </LabelledFormField>
+    <LabelledFormField name="Maximum rows per second">
       <input name="throttle" type="number" min="1" step="1" placeholder="No limit" />
-    </Field>
+    </LabelledFormField>
     <label class="check">
       <input name="activate" type="checkbox" defaultChecked />
       Activate the new version once it is verified
@@ -119,15 +119,15 @@ const JOB_ACTS = {
   activate: ['Activate', 'Switches queries to the rebuilt version.', 'primary'],
   cancel: ['Cancel', 'Discards the job’s work. The active version is not affected.', 'danger'],
 } as const;
-export type JobAction = keyof typeof JOB_ACTS;
-export const jobActionLabel = (verb: JobAction): string => JOB_ACTS[verb][0];
+export type ProjectionJobAction = keyof typeof JOB_ACTS;
+export const jobActionLabel = (verb: ProjectionJobAction): string => JOB_ACTS[verb][0];
 
 /**
  * Asks for confirmation, then pauses, resumes, activates or cancels a projection job such as a
  * rebuild.
  */
 export function confirmJobAction(
-  verb: JobAction,
+  verb: ProjectionJobAction,
   { jobId, projection, node }: JobSummary,
   title: string,
 ) {
@@ -145,6 +145,6 @@ export function confirmJobAction(
     whyNot: adminDeniedReason(),
     line: () => `metactl ${noun} ${verb} ${named} --node ${node}`,
     onSubmit: () =>
-      notifyWhenAccepted(`${word}: ${title}`, runAdminOperation(node, noun, verb, body)),
+      awaitRequestAndShowToast(`${word}: ${title}`, runAdminOperation(node, noun, verb, body)),
   });
 }

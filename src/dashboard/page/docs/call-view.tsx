@@ -1,10 +1,14 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { fetchWithToken, newCommandId, token } from '../data/api.js';
-import { messageOf, showNotification } from '../dialogs/dialog.js';
+import { fetchWithToken, newCommandId, storedBearerToken } from '../data/api.js';
+import { errorMessageForDisplay, showNotification } from '../dialogs/dialog.js';
 import { CopyableCommand } from '../parts/copyable-command.js';
-import { PageSection, Button, Field, Heading, StatusBadge } from '../parts/parts.js';
+import { PageSection, Button, LabelledFormField, Heading, StatusBadge } from '../parts/parts.js';
 import { createTableComponent } from '../parts/table.js';
-import type { ApiOperation, Field as FieldFacts, OpenApiReader } from './openapi/interface.js';
+import type {
+  ApiOperation,
+  OpenApiField as FieldFacts,
+  OpenApiReader,
+} from './openapi/interface.js';
 
 /**
  * Maximum number of characters of an API response that the page displays. The limit is needed
@@ -88,7 +92,7 @@ function RequestForm({ call, described }: CallParts) {
       // Use a new command id, or the next command would be treated as a duplicate.
       setBody(body && body.replace(/("commandId": ")[^"]*/, `$1${newCommandId()}`));
     } catch (error) {
-      if (!signal.aborted) showNotification(messageOf(error), 'bad');
+      if (!signal.aborted) showNotification(errorMessageForDisplay(error), 'bad');
     }
     setBusy(false);
   };
@@ -96,23 +100,23 @@ function RequestForm({ call, described }: CallParts) {
     <div class="panel padded block">
       <div class="toolbar">
         {call.parameters.map(({ name }) => (
-          <Field name={name}>
+          <LabelledFormField name={name}>
             <input
               value={values[name] ?? ''}
               onInput={({ currentTarget: { value } }) => setValues({ ...values, [name]: value })}
             />
-          </Field>
+          </LabelledFormField>
         ))}
       </div>
       {body !== null && (
-        <Field name="Body">
+        <LabelledFormField name="Body">
           <textarea
             spellcheck={false}
             rows={Math.min(24, body.split('\n').length + 1)}
             value={body}
             onInput={({ currentTarget: { value } }) => setBody(value)}
           />
-        </Field>
+        </LabelledFormField>
       )}
       <div class="acts">
         <Button look="primary" onClick={() => (isBusy ? asked.current.abort() : void send())}>
@@ -165,7 +169,7 @@ const quoted = (text: string): string => `'${text.replaceAll("'", String.raw`'\'
  */
 function curlOf({ method }: ApiOperation, address: string, body: string | null): string {
   const to = quoted(`${location.origin}${address}`);
-  const proof = token.get() === '' ? '' : ' -H "authorization: Bearer $METAD_TOKEN"';
+  const proof = storedBearerToken.get() === '' ? '' : ' -H "authorization: Bearer $METAD_TOKEN"';
   if (body === null) return `curl -N ${to}${proof}`;
   const data = quoted(body.replace(/\n\s*/g, ' '));
   return `curl -X ${method} ${to}${proof} -H 'content-type: application/json' -d ${data}`;

@@ -2,7 +2,7 @@ import { render } from 'preact';
 import { useState } from 'preact/hooks';
 import { fetchOrThrow, newCommandId } from '../data/api.js';
 import { initializeSignIn } from '../data/user-session.js';
-import { EmptyState, Filter, Heading } from '../parts/parts.js';
+import { EmptyState, TextFilterInput, Heading } from '../parts/parts.js';
 import { TopBar } from '../parts/top.js';
 import { applyTheme } from '../theme.js';
 import { ApiOperationView } from './call-view.js';
@@ -66,7 +66,7 @@ function Calls({ shown }: { readonly shown: ApiOperation | undefined }) {
   return (
     <nav class="rail" aria-label="Calls">
       <form role="search" onSubmit={open}>
-        <Filter placeholder="AssignResource" onText={want} />
+        <TextFilterInput placeholder="AssignResource" onText={want} />
       </form>
       {[...new Set(found.map(({ group }) => group))].map((group) => (
         <section key={group} aria-label={group}>

@@ -90,7 +90,11 @@ export function PageSection({
 }
 
 /** Renders a form control with a label above it. */
-export const Field = ({ name, look = '', children }: Parts & { name: string; look?: string }) => (
+export const LabelledFormField = ({
+  name,
+  look = '',
+  children,
+}: Parts & { name: string; look?: string }) => (
   <label class={`field ${look}`}>
     {name}
     {children}
@@ -103,14 +107,14 @@ interface FilterParts {
 }
 
 /** Renders a filter input. `onText` receives the trimmed text in lower case. */
-export const Filter = ({ placeholder, onText }: FilterParts) => (
-  <Field name="Filter" look="grow">
+export const TextFilterInput = ({ placeholder, onText }: FilterParts) => (
+  <LabelledFormField name="Filter" look="grow">
     <input
       type="search"
       placeholder={placeholder}
       onInput={(event) => onText(event.currentTarget.value.trim().toLowerCase())}
     />
-  </Field>
+  </LabelledFormField>
 );
 
 interface ButtonParts extends Parts {

@@ -9,14 +9,14 @@ import { ScreenReaderOnly } from './parts.js';
  * - `wide`: gives the cell a full line on a phone.
  * - `quiet`: shows the column name only to screen readers.
  */
-export type Column<Row> = readonly [
+export type TableColumnDefinition<Row> = readonly [
   name: string,
   cell: (row: Row) => ComponentChildren,
   look?: 'r' | 'wide' | 'quiet',
 ];
 
 /** A column's current sort direction, and the link that changes it. */
-export interface Ordering {
+export interface ColumnSortState {
   readonly href: string;
   readonly now: 'ascending' | 'descending' | 'none';
 }
@@ -25,7 +25,7 @@ interface TableParts<Row> {
   readonly rows: readonly Row[];
   /** `even` gives columns a fixed width and rows a fixed height, regardless of content. */
   readonly look?: 'even';
-  readonly orderOf?: (column: string) => Ordering | null;
+  readonly orderOf?: (column: string) => ColumnSortState | null;
 }
 
 const ARROWS = { ascending: ' ↑', descending: ' ↓', none: '' };
@@ -34,7 +34,11 @@ const ARROWS = { ascending: ' ↑', descending: ' ↓', none: '' };
  * Creates a table component whose rows become cards on a phone. The first column is the row header.
  */
 export const createTableComponent =
-  <Row,>(caption: string, keyOf: (row: Row) => string, columns: readonly Column<Row>[]) =>
+  <Row,>(
+    caption: string,
+    keyOf: (row: Row) => string,
+    columns: readonly TableColumnDefinition<Row>[],
+  ) =>
   ({ rows, look: whole, orderOf = () => null }: TableParts<Row>) => (
     <div class="table-frame">
       <table class={`cards ${whole ?? ''}`}>
@@ -67,7 +71,7 @@ export const createTableComponent =
  * Renders a table cell. On narrow screens, where each row is shown as a card, the cell is labelled
  * with its column name and is hidden if empty.
  */
-function cellOf<Row>([name, cell, look]: Column<Row>, row: Row, isHead: boolean) {
+function cellOf<Row>([name, cell, look]: TableColumnDefinition<Row>, row: Row, isHead: boolean) {
   const said = cell(row);
   const [main, below] = Array.isArray(said) ? (said as ComponentChildren[]) : [said];
   const content = [main, below && <span class="sub">{below}</span>];

@@ -1,20 +1,20 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { signInButtonLabel } from '../data/user-session.js';
-import { openAccessDialog } from '../dialogs/access-dialog.js';
+import { openSignInDialog } from '../dialogs/access-dialog.js';
 import { Icon } from './parts.js';
-import { nextTheme, theme } from '../theme.js';
+import { nextTheme, currentColorTheme } from '../theme.js';
 
 interface TopParts {
   readonly home: string;
   /** The dashboard's event stream, which must reconnect after the user's token changes. */
-  readonly access: Parameters<typeof openAccessDialog>[0];
+  readonly access: Parameters<typeof openSignInDialog>[0];
   readonly children?: ComponentChildren;
 }
 
 /** Renders the top bar of every page: the logo, the sign-in button and the theme switch. */
 export function TopBar({ home, access, children }: TopParts) {
-  const [chosen, choose] = useState(theme());
+  const [chosen, choose] = useState(currentColorTheme());
   return (
     <header class="top">
       <a class="brand" href={home} aria-label="metad, overview">
@@ -23,7 +23,7 @@ export function TopBar({ home, access, children }: TopParts) {
       </a>
       {children}
       <div class="top-tools">
-        <button class="tool" type="button" onClick={() => openAccessDialog(access)}>
+        <button class="tool" type="button" onClick={() => openSignInDialog(access)}>
           <Icon name="key" />
           <span class="tool-name">{signInButtonLabel()}</span>
         </button>

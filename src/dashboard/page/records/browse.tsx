@@ -9,11 +9,20 @@ import {
   TruncatedText,
   LoadingIndicator,
 } from '../parts/parts.js';
-import { createTableComponent, type Column, type Ordering } from '../parts/table.js';
+import {
+  createTableComponent,
+  type TableColumnDefinition,
+  type ColumnSortState,
+} from '../parts/table.js';
 import type { RecordBody } from './diff.js';
 import { StalenessNote } from './age.js';
-import { browseRecords, facetsOf, pageRows, type Facet } from './lookup.js';
-import { recordAddress, type RecordSearch } from './record-address.js';
+import {
+  browseRecords,
+  fetchFieldValueCounts,
+  recordsPerPage,
+  type FieldValueCount,
+} from './lookup.js';
+import { recordSearchToUrlFragment, type RecordSearch } from './record-address.js';
 import { useAsyncResult } from './use-answer.js';
 
 interface BrowseParts {
@@ -33,12 +42,12 @@ export function RecordBrowser({ kind, search, place }: BrowseParts) {
     turnTo([undefined]);
   }
   const page = useAsyncResult(() => browseRecords(search, cursors.at(-1)), [place, cursors.at(-1)]);
-  const facets = useAsyncResult(() => facetsOf(search), [place]);
+  const facets = useAsyncResult(() => fetchFieldValueCounts(search), [place]);
   if (page.fault !== undefined) return <ErrorBanner>{page.fault}</ErrorBanner>;
   if (page.answer === undefined) return <LoadingIndicator what="the records" />;
   const { items, lagMs, cursor } = page.answer;
   const total = facets.answer?.find(({ field }) => field === null);
-  const first = (cursors.length - 1) * pageRows;
+  const first = (cursors.length - 1) * recordsPerPage;
   return (
     <div class="browse" aria-busy={page.isWaiting}>
       <FacetList {...{ kind, search }} facets={facets.answer ?? []} />
@@ -76,14 +85,15 @@ export function RecordBrowser({ kind, search, place }: BrowseParts) {
 /** Lists the active filters, each as a link that removes it. */
 const ActiveFilters = (search: RecordSearch) => {
   const { where = {}, beginning = '' } = search;
-  const without = (name: string) => recordAddress({ ...search, where: { ...where, [name]: '' } });
+  const without = (name: string) =>
+    recordSearchToUrlFragment({ ...search, where: { ...where, [name]: '' } });
   const chosen = Object.entries(where).map(
     ([name, value]) => [name, value, without(name)] as const,
   );
   const begins = [
     'id begins with',
     beginning,
-    recordAddress({ ...search, beginning: '' }),
+    recordSearchToUrlFragment({ ...search, beginning: '' }),
   ] as const;
   const all = [...(beginning === '' ? [] : [begins]), ...chosen];
   return (
@@ -109,14 +119,14 @@ function FacetList({
   kind,
   search,
   facets,
-}: Omit<BrowseParts, 'place'> & { facets: readonly Facet[] }) {
+}: Omit<BrowseParts, 'place'> & { facets: readonly FieldValueCount[] }) {
   const { where = {}, namespace } = search;
   const fields = [...new Set(facets.map(({ field }) => field))].filter((field) => field !== null);
   const addressOf = (field: string, value: string): string => {
-    if (field === 'namespace') return recordAddress({ ...search, namespace: value });
+    if (field === 'namespace') return recordSearchToUrlFragment({ ...search, namespace: value });
     const name = filterNameOf(kind, field);
     const next = where[name] === value ? '' : value;
-    return recordAddress({ ...search, where: { ...where, [name]: next } });
+    return recordSearchToUrlFragment({ ...search, where: { ...where, [name]: next } });
   };
   const isShown = (field: string): boolean => {
     if (field === 'namespace') return namespace === '';
@@ -181,12 +191,12 @@ function RecordTable({
     [kind, names.join(), isOfAll],
   );
   const ordered = sortableFields(kind);
-  const orderOf = (name: string): Ordering | null => {
+  const orderOf = (name: string): ColumnSortState | null => {
     if (!ordered.includes(name)) return null;
     const next = search.order === name ? `-${name}` : search.order === `-${name}` ? '' : name;
     const isUp = search.order === name;
     return {
-      href: recordAddress({ ...search, order: next }),
+      href: recordSearchToUrlFragment({ ...search, order: next }),
       now: isUp ? 'ascending' : search.order === `-${name}` ? 'descending' : 'none',
     };
   };
@@ -215,13 +225,13 @@ function columnsOf(
   kind: KindDeclaration,
   names: readonly string[],
   isOfAll: boolean,
-): Column<RecordBody>[] {
+): TableColumnDefinition<RecordBody>[] {
   const now = Date.now();
   const idOf = (item: RecordBody): string => String(item['id'] ?? item[kind.key[0]]);
   const link = (item: RecordBody) => {
     const [id, namespace] = [idOf(item), String(item['namespace'])];
     return (
-      <a href={recordAddress({ kind: kind.kind, namespace, id })} title={id}>
+      <a href={recordSearchToUrlFragment({ kind: kind.kind, namespace, id })} title={id}>
         <TruncatedText text={id} />
       </a>
     );
@@ -238,10 +248,12 @@ function columnsOf(
     );
   return [
     ['id', link],
-    ...(isOfAll ? [['namespace', ({ namespace }) => String(namespace)] as Column<RecordBody>] : []),
-    ...names.map((name): Column<RecordBody> => [name, valueOf(name)]),
+    ...(isOfAll
+      ? [['namespace', ({ namespace }) => String(namespace)] as TableColumnDefinition<RecordBody>]
+      : []),
+    ...names.map((name): TableColumnDefinition<RecordBody> => [name, valueOf(name)]),
     ...(Object.keys(kind.fields).length > 0
-      ? [['changed', changed, 'r'] as Column<RecordBody>]
+      ? [['changed', changed, 'r'] as TableColumnDefinition<RecordBody>]
       : []),
   ];
 }

@@ -2,10 +2,10 @@ import { formatCount } from '../parts/format.js';
 import { PageSection, StatusBadge, type StatusLabel } from '../parts/parts.js';
 import { createTableComponent } from '../parts/table.js';
 import type { KindSummary } from './kinds.js';
-import { recordAddress } from './record-address.js';
+import { recordSearchToUrlFragment } from './record-address.js';
 
 /** Lists all record kinds, with the application's own kinds before the built-in ones. */
-export const Kinds = ({ kinds }: { readonly kinds: readonly KindSummary[] }) => (
+export const RecordKindTable = ({ kinds }: { readonly kinds: readonly KindSummary[] }) => (
   <PageSection title="Kinds">
     <KindTable rows={[...kinds].sort((a, b) => Number(b.applied) - Number(a.applied))} />
   </PageSection>
@@ -18,7 +18,10 @@ const STATES: Readonly<Record<KindSummary['state'], StatusLabel>> = {
 };
 
 const KindTable = createTableComponent<KindSummary>('Kinds of record', ({ kind }) => kind, [
-  ['Kind', ({ kind }) => <a href={recordAddress({ kind, namespace: '', id: '' })}>{kind}</a>],
+  [
+    'Kind',
+    ({ kind }) => <a href={recordSearchToUrlFragment({ kind, namespace: '', id: '' })}>{kind}</a>,
+  ],
   ['About', ({ about }) => about, 'wide'],
   ['Fields', ({ fields }) => (fields > 0 ? formatCount(fields) : ''), 'r'],
   ['Origin', ({ applied }) => (applied ? 'Applied' : 'Built in')],

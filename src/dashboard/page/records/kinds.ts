@@ -16,7 +16,7 @@ export interface KindSummary {
 export const findBuiltInKind = (name: string): KindDeclaration | null =>
   BUILT_IN_DECLARATIONS.find(({ kind }) => kind === name) ?? null;
 
-export const allKinds = async (): Promise<readonly KindSummary[]> =>
+export const fetchRecordKinds = async (): Promise<readonly KindSummary[]> =>
   (await runAdminOperation<{ items: readonly KindSummary[] }>('_any', 'kind', 'list', {})).items;
 
 /**

@@ -1,11 +1,11 @@
 import { keyFieldsOf, queryNames } from '@metad/kinds';
-import { ApiError, query } from '../data/api.js';
+import { ApiError, runApiQuery } from '../data/api.js';
 import type { RecordBody } from './diff.js';
 import { loadKindDeclaration } from './kinds.js';
 import type { RecordSearch } from './record-address.js';
 
 /** One change of a record, as returned by `GetHistory`. */
-export interface Change {
+export interface RecordHistoryEntry {
   readonly namespace: string;
   readonly id: string;
   readonly type: string;
@@ -23,7 +23,7 @@ export interface RecordLookupResult {
   /** The records found. For a deleted record, only its kind, namespace and id are present. */
   readonly items: readonly RecordBody[];
   /** The history of the requested record, newest first. */
-  readonly changes: readonly Change[];
+  readonly changes: readonly RecordHistoryEntry[];
   /** The reason why the history is unavailable, or an empty string if it is available. */
   readonly withoutHistory: string;
   readonly lagMs: StalenessMs;
@@ -40,7 +40,7 @@ type Reply<Item> = Pick<RecordLookupResult, 'lagMs' | 'cursor'> & {
 };
 
 const changesMax = 500;
-export const pageRows = 50;
+export const recordsPerPage = 50;
 
 const ask = <Item>(
   namespace: string,
@@ -48,13 +48,13 @@ const ask = <Item>(
   params: object,
   rest: { readonly limit?: number; readonly cursor?: string | undefined } = {},
 ): Promise<Reply<Item>> =>
-  query(namespace || '_all', name, { params, consistency: 'any', ...rest });
+  runApiQuery(namespace || '_all', name, { params, consistency: 'any', ...rest });
 
 /**
  * The number of listed records in which a field has a given value. If `field` is null, the count is
  * the total number of listed records.
  */
-export interface Facet {
+export interface FieldValueCount {
   readonly field: string | null;
   readonly value: string | null;
   readonly count: number;
@@ -68,11 +68,13 @@ const selected = ({ kind, beginning: id, where }: RecordSearch): object => ({ ki
 
 export const browseRecords = (search: RecordSearch, cursor: string | undefined) => {
   const params = { ...selected(search), order: search.order };
-  return ask<RecordBody>(search.namespace, 'Browse', params, { limit: pageRows, cursor });
+  return ask<RecordBody>(search.namespace, 'Browse', params, { limit: recordsPerPage, cursor });
 };
 
-export const facetsOf = async (search: RecordSearch): Promise<readonly Facet[]> =>
-  (await ask<Facet>(search.namespace, 'Facets', selected(search))).items;
+export const fetchFieldValueCounts = async (
+  search: RecordSearch,
+): Promise<readonly FieldValueCount[]> =>
+  (await ask<FieldValueCount>(search.namespace, 'Facets', selected(search))).items;
 
 /**
  * Looks up one record and its change history. The queries allow stale reads (consistency `any`), so
@@ -85,7 +87,9 @@ export async function findRecord(search: RecordSearch): Promise<RecordLookupResu
   let withoutHistory = 'No history is stored for this record.';
   try {
     const named = { kind: kind.kind, id, newestFirst: true };
-    const reply = await ask<Change>(namespace, 'GetHistory', named, { limit: changesMax });
+    const reply = await ask<RecordHistoryEntry>(namespace, 'GetHistory', named, {
+      limit: changesMax,
+    });
     const changes = reply.items;
     // The same record id can exist in several namespaces. List one record for each namespace that
     // appears in the change history, even if the record has been deleted.

@@ -27,7 +27,7 @@ const [BEGINNING, ORDER] = ['_id', '_order'] as const;
  * Returns the URL fragment for a search: `#/records/resource/prod/acme%2Fdb-1` for a record, or
  * `#/records/resource/prod//node/node-1` for a list.
  */
-export function recordAddress(search: RecordSearch): string {
+export function recordSearchToUrlFragment(search: RecordSearch): string {
   const { kind, namespace, id, beginning = '', order = '', where = {} } = search;
   const said = { ...where, [BEGINNING]: beginning, [ORDER]: order };
   const pairs = id === '' ? Object.entries(said).filter(([, value]) => value !== '') : [];

@@ -9,11 +9,16 @@ import {
 import type { KindDeclaration } from '@metad/kinds';
 import { ApiError, newCommandId, sendCommand, type RequestFieldError } from '../data/api.js';
 import { writeDeniedReason } from '../data/rights.js';
-import { messageOf, showNotification, openDialog, type FieldErrors } from '../dialogs/dialog.js';
-import { Field, TruncatedText } from '../parts/parts.js';
+import {
+  errorMessageForDisplay,
+  showNotification,
+  openDialog,
+  type FieldErrors,
+} from '../dialogs/dialog.js';
+import { LabelledFormField, TruncatedText } from '../parts/parts.js';
 import type { CommandForm } from './commands-of.js';
 import type { RecordBody } from './diff.js';
-import { recordAddress } from './record-address.js';
+import { recordSearchToUrlFragment } from './record-address.js';
 
 interface Target {
   readonly kind: KindDeclaration;
@@ -57,7 +62,7 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
         const value = fieldValueToSend(field, verb, shown.get(name) ?? '', text);
         if (value !== undefined) data[name] = value;
       } catch (error) {
-        faults.push({ field: `data.${name}`, reason: messageOf(error) });
+        faults.push({ field: `data.${name}`, reason: errorMessageForDisplay(error) });
       }
     }
     const expect: Record<string, unknown> = {};
@@ -108,7 +113,7 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
         `${commandLabel(command)} – ${reply.outcome === 'noop' ? 'nothing to change' : 'done'}`,
       );
       const id = recordKeyOf(kind, data);
-      const address = recordAddress({ kind: kind.kind, namespace, id });
+      const address = recordSearchToUrlFragment({ kind: kind.kind, namespace, id });
       if (location.hash === address) window.dispatchEvent(new Event('hashchange'));
       else location.hash = address;
     },
@@ -136,9 +141,9 @@ function Inputs({ kind, namespace, record, fields, shown, faults }: InputsParts)
   return (
     <div class="inputs">
       {record === null ? (
-        <Field name="namespace">
+        <LabelledFormField name="namespace">
           <input name={NAMESPACE} defaultValue={namespace} required />
-        </Field>
+        </LabelledFormField>
       ) : (
         <b>
           <TruncatedText text={String(record['id'])} />
@@ -151,7 +156,7 @@ function Inputs({ kind, namespace, record, fields, shown, faults }: InputsParts)
           return <input type="hidden" name={name} value={text} />;
         }
         return (
-          <Field key={name} name={isRequired ? name : `${name}, may be empty`}>
+          <LabelledFormField key={name} name={isRequired ? name : `${name}, may be empty`}>
             <Input {...{ field, text }} />
             {about !== '' && <span class="muted small">{about}</span>}
             {faults[name] && (
@@ -159,7 +164,7 @@ function Inputs({ kind, namespace, record, fields, shown, faults }: InputsParts)
                 {faults[name]}
               </span>
             )}
-          </Field>
+          </LabelledFormField>
         );
       })}
     </div>

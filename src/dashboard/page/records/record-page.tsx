@@ -3,9 +3,9 @@ import { useState } from 'preact/hooks';
 import { formatDateTime, pluralize } from '../parts/format.js';
 import { PageSection, EmptyState, StatusBadge } from '../parts/parts.js';
 import { diffRecords, flattenRecord, type FieldChange, type RecordBody } from './diff.js';
-import type { RecordLookupResult, Change } from './lookup.js';
+import type { RecordLookupResult, RecordHistoryEntry } from './lookup.js';
 import { RecordActions } from './record-actions.js';
-import { recordAddress } from './record-address.js';
+import { recordSearchToUrlFragment } from './record-address.js';
 
 type RecordPageParts = Omit<RecordLookupResult, 'items'> & {
   readonly kind: KindDeclaration;
@@ -80,10 +80,10 @@ function Breadcrumbs({ kind, namespace, id }: Pick<RecordPageParts, 'kind'> & Na
   const all = { kind: kind.kind, id: '', namespace };
   return (
     <nav class="place" aria-label="Where it is">
-      <a href={recordAddress({ ...all, namespace: '' })}>{kind.kind}</a>
-      <a href={recordAddress(all)}>{namespace}</a>
+      <a href={recordSearchToUrlFragment({ ...all, namespace: '' })}>{kind.kind}</a>
+      <a href={recordSearchToUrlFragment(all)}>{namespace}</a>
       {steps.map((beginning, at) => (
-        <a key={beginning} href={recordAddress({ ...all, beginning })}>
+        <a key={beginning} href={recordSearchToUrlFragment({ ...all, beginning })}>
           {parts[at]}
         </a>
       ))}
@@ -96,11 +96,11 @@ interface Named {
   readonly id: string;
 }
 
-const versionOf = (change?: Change): string => {
+const versionOf = (change?: RecordHistoryEntry): string => {
   const version = change?.record?.['version'] as number | undefined;
   return version === undefined ? '×' : String(version);
 };
-const nameOf = (change?: Change): string =>
+const nameOf = (change?: RecordHistoryEntry): string =>
   change?.record === null ? change.type : `version ${versionOf(change)}`;
 
 const IN_HEADING = new Set(['kind', 'namespace', 'id']);
@@ -125,11 +125,11 @@ interface Two {
    * The earlier of the two record changes being compared. Undefined if the later change is the
    * record's first.
    */
-  readonly before: Change | undefined;
-  readonly after: Change | undefined;
+  readonly before: RecordHistoryEntry | undefined;
+  readonly after: RecordHistoryEntry | undefined;
 }
 
-function HistoryEntry({ before, after }: Two & { readonly after: Change }) {
+function HistoryEntry({ before, after }: Two & { readonly after: RecordHistoryEntry }) {
   const { type, validFrom, command = 'Expiry', partition, index, record } = after;
   const { actor, provedBy, reason } = after;
   return (

@@ -1,8 +1,8 @@
 import { filterableFields, filterNameOf, keyFieldsOf, type KindDeclaration } from '@metad/kinds';
 import type { TargetedSubmitEvent } from 'preact';
-import { Field } from '../parts/parts.js';
+import { LabelledFormField } from '../parts/parts.js';
 import type { KindSummary } from './kinds.js';
-import { recordAddress, type RecordSearch } from './record-address.js';
+import { recordSearchToUrlFragment, type RecordSearch } from './record-address.js';
 
 interface SearchFormParts {
   readonly search: RecordSearch;
@@ -22,7 +22,7 @@ const PARTS: Readonly<Record<string, readonly string[]>> = {
 /** The record search form. Submitting it changes the URL fragment, which runs the search. */
 export function SearchForm({ search, kind, kinds }: SearchFormParts) {
   const go = (next: RecordSearch): void => {
-    const address = recordAddress(next);
+    const address = recordSearchToUrlFragment(next);
     // Submitting the same search again reloads the results.
     if (location.hash === address) window.dispatchEvent(new Event('hashchange'));
     else location.hash = address;
@@ -49,13 +49,13 @@ export function SearchForm({ search, kind, kinds }: SearchFormParts) {
   // filter of the next search.
   return (
     <form
-      key={recordAddress(search)}
+      key={recordSearchToUrlFragment(search)}
       class="search"
       role="search"
       aria-label="Records"
       onSubmit={send}
     >
-      <Field name="Kind">
+      <LabelledFormField name="Kind">
         <select
           value={kind.kind}
           onChange={({ currentTarget: { value } }) =>
@@ -66,23 +66,25 @@ export function SearchForm({ search, kind, kinds }: SearchFormParts) {
             <option>{each}</option>
           ))}
         </select>
-      </Field>
-      <Field name="Namespace">{input('namespace', search.namespace, 'All')}</Field>
-      <Field name="Id, or its beginning">
+      </LabelledFormField>
+      <LabelledFormField name="Namespace">
+        {input('namespace', search.namespace, 'All')}
+      </LabelledFormField>
+      <LabelledFormField name="Id, or its beginning">
         {input('id', search.id || (search.beginning ?? ''), example)}
-      </Field>
+      </LabelledFormField>
       {filters.length > 0 && (
         <>
-          <Field name="Where" look="filter">
+          <LabelledFormField name="Where" look="filter">
             <select name="filter">
               {filters.map((each) => (
                 <option>{each}</option>
               ))}
             </select>
-          </Field>
-          <Field name="Equals" look="filter">
+          </LabelledFormField>
+          <LabelledFormField name="Equals" look="filter">
             {input('value', '', 'Anything')}
-          </Field>
+          </LabelledFormField>
         </>
       )}
       <button type="submit" class="button primary">

@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
-import { messageOf } from '../dialogs/dialog.js';
+import { errorMessageForDisplay } from '../dialogs/dialog.js';
 
 /** The state of an asynchronous request. The previous result is kept while a new one loads. */
 export interface AsyncResult<Answer> {
@@ -19,7 +19,8 @@ export function useAsyncResult<Answer>(
     set((before) => ({ ...before, isWaiting: true }));
     ask().then(
       (answer) => void (isWanted && set({ answer, isWaiting: false })),
-      (error: unknown) => void (isWanted && set({ fault: messageOf(error), isWaiting: false })),
+      (error: unknown) =>
+        void (isWanted && set({ fault: errorMessageForDisplay(error), isWaiting: false })),
     );
     return () => void (isWanted = false);
   }, about);

@@ -4,15 +4,15 @@ import type { DashboardState } from '../data/store.js';
 import { formatTime, formatCount, formatDateTime } from '../parts/format.js';
 import {
   EmptyState,
-  Field,
-  Filter,
+  LabelledFormField,
+  TextFilterInput,
   Heading,
   TruncatedText,
   StatusBadge,
   type StatusLabel,
 } from '../parts/parts.js';
 import { createTableComponent } from '../parts/table.js';
-import { recordAddress } from '../records/record-address.js';
+import { recordSearchToUrlFragment } from '../records/record-address.js';
 
 const shownMax = 100;
 const OUTCOMES: Readonly<Record<CommandSummary['outcome'], StatusLabel>> = {
@@ -22,7 +22,7 @@ const OUTCOMES: Readonly<Record<CommandSummary['outcome'], StatusLabel>> = {
 };
 
 /** The view of recently applied and rejected commands from all nodes. */
-export function Commands({ commands }: DashboardState) {
+export function RecentCommandsPage({ commands }: DashboardState) {
   const [outcome, setOutcome] = useState('all');
   const [text, setText] = useState('');
   const [held, setHeld] = useState<readonly CommandSummary[] | null>(null);
@@ -35,15 +35,15 @@ export function Commands({ commands }: DashboardState) {
         Recently applied and refused commands from all nodes, newest first.
       </Heading>
       <div class="toolbar">
-        <Filter placeholder="Command, record, namespace, actor or code" onText={setText} />
-        <Field name="Outcome">
+        <TextFilterInput placeholder="Command, record, namespace, actor or code" onText={setText} />
+        <LabelledFormField name="Outcome">
           <select onChange={(event) => setOutcome(event.currentTarget.value)}>
             <option value="all">All</option>
             {Object.entries(OUTCOMES).map(([name, [, word]]) => (
               <option value={name}>{word}</option>
             ))}
           </select>
-        </Field>
+        </LabelledFormField>
         <button
           type="button"
           class="button"
@@ -96,7 +96,7 @@ function recordLink({ record, namespace, changes }: CommandSummary) {
   const { kind, id } = record;
   const more = changes > 1 ? ` and ${changes - 1} more` : '';
   return [
-    <a href={recordAddress({ kind, namespace, id })}>
+    <a href={recordSearchToUrlFragment({ kind, namespace, id })}>
       <TruncatedText text={id} />
     </a>,
     `${kind} in ${namespace}${more}`,

@@ -6,8 +6,8 @@ import {
   partitionSeverity,
   findClusterProblems,
 } from '../data/cluster-health.js';
-import { newestBackupOf } from '../data/newest-backup.js';
-import { rateSamplesMax, type DashboardState } from '../data/store.js';
+import { latestReportedBackupTime } from '../data/newest-backup.js';
+import { commitRateSamplesMax, type DashboardState } from '../data/store.js';
 import {
   formatBytes,
   formatCount,
@@ -18,7 +18,11 @@ import {
   pluralize,
   formatRate,
 } from '../parts/format.js';
-import { confirmAcceptNode, openBackupDialog, openNodeDialog } from '../dialogs/cluster-dialog.js';
+import {
+  openAcceptJoiningNodeDialog,
+  openBackupDialog,
+  openNodeDialog,
+} from '../dialogs/cluster-dialog.js';
 import { PageSection, Button, StatusDot, Heading, Sparkline } from '../parts/parts.js';
 import { createTableComponent } from '../parts/table.js';
 import { CommandTable } from './commands.js';
@@ -32,7 +36,7 @@ const troublesMax = 8;
 const fewMax = 64;
 
 /** The overview of the cluster, with any problems listed first. */
-export function Overview(seen: DashboardState) {
+export function ClusterOverviewPage(seen: DashboardState) {
   const { at, by, partitions, commands } = seen;
   const nodes = seen.nodes.map((view) => ({ ...view, at }));
   const found = findClusterProblems(seen);
@@ -105,7 +109,7 @@ function Tiles({
     [
       'Committed',
       `${formatRate(committedRate)} entries/s`,
-      <Sparkline values={rates} slots={rateSamplesMax} />,
+      <Sparkline values={rates} slots={commitRateSamplesMax} />,
     ],
     ['Replica lag', pluralize(lag, 'entry', 'entries'), 'of the slowest replica'],
     tables.length === 0
@@ -136,7 +140,7 @@ function Tiles({
 type Tile = readonly [name: string, value: string, note: ComponentChildren];
 
 function backupTile(cluster: string, nodes: readonly NodeView[], at: number): Tile {
-  const until = newestBackupOf(nodes.map(({ figures }) => figures));
+  const until = latestReportedBackupTime(nodes.map(({ figures }) => figures));
   const [value, words] =
     until === null
       ? [UNKNOWN_VALUE_TEXT, 'Backup times are recorded only at feature level 2 or higher.']
@@ -214,7 +218,11 @@ const JoiningNodes = ({ comers }: DashboardState) => (
           {asks ? 'asks to join, with an empty disk.' : 'is accepted but has not joined yet.'}
         </span>
         {asks && (
-          <Button look="primary" label={`Accept ${node}`} onClick={() => confirmAcceptNode(node)}>
+          <Button
+            look="primary"
+            label={`Accept ${node}`}
+            onClick={() => openAcceptJoiningNodeDialog(node)}
+          >
             Accept…
           </Button>
         )}

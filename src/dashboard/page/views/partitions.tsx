@@ -2,9 +2,9 @@ import { useState } from 'preact/hooks';
 import type { PartitionView, ReplicaView } from '../../cluster/snapshot.js';
 import { partitionSeverity, PARTITION_PROBLEM_LABELS } from '../data/cluster-health.js';
 import type { DashboardState } from '../data/store.js';
-import { openLeaderDialog } from '../dialogs/cluster-dialog.js';
+import { openLeadershipTransferDialog } from '../dialogs/cluster-dialog.js';
 import { formatCount, UNKNOWN_VALUE_TEXT, pluralize } from '../parts/format.js';
-import { Button, EmptyState, Filter, Heading, StatusBadge } from '../parts/parts.js';
+import { Button, EmptyState, TextFilterInput, Heading, StatusBadge } from '../parts/parts.js';
 import { createTableComponent } from '../parts/table.js';
 
 const pageRows = 50;
@@ -12,7 +12,7 @@ const replicasMax = 8_192;
 const TONE_ORDER = { bad: 0, warn: 1, ok: 2 };
 
 /** The paginated list of all partitions, with unhealthy partitions first. */
-export function Partitions({ by, nodes, partitions }: DashboardState) {
+export function PartitionsPage({ by, nodes, partitions }: DashboardState) {
   const [text, setText] = useState('');
   const [onlyTroubled, setOnlyTroubled] = useState(false);
   const [wantedPage, turnTo] = useState(0);
@@ -35,7 +35,7 @@ export function Partitions({ by, nodes, partitions }: DashboardState) {
           ` Only the first ${formatCount(replicasMax)} replicas of each node are shown.`}
       </Heading>
       <div class="toolbar">
-        <Filter placeholder={`Number, leader (${by}) or problem`} onText={setText} />
+        <TextFilterInput placeholder={`Number, leader (${by}) or problem`} onText={setText} />
         <label class="check">
           <input
             type="checkbox"
@@ -95,7 +95,7 @@ const PartitionTable = createTableComponent<PartitionView>(
       (view) => (
         <Button
           label={`Move the leader of partition ${view.partition}`}
-          onClick={() => openLeaderDialog(view)}
+          onClick={() => openLeadershipTransferDialog(view)}
         >
           Move…
         </Button>

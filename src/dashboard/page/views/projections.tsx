@@ -5,7 +5,7 @@ import {
   confirmJobAction,
   jobActionLabel,
   openProjectionDialog,
-  type JobAction,
+  type ProjectionJobAction,
 } from '../dialogs/projection-dialog.js';
 import {
   formatCount,
@@ -29,7 +29,7 @@ import { createTableComponent } from '../parts/table.js';
 const finishedMax = 8;
 
 /** The view of all projections: their lag, their verification results and their jobs. */
-export function Projections({ projections, jobs, at }: DashboardState) {
+export function ProjectionsPage({ projections, jobs, at }: DashboardState) {
   const open = jobs.filter(isOpen);
   const over = jobs.filter((job) => !isOpen(job)).slice(0, finishedMax);
   const all = projections.flatMap(({ name, tables }) =>
@@ -180,7 +180,7 @@ function JobPanel(job: JobSummary) {
 
 function jobButtons(job: JobSummary, title: string) {
   const { state, kind } = job;
-  const verbs: readonly (JobAction | false)[] = [
+  const verbs: readonly (ProjectionJobAction | false)[] = [
     state === 'running' && kind !== 'verify' && 'pause',
     state === 'paused' && 'resume',
     state === 'ready' && 'activate',

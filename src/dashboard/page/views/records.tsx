@@ -3,10 +3,14 @@ import { EmptyState, ErrorBanner, Heading, LoadingIndicator } from '../parts/par
 import { StalenessNote } from '../records/age.js';
 import { RecordBrowser } from '../records/browse.js';
 import { findRecord } from '../records/lookup.js';
-import { Kinds } from '../records/kind-table.js';
-import { allKinds, findBuiltInKind, loadKindDeclaration } from '../records/kinds.js';
+import { RecordKindTable } from '../records/kind-table.js';
+import { fetchRecordKinds, findBuiltInKind, loadKindDeclaration } from '../records/kinds.js';
 import { RecordActions } from '../records/record-actions.js';
-import { recordAddress, parseRecordSearch, type RecordSearch } from '../records/record-address.js';
+import {
+  recordSearchToUrlFragment,
+  parseRecordSearch,
+  type RecordSearch,
+} from '../records/record-address.js';
 import { RecordPage } from '../records/record-page.js';
 import { SearchForm } from '../records/search-form.js';
 import { useAsyncResult } from '../records/use-answer.js';
@@ -14,9 +18,9 @@ import { useAsyncResult } from '../records/use-answer.js';
 /**
  * The records view. It shows all kinds, the records of one kind, or one record with its history.
  */
-export function Records({ place }: { readonly place: readonly string[] }) {
+export function RecordsPage({ place }: { readonly place: readonly string[] }) {
   const search = parseRecordSearch(place);
-  const kinds = useAsyncResult(allKinds, [search === null]);
+  const kinds = useAsyncResult(fetchRecordKinds, [search === null]);
   // The declarations of built-in kinds ship with the page and need no request.
   const asked = useAsyncResult(() => loadKindDeclaration(search?.kind ?? 'tenant'), [search?.kind]);
   const kind = findBuiltInKind(search?.kind ?? '') ?? asked.answer;
@@ -25,7 +29,11 @@ export function Records({ place }: { readonly place: readonly string[] }) {
       <>
         <Heading title="Records">Choose a kind to see its records.</Heading>
         {kinds.fault && <ErrorBanner>{kinds.fault}</ErrorBanner>}
-        {kinds.answer ? <Kinds kinds={kinds.answer} /> : <LoadingIndicator what="the kinds" />}
+        {kinds.answer ? (
+          <RecordKindTable kinds={kinds.answer} />
+        ) : (
+          <LoadingIndicator what="the kinds" />
+        )}
       </>
     );
   }
@@ -85,7 +93,7 @@ function Found({ kind, search, place }: FoundParts) {
       <ul class="panel padded block" aria-label="Namespaces that have it">
         {answer.items.map(({ namespace: of }) => (
           <li key={of}>
-            <a href={recordAddress({ ...search, namespace: String(of) })}>
+            <a href={recordSearchToUrlFragment({ ...search, namespace: String(of) })}>
               {id} in {String(of)}
             </a>
           </li>

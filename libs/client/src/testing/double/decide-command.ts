@@ -3,7 +3,7 @@ import {
   requireCommandNamespace,
   resolveRequestName,
   resolveRequestNamespace,
-  parseEnvelope,
+  parseCommandEnvelope,
   readRequestBody,
 } from '@metad/contract/requests';
 import {
@@ -30,7 +30,7 @@ export function decideCommand(
   const { value, body } = readRequestBody(data, LIMITS.requestBytesMax);
   const namespace = resolveRequestNamespace(sentTo, value['namespace']);
   const command = resolveRequestName('command', named, value['command']);
-  const request = parseEnvelope(value);
+  const request = parseCommandEnvelope(value);
   requireCommandNamespace(namespace);
   const { registry } = state.now;
   const checked = checkCommand(registry, namespace, command, request, ({ key, prefix }) =>

@@ -3,7 +3,7 @@ import {
   encodeEntry,
   FEATURE_LEVELS,
   PartitionMachine,
-  type EntryStamp,
+  type LogEntryHeaderFields,
 } from '@metad/state-machine';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { logIndex, logTime, partitionId, term, type PartitionId } from '@metad/foundation';
@@ -71,7 +71,7 @@ export class MemoryPartitions {
     return () => void this.listeners.delete(listener);
   }
 
-  stamp(): EntryStamp {
+  stamp(): LogEntryHeaderFields {
     return { time: logTime(this.time), monotonic: this.time, level: this.level };
   }
 

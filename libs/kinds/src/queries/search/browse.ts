@@ -10,7 +10,7 @@ import {
   type ListQuery,
   type QueryDefinition,
 } from '../query-definition.js';
-import { kindParam } from './history-queries.js';
+import { kindParamSchema } from './history-queries.js';
 import { queriesOf } from '../coded-queries.js';
 
 type Kinds = readonly KindDeclaration[];
@@ -40,13 +40,13 @@ export const declarationOf = (kinds: Kinds, name: string): KindDeclaration =>
 export const listQueryOf = (kind: KindDeclaration): ListQuery =>
   queriesOf(kind).queries.find(({ mode }) => mode === 'list') as ListQuery;
 
-export const selectionParams = (kinds: Kinds) => ({
-  kind: kindParam(kinds),
+export const recordSelectionSchemas = (kinds: Kinds) => ({
+  kind: kindParamSchema(kinds),
   id: nonEmptyTextSchema.optional(),
   where: z.record(z.string(), z.unknown()).optional(),
 });
 
-export const selectionErrors = (
+export const validateRecordSelection = (
   kinds: Kinds,
   { kind, where = {} }: RecordSelection,
 ): FieldError[] =>
@@ -101,9 +101,9 @@ export const browseQuery = (kinds: Kinds): QueryDefinition =>
   dispatchingQuery<Browsing>({
     name: 'Browse',
     params: z
-      .strictObject({ ...selectionParams(kinds), order: nonEmptyTextSchema.optional() })
+      .strictObject({ ...recordSelectionSchemas(kinds), order: nonEmptyTextSchema.optional() })
       .superRefine((given, context) => {
-        addValidationIssues(context, selectionErrors(kinds, given));
+        addValidationIssues(context, validateRecordSelection(kinds, given));
         const known = sortableFields(declarationOf(kinds, given.kind));
         if (given.order === undefined || known.includes(fieldIn(given.order))) return;
         const reason = `must be one of ${known.join(', ')}, optionally prefixed with - for descending order`;

@@ -13,7 +13,7 @@ import { isoTime } from '../record-columns.js';
 import { equalsFilter } from './filters.js';
 import {
   kindFilter,
-  kindParam,
+  kindParamSchema,
   recordPartitionKey,
   historyRowToRecord,
 } from './history-queries.js';
@@ -45,7 +45,7 @@ export const changedSinceQuery = (kinds: readonly KindDeclaration[]): QueryDefin
     params: z
       .strictObject({
         since: z.iso.datetime({ offset: true, error: 'must be an ISO 8601 time' }),
-        kind: kindParam(kinds).optional(),
+        kind: kindParamSchema(kinds).optional(),
         id: nonEmptyTextSchema.optional(),
         actor: nonEmptyTextSchema.optional(),
       })

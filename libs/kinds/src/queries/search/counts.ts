@@ -7,11 +7,11 @@ import {
   selectionSqlConditions,
   declarationOf,
   listQueryOf,
-  selectionErrors,
-  selectionParams,
+  validateRecordSelection,
+  recordSelectionSchemas,
   type RecordSelection,
 } from './browse.js';
-import { kindParam } from './history-queries.js';
+import { kindParamSchema } from './history-queries.js';
 import { queriesOf } from '../coded-queries.js';
 
 type Kinds = readonly KindDeclaration[];
@@ -25,7 +25,7 @@ export const countByQuery = (kinds: Kinds): QueryDefinition =>
     name: 'CountBy',
     params: z
       .strictObject({
-        kind: kindParam(kinds),
+        kind: kindParamSchema(kinds),
         field: nonEmptyTextSchema.meta({ example: 'namespace' }),
       })
       .superRefine(({ kind, field }, context) => {
@@ -70,8 +70,10 @@ export const facetsQuery = (kinds: Kinds): QueryDefinition =>
   dispatchingQuery<RecordSelection>({
     name: 'Facets',
     params: z
-      .strictObject(selectionParams(kinds))
-      .superRefine((given, context) => addValidationIssues(context, selectionErrors(kinds, given))),
+      .strictObject(recordSelectionSchemas(kinds))
+      .superRefine((given, context) =>
+        addValidationIssues(context, validateRecordSelection(kinds, given)),
+      ),
     choose: ({ kind }, namespace) => facetsOf(declarationOf(kinds, kind), namespace),
   });
 

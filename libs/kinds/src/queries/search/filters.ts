@@ -8,8 +8,11 @@ const isLabel = (wanted: string): boolean =>
   labelsPatchSchema.safeParse(parseLabelFilter(wanted)).success;
 
 /** Schema of a label filter: `"app=web"`, `"app"` for any value, or an object of several labels. */
-export const labelParam = z.union([nonEmptyTextSchema.refine(isLabel, form), labelsSchema], form);
-type LabelParam = z.infer<typeof labelParam>;
+export const labelFilterSchema = z.union(
+  [nonEmptyTextSchema.refine(isLabel, form), labelsSchema],
+  form,
+);
+type LabelParam = z.infer<typeof labelFilterSchema>;
 
 export const equalsFilter =
   (column: string) =>

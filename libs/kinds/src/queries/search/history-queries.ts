@@ -20,7 +20,7 @@ import { partitionKeysOf, requireMatchingKinds } from './record-search.js';
 
 type Kinds = readonly KindDeclaration[];
 
-export const kindParam = (kinds: Kinds) => z.enum(kinds.map(({ kind }) => kind));
+export const kindParamSchema = (kinds: Kinds) => z.enum(kinds.map(({ kind }) => kind));
 
 /** Largest value that can be compared with a PostgreSQL `integer` column. */
 const integerMax = 2 ** 31 - 1;
@@ -145,7 +145,7 @@ interface HistoryParams extends NamedRecord {
 export const historyQuery = (kinds: Kinds): QueryDefinition => {
   const params = z
     .strictObject({
-      kind: kindParam(kinds),
+      kind: kindParamSchema(kinds),
       id: nonEmptyTextSchema,
       from: momentParam.optional(),
       to: momentParam.optional(),
@@ -183,7 +183,11 @@ export const historyQuery = (kinds: Kinds): QueryDefinition => {
 export const asOfQuery = (kinds: Kinds): QueryDefinition =>
   rowQuery({
     name: 'GetAsOf',
-    params: z.strictObject({ kind: kindParam(kinds), id: nonEmptyTextSchema, at: momentParam }),
+    params: z.strictObject({
+      kind: kindParamSchema(kinds),
+      id: nonEmptyTextSchema,
+      at: momentParam,
+    }),
     partitionKey: recordPartitionKey(kinds),
     projection: 'history',
     from: 'history',

@@ -1,4 +1,4 @@
-import { didYouMean, invalidField, type MetadError } from '@metad/contract';
+import { formatNameSuggestion, invalidField, type MetadError } from '@metad/contract';
 import { memoizeByObject, findClosestName } from '@metad/foundation';
 import type { z } from 'zod';
 import {
@@ -96,7 +96,7 @@ function search(
 
 function unknownKind(name: unknown, path: string, kinds: readonly KindDeclaration[]): MetadError {
   const known = kinds.map(({ kind }) => kind);
-  const hint = typeof name === 'string' ? didYouMean(findClosestName(name, known)) : '';
+  const hint = typeof name === 'string' ? formatNameSuggestion(findClosestName(name, known)) : '';
   return invalidField(`${path}.kind`, `must be one of ${known.join(', ')}${hint}`);
 }
 
@@ -135,6 +135,6 @@ function unknownField(
 ): MetadError {
   const known = kinds.flatMap(({ kind }) => [...fieldsOf(kind).keys()]);
   const whose = areAll ? 'any kind' : kinds.map(({ kind }) => kind.kind).join(' or ');
-  const reason = `is not a field of ${whose}${didYouMean(findClosestName(name, known))}`;
+  const reason = `is not a field of ${whose}${formatNameSuggestion(findClosestName(name, known))}`;
   return invalidField(`${path}.${name}`, reason);
 }

@@ -1,10 +1,10 @@
 import { LIMITS } from '@metad/contract';
-import { accept, reject, renew, hasSameContent } from '@metad/eventsourcing';
+import { accept, reject, renew, hasSameJsonContent } from '@metad/eventsourcing';
 import type {
   Decision,
   DomainEvent,
   KindCommand,
-  LeaseTarget,
+  LeaseRenewalTarget,
   RecordState,
   StoredRecord,
   Value,
@@ -30,7 +30,7 @@ type EnumDeclaration = Extract<FieldDeclaration, { type: 'enum' }>;
  * release) and returns their events. A record counts as unowned as soon as its owner's TTL has run
  * out, even before the log entry that records the expiry is applied.
  */
-export class DeclaredDecider {
+export class StandardCommandDecider {
   private readonly eventNames: Partial<Record<EventEffect, string>>;
   private readonly defaults: readonly (readonly [string, object])[];
   private readonly labels: readonly string[];
@@ -89,7 +89,7 @@ export class DeclaredDecider {
     restate?: SetRecordHandler,
   ): Decision {
     const { value } = state;
-    if (record === null ? value === null : hasSameContent(value, record)) return accept();
+    if (record === null ? value === null : hasSameJsonContent(value, record)) return accept();
     const key = keyFieldsOf(this.kind, id) as Value;
     const decision =
       record === null
@@ -99,7 +99,7 @@ export class DeclaredDecider {
   }
 
   /** Returns the event to emit when a record's TTL or its ownership's TTL runs out. */
-  expiryOf(lease: LeaseTarget, { value, ownership }: StoredRecord): DomainEvent {
+  expiryOf(lease: LeaseRenewalTarget, { value, ownership }: StoredRecord): DomainEvent {
     const key = this.keyOf(value);
     if (lease === 'record') return this.event('expire', key);
     return this.event('lapse', { ...key, owner: ownership?.owner });
@@ -161,7 +161,8 @@ export class DeclaredDecider {
       const count = countLabels(record[name]);
       if (count > LIMITS.labelsMax) return tooManyLabels(name, count);
     }
-    if (value === null || !hasSameContent(value, record)) return accept(this.event('put', record));
+    if (value === null || !hasSameJsonContent(value, record))
+      return accept(this.event('put', record));
     return record['ttlMs'] === undefined ? accept() : renew('record');
   }
 

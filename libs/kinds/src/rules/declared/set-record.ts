@@ -9,7 +9,7 @@ import type { CommandDefinition, KindDefinition } from '../kind.js';
  * Name of the command that directly overwrites or removes a record of any kind, ignoring the
  * allowed state transitions. Only administrative operations, such as undo, can issue it.
  */
-export const SET_RECORD = 'SetRecord';
+export const SET_RECORD_COMMAND_NAME = 'SetRecord';
 
 export interface SetRecord extends Value {
   readonly kind: string;
@@ -23,7 +23,7 @@ export const setRecordDefinition = (
   kind: KindDefinition,
   { data: record }: SetRecord,
 ): CommandDefinition<SetRecord> => ({
-  name: SET_RECORD,
+  name: SET_RECORD_COMMAND_NAME,
   kind: kind.kind,
   grows: record !== null,
   get schema() {

@@ -3,7 +3,7 @@ import { buildKindDefinition } from '../define-kind.js';
 import type { KindDefinition } from '../kind.js';
 import { KindRegistry } from '../kind-registry.js';
 import { withRecordValidation } from './record-validation.js';
-import { readKind } from './read-kind.js';
+import { parseKindDeclaration } from './read-kind.js';
 
 /** A dynamic kind's declaration as the application submitted it: plain JSON, already validated. */
 export type RawKindDeclaration = Readonly<Record<string, unknown>>;
@@ -189,6 +189,6 @@ function definitionOf(
 ): KindDefinition {
   const others = before.map(({ declaration }) => declaration);
   const made = (one: RawKindDeclaration): KindDefinition =>
-    buildKindDefinition(readKind(one, others));
+    buildKindDefinition(parseKindDeclaration(one, others));
   return withRecordValidation(made(written), next && made(next));
 }

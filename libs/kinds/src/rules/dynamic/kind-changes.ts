@@ -1,7 +1,7 @@
 import type { FieldError } from '@metad/contract';
-import { hasSameContent } from '@metad/eventsourcing';
+import { hasSameJsonContent } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
-import { isOptional, type FieldDeclaration, type KindDeclaration } from '../../index.js';
+import { isOptionalField, type FieldDeclaration, type KindDeclaration } from '../../index.js';
 
 type Enum = Extract<FieldDeclaration, { type: 'enum' }>;
 
@@ -15,7 +15,7 @@ export function immutablePropertyErrors(
 ): FieldError[] {
   const faults: FieldError[] = [];
   const lasts = (field: string, was: unknown, is: unknown): void => {
-    if (hasSameContent(was ?? null, is ?? null)) return;
+    if (hasSameJsonContent(was ?? null, is ?? null)) return;
     const reason = `cannot be changed from ${JSON.stringify(was ?? null)}; create a kind with another name`;
     faults.push({ field, reason });
   };
@@ -48,12 +48,12 @@ export const isStricterDeclaration = (before: KindDeclaration, after: KindDeclar
   (before.ttl !== after.ttl && after.ttl !== 'optional') ||
   (after.parent?.required === true && before.parent?.required !== true) ||
   (after.unique ?? []).some(
-    (names) => !before.unique?.some((known) => hasSameContent(known, names)),
+    (names) => !before.unique?.some((known) => hasSameJsonContent(known, names)),
   );
 
 /** Returns true if a field's new declaration allows fewer values. Both must have the same type. */
 function narrows(before: FieldDeclaration | undefined, after: FieldDeclaration): boolean {
-  if (!isOptional(after) && (before === undefined || isOptional(before))) return true;
+  if (!isOptionalField(after) && (before === undefined || isOptionalField(before))) return true;
   if (before === undefined) return false;
   switch (after.type) {
     case 'enum':
@@ -79,7 +79,7 @@ interface Difference {
 
 /** Lists the differences between two kind declarations as they were submitted. */
 export function diffDeclarations(before: unknown, after: unknown, path = ''): Difference[] {
-  if (hasSameContent(before ?? null, after ?? null)) return [];
+  if (hasSameJsonContent(before ?? null, after ?? null)) return [];
   if (!isObject(before) || !isObject(after)) {
     return [
       {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
 import { BUILT_IN_DECLARATIONS, keyFieldsOf, queryNames, recordKeyOf } from '../../index.js';
-import { readKind, readNewKind } from './read-kind.js';
+import { parseKindDeclaration, parseNewKindDeclaration } from './read-kind.js';
 
 const pool = {
   kind: 'gpu-pool',
@@ -25,7 +25,7 @@ const pool = {
 
 const faultsOf = (changed: object): string[] => {
   try {
-    readNewKind({ ...pool, ...changed }, BUILT_IN_DECLARATIONS);
+    parseNewKindDeclaration({ ...pool, ...changed }, BUILT_IN_DECLARATIONS);
   } catch (error) {
     const { faults } = (error as MetadError).details as {
       faults: { field: string; reason: string }[];
@@ -37,7 +37,7 @@ const faultsOf = (changed: object): string[] => {
 
 describe('a submitted kind declaration', () => {
   it('gets derived commands, events and a partition key', () => {
-    const read = readKind(pool, BUILT_IN_DECLARATIONS);
+    const read = parseKindDeclaration(pool, BUILT_IN_DECLARATIONS);
     expect(read).toMatchObject({
       partitionKey: 'kinds/gpu-pool/{namespace}/{region}',
       fields: { state: { index: true }, node: { optional: true, index: true } },
@@ -58,7 +58,7 @@ describe('a submitted kind declaration', () => {
   });
 
   it('can have integers in its key', () => {
-    const read = readKind(
+    const read = parseKindDeclaration(
       { ...pool, fields: { pool: { type: 'integer', max: 9 } }, indexes: [], unique: [] },
       [],
     );
@@ -77,7 +77,9 @@ describe('a submitted kind declaration', () => {
 
   it('names its list query after its plural, which must be unique', () => {
     const policy = { ...pool, kind: 'policy', plural: 'policies' };
-    expect(queryNames(readKind(policy, BUILT_IN_DECLARATIONS)).list).toBe('ListPolicies');
+    expect(queryNames(parseKindDeclaration(policy, BUILT_IN_DECLARATIONS)).list).toBe(
+      'ListPolicies',
+    );
     expect(faultsOf({ plural: 'tenants' })).toEqual([
       'kind needs the name ListTenants, which kind tenant already uses',
     ]);
@@ -85,7 +87,7 @@ describe('a submitted kind declaration', () => {
 
   it('shares the partition of its parent', () => {
     const parent = { kind: 'tenant', by: ['region'], required: true };
-    const read = readKind({ ...pool, parent }, BUILT_IN_DECLARATIONS);
+    const read = parseKindDeclaration({ ...pool, parent }, BUILT_IN_DECLARATIONS);
     expect(read.partitionKey).toBe('tenants/{region}/resources');
     expect(read.parent).toEqual(parent);
   });

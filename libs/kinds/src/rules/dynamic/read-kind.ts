@@ -1,4 +1,4 @@
-import { invalidArgument, parseWithSchema, type FieldError } from '@metad/contract';
+import { invalidArgumentError, parseWithSchema, type FieldError } from '@metad/contract';
 import type {
   CommandVerb,
   EventEffect,
@@ -54,7 +54,10 @@ const isReserved = (name: string): boolean => RESERVED.has(name) || name in Obje
  * Validates a submitted kind declaration and derives its commands, events and partition key.
  * `others` are the existing kinds. Throws INVALID_ARGUMENT with every error found.
  */
-export function readKind(written: unknown, others: readonly KindDeclaration[]): KindDeclaration {
+export function parseKindDeclaration(
+  written: unknown,
+  others: readonly KindDeclaration[],
+): KindDeclaration {
   const whole = parseWithSchema(kindDeclarationSchema, written);
   const isOfKey = ([name]: [string, unknown]): boolean => whole.key.includes(name);
   const fields = Object.entries(whole.fields);
@@ -65,7 +68,7 @@ export function readKind(written: unknown, others: readonly KindDeclaration[]): 
   faults.push(...ofKey.flatMap(keyFieldErrors), ...partitioningErrors(form, parent));
   const numbered = Object.fromEntries(ofKey.map(([name, field]) => [name, numberedField(field)]));
   if (parent !== undefined) faults.push(...parentKeyErrors(form, numbered, parent));
-  if (faults.length > 0) throw invalidArgument(faults);
+  if (faults.length > 0) throw invalidArgumentError(faults);
   const complete = completed(form, parent);
   return ofKey.length === 0 ? complete : { ...complete, numbered };
 }
@@ -75,8 +78,11 @@ export function readKind(written: unknown, others: readonly KindDeclaration[]): 
  * checks. Declarations that are already stored skip the additional checks, so that old logs stay
  * readable.
  */
-export function readNewKind(written: unknown, others: readonly KindDeclaration[]): KindDeclaration {
-  const kind = readKind(written, others);
+export function parseNewKindDeclaration(
+  written: unknown,
+  others: readonly KindDeclaration[],
+): KindDeclaration {
+  const kind = parseKindDeclaration(written, others);
   const faults: FieldError[] = [];
   if (hasPostgresPrefix(kind.kind)) {
     faults.push({
@@ -96,7 +102,7 @@ export function readNewKind(written: unknown, others: readonly KindDeclaration[]
       'add a key field that is not listed in "together"';
     faults.push({ field: 'unique', reason });
   }
-  if (faults.length > 0) throw invalidArgument(faults);
+  if (faults.length > 0) throw invalidArgumentError(faults);
   return kind;
 }
 

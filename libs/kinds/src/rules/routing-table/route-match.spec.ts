@@ -1,12 +1,12 @@
 import type { Route, RouteMatch } from '../../index.js';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { normalizeMatch, resolveRoute, totalRouteWeight } from './route-match.js';
+import { normalizeRouteMatch, resolveRoute, totalRouteWeight } from './route-match.js';
 import type { RouteRequest } from './route-match.js';
 
 const route = (routeId: string, match: RouteMatch, priority = 0): Route => ({
   routeId,
-  match: normalizeMatch(match),
+  match: normalizeRouteMatch(match),
   targets: [{ backend: routeId, weight: 1 }],
   priority,
 });

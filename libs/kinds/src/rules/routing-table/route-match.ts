@@ -1,5 +1,5 @@
 import type { Route, RouteMatch } from '../../index.js';
-import { hasSameContent } from '@metad/eventsourcing';
+import { hasSameJsonContent } from '@metad/eventsourcing';
 
 /**
  * Matches requests to routes. Among the routes that match, the most specific one wins:
@@ -20,7 +20,7 @@ export interface RouteRequest {
 }
 
 /** Normalises a route match for storage and comparison: lower-case names, no trailing slash. */
-export function normalizeMatch({ host, pathPrefix, headers }: RouteMatch): RouteMatch {
+export function normalizeRouteMatch({ host, pathPrefix, headers }: RouteMatch): RouteMatch {
   const lowered = headers === undefined ? [] : Object.entries(lowerNames(headers));
   return {
     ...(host === undefined ? {} : { host: host.toLowerCase() }),
@@ -38,7 +38,7 @@ export function findConflictingRoute(routes: readonly Route[], route: Route): Ro
     ({ routeId, priority, match }) =>
       routeId !== route.routeId &&
       priority === route.priority &&
-      hasSameContent(match, route.match),
+      hasSameJsonContent(match, route.match),
   );
   return conflict ?? null;
 }

@@ -1,8 +1,8 @@
 import type { Route, RouteMatch, RoutingTableData, RoutingTableEvents } from '../../index.js';
-import { accept, reject, hasSameContent } from '@metad/eventsourcing';
+import { accept, reject, hasSameJsonContent } from '@metad/eventsourcing';
 import type { Decider, Decision, DomainEventUnion } from '@metad/eventsourcing';
 import type { SetRecordHandler } from '../kind.js';
-import { findConflictingRoute, normalizeMatch, totalRouteWeight } from './route-match.js';
+import { findConflictingRoute, normalizeRouteMatch, totalRouteWeight } from './route-match.js';
 import type { PutRoute, RemoveRoute, RoutingTableCommand } from './routing-table.commands.js';
 
 type RoutingTableEvent = DomainEventUnion<RoutingTableEvents>;
@@ -48,7 +48,7 @@ function put(value: RoutingTableData | null, { table, ...said }: PutRoute): Verd
 
 const routeOf = ({ routeId, match, targets, priority = 0 }: Omit<PutRoute, 'table'>): Route => ({
   routeId,
-  match: normalizeMatch(match as RouteMatch),
+  match: normalizeRouteMatch(match as RouteMatch),
   targets,
   priority,
 });
@@ -68,7 +68,7 @@ function checkRoute(routes: readonly Route[], route: Route): Verdict | null {
 /** Returns the event that puts a route, or no event if the table already has an identical route. */
 function putIn(table: string, routes: readonly Route[], route: Route): RoutingTableEvent[] {
   const present = routes.find(({ routeId }) => routeId === route.routeId);
-  if (present !== undefined && hasSameContent(present, route)) return [];
+  if (present !== undefined && hasSameJsonContent(present, route)) return [];
   return [{ type: 'RoutePut', data: { table, ...route } }];
 }
 

@@ -7,7 +7,7 @@ type KeyspaceName = ShardMapData['keyspace'];
 export type ShardBound = Shard['start'];
 
 /** Returns true if `bound` has the right type and range for the keyspace. */
-export function isValidBound(keyspace: KeyspaceName, bound: ShardBound): boolean {
+export function isValidShardBound(keyspace: KeyspaceName, bound: ShardBound): boolean {
   if (keyspace === 'range') return typeof bound === 'string';
   return (
     typeof bound === 'number' && Number.isInteger(bound) && bound >= 0 && bound <= HASH_KEYSPACE_END
@@ -35,7 +35,7 @@ const lastBound = (keyspace: KeyspaceName): ShardBound =>
 export function findCoverageError(keyspace: KeyspaceName, shards: readonly Shard[]): string | null {
   let expected: ShardBound = firstBound(keyspace);
   for (const [at, { shardId, start, end }] of shards.entries()) {
-    if (!isValidBound(keyspace, start) || !isValidBound(keyspace, end)) {
+    if (!isValidShardBound(keyspace, start) || !isValidShardBound(keyspace, end)) {
       return `the bounds of ${shardId} do not belong to a ${keyspace} keyspace`;
     }
     if (!isEndAfterStart(end, start)) return `${shardId} ends at or before its start`;

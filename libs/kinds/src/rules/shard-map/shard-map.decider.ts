@@ -1,8 +1,13 @@
 import type { Shard, ShardMapData, ShardMapEvents } from '../../index.js';
-import { accept, reject, hasSameContent } from '@metad/eventsourcing';
+import { accept, reject, hasSameJsonContent } from '@metad/eventsourcing';
 import type { Decider, Decision, DomainEventUnion } from '@metad/eventsourcing';
 import type { SetRecordHandler } from '../kind.js';
-import { compareBounds, findCoverageError, isEndAfterStart, isValidBound } from './keyspace.js';
+import {
+  compareBounds,
+  findCoverageError,
+  isEndAfterStart,
+  isValidShardBound,
+} from './keyspace.js';
 import type {
   CreateShardMap,
   MergeShards,
@@ -60,7 +65,7 @@ function create(value: ShardMapData | null, data: CreateShardMap): Verdict {
     .sort((a, b) => compareBounds(a.start, b.start));
   const created = { ...data, shards };
   if (value !== null) {
-    if (hasSameContent(value, created)) return accept();
+    if (hasSameJsonContent(value, created)) return accept();
     const message = `shard map ${data.map} is there already; split, merge and move its shards`;
     return reject('RULE_VIOLATED', 'shard-map-created-once', message);
   }
@@ -77,7 +82,7 @@ function split(value: ShardMapData, data: SplitShard): Verdict {
   if (shard === null) return noShard(shardId);
   if (shardOf(value, newShardId) !== null) return idTaken(newShardId);
   const isInside =
-    isValidBound(value.keyspace, at) &&
+    isValidShardBound(value.keyspace, at) &&
     compareBounds(shard.start, at) < 0 &&
     at !== '' &&
     isEndAfterStart(shard.end, at);
@@ -105,7 +110,7 @@ function merge(value: ShardMapData, { map, into, from }: MergeShards): Verdict {
 function move(value: ShardMapData, { map, shardId, node, replicas = [] }: MoveShard): Verdict {
   const shard = shardOf(value, shardId);
   if (shard === null) return noShard(shardId);
-  if (shard.node === node && hasSameContent(shard.replicas, replicas)) return accept();
+  if (shard.node === node && hasSameJsonContent(shard.replicas, replicas)) return accept();
   return accept({ type: 'ShardMoved', data: { map, shardId, node, replicas } });
 }
 

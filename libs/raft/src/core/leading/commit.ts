@@ -1,5 +1,5 @@
 import { invariant, logIndex } from '@metad/foundation';
-import { highestQuorumValue } from '../membership/quorum.js';
+import { highestValueReachedByQuorum } from '../membership/quorum.js';
 import type { PeerProgress } from './peer-progress.js';
 import type { RaftState } from '../state/raft-state.js';
 import { becomeFollower } from '../roles/transitions.js';
@@ -15,7 +15,7 @@ const matchOf = (peer: PeerProgress): number => peer.match;
  * is committed only together with a later entry from the current term.
  */
 export function maybeCommit(raft: RaftState, leadership: LeaderState): void {
-  const reached = highestQuorumValue(leadership.electorate, matchOf);
+  const reached = highestValueReachedByQuorum(leadership.electorate, matchOf);
   if (reached <= raft.log.commitIndex) return;
   const index = logIndex(reached);
   if (!raft.log.matches(index, raft.term)) return;

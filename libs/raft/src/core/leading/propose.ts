@@ -1,7 +1,7 @@
 import { logIndex, EMPTY_LIST, appendItem } from '@metad/foundation';
 import { totalEntryBytes } from '../entry.js';
 import type { ConfChange, Entry } from '../entry.js';
-import { applyConfChange, isJoint } from '../membership/configuration.js';
+import { applyConfChange, isJointConfiguration } from '../membership/configuration.js';
 import type { RaftState } from '../state/raft-state.js';
 import type { ProposeResult } from '../replica.js';
 import { appendAsLeader, newEntry } from '../roles/transitions.js';
@@ -65,7 +65,7 @@ export function proposeConf(
     return refused('confInFlight');
   }
   const conf = raft.confs.latest;
-  if (isJoint(conf) && change.steps.length > 0) return refused('confInFlight');
+  if (isJointConfiguration(conf) && change.steps.length > 0) return refused('confInFlight');
   if (applyConfChange(conf, change) === null) return refused('invalidConf');
   return accept(raft, [newEntry(raft, 'conf', EMPTY, change)]);
 }

@@ -1,8 +1,12 @@
 import { logIndex } from '@metad/foundation';
 import type { LogIndex, NodeName } from '@metad/foundation';
 import type { PeerProgress } from './peer-progress.js';
-import { highestQuorumValue } from '../membership/quorum.js';
-import { answerRead, requireLeaderState, sendAfterTermPersisted } from '../state/raft-state.js';
+import { highestValueReachedByQuorum } from '../membership/quorum.js';
+import {
+  queueReadIndexResult,
+  requireLeaderState,
+  sendAfterTermPersisted,
+} from '../state/raft-state.js';
 import type { RaftState } from '../state/raft-state.js';
 import { broadcastHeartbeat } from './replicate.js';
 import type { LeaderState } from './leadership.js';
@@ -61,7 +65,7 @@ const readRoundOf = (peer: PeerProgress): number => peer.readRound;
 
 /** Answers the reads of every round that a quorum has confirmed. */
 export function confirmReads(raft: RaftState, leadership: LeaderState): void {
-  const confirmed = highestQuorumValue(leadership.electorate, readRoundOf);
+  const confirmed = highestValueReachedByQuorum(leadership.electorate, readRoundOf);
   let done = 0;
   for (const round of leadership.readRounds) {
     if (round.round > confirmed) break;
@@ -87,7 +91,7 @@ function heldReads(leadership: LeaderState): number {
 
 function answer(raft: RaftState, read: WaitingRead, index: LogIndex): void {
   if (read.from === null) {
-    answerRead(raft, read.context, index);
+    queueReadIndexResult(raft, read.context, index);
     return;
   }
   const { self: from, term } = raft;

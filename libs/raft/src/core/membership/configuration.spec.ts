@@ -3,7 +3,13 @@ import fc from 'fast-check';
 import { nodeName } from '@metad/foundation';
 import type { NodeName } from '@metad/foundation';
 import type { ConfChange, ConfState } from '../entry.js';
-import { applyConfChange, isJoint, isVoter, membersOf, votersOf } from './configuration.js';
+import {
+  applyConfChange,
+  isJointConfiguration,
+  isVoter,
+  membersOf,
+  votersOf,
+} from './configuration.js';
 
 const names = ['a', 'b', 'c', 'd', 'e'].map(nodeName);
 const action = fc.constantFrom('addVoter' as const, 'addLearner' as const, 'remove' as const);
@@ -82,7 +88,7 @@ describe('membership changes', () => {
     fc.assert(
       fc.property(change, (next) => {
         const conf = applyConfChange(first, next);
-        if (conf !== null) expect(isJoint(conf)).toBe(next.steps.length > 1);
+        if (conf !== null) expect(isJointConfiguration(conf)).toBe(next.steps.length > 1);
       }),
     );
   });
@@ -99,7 +105,7 @@ describe('membership changes', () => {
           names.filter((name) => wanted.get(name) === what);
         expect(final?.voters).toEqual(named('addVoter'));
         expect(final?.learners).toEqual(named('addLearner'));
-        expect(final && isJoint(final)).toBe(false);
+        expect(final && isJointConfiguration(final)).toBe(false);
       }),
     );
   });

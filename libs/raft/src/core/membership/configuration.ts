@@ -6,7 +6,7 @@ import type { ConfChange, ConfState, ConfStep } from '../entry.js';
 // knowing the commit index, and the quorums of two configurations in use at the same time always
 // overlap.
 
-export const isJoint = (conf: ConfState): boolean => conf.votersOutgoing.length > 0;
+export const isJointConfiguration = (conf: ConfState): boolean => conf.votersOutgoing.length > 0;
 
 export const isVoter = (conf: ConfState, node: NodeName): boolean =>
   conf.voters.includes(node) || conf.votersOutgoing.includes(node);
@@ -19,7 +19,7 @@ export const membersOf = (conf: ConfState): readonly NodeName[] =>
 
 /** Returns all voters, sorted, including the outgoing voters of a joint configuration. */
 export const votersOf = (conf: ConfState): readonly NodeName[] =>
-  isJoint(conf) ? sorted([...conf.voters, ...conf.votersOutgoing]) : conf.voters;
+  isJointConfiguration(conf) ? sorted([...conf.voters, ...conf.votersOutgoing]) : conf.voters;
 
 const without = (nodes: readonly NodeName[], node: NodeName): readonly NodeName[] =>
   nodes.filter((other) => other !== node);
@@ -49,8 +49,8 @@ const leaveJoint = (conf: ConfState): ConfState => ({
 
 /** Returns the configuration after a membership change, or null if the change is invalid. */
 export function applyConfChange(conf: ConfState, change: ConfChange): ConfState | null {
-  if (change.steps.length === 0) return isJoint(conf) ? leaveJoint(conf) : null;
-  if (isJoint(conf)) return null;
+  if (change.steps.length === 0) return isJointConfiguration(conf) ? leaveJoint(conf) : null;
+  if (isJointConfiguration(conf)) return null;
   const joint = change.steps.length > 1;
   const start = joint
     ? { ...conf, votersOutgoing: conf.voters, autoLeave: change.autoLeave }

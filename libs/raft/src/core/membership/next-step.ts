@@ -1,6 +1,6 @@
 import type { NodeName } from '@metad/foundation';
 import type { ConfChange, ConfState, ConfStep } from '../entry.js';
-import { isJoint, membersOf } from './configuration.js';
+import { isJointConfiguration, membersOf } from './configuration.js';
 
 /** The leader's knowledge of the health of a partition's other members. */
 interface MemberHealth {
@@ -40,7 +40,7 @@ export function nextMembershipStep(
   wanted: WantedReplicas,
   facts: MemberHealth,
 ): MembershipStep {
-  if (isJoint(conf)) return { kind: 'wait', for: [] };
+  if (isJointConfiguration(conf)) return { kind: 'wait', for: [] };
   const present = membersOf(conf);
   const all = [...wanted.voters, ...wanted.learners];
   const missing = all.filter((node) => !present.includes(node));

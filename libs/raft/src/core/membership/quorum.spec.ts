@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { nodeName } from '@metad/foundation';
 import type { NodeName } from '@metad/foundation';
 import type { ConfState } from '../entry.js';
-import { highestQuorumValue, voteResult } from './quorum.js';
+import { highestValueReachedByQuorum, tallyVotes } from './quorum.js';
 
 const names = ['a', 'b', 'c', 'd', 'e', 'f', 'g'].map(nodeName);
 const someNames = fc.subarray(names, { minLength: 1 });
@@ -32,7 +32,7 @@ describe('quorums', () => {
     fc.assert(
       fc.property(conf, values, (state, list) => {
         const peers = asMap(list);
-        const reached = highestQuorumValue(state, (voter) => peers.get(voter) ?? 0);
+        const reached = highestValueReachedByQuorum(state, (voter) => peers.get(voter) ?? 0);
         expect(isQuorum(state, (voter) => (peers.get(voter) ?? 0) >= reached)).toBe(true);
         expect(isQuorum(state, (voter) => (peers.get(voter) ?? 0) >= reached + 1)).toBe(false);
       }),
@@ -53,7 +53,7 @@ describe('quorums', () => {
         const won = isQuorum(state, (voter) => cast.get(voter) === true);
         const possible = isQuorum(state, (voter) => cast.get(voter) !== false);
         const expected = won ? 'won' : possible ? 'pending' : 'lost';
-        expect(voteResult(state, cast)).toBe(expected);
+        expect(tallyVotes(state, cast)).toBe(expected);
       }),
     );
   });

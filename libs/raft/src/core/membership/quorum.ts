@@ -29,7 +29,7 @@ function highestMajorityValue<P>(voters: readonly P[], valueOf: (voter: P) => nu
 }
 
 /** Returns the largest value that a quorum has reached. A joint quorum needs both majorities. */
-export function highestQuorumValue<P>(
+export function highestValueReachedByQuorum<P>(
   { voters, votersOutgoing }: VoterSets<P>,
   valueOf: (voter: P) => number,
 ): number {
@@ -55,7 +55,7 @@ function majorityVote(
 }
 
 /** Tallies an election. In a joint configuration, a candidate must win both sets of voters. */
-export function voteResult(conf: ConfState, votes: ReadonlyMap<NodeName, boolean>): VoteResult {
+export function tallyVotes(conf: ConfState, votes: ReadonlyMap<NodeName, boolean>): VoteResult {
   const incoming = majorityVote(conf.voters, votes);
   if (conf.votersOutgoing.length === 0) return incoming;
   const outgoing = majorityVote(conf.votersOutgoing, votes);

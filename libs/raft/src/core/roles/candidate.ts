@@ -9,7 +9,7 @@ import {
   onInstallSnapshot,
   onReadIndexResponse,
   rejectReadRequest,
-  becomeFollowerThen,
+  withStepDownToFollower,
 } from './follower.js';
 import { ignoreMessage, type RoleHandlers } from './role-handlers.js';
 
@@ -28,12 +28,12 @@ export const candidateHandlers: RoleHandlers = {
   preVote: onPreVote,
   voteResponse: onVoteResponse,
   preVoteResponse: ignoreMessage,
-  append: becomeFollowerThen(onAppend),
+  append: withStepDownToFollower(onAppend),
   appendResponse: ignoreMessage,
-  commit: becomeFollowerThen(onCommit),
-  heartbeat: becomeFollowerThen(onHeartbeat),
+  commit: withStepDownToFollower(onCommit),
+  heartbeat: withStepDownToFollower(onHeartbeat),
   heartbeatResponse: ignoreMessage,
-  installSnapshot: becomeFollowerThen(onInstallSnapshot),
+  installSnapshot: withStepDownToFollower(onInstallSnapshot),
   readIndex: rejectReadRequest,
   readIndexResponse: onReadIndexResponse,
   timeoutNow: ignoreMessage,

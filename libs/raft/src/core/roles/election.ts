@@ -1,7 +1,7 @@
 import { invariant, term as asTerm } from '@metad/foundation';
 import type { NodeName } from '@metad/foundation';
 import { votersOf } from '../membership/configuration.js';
-import { voteResult } from '../membership/quorum.js';
+import { tallyVotes } from '../membership/quorum.js';
 import { isPromotable, send } from '../state/raft-state.js';
 import type { RaftState } from '../state/raft-state.js';
 import {
@@ -51,7 +51,7 @@ export function recordVote(raft: RaftState, from: NodeName, granted: boolean): v
  * become leader before that. Otherwise it could crash, forget the term, and be elected a second
  * time in the same term.
  */
-export function onDurableVote(raft: RaftState): void {
+export function countOwnVoteIfDurable(raft: RaftState): void {
   if (raft.role === 'candidate' && raft.log.durableTerm === raft.term) {
     recordVote(raft, raft.self, true);
   }
@@ -64,7 +64,7 @@ function votesOf(raft: RaftState): Map<NodeName, boolean> {
 
 function maybeWin(raft: RaftState): void {
   const votes = votesOf(raft);
-  const result = voteResult(raft.confs.latest, votes);
+  const result = tallyVotes(raft.confs.latest, votes);
   if (result === 'lost') becomeFollower(raft, raft.term, null);
   if (result !== 'won' || !votes.has(raft.self)) return;
   if (raft.role === 'preCandidate') startElection(raft, false);

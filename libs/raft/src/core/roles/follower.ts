@@ -8,7 +8,7 @@ import type {
   MessageOf,
 } from '../message.js';
 import {
-  answerRead,
+  queueReadIndexResult,
   isPromotable,
   send,
   sendAfterPersist,
@@ -142,7 +142,7 @@ export function onReadIndexResponse(
   raft: RaftState,
   response: MessageOf<'readIndexResponse'>,
 ): void {
-  answerRead(raft, response.context, response.index);
+  queueReadIndexResult(raft, response.context, response.index);
 }
 
 function onTimeoutNow(raft: RaftState): void {
@@ -168,14 +168,14 @@ export const followerHandlers: RoleHandlers = {
 /** Forwards a follower's read request to the leader, or rejects it if no leader is known. */
 export function forwardRead(raft: RaftState, context: number): void {
   const { self: from, term, leader: to } = raft;
-  if (to === null) answerRead(raft, context, logIndex(0));
+  if (to === null) queueReadIndexResult(raft, context, logIndex(0));
   else send(raft, { kind: 'readIndex', from, to, term, context });
 }
 
 /**
  * Wraps a handler so that a candidate first becomes a follower of the leader that sent the message.
  */
-export function becomeFollowerThen<
+export function withStepDownToFollower<
   M extends AppendRequest | CommitNotice | Heartbeat | InstallSnapshot,
 >(handle: (raft: RaftState, message: M) => void): (raft: RaftState, message: M) => void {
   return (raft, message) => {

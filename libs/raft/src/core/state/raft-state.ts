@@ -111,6 +111,6 @@ export function requireLeaderState(raft: RaftState): LeaderState {
   return raft.leadership;
 }
 
-export function answerRead(raft: RaftState, context: number, index: LogIndex): void {
+export function queueReadIndexResult(raft: RaftState, context: number, index: LogIndex): void {
   raft.readStates = appendItem(raft.readStates, { context, index });
 }

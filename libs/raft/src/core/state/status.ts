@@ -1,5 +1,5 @@
 import type { NodeName } from '@metad/foundation';
-import { isJoint } from '../membership/configuration.js';
+import { isJointConfiguration } from '../membership/configuration.js';
 import type { RaftState } from './raft-state.js';
 import type { Progress, ReplicaStatus } from '../replica.js';
 import type { LeaderState } from '../leading/leadership.js';
@@ -37,7 +37,7 @@ export const getReplicaStatus = (raft: RaftState): ReplicaStatus => ({
 export function canQuiesce(raft: RaftState): boolean {
   const { log, leadership } = raft;
   const done = log.appliedIndex === log.lastIndex && log.stableIndex === log.lastIndex;
-  if (!done || raft.leader === null || isJoint(raft.confs.latest)) return false;
+  if (!done || raft.leader === null || isJointConfiguration(raft.confs.latest)) return false;
   if (log.hasWritesUnderWay() || leadership === null) return leadership === null;
   const idle = leadership.transferTarget === null && leadership.waitingReads.length === 0;
   if (!idle || leadership.readRounds.length > 0) return false;

@@ -6,9 +6,9 @@ import type { Message } from '../../core/index.js';
 import {
   readFrameHeader,
   readFrameItems,
-  writeWakeNotice,
+  writeWakePartitionNotice,
   writeFrameHeader,
-  writeMessageItem,
+  writeRaftMessageToFrame,
   writeQuiesceNotice,
   writeReplicaStoppedNotice,
 } from './round-frame.js';
@@ -119,9 +119,9 @@ function write(items: readonly Item[]): Uint8Array {
   writeFrameHeader(writer, beat, witness);
   for (const one of items) {
     const partition = partitionId(one.partition);
-    if (one.tag === 'message') writeMessageItem(writer, partition, one.message);
+    if (one.tag === 'message') writeRaftMessageToFrame(writer, partition, one.message);
     else if (one.tag === 'quiet') writeQuiesceNotice(writer, { ...one, partition });
-    else if (one.tag === 'awake') writeWakeNotice(writer, partition);
+    else if (one.tag === 'awake') writeWakePartitionNotice(writer, partition);
     else writeReplicaStoppedNotice(writer, partition);
   }
   return writer.copy();

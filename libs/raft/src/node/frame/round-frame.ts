@@ -47,7 +47,7 @@ export interface NodeHeartbeat {
  * back the last log mark (a token that identifies a write to the write-ahead log) that it received
  * from the other node.
  */
-export interface LogMarkEcho {
+export interface DiskRollbackCheck {
   /**
    * The token for the latest write to the receiver's log that the sender knows of, or null if it
    * knows of none. The receiver checks that its log still contains that write.
@@ -77,7 +77,7 @@ const FLAG = { draining: 1, marked: 2, gathers: 4 } as const;
 export function writeFrameHeader(
   writer: ByteWriter,
   beat: NodeHeartbeat,
-  { kept, checked }: LogMarkEcho,
+  { kept, checked }: DiskRollbackCheck,
 ): void {
   writer.u8(FRAME_KIND.round);
   writer.u8(FRAME_VERSION);
@@ -94,7 +94,7 @@ export function writeFrameHeader(
   if (kept !== null) writer.raw(kept);
 }
 
-export function writeMessageItem(
+export function writeRaftMessageToFrame(
   writer: ByteWriter,
   partition: PartitionId,
   message: Message,
@@ -115,7 +115,7 @@ export function writeQuiesceNotice(writer: ByteWriter, notice: QuiesceNotice): v
  * Encodes a follower's request that the leader of an idle partition resume heartbeats and
  * replication, because the follower is not up to date.
  */
-export function writeWakeNotice(writer: ByteWriter, partition: PartitionId): void {
+export function writeWakePartitionNotice(writer: ByteWriter, partition: PartitionId): void {
   writer.u8(TAG.awake);
   writer.varint(partition);
 }
@@ -138,7 +138,10 @@ interface RoundFrameVisitor {
 }
 
 /** Reads a frame's header and leaves the reader at the first item. Throws `DecodeError`. */
-export function readFrameHeader(reader: ByteReader): { beat: NodeHeartbeat; witness: LogMarkEcho } {
+export function readFrameHeader(reader: ByteReader): {
+  beat: NodeHeartbeat;
+  witness: DiskRollbackCheck;
+} {
   if (reader.u8() !== FRAME_KIND.round) reader.fail('not a round frame');
   if (reader.u8() !== FRAME_VERSION) reader.fail('unsupported frame version');
   const flags = reader.u8();

@@ -147,7 +147,7 @@ export function decideAdmission(
   remembered: DiskIdsByNode | null = null,
 ): Joined | null {
   const hasPart = self.hasLog || remembered !== null;
-  const known = newestMembership(heard.filter((peer) => !supersedes(self, peer)));
+  const known = selectNewestMemberList(heard.filter((peer) => !supersedes(self, peer)));
   if (known !== null && supersedes(known, self))
     throw new NotAdmitted(supersededDiskMessage(self, known));
   if (!hasPart) for (const peer of heard) checkSameCluster(self, peer, known !== null);
@@ -196,7 +196,7 @@ const supersedes = ({ former = [] }: History, { incarnation }: History): boolean
  * Returns the most recent of the reported member lists. A list from after a cluster restore or
  * recovery is newer than any list from before it. Otherwise the higher log index wins.
  */
-export function newestMembership<Told extends ReportedMembership>(
+export function selectNewestMemberList<Told extends ReportedMembership>(
   told: readonly Told[],
 ): Told | null {
   const known = told.filter(({ disks }) => disks !== null);
@@ -238,7 +238,7 @@ function waitingReason(
   heard: readonly JoinHandshake[],
   silent: readonly NodeName[],
 ): string {
-  const disks = newestMembership(heard)?.disks;
+  const disks = selectNewestMemberList(heard)?.disks;
   if (!disks)
     return `all initial members must be running to create the cluster; not responding: ${silent.join(', ') || 'none'}`;
   return Object.hasOwn(disks, self.node)

@@ -6,7 +6,7 @@ import {
   planLoadBalancingTransfer,
   type NodeLeaderLoad,
   type LeadershipTransfer,
-  type LedPartition,
+  type LocallyLedPartition,
 } from './leadership-plan.js';
 import type { Partition } from '../partition/partition.js';
 import type { Peers } from '../peer/peers.js';
@@ -119,7 +119,7 @@ export class LeaderBalancer {
     return shares;
   }
 
-  private asLed(partition: Partition): LedPartition {
+  private asLed(partition: Partition): LocallyLedPartition {
     const { confInForce, progress, lastIndex, transferTarget } = partition.replica.status();
     const candidates = confInForce.voters.filter((voter) => {
       const match = progress.get(voter)?.match ?? 0;

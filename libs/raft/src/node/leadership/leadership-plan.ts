@@ -11,7 +11,7 @@ export interface NodeLeaderLoad {
 }
 
 /** A partition that this node leads, as input for planning leadership transfers. */
-export interface LedPartition {
+export interface LocallyLedPartition {
   readonly partition: PartitionId;
   readonly load: number;
   /** Voters that are caught up and could take over at once. */
@@ -46,7 +46,7 @@ const loadHysteresis = 0.5;
 export function planLeaderCountTransfer(
   self: NodeName,
   shares: readonly NodeLeaderLoad[],
-  led: readonly LedPartition[],
+  led: readonly LocallyLedPartition[],
 ): LeadershipTransfer | null {
   const own = shares.find((share) => share.node === self);
   if (own === undefined) return null;
@@ -72,7 +72,7 @@ export function planLeaderCountTransfer(
 export function planLeaderConsolidation(
   self: NodeName,
   shares: readonly NodeLeaderLoad[],
-  led: readonly LedPartition[],
+  led: readonly LocallyLedPartition[],
 ): LeadershipTransfer | null {
   for (const { node } of nodesWithMoreLeaders(self, shares)) {
     const movable = led.find((entry) => entry.candidates.includes(node));
@@ -103,7 +103,7 @@ export function nodesWithMoreLeaders(
 export function planLoadBalancingTransfer(
   self: NodeName,
   shares: readonly NodeLeaderLoad[],
-  led: readonly LedPartition[],
+  led: readonly LocallyLedPartition[],
 ): LeadershipTransfer | null {
   const own = shares.find((share) => share.node === self);
   if (own === undefined) return null;
@@ -126,8 +126,8 @@ export function planLoadBalancingTransfer(
 }
 
 /** Returns the partition whose load is closest to `wanted`. Ties go to the lowest id. */
-function closest(led: readonly LedPartition[], wanted: number): LedPartition | null {
-  let best: LedPartition | null = null;
+function closest(led: readonly LocallyLedPartition[], wanted: number): LocallyLedPartition | null {
+  let best: LocallyLedPartition | null = null;
   for (const entry of led) {
     const distance = Math.abs(entry.load - wanted);
     const bestDistance = best === null ? Infinity : Math.abs(best.load - wanted);

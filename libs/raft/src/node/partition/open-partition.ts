@@ -5,12 +5,12 @@ import type { HardState, Replica, SnapshotMeta, StoredLog } from '../../core/ind
 import type { RecoveredPartition } from '../../storage/log-port.js';
 import { SnapshotCorruption } from '../../storage/snapshot-port.js';
 import type { SnapshotStore, StoredSnapshot } from '../../storage/snapshot-port.js';
-import { tickTimes, HEARTBEAT_TICKS } from '../node-options.js';
+import { computeTickTiming, HEARTBEAT_TICKS } from '../node-options.js';
 import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
 import { ApplyWaiters } from './apply-waiters.js';
 import { Partition } from './partition.js';
 import { ProposalTracker } from './proposals.js';
-import type { ProposalBudget } from './proposals.js';
+import type { InFlightProposalBudget } from './proposals.js';
 import { ReadIndexBatcher } from './reads.js';
 
 const FRESH: HardState = { term: term(0), vote: null, commit: logIndex(0) };
@@ -25,7 +25,7 @@ export async function openPartition(
   recovered: RecoveredPartition | null,
   options: RaftNodeOptions,
   limits: NodeLimits,
-  admission: ProposalBudget,
+  admission: InFlightProposalBudget,
   sharedTo: LogIndex | null = null,
 ): Promise<Partition> {
   const { log } = options;
@@ -71,7 +71,7 @@ export function startReplica(
     hardState,
     conf: log.snapshot().conf,
     applied,
-    electionTimeoutTicks: tickTimes(limits).electionTicks,
+    electionTimeoutTicks: computeTickTiming(limits).electionTicks,
     heartbeatTicks: HEARTBEAT_TICKS,
     seed: options.random.below(0x1_0000_0000),
     appendBytesMax: Math.min(limits.appendBytesMax, options.transport.frameBytesMax >> 1),

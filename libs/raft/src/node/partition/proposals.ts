@@ -14,7 +14,7 @@ import { ProposalList, type Proposal } from './proposal-list.js';
  * The number of proposals on this node, across all partitions, that still await a result, and the
  * limit on that number.
  */
-export interface ProposalBudget {
+export interface InFlightProposalBudget {
   inFlight: number;
   readonly inFlightMax: number;
 }
@@ -34,7 +34,7 @@ export class ProposalTracker {
   private shadowedCount = 0;
 
   constructor(
-    private readonly admission: ProposalBudget,
+    private readonly admission: InFlightProposalBudget,
     private readonly inFlightMax: number,
   ) {}
 

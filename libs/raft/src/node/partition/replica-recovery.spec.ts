@@ -8,7 +8,7 @@ import {
   type NodeName,
 } from '@metad/foundation';
 import type { ConfState, Entry, HardState, LogPosition } from '../../core/index.js';
-import { LogFailure, JOINING_REPLICA_REASON } from '../../storage/log-port.js';
+import { LogFailure, JOINING_REPLICA_NO_VOTE_REASON } from '../../storage/log-port.js';
 import { MemoryLogContent, MemoryNodeLog } from '../../testing/memory/memory-node-log.js';
 import { encodeRecoveryAnswer } from '../frame/inquiry-frame.js';
 import { FRAME_KIND } from '../frame/round-frame.js';
@@ -155,7 +155,7 @@ describe('replica recovery', () => {
     // First a new replica, then one that crashed and may have lost a vote in the latest term.
     for (const own of [0, 3, 4]) {
       setTerm(own);
-      refill = refillOf({ ...partition, reason: JOINING_REPLICA_REASON } as Partition);
+      refill = refillOf({ ...partition, reason: JOINING_REPLICA_NO_VOTE_REASON } as Partition);
       await step();
       terms.push(restarts.at(-1)?.term ?? 0);
     }

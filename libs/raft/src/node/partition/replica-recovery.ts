@@ -2,7 +2,7 @@ import { logIndex, term } from '@metad/foundation';
 import type { LogIndex, NodeName, Term } from '@metad/foundation';
 import { isAtLeastAsUpToDate } from '../../core/index.js';
 import type { ConfState, Entry, HardState, LogPosition } from '../../core/index.js';
-import { LogFailure, JOINING_REPLICA_REASON } from '../../storage/log-port.js';
+import { LogFailure, JOINING_REPLICA_NO_VOTE_REASON } from '../../storage/log-port.js';
 import type { RecoveryInquiryAnswer } from '../frame/inquiry-frame.js';
 import type { RaftNodeOptions } from '../node-options.js';
 import { queryReplicaStatus } from './inquire.js';
@@ -93,7 +93,7 @@ export class ReplicaRecovery {
     private readonly options: RaftNodeOptions,
     private readonly host: ReplicaRecoveryHost,
   ) {
-    this.isNewcomer = partition.reason === JOINING_REPLICA_REASON;
+    this.isNewcomer = partition.reason === JOINING_REPLICA_NO_VOTE_REASON;
   }
 
   /** True if the Raft core has restarted and is receiving the missing entries. */

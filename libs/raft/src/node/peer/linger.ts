@@ -18,7 +18,7 @@ const suspendedPeriods = 10;
  * Under load, one frame is sent every `lingerMs`. After an idle period, the first two frames are
  * not delayed, so that the append and the commit notice of a single command arrive promptly.
  */
-export class LingerTimer {
+export class MessageBatchingTimer {
   /** True if the outbox contains a message that may be delayed. */
   private isPending = false;
   private isTimerSet = false;

@@ -3,7 +3,7 @@ import { logIndex, nodeName, partitionId, term } from '@metad/foundation';
 import { ByteReader, ByteWriter } from '../../codec/index.js';
 import type { Message } from '../../core/index.js';
 import { readFrameItems } from '../frame/round-frame.js';
-import { FrameContents, Outbox } from './outbox.js';
+import { SentFramePartitions, Outbox } from './outbox.js';
 
 const ends = { from: nodeName('n1'), to: nodeName('n2') };
 const p1 = partitionId(1);
@@ -33,7 +33,7 @@ function outbox(bytesMax = 10_000) {
   const box = new Outbox(ends.to, bytesMax, (partition) => dropped.push(partition));
   const fill = (target = 1_000, max = 100_000) => {
     const writer = new ByteWriter();
-    const contents = new FrameContents();
+    const contents = new SentFramePartitions();
     box.fill(writer, target, max, contents);
     const messages: Message[] = [];
     readFrameItems(new ByteReader(writer.copy()), ends, {

@@ -2,10 +2,10 @@ import type { NodeName, PartitionId } from '@metad/foundation';
 import type { ByteWriter } from '../../codec/index.js';
 import { entryBytes, type Message } from '../../core/index.js';
 import {
-  writeMessageItem,
+  writeRaftMessageToFrame,
   writeQuiesceNotice,
   writeReplicaStoppedNotice,
-  writeWakeNotice,
+  writeWakePartitionNotice,
   type QuiesceNotice,
 } from '../frame/round-frame.js';
 import { HeartbeatSuppressor } from './heartbeat-suppressor.js';
@@ -105,7 +105,7 @@ export class Outbox {
    * core's batch size limit normally prevents that. `sent` records the partitions whose appends and
    * notices were written, so that they can be sent again if the frame is lost.
    */
-  fill(writer: ByteWriter, target: number, max: number, sent: FrameContents): void {
+  fill(writer: ByteWriter, target: number, max: number, sent: SentFramePartitions): void {
     const start = writer.length;
     this.fillVector(this.heartbeats, writer, target);
     this.fillVector(this.heartbeatResponses, writer, target);
@@ -114,7 +114,7 @@ export class Outbox {
       const before = writer.length;
       const partition = this.partitions[this.head] as PartitionId;
       const message = this.messages[this.head] as Message;
-      writeMessageItem(writer, partition, message);
+      writeRaftMessageToFrame(writer, partition, message);
       const tooLarge = writer.length > max;
       if (tooLarge) writer.length = before;
       if (tooLarge && before > start) break; // The message may fit in a frame of its own.
@@ -169,12 +169,12 @@ export class Outbox {
   private fillVector(vector: Map<PartitionId, Message>, writer: ByteWriter, target: number): void {
     for (const [partition, message] of vector) {
       if (writer.length >= target) return;
-      writeMessageItem(writer, partition, message);
+      writeRaftMessageToFrame(writer, partition, message);
       vector.delete(partition);
     }
   }
 
-  private fillNotices(writer: ByteWriter, target: number, sent: FrameContents): void {
+  private fillNotices(writer: ByteWriter, target: number, sent: SentFramePartitions): void {
     for (const [partition, notice] of this.quiets) {
       if (writer.length >= target) return;
       writeQuiesceNotice(writer, notice);
@@ -183,7 +183,7 @@ export class Outbox {
     }
     for (const partition of this.awakes) {
       if (writer.length >= target) return;
-      writeWakeNotice(writer, partition);
+      writeWakePartitionNotice(writer, partition);
       this.awakes.delete(partition);
     }
     for (const partition of this.stopped) {
@@ -199,7 +199,7 @@ export class Outbox {
  * Lists the partitions that had appends or notices in one request frame. If the frame is lost,
  * these partitions send them again.
  */
-export class FrameContents {
+export class SentFramePartitions {
   readonly appends: PartitionId[] = [];
   readonly quieted: PartitionId[] = [];
   readonly stopped: PartitionId[] = [];

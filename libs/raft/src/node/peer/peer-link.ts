@@ -1,14 +1,14 @@
 import type { Clock, NodeName, PartitionId } from '@metad/foundation';
-import { ByteWriter, isOlderMark, markId } from '../../codec/index.js';
+import { ByteWriter, isOlderLogMark, getLogMarkId } from '../../codec/index.js';
 import type { Message } from '../../core/index.js';
 import type { SendFailure, Transport } from '../../transport/transport-port.js';
 import { writeFrameHeader } from '../frame/round-frame.js';
 import type { NodeHeartbeat } from '../frame/round-frame.js';
 import type { FrameEndpoints } from '../frame/message-codec.js';
 import type { AppendBatch } from '../round/append-batch.js';
-import { LingerTimer } from './linger.js';
+import { MessageBatchingTimer } from './linger.js';
 import { PeerLiveness } from './liveness.js';
-import { FrameContents, Outbox } from './outbox.js';
+import { SentFramePartitions, Outbox } from './outbox.js';
 
 /** The settings and callbacks that a peer link needs from its node. */
 export interface PeerLinkHost {
@@ -26,7 +26,7 @@ export interface PeerLinkHost {
   /** Called when delayed messages are due to be sent. */
   onDue(): void;
   onReply(link: PeerLink, frame: Uint8Array): void;
-  onLost(link: PeerLink, failure: SendFailure, contents: FrameContents): void;
+  onLost(link: PeerLink, failure: SendFailure, contents: SentFramePartitions): void;
   onAppendDropped(partition: PartitionId, peer: NodeName): void;
 }
 
@@ -67,10 +67,10 @@ export class PeerLink {
    */
   private readonly witness: { kept: Uint8Array | null; checked: number };
   private readonly outbox: Outbox;
-  private readonly linger: LingerTimer;
+  private readonly linger: MessageBatchingTimer;
   private readonly held: HeldRequest[] = [];
   /** The contents of the request frames that have not been answered yet. */
-  private readonly outstanding = new Set<FrameContents>();
+  private readonly outstanding = new Set<SentFramePartitions>();
   /** True if a liveness probe has been sent since the last tick. */
   private probed = false;
   private ticksSinceSent = 0;
@@ -84,7 +84,7 @@ export class PeerLink {
     this.witness = { kept, checked: 0 };
     this.ends = { from: peer, to: host.self };
     this.liveness = new PeerLiveness(host.silenceTicks);
-    this.linger = new LingerTimer(host.clock, host.lingerMs, () => host.onDue());
+    this.linger = new MessageBatchingTimer(host.clock, host.lingerMs, () => host.onDue());
     this.outbox = new Outbox(peer, host.gatheredBytesMax, (partition, name) =>
       host.onAppendDropped(partition, name),
     );
@@ -105,8 +105,8 @@ export class PeerLink {
    */
   receiveMark(mark: Uint8Array, checked: number): void {
     const { kept } = this.witness;
-    const isAnswered = kept === null || checked === markId(kept);
-    if (isAnswered && (kept === null || !isOlderMark(mark, kept))) this.witness.kept = mark;
+    const isAnswered = kept === null || checked === getLogMarkId(kept);
+    if (isAnswered && (kept === null || !isOlderLogMark(mark, kept))) this.witness.kept = mark;
   }
 
   /**
@@ -116,7 +116,7 @@ export class PeerLink {
    */
   answered(mark: Uint8Array): void {
     const isFirst = this.witness.checked === 0;
-    this.witness.checked = markId(mark);
+    this.witness.checked = getLogMarkId(mark);
     if (isFirst) this.request();
   }
 
@@ -207,7 +207,7 @@ export class PeerLink {
   }
 
   /** Abandons all unanswered requests to a peer that is gone, and returns their contents. */
-  abandonOutstanding(): readonly FrameContents[] {
+  abandonOutstanding(): readonly SentFramePartitions[] {
     const lost = [...this.outstanding];
     this.outstanding.clear();
     return lost;
@@ -233,11 +233,11 @@ export class PeerLink {
   private answer(): void {
     const held = this.held.shift();
     if (held === undefined) return;
-    held.respond(this.buildFrame(new FrameContents()));
+    held.respond(this.buildFrame(new SentFramePartitions()));
   }
 
   private request(): void {
-    const contents = new FrameContents();
+    const contents = new SentFramePartitions();
     const frame = this.buildFrame(contents);
     this.outstanding.add(contents);
     this.ticksSinceSent = 0;
@@ -248,7 +248,7 @@ export class PeerLink {
     });
   }
 
-  private buildFrame(contents: FrameContents): Uint8Array {
+  private buildFrame(contents: SentFramePartitions): Uint8Array {
     writer.reset();
     writeFrameHeader(writer, this.host.beat(), this.witness);
     const { frameBytesTarget } = this.host;

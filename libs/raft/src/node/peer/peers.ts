@@ -4,11 +4,11 @@ import type { Message } from '../../core/index.js';
 import type { SendFailure, Transport } from '../../transport/transport-port.js';
 import { FRAME_KIND, readFrameHeader, readFrameItems } from '../frame/round-frame.js';
 import type { NodeHeartbeat, QuiesceNotice } from '../frame/round-frame.js';
-import { tickTimes, type NodeLimits, type RaftNodeOptions } from '../node-options.js';
+import { computeTickTiming, type NodeLimits, type RaftNodeOptions } from '../node-options.js';
 import type { Partition } from '../partition/partition.js';
 import type { AppendBatch } from '../round/append-batch.js';
 import type { LivenessChange } from './liveness.js';
-import type { FrameContents } from './outbox.js';
+import type { SentFramePartitions } from './outbox.js';
 import { PeerLink } from './peer-link.js';
 import type { PeerLinkHost } from './peer-link.js';
 
@@ -76,7 +76,7 @@ export class Peers {
       gatheredBytesMax: limits.gatheredBytesMax,
       lingerMs: limits.lingerMs,
       requestTimeoutMs: limits.electionMs,
-      silenceTicks: Math.ceil(tickTimes(limits).electionTicks * 1.5),
+      silenceTicks: Math.ceil(computeTickTiming(limits).electionTicks * 1.5),
       beatTicks: 2,
       onDue: () => events.onInput(),
       beat: () => events.beat(),
@@ -215,7 +215,7 @@ export class Peers {
     }
   }
 
-  private onLost(link: PeerLink, failure: SendFailure, contents: FrameContents): void {
+  private onLost(link: PeerLink, failure: SendFailure, contents: SentFramePartitions): void {
     if (failure === 'closed') return;
     this.handleLostFrame(contents, link.peer);
     if (failure === 'gone') {
@@ -226,7 +226,7 @@ export class Peers {
   }
 
   /** Handles a frame that is presumed lost, so that its appends and notices are sent again. */
-  private handleLostFrame(contents: FrameContents, peer: NodeName): void {
+  private handleLostFrame(contents: SentFramePartitions, peer: NodeName): void {
     for (const partition of contents.appends) this.events.onUnreachable(partition, peer);
     for (const partition of contents.quieted) this.events.onQuietLost(partition);
     for (const partition of contents.stopped) this.of(peer).postStopped(partition);

@@ -15,7 +15,7 @@ interface ApplyHost {
  * Applies committed entries to the state machines fairly. It limits both the total entries per
  * event loop turn and the entries of each partition per turn.
  */
-export class Applier {
+export class CommittedEntryApplier {
   private waiting: Partition[] = [];
 
   constructor(private readonly host: ApplyHost) {}

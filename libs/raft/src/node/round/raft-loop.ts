@@ -4,9 +4,9 @@ import type { HardState, Ready, ReadState } from '../../core/index.js';
 import type { NodeLog } from '../../storage/log-port.js';
 import type { NodeStats } from '../node-stats.js';
 import type { Partition } from '../partition/partition.js';
-import type { TurnScheduler } from '../turns.js';
+import type { EventLoopScheduler } from '../turns.js';
 import { AppendBatch } from './append-batch.js';
-import type { Applier } from './applier.js';
+import type { CommittedEntryApplier } from './applier.js';
 
 /** The limits and callbacks that the main loop needs from the rest of the node. */
 interface RoundHost {
@@ -38,8 +38,8 @@ interface RoundHost {
 
 interface RoundParts {
   readonly log: NodeLog;
-  readonly applier: Applier;
-  readonly turns: TurnScheduler;
+  readonly applier: CommittedEntryApplier;
+  readonly turns: EventLoopScheduler;
   readonly clock: Clock;
   readonly stats: NodeStats;
 }

@@ -1,5 +1,5 @@
 import type { Clock } from '@metad/foundation';
-import type { TurnScheduler } from '../turns.js';
+import type { EventLoopScheduler } from '../turns.js';
 
 /**
  * The node's single tick timer. Missed ticks are not made up, and input that arrived while the
@@ -11,7 +11,7 @@ export class Ticker {
 
   constructor(
     private readonly clock: Clock,
-    private readonly turns: TurnScheduler,
+    private readonly turns: EventLoopScheduler,
     private readonly tickMs: number,
     /** Called on each tick with the milliseconds by which the event loop delayed it. */
     private readonly onTick: (lateMs: number) => void,

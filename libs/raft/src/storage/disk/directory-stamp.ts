@@ -43,7 +43,7 @@ export class DirectoryError extends Error {
   }
 }
 
-export const STAMP_FORMAT_VERSION = 1;
+export const DATA_DIRECTORY_FORMAT_VERSION = 1;
 const NAMES = ['metad.stamp', 'metad.stamp.copy'] as const;
 
 function encode(stamp: DirectoryStamp): Uint8Array {
@@ -103,20 +103,20 @@ export interface DirectoryOwner {
  * Recovery advice that is appended to error messages when a data directory has lost a file that
  * cannot be regenerated.
  */
-export const LOST_FILE_ADVICE =
+export const LOST_DATA_FILE_RECOVERY_ADVICE =
   'Until then, leave the node stopped; the other nodes keep serving while they are a majority. ' +
   'If you cannot restore it, remove the directory, start the node, and run ' +
   'metactl member replace <node>';
 
 const RESTORE_STAMP_ADVICE =
   'restore the file metad.stamp from the original disk or from any copy of the directory (it ' +
-  `never changes). ${LOST_FILE_ADVICE}`;
+  `never changes). ${LOST_DATA_FILE_RECOVERY_ADVICE}`;
 
 /**
  * Creates the error for a data directory that contains a log but no readable stamp file. Only the
  * stamp file says which cluster and node the log belongs to, so the node must not start without it.
  */
-export function missingStampError(found: FoundStamp, directory: string): DirectoryError {
+export function missingStampFileError(found: FoundStamp, directory: string): DirectoryError {
   if (found.damaged > 0) {
     return new DirectoryError(
       'STAMP_DAMAGED',
@@ -139,7 +139,7 @@ export function missingLogError({ node }: DirectoryStamp, directory: string): Di
     `${directory} belongs to node ${node}, but its log is gone, and with it the node's votes ` +
       'and acknowledged writes. Restore log/ from the original disk, or restore the whole ' +
       'directory from a copy taken after the node last stopped; an older copy lacks later ' +
-      `votes and writes. ${LOST_FILE_ADVICE}`,
+      `votes and writes. ${LOST_DATA_FILE_RECOVERY_ADVICE}`,
   );
 }
 
@@ -152,10 +152,10 @@ export function checkDirectoryOwner(
   owner: Partial<DirectoryOwner>,
   directory: string,
 ): void {
-  if (stamp.format !== STAMP_FORMAT_VERSION) {
+  if (stamp.format !== DATA_DIRECTORY_FORMAT_VERSION) {
     throw new DirectoryError(
       'OTHER_FORMAT',
-      `${directory} has format ${stamp.format}, but this version supports format ${STAMP_FORMAT_VERSION}: ` +
+      `${directory} has format ${stamp.format}, but this version supports format ${DATA_DIRECTORY_FORMAT_VERSION}: ` +
         'start the version that wrote it',
     );
   }

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { readWholeFile, writeFileAtomically, type FileSystem } from '../file-system-port.js';
 import type { DiskIdentity, MemberList } from '../identity-port.js';
 import { toDirectoryError } from './directory-error.js';
-import { DirectoryError, LOST_FILE_ADVICE } from './directory-stamp.js';
+import { DirectoryError, LOST_DATA_FILE_RECOVERY_ADVICE } from './directory-stamp.js';
 import { realFileSystem } from './real-file-system.js';
 
 const NAME = 'identity';
@@ -43,7 +43,7 @@ export class FileDiskIdentity implements DiskIdentity {
       const message =
         `${directory}/${NAME} is damaged: its first line must hold 24 hex digits. Restore the file ` +
         'from the original disk or from any copy of the directory (that line never changes); ' +
-        `metactl log verify shows the expected value. ${LOST_FILE_ADVICE}`;
+        `metactl log verify shows the expected value. ${LOST_DATA_FILE_RECOVERY_ADVICE}`;
       throw new DirectoryError('IDENTITY_DAMAGED', message);
     }
     const [own = '', ...lines] = text.trimEnd().split('\n');
@@ -69,7 +69,7 @@ export class FileDiskIdentity implements DiskIdentity {
   ): Promise<FileDiskIdentity> {
     if (hasLog) {
       const message = `${directory}/${NAME} is missing, although the directory holds a log`;
-      const remedy = `restore the file; metactl log verify shows the expected value. ${LOST_FILE_ADVICE}`;
+      const remedy = `restore the file; metactl log verify shows the expected value. ${LOST_DATA_FILE_RECOVERY_ADVICE}`;
       throw new DirectoryError('IDENTITY_DAMAGED', `${message}: ${remedy}`);
     }
     const own = randomBytes(12).toString('hex');

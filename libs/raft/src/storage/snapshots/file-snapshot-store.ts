@@ -13,7 +13,7 @@ import {
   CHUNK_HEADER_BYTES,
   padLogIndex,
   parseSnapshotFileName,
-  readChunkAt,
+  readSnapshotChunkAt,
   readSnapshot,
   readSnapshotFooter,
   SNAPSHOT_HEADER_BYTES,
@@ -170,7 +170,7 @@ export class FileSnapshotStore implements SnapshotStore {
     for (const length of chunkLengths.slice(0, chunk)) offset += CHUNK_HEADER_BYTES + length;
     const file = this.fileSystem.open(path, 'read');
     try {
-      const bytes = readChunkAt(file, offset);
+      const bytes = readSnapshotChunkAt(file, offset);
       if (bytes === null) throw new SnapshotCorruption(`chunk ${chunk} is damaged in ${path}`);
       return bytes;
     } finally {

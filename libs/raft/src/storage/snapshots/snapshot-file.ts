@@ -147,7 +147,7 @@ export function* readSnapshotChunks(
   let offset = SNAPSHOT_HEADER_BYTES;
   let sum = 0;
   for (let at = 0; at < chunkLengths.length; at += 1) {
-    const chunk = readChunkAt(file, offset);
+    const chunk = readSnapshotChunkAt(file, offset);
     if (chunk === null || chunk.length !== chunkLengths[at]) {
       throw new SnapshotCorruption(`chunk ${at} is damaged in ${path}`);
     }
@@ -164,7 +164,7 @@ export function* readSnapshotChunks(
 }
 
 /** Reads the snapshot chunk at `offset`. Returns null if the chunk is incomplete or damaged. */
-export function readChunkAt(file: DiskFile, offset: number): Uint8Array | null {
+export function readSnapshotChunkAt(file: DiskFile, offset: number): Uint8Array | null {
   const header = readAt(file, offset, CHUNK_HEADER_BYTES);
   if (header === null) return null;
   const reader = new ByteReader(header);

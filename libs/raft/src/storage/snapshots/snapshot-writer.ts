@@ -6,7 +6,7 @@ import type { StoredSnapshot } from '../snapshot-port.js';
 import {
   CHUNK_HEADER_BYTES,
   encodeChunkHeader,
-  readChunkAt,
+  readSnapshotChunkAt,
   SNAPSHOT_CHUNK_BYTES_MAX,
   SNAPSHOT_HEADER_BYTES,
   encodeSnapshotFooter,
@@ -58,7 +58,7 @@ export class SnapshotWriter {
     file.write(encodeSnapshotHeader(partition), 0);
     const writer = new SnapshotWriter(fileSystem, directory, temporary, file);
     for (;;) {
-      const chunk = readChunkAt(file, writer.offset);
+      const chunk = readSnapshotChunkAt(file, writer.offset);
       if (chunk === null) break;
       writer.count(chunk);
     }

@@ -16,7 +16,7 @@ type Release = (log: PartitionLog, upTo: LogIndex) => void;
  * Entries stay in the log until they are archived, so a full archive disk costs log space but never
  * loses entries.
  */
-export class Archiver {
+export class LogEntryArchiver {
   private readonly wanted = new Map<PartitionLog, LogIndex>();
   private running: Promise<void> | null = null;
   private cancelRetry: (() => void) | null = null;

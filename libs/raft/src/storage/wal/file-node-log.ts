@@ -8,7 +8,7 @@ import {
 import type { HardState, SnapshotMeta, StoredLog } from '../../core/index.js';
 import type { Archive } from '../archive-port.js';
 import {
-  RECORDS_LOST_REASON,
+  LOST_LOG_RECORDS_DAMAGE_REASON,
   type EntryLocations,
   type LogStats,
   type NodeLog,
@@ -17,10 +17,10 @@ import {
   type RecoveryReport,
 } from '../log-port.js';
 import type { BatchWriter } from './write/batch-writer.js';
-import { Archiver } from './archiver.js';
+import { LogEntryArchiver } from './archiver.js';
 import type { DiskSpaceMonitor } from './disk-space-monitor.js';
 import type { PeerDurabilityMarkStore } from './peer-durability-mark-store.js';
-import type { DurabilityMarks } from './log-marks.js';
+import type { DiskRollbackDetector } from './log-marks.js';
 import { PartitionLog } from './partition/partition-log.js';
 import type { RecordEncoder } from './write/record-encoder.js';
 import type { RecordReader } from './record-reader.js';
@@ -42,7 +42,7 @@ interface LogParts {
   readonly pace: FsyncStrategy;
   readonly logs: Map<PartitionId, PartitionLog>;
   readonly report: RecoveryReport;
-  readonly marks: DurabilityMarks;
+  readonly marks: DiskRollbackDetector;
   readonly kept: PeerDurabilityMarkStore;
   readonly disk: DiskSpaceMonitor;
   readonly clock: Clock;
@@ -64,7 +64,7 @@ export class FileNodeLog implements NodeLog {
    * newly created partition then starts as corrupt, because it may have existed before.
    */
   private mayHaveLost: boolean;
-  private readonly archiver: Archiver | null;
+  private readonly archiver: LogEntryArchiver | null;
   private readonly found: readonly RecoveredPartition[];
 
   constructor(private readonly parts: LogParts) {
@@ -73,7 +73,7 @@ export class FileNodeLog implements NodeLog {
     writer.onRotate = () => cleaner.wake();
     this.archiver =
       archive &&
-      new Archiver(archive, clock, (log, upTo) => this.drop(log, log.snapshotMeta, upTo));
+      new LogEntryArchiver(archive, clock, (log, upTo) => this.drop(log, log.snapshotMeta, upTo));
     this.found = [...parts.logs.values()]
       .sort((a, b) => a.partition - b.partition)
       .map((log) => ({
@@ -98,7 +98,7 @@ export class FileNodeLog implements NodeLog {
     invariant(!logs.has(partition), 'a partition is created once');
     const log = new PartitionLog(partition, reader, budget, use);
     log.restart(snapshot);
-    log.damage = this.mayHaveLost ? RECORDS_LOST_REASON : damage;
+    log.damage = this.mayHaveLost ? LOST_LOG_RECORDS_DAMAGE_REASON : damage;
     logs.set(partition, log);
     encoder.writeStateRecord(log, log.damage !== null);
     writer.start();

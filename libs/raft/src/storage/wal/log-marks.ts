@@ -44,7 +44,7 @@ export const newLogSessionId = (): number => randomInt(1, 0x1_0000_0000);
  * Marks are signed with the log's random salt, which never leaves the data directory. A forged mark
  * therefore cannot make a node treat its log as corrupt.
  */
-export class DurabilityMarks {
+export class DiskRollbackDetector {
   private newest: { batch: number; mark: Uint8Array } = { batch: -1, mark: new Uint8Array(0) };
 
   /**

@@ -14,9 +14,9 @@ import type { Clock, PartitionId } from '@metad/foundation';
 import {
   checkDirectoryOwner,
   missingLogError,
-  missingStampError,
+  missingStampFileError,
   readDirectoryStamp,
-  STAMP_FORMAT_VERSION,
+  DATA_DIRECTORY_FORMAT_VERSION,
   writeDirectoryStamp,
   type DirectoryOwner,
   type DirectoryStamp,
@@ -31,16 +31,16 @@ import { DiskSpaceMonitor, type DiskLimits } from './disk-space-monitor.js';
 import { FileNodeLog } from './file-node-log.js';
 import { rejectFirstReleaseDirectory } from './first-release.js';
 import { PeerDurabilityMarkStore } from './peer-durability-mark-store.js';
-import { DurabilityMarks, newLogSessionId } from './log-marks.js';
+import { DiskRollbackDetector, newLogSessionId } from './log-marks.js';
 import { PartitionLog } from './partition/partition-log.js';
 import { RecordEncoder } from './write/record-encoder.js';
 import { RecordReader } from './record-reader.js';
-import { replayLogSegments, type ReplayResult } from './recovery/replay.js';
+import { replayLogSegments, type LogReplayResult } from './recovery/replay.js';
 import type { ReplayedPartition } from './recovery/replayed-partition.js';
 import { SegmentCleaner } from './segment-cleaner.js';
 import { SegmentUsageTracker } from './partition/segment-usage-tracker.js';
 import { isBlankSegment, listSegments, segmentFileName, SegmentFiles } from './segments.js';
-import { FsyncStrategy, type SyncMode } from './write/fsync-strategy.js';
+import { FsyncStrategy, type FsyncMode } from './write/fsync-strategy.js';
 import { EntryCacheBudget } from './partition/entry-cache-budget.js';
 
 export interface NodeLogOptions extends DirectoryOwner {
@@ -55,7 +55,7 @@ export interface NodeLogOptions extends DirectoryOwner {
    * The default is 2 MiB.
    */
   readonly tailBytesMax?: number;
-  readonly syncMode?: SyncMode;
+  readonly syncMode?: FsyncMode;
   /**
    * The archive to which committed entries are copied before compaction removes them from the log.
    * If omitted, compacted entries are discarded.
@@ -161,7 +161,7 @@ async function openLocked(
     pace,
     logs,
     report,
-    marks: new DurabilityMarks(stamp.salt, life, result.past),
+    marks: new DiskRollbackDetector(stamp.salt, life, result.past),
     kept: new PeerDurabilityMarkStore(fileSystem, options.directory),
     disk,
     clock: options.clock,
@@ -230,9 +230,14 @@ async function claimDirectory(
   }
   const log = `${directory}/log`;
   if (sequences.some((one) => !isBlankSegment(fileSystem, log, one))) {
-    throw missingStampError(found, directory);
+    throw missingStampFileError(found, directory);
   }
-  const stamp = { format: STAMP_FORMAT_VERSION, cluster, node, salt: randomInt(0x1_0000_0000) };
+  const stamp = {
+    format: DATA_DIRECTORY_FORMAT_VERSION,
+    cluster,
+    node,
+    salt: randomInt(0x1_0000_0000),
+  };
   await createDurableDirectories(fileSystem, directory);
   return { stamp, isNew: true, repaired: false };
 }
@@ -265,7 +270,7 @@ async function createDurableDirectories(fileSystem: FileSystem, directory: strin
  * write will state that all earlier data is durable.
  */
 async function applyRecoveryResult(
-  result: ReplayResult,
+  result: LogReplayResult,
   segments: SegmentFiles,
   fileSystem: FileSystem,
   directory: string,
@@ -293,7 +298,7 @@ async function applyRecoveryResult(
 }
 
 /** Truncates the last recovered segment to free its unused space. */
-function truncateLastSegment(result: ReplayResult, segments: SegmentFiles): void {
+function truncateLastSegment(result: LogReplayResult, segments: SegmentFiles): void {
   const newest = result.segments.at(-1);
   if (newest === undefined) return;
   const { file } = segments.get(newest.sequence);

@@ -2,9 +2,9 @@ import { nodeName, type NodeName } from '@metad/foundation';
 import type { ConfState, Message, Replica, ReplicaOptions } from '../../core/index.js';
 import { MemoryLog } from '../memory-log.js';
 import { createConfState } from '../replica-group.js';
-import { ScriptNode } from './script-node.js';
+import { InteractionScriptNode } from './script-node.js';
 import { formatMessage, formatReplicaStatus } from './format.js';
-import { ScriptNetwork } from './script-network.js';
+import { InteractionScriptNetwork } from './script-network.js';
 
 /**
  * Maximum number of message delivery rounds. A test script fails if the replicas are still
@@ -13,9 +13,9 @@ import { ScriptNetwork } from './script-network.js';
 const settleRoundsMax = 1_000;
 
 /** The replicas, network and collected output of one interaction script. */
-export class ScriptCluster {
-  readonly actors = new Map<NodeName, ScriptNode>();
-  readonly wires = new ScriptNetwork();
+export class InteractionScriptCluster {
+  readonly actors = new Map<NodeName, InteractionScriptNode>();
+  readonly wires = new InteractionScriptNetwork();
   tracing = false;
   private lines: string[] = [];
   bootstrap: ConfState = createConfState([]);
@@ -39,12 +39,12 @@ export class ScriptCluster {
   add(name: NodeName): void {
     const seed = this.actors.size + 1;
     const log = new MemoryLog(this.bootstrap);
-    const actor = new ScriptNode(name, log, { ...this.overrides, seed }, this.print);
+    const actor = new InteractionScriptNode(name, log, { ...this.overrides, seed }, this.print);
     actor.start();
     this.actors.set(name, actor);
   }
 
-  actor(name: string | undefined): ScriptNode {
+  actor(name: string | undefined): InteractionScriptNode {
     const actor = this.actors.get(nodeName(name ?? ''));
     if (actor === undefined) throw new Error(`the script has no replica named ${name}`);
     return actor;

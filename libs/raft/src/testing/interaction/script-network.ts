@@ -8,7 +8,7 @@ export interface MessageFilter {
   readonly kind: string | null;
 }
 
-export const matchesFilter = (rule: MessageFilter, message: Message): boolean =>
+export const matchesMessageFilter = (rule: MessageFilter, message: Message): boolean =>
   (rule.from === null || rule.from === message.from) &&
   (rule.to === null || rule.to === message.to) &&
   (rule.kind === null || rule.kind === message.kind);
@@ -16,7 +16,7 @@ export const matchesFilter = (rule: MessageFilter, message: Message): boolean =>
 /**
  * The network of an interaction script: one message queue, with filters that drop or hold messages.
  */
-export class ScriptNetwork {
+export class InteractionScriptNetwork {
   queue: Message[] = [];
   private losing: MessageFilter[] = [];
   private keeping: MessageFilter[] = [];
@@ -40,7 +40,8 @@ export class ScriptNetwork {
 
   send(messages: readonly Message[]): void {
     for (const message of messages) {
-      if (!this.losing.some((rule) => matchesFilter(rule, message))) this.queue.push(message);
+      if (!this.losing.some((rule) => matchesMessageFilter(rule, message)))
+        this.queue.push(message);
     }
   }
 
@@ -58,12 +59,12 @@ export class ScriptNetwork {
    * back.
    */
   take(rule: MessageFilter): readonly Message[] {
-    const taken = this.queue.filter((message) => matchesFilter(rule, message));
-    this.queue = this.queue.filter((message) => !matchesFilter(rule, message));
+    const taken = this.queue.filter((message) => matchesMessageFilter(rule, message));
+    this.queue = this.queue.filter((message) => !matchesMessageFilter(rule, message));
     return taken;
   }
 
   private isKept(message: Message): boolean {
-    return this.keeping.some((rule) => matchesFilter(rule, message));
+    return this.keeping.some((rule) => matchesMessageFilter(rule, message));
   }
 }

@@ -11,7 +11,7 @@ import {
 } from '../../core/index.js';
 import type { MemoryLog } from '../memory-log.js';
 import { testReplicaOptions } from '../replica-group.js';
-import { internalRaftState } from '../simulation/nodes/raft-internals.js';
+import { getInternalRaftState } from '../simulation/nodes/raft-internals.js';
 
 const FRESH: HardState = { term: term(0), vote: null, commit: logIndex(0) };
 
@@ -20,7 +20,7 @@ const FRESH: HardState = { term: term(0), vote: null, commit: logIndex(0) };
  * the node is running, the Raft replica. Disk writes complete immediately unless the script has
  * suspended them with `hold-writes`.
  */
-export class ScriptNode {
+export class InteractionScriptNode {
   replica: Replica | null = null;
   writesHeld = false;
   applied: Entry[] = [];
@@ -87,7 +87,7 @@ export class ScriptNode {
    * when only a snapshot that is still being written covers the index.
    */
   termAt(index: LogIndex): Term | null {
-    const pending = this.replica && internalRaftState(this.replica).log.lastPending();
+    const pending = this.replica && getInternalRaftState(this.replica).log.lastPending();
     return pending?.index === index ? pending.term : this.log.termAt(index);
   }
 

@@ -1,5 +1,5 @@
 import { SCRIPT_COMMANDS } from './commands.js';
-import { ScriptCluster } from './script-cluster.js';
+import { InteractionScriptCluster } from './script-cluster.js';
 
 // An interaction script is its own golden file. It starts with a comment that explains its purpose.
 // Blocks separated by empty lines follow, each with commands, `---` and the expected output.
@@ -26,7 +26,7 @@ function parse(text: string): readonly Block[] {
     });
 }
 
-function perform(stage: ScriptCluster, line: string): void {
+function perform(stage: InteractionScriptCluster, line: string): void {
   const [word, ...args] = line.trim().split(/\s+/);
   const command = SCRIPT_COMMANDS[word ?? ''];
   if (command === undefined) throw new Error(`unknown script command: ${line}`);
@@ -42,7 +42,7 @@ function perform(stage: ScriptCluster, line: string): void {
  * the actual output, so that the caller can compare the two texts.
  */
 export function runInteractionScript(text: string): string {
-  const stage = new ScriptCluster();
+  const stage = new InteractionScriptCluster();
   const blocks = parse(text).map(({ commands }) => {
     for (const line of commands) if (!isComment(line)) perform(stage, line);
     const happened = stage.takeLines();
@@ -52,7 +52,7 @@ export function runInteractionScript(text: string): string {
 }
 
 /** Returns the opening comment of an interaction script, which states the script's purpose. */
-export const readScriptPurpose = (text: string): string =>
+export const readScriptHeaderComment = (text: string): string =>
   text
     .split('\n')
     .slice(

@@ -21,7 +21,11 @@ import type {
   RecoveredPartition,
   RecoveryReport,
 } from '../../storage/log-port.js';
-import { DurabilityMarks, newLogSessionId, type LogSession } from '../../storage/wal/log-marks.js';
+import {
+  DiskRollbackDetector,
+  newLogSessionId,
+  type LogSession,
+} from '../../storage/wal/log-marks.js';
 
 /**
  * One partition's log, stored in a plain array. Tests compare the on-disk log with this simple
@@ -116,12 +120,12 @@ export class MemoryNodeLog implements NodeLog {
   private readonly found: readonly RecoveredPartition[];
   private readonly fresh: boolean;
   private entriesWritten = 0;
-  private readonly marks: DurabilityMarks;
+  private readonly marks: DiskRollbackDetector;
 
   constructor(private readonly content = new MemoryLogContent()) {
     const life = newLogSessionId();
     const past = { lives: [...content.lives], forgiven: [], lastBatch: content.batches };
-    this.marks = new DurabilityMarks(content.salt, life, past);
+    this.marks = new DiskRollbackDetector(content.salt, life, past);
     // Count one write when the log is opened, as the on-disk log does. A durability mark (a token
     // for the last fsynced write) then always refers to a write made since this opening.
     content.batches += 1;

@@ -7,11 +7,11 @@ import type { NodeName } from '@metad/foundation';
 import { FaultInjector } from './faults/fault-injector.js';
 import type { DiskFaults, SimulationPlan } from './faults/plan.js';
 import type { PlantedBug } from './faults/planted-bugs.js';
-import { MemberRecords } from './members/member-records.js';
+import { SimulatedMemberRegistry } from './members/member-records.js';
 import { SimulatedOperator } from './members/operator.js';
-import { createCoreNodes, createFullNodes } from './nodes/create-nodes.js';
+import { createRaftCoreOnlyNodes, createFullNodes } from './nodes/create-nodes.js';
 import type { SimulatedNode } from './nodes/sim-node.js';
-import { Oracle, type ObservedNodeState } from './oracle/oracle.js';
+import { RaftInvariantChecker, type ObservedNodeState } from './oracle/oracle.js';
 import { Violation, assertInvariant } from './oracle/violation.js';
 import { SimulatedClient, ClientHistory } from './workload/client.js';
 import { findLinearizabilityViolation, type RegisterOperation } from './workload/history.js';
@@ -42,7 +42,7 @@ const compareEvery = 500;
 class Run {
   private readonly world: SimulationScheduler;
   private readonly network: SimulatedNetwork;
-  private readonly oracle = new Oracle();
+  private readonly oracle = new RaftInvariantChecker();
   private readonly ledger = new ClientHistory();
   private readonly nodes: readonly SimulatedNode[];
   private readonly nemesis: FaultInjector;
@@ -60,11 +60,11 @@ class Run {
     this.network = new SimulatedNetwork(this.world);
     const records =
       level === 'members'
-        ? new MemberRecords(this.world.random, sabotage?.admitsHastily === true)
+        ? new SimulatedMemberRegistry(this.world.random, sabotage?.admitsHastily === true)
         : null;
     const { world, network, oracle } = this;
     const cast = { plan, world, network, oracle, sabotage, records };
-    if (level === 'core') this.nodes = createCoreNodes(cast);
+    if (level === 'core') this.nodes = createRaftCoreOnlyNodes(cast);
     else {
       const nodes = createFullNodes(cast);
       this.nodes = nodes;

@@ -1,7 +1,7 @@
 /** The subset of an OpenAPI 3.0 schema that metad's own document uses. */
-export interface Schema {
+export interface OpenApiSchema {
   readonly $ref?: string;
-  readonly allOf?: readonly Schema[];
+  readonly allOf?: readonly OpenApiSchema[];
   readonly type?: string;
   readonly format?: string;
   readonly description?: string;
@@ -9,16 +9,16 @@ export interface Schema {
   readonly enum?: readonly unknown[];
   readonly nullable?: boolean;
   readonly required?: readonly string[];
-  readonly properties?: Readonly<Record<string, Schema>>;
-  readonly additionalProperties?: boolean | Schema;
-  readonly items?: Schema;
+  readonly properties?: Readonly<Record<string, OpenApiSchema>>;
+  readonly additionalProperties?: boolean | OpenApiSchema;
+  readonly items?: OpenApiSchema;
   readonly pattern?: string;
   readonly uniqueItems?: boolean;
   readonly [limit: `${'min' | 'max'}${string}`]: number;
 }
 
 interface Content {
-  readonly content?: Readonly<Record<string, { readonly schema: Schema }>>;
+  readonly content?: Readonly<Record<string, { readonly schema: OpenApiSchema }>>;
 }
 
 interface Operation {
@@ -31,7 +31,7 @@ interface Operation {
 
 export interface OpenApiDescription {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
-  readonly components: { readonly schemas: Readonly<Record<string, Schema>> };
+  readonly components: { readonly schemas: Readonly<Record<string, OpenApiSchema>> };
 }
 
 /** One operation of the HTTP API. */
@@ -41,11 +41,11 @@ export interface ApiOperation {
   readonly method: string;
   readonly path: string;
   readonly parameters: Operation['parameters'];
-  readonly body: Schema | null;
-  readonly reply: Schema | null;
+  readonly body: OpenApiSchema | null;
+  readonly reply: OpenApiSchema | null;
 }
 
-export interface Field {
+export interface OpenApiField {
   readonly name: string;
   readonly type: string;
   readonly isRequired: boolean;
@@ -79,7 +79,7 @@ export class OpenApiReader {
   }
 
   /** Lists an object's fields recursively, with paths such as `labels.zone` and `shards[].node`. */
-  fieldsOf(schema: Schema, above = ''): readonly Field[] {
+  fieldsOf(schema: OpenApiSchema, above = ''): readonly OpenApiField[] {
     const { properties = {}, required = [] } = this.found(schema);
     return Object.entries(properties).flatMap(([key, property]) => {
       const field = this.found(property);
@@ -97,7 +97,7 @@ export class OpenApiReader {
   }
 
   /** Returns an example value for a schema, containing only the required fields. */
-  exampleOf(schema: Schema, name = ''): unknown {
+  exampleOf(schema: OpenApiSchema, name = ''): unknown {
     const found = this.found(schema);
     const { type, format, properties = {}, required = [], items, minimum = 1 } = found;
     const [first = found.example] = found.enum ?? [];
@@ -112,13 +112,13 @@ export class OpenApiReader {
     return Object.fromEntries(fields);
   }
 
-  private found(schema: Schema): Schema {
+  private found(schema: OpenApiSchema): OpenApiSchema {
     const [name] = /\w+$/.exec(schema.$ref ?? '') ?? [];
     if (name !== undefined) return this.description.components.schemas[name] ?? {};
     return schema.allOf ? { ...schema, ...this.found(schema.allOf[0] ?? {}) } : schema;
   }
 
-  private typeOf(schema: Schema): string {
+  private typeOf(schema: OpenApiSchema): string {
     const { type = 'anything', items, additionalProperties: values } = this.found(schema);
     if (schema.enum) return schema.enum.map((value) => JSON.stringify(value)).join(' or ');
     if (items) return `list of ${this.typeOf(items)}`;
@@ -128,10 +128,10 @@ export class OpenApiReader {
   }
 }
 
-const schemaOf = (said?: Content): Schema | null =>
+const schemaOf = (said?: Content): OpenApiSchema | null =>
   said?.content?.['application/json']?.schema ?? null;
 
-function limitsOf(schema: Schema): string {
+function limitsOf(schema: OpenApiSchema): string {
   const range = (least = -Infinity, most = Infinity, unit = ''): string => {
     const [from, to] = [least, most].map((limit) => limit.toLocaleString('en'));
     if (most === Infinity) return least > (unit ? 1 : -Infinity) ? `at least ${from}${unit}` : '';

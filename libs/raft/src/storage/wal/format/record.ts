@@ -38,8 +38,8 @@ import { checksum } from './checksum.js';
  */
 export const LOG_FORMAT_VERSION = 1;
 export const RECORD_HEADER_BYTES = 36;
-export const BATCH_BODY_BYTES = 16;
-export const BATCH_RECORD_BYTES = RECORD_HEADER_BYTES + BATCH_BODY_BYTES;
+export const BATCH_HEADER_BODY_BYTES = 16;
+export const BATCH_HEADER_RECORD_BYTES = RECORD_HEADER_BYTES + BATCH_HEADER_BODY_BYTES;
 
 export const RecordType = {
   batch: 1,
@@ -51,7 +51,7 @@ export const RecordType = {
 } as const;
 
 /** Flag on `entries` and `moved` records: every entry has the term given in the header. */
-export const FLAG_SINGLE_TERM = 1;
+export const RECORD_FLAG_SINGLE_TERM = 1;
 /**
  * Flag on a partition state record (type `standing`) that was written after log damage was found or
  * repaired. It tells recovery to accept a gap in the partition's record sequence numbers before
@@ -188,12 +188,12 @@ export function writeBatchHeader(writer: ByteWriter, claim: BatchHeader, seed: n
   batchHeader.partition = claim.life;
   batchHeader.sequence = claim.forgivenLife;
   batchHeader.term = claim.forgivenBatch;
-  writer.putU32(0, BATCH_BODY_BYTES);
+  writer.putU32(0, BATCH_HEADER_BODY_BYTES);
   writer.putU32(RECORD_HEADER_BYTES, claim.bytes);
   writer.putU32(RECORD_HEADER_BYTES + 4, claim.durableSegment);
   writer.putU32(RECORD_HEADER_BYTES + 8, claim.durableOffset);
   writer.putU32(RECORD_HEADER_BYTES + 12, claim.oldestSegment);
-  const bodyChecksum = checksum(writer.memory, RECORD_HEADER_BYTES, BATCH_RECORD_BYTES);
+  const bodyChecksum = checksum(writer.memory, RECORD_HEADER_BYTES, BATCH_HEADER_RECORD_BYTES);
   writeRecordHeader(writer, 0, batchHeader, seed, bodyChecksum);
 }
 
@@ -210,7 +210,7 @@ export function readBatchHeader(
   seed: number,
   into: BatchHeader,
 ): boolean {
-  if (bytes[at] !== BATCH_BODY_BYTES || bytes[at + 4] !== RecordType.batch) return false;
+  if (bytes[at] !== BATCH_HEADER_BODY_BYTES || bytes[at + 4] !== RecordType.batch) return false;
   if (!readRecordHeader(bytes, at, end, seed, probe)) return false;
   if (probe.type !== RecordType.batch || !isRecordBodyIntact(bytes, at, end, probe)) return false;
   into.number = probe.index;

@@ -9,15 +9,15 @@ import {
 } from '../format/partition-log-state.js';
 import { loadSegment, type SegmentScanner } from '../recovery/segment-scan.js';
 import { SEGMENT_HEADER_BYTES, segmentFileName } from '../segments.js';
-import { inspectDirectory, type InspectOptions } from './inspected-directory.js';
+import { inspectDirectory, type InspectDirectoryOptions } from './inspected-directory.js';
 
-interface DumpOptions extends InspectOptions {
+interface DumpOptions extends InspectDirectoryOptions {
   /** If set, only the records of this partition are dumped. */
   readonly partition?: PartitionId;
 }
 
 /** One decoded log record and its location on disk. */
-export interface DumpedRecord {
+export interface DumpedLogRecord {
   readonly file: string;
   readonly offset: number;
   readonly bytes: number;
@@ -38,7 +38,7 @@ const NAMES = new Map<number, keyof typeof RecordType>(
 );
 
 /** Yields all log records of a data directory in write order, loading one segment at a time. */
-export function* dumpLog(options: DumpOptions): Generator<DumpedRecord> {
+export function* dumpLog(options: DumpOptions): Generator<DumpedLogRecord> {
   const { fileSystem, logDirectory, stamp, segments } = inspectDirectory(options);
   for (const sequence of segments) {
     const scan = loadSegment(fileSystem, logDirectory, sequence, stamp.salt);
@@ -53,8 +53,8 @@ export function* dumpLog(options: DumpOptions): Generator<DumpedRecord> {
   }
 }
 
-function recordsOf(scan: SegmentScanner, offset: number): DumpedRecord[] {
-  const found: DumpedRecord[] = [];
+function recordsOf(scan: SegmentScanner, offset: number): DumpedLogRecord[] {
+  const found: DumpedLogRecord[] = [];
   scan.visit(offset, (header, at, sound) => {
     found.push(describe(scan, header, at, sound));
   });
@@ -66,7 +66,7 @@ function describe(
   header: RecordHeader,
   offset: number,
   sound: boolean,
-): DumpedRecord {
+): DumpedLogRecord {
   const { type, index, term, sequence, bodyBytes } = header;
   const bodyAt = offset + RECORD_HEADER_BYTES;
   const reader = new ByteReader(scan.bytes, bodyAt, bodyAt + bodyBytes);

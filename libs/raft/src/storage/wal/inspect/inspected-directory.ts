@@ -2,7 +2,7 @@ import {
   checkDirectoryOwner,
   DirectoryError,
   missingLogError,
-  missingStampError,
+  missingStampFileError,
   readDirectoryStamp,
 } from '../../disk/directory-stamp.js';
 import type { DirectoryStamp, DirectoryOwner } from '../../disk/directory-stamp.js';
@@ -15,7 +15,7 @@ import { listSegments } from '../segments.js';
  * Selects a data directory for read-only, offline inspection. If `cluster` or `node` is given, a
  * directory with a different owner is rejected, as it would be at node startup.
  */
-export interface InspectOptions extends Partial<DirectoryOwner> {
+export interface InspectDirectoryOptions extends Partial<DirectoryOwner> {
   readonly directory: string;
   readonly fileSystem?: FileSystem;
 }
@@ -36,7 +36,7 @@ interface InspectedDirectory {
  * Checks a data directory's owner and format, and lists its log segments. Throws `DirectoryError`
  * if a node would refuse to start on the directory or would treat it as empty.
  */
-export function inspectDirectory(options: InspectOptions): InspectedDirectory {
+export function inspectDirectory(options: InspectDirectoryOptions): InspectedDirectory {
   const { directory } = options;
   const fileSystem = options.fileSystem ?? realFileSystem;
   rejectFirstReleaseDirectory(directory, fileSystem);
@@ -46,7 +46,7 @@ export function inspectDirectory(options: InspectOptions): InspectedDirectory {
   const { stamp, present, damaged } = found;
   if (stamp === null)
     throw segments.length > 0
-      ? missingStampError(found, directory)
+      ? missingStampFileError(found, directory)
       : emptyDirectoryError(directory);
   checkDirectoryOwner(stamp, options, directory);
   if (segments.length === 0) throw missingLogError(stamp, directory);

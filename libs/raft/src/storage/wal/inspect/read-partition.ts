@@ -11,10 +11,10 @@ import {
 import type { SnapshotFileInfo } from '../../snapshots/snapshot-file.js';
 import type { PartitionLog } from '../partition/partition-log.js';
 import { segmentFileName } from '../segments.js';
-import type { InspectOptions } from './inspected-directory.js';
+import type { InspectDirectoryOptions } from './inspected-directory.js';
 import { replayLogReadOnly } from './verify-log.js';
 
-interface ReadPartitionOptions extends InspectOptions {
+interface ReadPartitionOptions extends InspectDirectoryOptions {
   readonly partition: PartitionId;
 }
 
@@ -35,7 +35,7 @@ interface LoadedSnapshot {
  * Reads one partition from a data directory without modifying any file. Returns null if the
  * partition is absent or corrupt. Throws the same errors as `verifyDirectory`.
  */
-export function readPartition(options: ReadPartitionOptions): StoredPartition | null {
+export function readPartitionFromDisk(options: ReadPartitionOptions): StoredPartition | null {
   const { directory, partition } = options;
   const { fileSystem, logDirectory, segments, found, result } = replayLogReadOnly(options);
   const replay = found.get(partition);

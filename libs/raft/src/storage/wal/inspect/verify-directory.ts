@@ -1,9 +1,9 @@
 import { logIndex, term } from '@metad/foundation';
 import { realFileSystem } from '../../disk/real-file-system.js';
 import { LockedError } from '../../file-system-port.js';
-import { RECORDS_LOST_REASON } from '../../log-port.js';
+import { LOST_LOG_RECORDS_DAMAGE_REASON } from '../../log-port.js';
 import { inspectDirectory } from './inspected-directory.js';
-import type { InspectOptions } from './inspected-directory.js';
+import type { InspectDirectoryOptions } from './inspected-directory.js';
 import { verifyArchive, verifySnapshots } from './verify-files.js';
 import type { VerifiedArchiveFile, VerifiedSnapshot } from './verify-files.js';
 import { verifyLog } from './verify-log.js';
@@ -31,7 +31,7 @@ export interface DirectoryVerificationResult extends LogVerificationResult {
  * writes make the result unreliable, and `heldBy` in the result names its process.
  */
 export async function verifyDirectory(
-  options: InspectOptions,
+  options: InspectDirectoryOptions,
 ): Promise<DirectoryVerificationResult> {
   const fileSystem = options.fileSystem ?? realFileSystem;
   const holder = (): string | null => fileSystem.holder(options.directory);
@@ -71,7 +71,9 @@ const markAsInUse = (
   advice: [`${STOP_FIRST.toLowerCase()}: what is damaged here may only have been half written`],
 });
 
-async function verifyContents(options: InspectOptions): Promise<DirectoryVerificationResult> {
+async function verifyContents(
+  options: InspectDirectoryOptions,
+): Promise<DirectoryVerificationResult> {
   const { fileSystem, stampNeedsRepair } = inspectDirectory(options);
   const { directory } = options;
   const log = verifyLog(options);
@@ -113,13 +115,13 @@ function partitionsWithoutLog(
   const known = new Set(partitions.map(({ partition }) => partition));
   const left = new Set(snapshots.map(({ partition }) => partition).filter((id) => !known.has(id)));
   return [...left].map((partition) => {
-    actions.push(`refuse partition ${partition} until refilled: ${RECORDS_LOST_REASON}`);
+    actions.push(`refuse partition ${partition} until refilled: ${LOST_LOG_RECORDS_DAMAGE_REASON}`);
     const readable = snapshots.findLast((one) => one.partition === partition && one.fault === null);
     const index = readable?.index ?? logIndex(0);
     return {
       partition,
       state: 'corrupt',
-      reason: RECORDS_LOST_REASON,
+      reason: LOST_LOG_RECORDS_DAMAGE_REASON,
       firstIndex: logIndex(index + 1),
       lastIndex: index,
       snapshotIndex: index,

@@ -7,7 +7,7 @@ import { RecordReader } from '../record-reader.js';
 import { replayLogSegments } from '../recovery/replay.js';
 import type { ReplayedPartition } from '../recovery/replayed-partition.js';
 import { segmentFileName, SegmentFiles } from '../segments.js';
-import { inspectDirectory, type InspectOptions } from './inspected-directory.js';
+import { inspectDirectory, type InspectDirectoryOptions } from './inspected-directory.js';
 
 export interface VerifiedPartition {
   readonly partition: PartitionId;
@@ -36,7 +36,7 @@ export interface LogVerificationResult {
 }
 
 /** Replays a data directory's log in memory, as startup does, without modifying any file. */
-export function replayLogReadOnly(options: InspectOptions) {
+export function replayLogReadOnly(options: InspectDirectoryOptions) {
   const { fileSystem, logDirectory, stamp } = inspectDirectory(options);
   const segments = new SegmentFiles(fileSystem, logDirectory, 0, stamp.salt);
   const reader = new RecordReader(segments);
@@ -52,7 +52,7 @@ export function replayLogReadOnly(options: InspectOptions) {
  * Verifies every log record without modifying any file. Throws the same errors for an unusable data
  * directory as `openNodeLog`.
  */
-export function verifyLog(options: InspectOptions): LogVerificationResult {
+export function verifyLog(options: InspectDirectoryOptions): LogVerificationResult {
   const { stamp, found, result } = replayLogReadOnly(options);
   const partitions = [...found.values()].map(verifyPartition);
   partitions.sort((a, b) => a.partition - b.partition);

@@ -1,7 +1,7 @@
 import { partitionId } from '@metad/foundation';
 import type { PartitionId } from '@metad/foundation';
 import type { FileSystem } from '../../file-system-port.js';
-import { BATCH_RECORD_BYTES, type RecordHeader } from '../format/record.js';
+import { BATCH_HEADER_RECORD_BYTES, type RecordHeader } from '../format/record.js';
 import type { LogSession, LogSessionHistory } from '../log-marks.js';
 import type { PartitionLog } from '../partition/partition-log.js';
 import { ReplayedPartition } from './replayed-partition.js';
@@ -16,7 +16,7 @@ interface ReplayedSegment {
 }
 
 /** The result of replaying all segments of a log. */
-export interface ReplayResult {
+export interface LogReplayResult {
   /** Segments with records, oldest first. */
   readonly segments: readonly ReplayedSegment[];
   /**
@@ -78,7 +78,7 @@ export class LogReplayer {
     private readonly known: () => Iterable<ReplayedPartition>,
   ) {}
 
-  run(sequences: readonly number[]): ReplayResult {
+  run(sequences: readonly number[]): LogReplayResult {
     for (let at = 0; at < sequences.length; at += 1) {
       const sequence = sequences[at] as number;
       const before = sequences[at - 1];
@@ -182,7 +182,7 @@ export class LogReplayer {
     later: readonly number[],
   ): boolean {
     if (later[0] !== sequence + 1) return verdict === 'none';
-    const next = this.lookAhead(sequence + 1, SEGMENT_HEADER_BYTES + BATCH_RECORD_BYTES);
+    const next = this.lookAhead(sequence + 1, SEGMENT_HEADER_BYTES + BATCH_HEADER_RECORD_BYTES);
     if (next.batchAt(SEGMENT_HEADER_BYTES) === 'none') return verdict === 'none' && !!later[1];
     return next.claim.number === Math.max(0, this.lastBatch) + 1;
   }
@@ -276,7 +276,7 @@ export function replayLogSegments(
   directory: string,
   salt: number,
   make: (partition: PartitionId) => PartitionLog,
-): ReplayResult {
+): LogReplayResult {
   const located = (id: number): ReplayedPartition => {
     const partition = partitionId(id);
     let replayed = found.get(partition);

@@ -3,7 +3,7 @@ import { ByteReader, readEntries } from '../../../codec/index.js';
 import type { PartitionLog } from '../partition/partition-log.js';
 import {
   FLAG_SEQUENCE_RESET,
-  FLAG_SINGLE_TERM,
+  RECORD_FLAG_SINGLE_TERM,
   RECORD_HEADER_BYTES,
   RecordType,
   type RecordHeader,
@@ -135,7 +135,7 @@ export class ReplayedPartition {
     slot.length = RECORD_HEADER_BYTES + header.bodyBytes;
     if (header.type === RecordType.entries) log.replayEntries(slot, header.term);
     else log.replayMoved(slot, header.term);
-    if (header.flags === FLAG_SINGLE_TERM) return;
+    if (header.flags === RECORD_FLAG_SINGLE_TERM) return;
     for (const entry of readEntries(this.reader)) log.replayTerm(entry.index, entry.term);
   }
 

@@ -1,7 +1,7 @@
 import type { FileSystem } from '../../file-system-port.js';
 import {
-  BATCH_BODY_BYTES,
-  BATCH_RECORD_BYTES,
+  BATCH_HEADER_BODY_BYTES,
+  BATCH_HEADER_RECORD_BYTES,
   BatchHeader,
   isRecordBodyIntact,
   LOG_FORMAT_VERSION,
@@ -95,7 +95,7 @@ export class SegmentScanner {
    * must already have been read by `batchAt` or `nextBatch`.
    */
   batchEnd(offset: number): number {
-    return offset + BATCH_RECORD_BYTES + this.claim.bytes;
+    return offset + BATCH_HEADER_RECORD_BYTES + this.claim.bytes;
   }
 
   /**
@@ -107,7 +107,7 @@ export class SegmentScanner {
   visit(offset: number, visitor: RecordVisitor, isSound = false): boolean {
     const { bytes, header } = this;
     const end = this.batchEnd(offset);
-    let at = offset + BATCH_RECORD_BYTES;
+    let at = offset + BATCH_HEADER_RECORD_BYTES;
     while (at < end) {
       if (!readRecordHeader(bytes, at, Math.min(end, bytes.length), this.seed, header))
         return false;
@@ -127,10 +127,10 @@ export class SegmentScanner {
    */
   nextBatch(from: number): number {
     const { bytes, seed, claim } = this;
-    let at = bytes.indexOf(BATCH_BODY_BYTES, from);
+    let at = bytes.indexOf(BATCH_HEADER_BODY_BYTES, from);
     while (at >= 0) {
       if (readBatchHeader(bytes, at, bytes.length, seed, claim)) return at;
-      at = bytes.indexOf(BATCH_BODY_BYTES, at + 1);
+      at = bytes.indexOf(BATCH_HEADER_BODY_BYTES, at + 1);
     }
     return -1;
   }

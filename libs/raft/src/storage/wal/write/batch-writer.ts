@@ -2,7 +2,7 @@ import { invariant, type Clock } from '@metad/foundation';
 import { LogFailure } from '../../log-port.js';
 import { WriteBatch } from './batch.js';
 import {
-  BATCH_RECORD_BYTES,
+  BATCH_HEADER_RECORD_BYTES,
   BatchHeader,
   writeBatchHeader,
   segmentChecksumSeed,
@@ -115,7 +115,7 @@ export class BatchWriter {
    * start of the next segment if `bytes` would not fit.
    */
   private place(batch: WriteBatch, bytes: number): void {
-    const end = this.nextOffset + BATCH_RECORD_BYTES + bytes;
+    const end = this.nextOffset + BATCH_HEADER_RECORD_BYTES + bytes;
     if (end > this.segments.bytesPerSegment && this.nextOffset > SEGMENT_HEADER_BYTES) {
       this.nextSegment += 1;
       this.nextOffset = SEGMENT_HEADER_BYTES;
@@ -242,7 +242,7 @@ export class BatchWriter {
     invariant(active?.sequence === batch.segment, 'a batch goes into the segment it was laid in');
     const { writer } = batch;
     claim.number = batch.number;
-    claim.bytes = writer.length - BATCH_RECORD_BYTES;
+    claim.bytes = writer.length - BATCH_HEADER_RECORD_BYTES;
     claim.durableSegment = this.durable.segment;
     claim.durableOffset = this.durable.offset;
     claim.oldestSegment = this.segments.neededFrom;

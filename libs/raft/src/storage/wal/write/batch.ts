@@ -1,5 +1,5 @@
 import { ByteWriter } from '../../../codec/index.js';
-import { BATCH_RECORD_BYTES } from '../format/record.js';
+import { BATCH_HEADER_RECORD_BYTES } from '../format/record.js';
 
 export interface FlushWaiter {
   readonly resolve: () => void;
@@ -23,7 +23,7 @@ export class WriteBatch {
     this.sync = false;
     this.waiters.length = 0;
     this.writer.reset();
-    this.writer.skip(BATCH_RECORD_BYTES);
+    this.writer.skip(BATCH_HEADER_RECORD_BYTES);
   }
 
   /** Assigns the batch's position in the log. The batch must still be empty. */
@@ -34,7 +34,7 @@ export class WriteBatch {
   }
 
   get isEmpty(): boolean {
-    return this.writer.length === BATCH_RECORD_BYTES;
+    return this.writer.length === BATCH_HEADER_RECORD_BYTES;
   }
 
   /** Offset in the segment at which the next record will start. */

@@ -2,7 +2,7 @@
  * Where fsync runs: on the calling thread (`blocking`), in the thread pool (`pool`), or chosen from
  * recent latency (`adaptive`).
  */
-export type SyncMode = 'adaptive' | 'blocking' | 'pool';
+export type FsyncMode = 'adaptive' | 'blocking' | 'pool';
 
 const FAST_MS = 0.7;
 const STALL_MS = 5;
@@ -20,7 +20,7 @@ export class FsyncStrategy {
   private penalty = 0;
   lastMs = 0;
 
-  constructor(private readonly mode: SyncMode) {}
+  constructor(private readonly mode: FsyncMode) {}
 
   blocking(): boolean {
     if (this.mode !== 'adaptive') return this.mode === 'blocking';

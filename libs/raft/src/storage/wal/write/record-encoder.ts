@@ -6,7 +6,7 @@ import type { WriteBatch } from './batch.js';
 import type { BatchWriter } from './batch-writer.js';
 import type { PartitionLog } from '../partition/partition-log.js';
 import {
-  FLAG_SINGLE_TERM,
+  RECORD_FLAG_SINGLE_TERM,
   FLAG_SEQUENCE_RESET,
   RECORD_HEADER_BYTES,
   RecordHeader,
@@ -129,7 +129,7 @@ export class RecordEncoder {
     const lastTerm = (entries[to - 1] as Entry).term;
     this.begin(log, type);
     // Terms never decrease in a log, so if the first and last are equal, all are equal.
-    header.flags = firstEntry.term === lastTerm ? FLAG_SINGLE_TERM : 0;
+    header.flags = firstEntry.term === lastTerm ? RECORD_FLAG_SINGLE_TERM : 0;
     header.count = to - from;
     header.index = firstEntry.index;
     header.term = lastTerm;

@@ -1,4 +1,4 @@
-import { generateSimulationPlan, restrictPlan } from '../faults/plan.js';
+import { generateSimulationPlan, restrictSimulationPlan } from '../faults/plan.js';
 import { ALL_PLANTED_BUGS } from '../faults/planted-bugs.js';
 import { simulate } from '../simulate.js';
 import { parseSimulationLevel, parseArguments } from './arguments.js';
@@ -21,7 +21,7 @@ async function main(): Promise<void> {
   }
   const bug = ALL_PLANTED_BUGS.find(({ name }) => name === options['bug']) ?? null;
   const drawn = generateSimulationPlan(seed);
-  const plan = bug?.focus === undefined ? drawn : restrictPlan(drawn, bug.focus);
+  const plan = bug?.focus === undefined ? drawn : restrictSimulationPlan(drawn, bug.focus);
   console.log(plan);
   try {
     console.log(await simulate(plan, parseSimulationLevel(options['level']), bug));

@@ -178,14 +178,14 @@ const NO_FAULTS: EnabledFaults = {
 };
 
 /** Restricts a simulation plan to the listed kinds of faults and overrides some of its settings. */
-export interface PlanRestriction {
+export interface SimulationPlanOverrides {
   readonly mischief: readonly (keyof EnabledFaults)[];
   readonly settings?: Partial<SimulationPlan>;
 }
 
-export function restrictPlan(
+export function restrictSimulationPlan(
   plan: SimulationPlan,
-  { mischief, settings }: PlanRestriction,
+  { mischief, settings }: SimulationPlanOverrides,
 ): SimulationPlan {
   const only = Object.fromEntries(mischief.map((kind) => [kind, true]));
   return { ...plan, ...settings, mischief: { ...NO_FAULTS, ...only } };

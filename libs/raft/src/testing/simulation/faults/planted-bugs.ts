@@ -1,10 +1,10 @@
 import { logIndex, type LogIndex, type Term } from '@metad/foundation';
 import type { ConfState, Entry, Message, Ready, Replica } from '../../../core/index.js';
-import { answerRead, type RaftState } from '../../../core/state/raft-state.js';
+import { queueReadIndexResult, type RaftState } from '../../../core/state/raft-state.js';
 import type { DiskFile, FileSystem } from '../../../storage/file-system-port.js';
 import type { NodeLog } from '../../../storage/log-port.js';
-import type { PlanRestriction } from './plan.js';
-import { internalRaftState } from '../nodes/raft-internals.js';
+import type { SimulationPlanOverrides } from './plan.js';
+import { getInternalRaftState } from '../nodes/raft-internals.js';
 import type { SimulationDetailLevel } from '../simulate.js';
 import type { KvStateMachineBugs } from '../workload/kv-machine.js';
 
@@ -28,7 +28,7 @@ export interface PlantedBug {
    * Restricts the simulation to the faults and settings that trigger the bug. It is needed for bugs
    * that fully random runs trigger too rarely.
    */
-  readonly focus?: PlanRestriction;
+  readonly focus?: SimulationPlanOverrides;
   plant?(replica: Replica, raft: RaftState): void;
   /**
    * Enables a deliberate bug: peers are accepted by node name alone, without checking the id of
@@ -228,7 +228,7 @@ const SERVICE: readonly PlantedBug[] = [
       const readIndex = replica.readIndex.bind(replica);
       replica.readIndex = (context) => {
         if (raft.leadership === null) readIndex(context);
-        else answerRead(raft, context, raft.log.commitIndex);
+        else queueReadIndexResult(raft, context, raft.log.commitIndex);
       };
     },
   },
@@ -386,6 +386,6 @@ export const ALL_PLANTED_BUGS: readonly PlantedBug[] = [
 ];
 
 export function injectPlantedBug(sabotage: PlantedBug | null, replica: Replica): Replica {
-  sabotage?.plant?.(replica, internalRaftState(replica));
+  sabotage?.plant?.(replica, getInternalRaftState(replica));
   return replica;
 }

@@ -14,7 +14,7 @@ export interface Member {
 }
 
 /** One version of the simulated cluster's member list and desired voters. */
-export interface MemberRecordsVersion {
+export interface VersionedMemberList {
   readonly version: number;
   readonly members: readonly Member[];
   readonly voters: readonly NodeName[];
@@ -25,9 +25,9 @@ export interface MemberRecordsVersion {
  * of `member-rules.ts` in `libs/state-machine`. All nodes share one instance and poll it, so a node
  * may see a change late.
  */
-export class MemberRecords {
+export class SimulatedMemberRegistry {
   /** The current member records, or null until the cluster has been bootstrapped. */
-  latest: MemberRecordsVersion | null = null;
+  latest: VersionedMemberList | null = null;
   /**
    * The most recent few sets of desired voters. A leader that has read an outdated member list may
    * still change the Raft configuration to any of these sets.
@@ -156,7 +156,7 @@ export const activeMemberNames = (members: readonly Member[]): NodeName[] =>
     .map(({ node }) => node)
     .sort();
 
-export function desiredReplicasOf({ members, voters }: MemberRecordsVersion): WantedReplicas {
+export function desiredReplicasOf({ members, voters }: VersionedMemberList): WantedReplicas {
   return { voters, learners: activeMemberNames(members).filter((name) => !voters.includes(name)) };
 }
 
@@ -164,5 +164,5 @@ export function desiredReplicasOf({ members, voters }: MemberRecordsVersion): Wa
  * Returns the disk id of each member, including members that are leaving. Votes and
  * acknowledgements are accepted only from these disk ids.
  */
-export const memberDiskIds = ({ members }: MemberRecordsVersion): DiskIdsByNode =>
+export const memberDiskIds = ({ members }: VersionedMemberList): DiskIdsByNode =>
   Object.fromEntries(members.flatMap(({ node, disk }) => (disk === null ? [] : [[node, disk]])));

@@ -7,11 +7,11 @@ import type { RaftNode } from '../../../node/raft-node-port.js';
 import type { DiskIdentity, DiskIdsByNode, MemberList } from '../../../storage/identity-port.js';
 import { Violation } from '../oracle/violation.js';
 import { memberDiskIds, desiredReplicasOf } from './member-records.js';
-import type { MemberRecords, MemberRecordsVersion } from './member-records.js';
+import type { SimulatedMemberRegistry, VersionedMemberList } from './member-records.js';
 
 /** The membership state and callbacks shared by all nodes of a simulation run. */
-export interface SharedMembership {
-  readonly records: MemberRecords;
+export interface SharedMembershipContext {
+  readonly records: SimulatedMemberRegistry;
   /**
    * Enables a deliberate bug: the leader changes all members at once, without waiting for new
    * voters to catch up.
@@ -21,7 +21,7 @@ export interface SharedMembership {
    * Reads the cluster's member list after a simulated network delay. Resolves to null if the
    * cluster has not been bootstrapped yet.
    */
-  consult(from: NodeName): Promise<MemberRecordsVersion | null>;
+  consult(from: NodeName): Promise<VersionedMemberList | null>;
   onViolation(fault: Violation): void;
   /** Called when a leader has proposed a new Raft configuration. */
   onProposed(by: NodeName, conf: ConfState): void;
@@ -32,13 +32,13 @@ export interface SharedMembership {
  * match them while the node is the leader.
  */
 export class MembershipTracker {
-  private roster: MemberRecordsVersion | null = null;
+  private roster: VersionedMemberList | null = null;
 
   constructor(
     private readonly self: NodeName,
     private readonly partition: PartitionId,
     private readonly identity: DiskIdentity,
-    private readonly group: SharedMembership | null,
+    private readonly group: SharedMembershipContext | null,
   ) {}
 
   get disks(): DiskIdsByNode | null {
@@ -149,7 +149,7 @@ export class MembershipTracker {
     clock.after(everyMs, next);
   }
 
-  private async learn(roster: MemberRecordsVersion): Promise<void> {
+  private async learn(roster: VersionedMemberList): Promise<void> {
     if (roster.version <= (this.roster?.version ?? -1)) return;
     await this.identity.remember(listOf(memberDiskIds(roster), roster.version + 1));
     this.roster = roster;
@@ -161,7 +161,7 @@ export class MembershipTracker {
     return status?.role === 'leader' ? status.term : null;
   }
 
-  private async move(node: RaftNode, roster: MemberRecordsVersion, term: Term): Promise<void> {
+  private async move(node: RaftNode, roster: VersionedMemberList, term: Term): Promise<void> {
     const { partition, group } = this;
     const before = node.status(partition)?.confInForce;
     if (group?.rushes === true) rush(node, partition, roster);
@@ -193,7 +193,7 @@ const listOf = (disks: DiskIdsByNode, asOf: number): MemberList => ({
   former: [],
 });
 
-function rush(node: RaftNode, partition: PartitionId, roster: MemberRecordsVersion): void {
+function rush(node: RaftNode, partition: PartitionId, roster: VersionedMemberList): void {
   const ignore = (): void => undefined;
   const { voters } = desiredReplicasOf(roster);
   const conf = node.status(partition)?.confInForce;

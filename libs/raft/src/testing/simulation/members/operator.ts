@@ -1,5 +1,9 @@
 import type { NodeName } from '@metad/foundation';
-import { activeMemberNames, desiredReplicasOf, type MemberRecords } from './member-records.js';
+import {
+  activeMemberNames,
+  desiredReplicasOf,
+  type SimulatedMemberRegistry,
+} from './member-records.js';
 import type { ReplicaStatus } from '../../../core/index.js';
 import type { FullNode } from '../nodes/full-node.js';
 import type { SimulationScheduler } from '../world/world.js';
@@ -14,7 +18,7 @@ export class SimulatedOperator {
   constructor(
     private readonly world: SimulationScheduler,
     private readonly nodes: readonly FullNode[],
-    private readonly records: MemberRecords,
+    private readonly records: SimulatedMemberRegistry,
     /** Mean time between two actions of the operator, in milliseconds. */
     private readonly everyMs: number,
   ) {}

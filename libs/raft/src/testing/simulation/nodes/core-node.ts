@@ -11,17 +11,17 @@ import type {
 } from '../../../core/index.js';
 import { testReplicaOptions } from '../../replica-group.js';
 import type { DiskFaults } from '../faults/plan.js';
-import type { Oracle, ObservedNodeState } from '../oracle/oracle.js';
+import type { RaftInvariantChecker, ObservedNodeState } from '../oracle/oracle.js';
 import { KvStateMachine, type KvStateMachineBugs } from '../workload/kv-machine.js';
 import type { SimulatedHost } from '../world/host.js';
 import { CoreOnlyNodeDisk } from './core-disk.js';
-import { PendingOutcomes } from './pending-outcomes.js';
-import { internalRaftState } from './raft-internals.js';
+import { PendingClientRequests } from './pending-outcomes.js';
+import { getInternalRaftState } from './raft-internals.js';
 import type { ProposalOutcome, SimulatedNode } from './sim-node.js';
 
 /** The settings and callbacks shared by all nodes of a simulation that runs only the Raft core. */
 interface CoreGroup {
-  readonly oracle: Oracle;
+  readonly oracle: RaftInvariantChecker;
   readonly bootstrap: ConfState;
   readonly tickMs: number;
   readonly makesUpTicks: boolean;
@@ -45,7 +45,7 @@ export class CoreOnlyNode implements SimulatedNode {
   readonly lastTrouble = null;
   private replica: Replica | null = null;
   private machine: KvStateMachine;
-  private outcomes = new PendingOutcomes();
+  private outcomes = new PendingClientRequests();
   private snapshotAt = logIndex(0);
   /** The time, on this node's clock, of the last tick that was delivered to the Raft core. */
   private tickedUntil = 0;
@@ -81,7 +81,7 @@ export class CoreOnlyNode implements SimulatedNode {
     this.disk.crash();
     this.replica = null;
     this.images.clear();
-    this.outcomes = new PendingOutcomes();
+    this.outcomes = new PendingClientRequests();
   }
 
   receive(message: Message, image: Uint8Array | null): void {
@@ -124,7 +124,7 @@ export class CoreOnlyNode implements SimulatedNode {
   witness(): ObservedNodeState | null {
     const { name, host, replica } = this;
     if (replica === null) return null;
-    return { name, life: host.life, raft: internalRaftState(replica) };
+    return { name, life: host.life, raft: getInternalRaftState(replica) };
   }
 
   transfer(to: NodeName): void {

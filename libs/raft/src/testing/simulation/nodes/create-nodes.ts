@@ -10,9 +10,9 @@ import { MemoryNetwork } from '../../memory/memory-transport.js';
 import { createConfState } from '../../replica-group.js';
 import type { SimulationPlan } from '../faults/plan.js';
 import { injectPlantedBug, type PlantedBug } from '../faults/planted-bugs.js';
-import type { MemberRecords, MemberRecordsVersion } from '../members/member-records.js';
-import type { SharedMembership } from '../members/membership-tracker.js';
-import type { Oracle } from '../oracle/oracle.js';
+import type { SimulatedMemberRegistry, VersionedMemberList } from '../members/member-records.js';
+import type { SharedMembershipContext } from '../members/membership-tracker.js';
+import type { RaftInvariantChecker } from '../oracle/oracle.js';
 import type { Violation } from '../oracle/violation.js';
 import { NO_STATE_MACHINE_BUGS } from '../workload/kv-machine.js';
 import { SimulatedHost } from '../world/host.js';
@@ -27,13 +27,13 @@ interface SimulationContext {
   readonly plan: SimulationPlan;
   readonly world: SimulationScheduler;
   readonly network: SimulatedNetwork;
-  readonly oracle: Oracle;
+  readonly oracle: RaftInvariantChecker;
   readonly sabotage: PlantedBug | null;
   /**
    * The simulated cluster's member list, or null if the run does not simulate an operator who adds
    * and removes nodes.
    */
-  readonly records: MemberRecords | null;
+  readonly records: SimulatedMemberRegistry | null;
 }
 
 const tickMs = 20;
@@ -47,7 +47,7 @@ function hostOf({ plan, world }: SimulationContext, name: NodeName): SimulatedHo
   return new SimulatedHost(name, world, rate, world.random.below(5_000));
 }
 
-export function createCoreNodes(cast: SimulationContext): readonly SimulatedNode[] {
+export function createRaftCoreOnlyNodes(cast: SimulationContext): readonly SimulatedNode[] {
   const { plan, network, oracle, sabotage } = cast;
   const nodes = new Map<NodeName, CoreOnlyNode>();
   const names = namesOf(plan);
@@ -126,11 +126,11 @@ export function createFullNodes(cast: SimulationContext): readonly FullNode[] {
 function createSharedMembership(
   { world, oracle, records, sabotage }: SimulationContext,
   nodes: ReadonlyMap<NodeName, FullNode>,
-): SharedMembership | null {
+): SharedMembershipContext | null {
   if (records === null) return null;
   // Reads of the member list bypass the simulated network. In production the list is stored in
   // partition 0, which a node may still reach while it is cut off from the simulated partition.
-  const consult = (from: NodeName): Promise<MemberRecordsVersion | null> =>
+  const consult = (from: NodeName): Promise<VersionedMemberList | null> =>
     new Promise((resolve) => {
       const host = nodes.get(from)?.host;
       const delay = (): number => world.random.fraction() * 20;

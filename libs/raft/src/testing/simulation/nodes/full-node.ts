@@ -19,13 +19,17 @@ import type { Transport } from '../../../transport/transport-port.js';
 import type { SimulatedDisk } from '../../simulated-disk.js';
 import type { DiskFaults } from '../faults/plan.js';
 import { injectPlantedBug, type PlantedBug } from '../faults/planted-bugs.js';
-import { MembershipTracker, type SharedMembership } from '../members/membership-tracker.js';
-import type { LastObservedReplica, Oracle, ObservedNodeState } from '../oracle/oracle.js';
+import { MembershipTracker, type SharedMembershipContext } from '../members/membership-tracker.js';
+import type {
+  LastObservedReplica,
+  RaftInvariantChecker,
+  ObservedNodeState,
+} from '../oracle/oracle.js';
 import { Violation } from '../oracle/violation.js';
 import { NO_STATE_MACHINE_BUGS, KvStateMachine } from '../workload/kv-machine.js';
 import type { SimulatedHost } from '../world/host.js';
 import { SIMULATED_DATA_DIRECTORY, SwappableDisks } from './swappable-disks.js';
-import { internalPartition, internalRaftState } from './raft-internals.js';
+import { getInternalPartition, getInternalRaftState } from './raft-internals.js';
 import type { ProposalOutcome, SimulatedNode } from './sim-node.js';
 import { corruptLogSegment } from './corrupt-log-segment.js';
 import { SimulatedReplayer } from './sim-replayer.js';
@@ -36,7 +40,7 @@ const SEGMENT_BYTES = 32 * 1024;
 
 /** The settings and services shared by all `FullNode` instances of a simulation run. */
 interface FullNodeGroup {
-  readonly oracle: Oracle;
+  readonly oracle: RaftInvariantChecker;
   readonly bootstrap: ConfState;
   readonly limits: Partial<NodeLimits>;
   readonly sabotage: PlantedBug | null;
@@ -50,7 +54,7 @@ interface FullNodeGroup {
    * The member list and callbacks that all nodes share. Null if the run does not simulate an
    * operator who adds and removes nodes.
    */
-  readonly changing: SharedMembership | null;
+  readonly changing: SharedMembershipContext | null;
 }
 
 /** The components of one running process of a simulated node. */
@@ -240,9 +244,9 @@ export class FullNode implements SimulatedNode {
 
   witness(): ObservedNodeState | null {
     if (this.running === null) return null;
-    const { state, replica, isLive } = internalPartition(this.running.node, PARTITION);
+    const { state, replica, isLive } = getInternalPartition(this.running.node, PARTITION);
     const isWhole = state !== 'stopped' && state !== 'corrupt';
-    const raft = internalRaftState(replica);
+    const raft = getInternalRaftState(replica);
     if (isLive && this.running.isMember()) {
       this.lastSeen = { raft, at: this.host.world.now, isWhole };
     }
@@ -350,7 +354,7 @@ export class FullNode implements SimulatedNode {
     watch.follow(node, clock, () => {
       if (host.life === life) this.keepOut();
     });
-    injectPlantedBug(group.sabotage, internalPartition(node, PARTITION).replica);
+    injectPlantedBug(group.sabotage, getInternalPartition(node, PARTITION).replica);
     return { node, log, transport, machine: () => machine, isMember: () => watch.isMemberNow };
   }
 

@@ -8,7 +8,7 @@ interface Proposal {
 }
 
 /** Tracks the proposals and reads that clients are waiting for on one simulated node. */
-export class PendingOutcomes {
+export class PendingClientRequests {
   private proposals = new Map<LogIndex, Proposal>();
   private reads = new Map<number, (index: LogIndex) => void>();
   private waiters: { readonly index: LogIndex; readonly done: () => void }[] = [];

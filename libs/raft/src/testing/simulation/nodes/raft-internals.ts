@@ -10,11 +10,11 @@ import type { RaftNode } from '../../../node/raft-node-port.js';
 // inject deliberate bugs into replicas.
 
 /** Returns the private Raft state of a replica. */
-export const internalRaftState = (replica: Replica): RaftState =>
+export const getInternalRaftState = (replica: Replica): RaftState =>
   (replica as unknown as { readonly raft: RaftState }).raft;
 
 /** Returns the private `Partition` object of a Raft node. */
-export function internalPartition(node: RaftNode, id: PartitionId): Partition {
+export function getInternalPartition(node: RaftNode, id: PartitionId): Partition {
   const { engine } = node as unknown as { readonly engine: RaftEngine };
   const found = engine.partitions.get(id);
   if (found === undefined) throw new Error(`no partition ${id}`);

@@ -51,7 +51,7 @@ const fingerprint = (entry: Entry): string =>
  * Observes all nodes of a simulation and checks the invariants of SPEC.md that span several nodes,
  * which no single node can check.
  */
-export class Oracle {
+export class RaftInvariantChecker {
   readonly applied = new Map<number, Applied>();
   appliedMax = 0;
   /** Maps each command id to the log index at which the command took effect. */
