@@ -41,6 +41,11 @@ export class EventCursors {
     return new EventCursors(await repositoryOf(database, EventCursorEntity), incarnation, node);
   }
 
+  /** Returns the stored cursors of all partitions. */
+  list(): Promise<EventCursorEntity[]> {
+    return this.repository.findBy({ incarnation: this.incarnation });
+  }
+
   /**
    * Takes the lease on a partition's cursor and returns its index, or null if another node holds
    * the lease. A cursor that does not exist yet is created at `initialIndex`, unless that is null.

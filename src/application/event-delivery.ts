@@ -14,7 +14,13 @@
 import { Inject, Injectable, type OnApplicationBootstrap } from '@nestjs/common';
 import { EventBus } from '@nestjs/cqrs';
 import { createEvent, type AppliedEntry } from '@metad/eventsourcing';
-import { logIndex, PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
+import {
+  logIndex,
+  partitionId,
+  PeriodicTask,
+  type Clock,
+  type PartitionId,
+} from '@metad/foundation';
 import { describeFailure } from '@metad/projection';
 import type { Logger } from '../common/logger.js';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
@@ -33,6 +39,8 @@ const pollMs = 50;
 const turnMs = 250;
 /** Delay before event delivery is retried after a database error or a log read error. */
 const retryMs = 1_000;
+/** Interval at which a node reads the cursors that other nodes move. */
+const observeMs = 1_000;
 const readEntriesMax = 512;
 
 @Injectable()
@@ -43,7 +51,9 @@ export class EventDelivery implements OnApplicationBootstrap {
   /** The last log index whose events this node has delivered, for each partition assigned to it. */
   private readonly delivered = new Map<PartitionId, number>();
   private opened: { session: ReadModelSession; cursors: EventCursors } | null = null;
-  private firstSession: ReadModelSession | null = null;
+  /** The last stored cursor that this node has seen in each partition. It outlives the table. */
+  private readonly observed = new Map<PartitionId, number>();
+  private observedAt = -Infinity;
   private failure: { reason: string; at: number } | null = null;
   private isStopped = false;
 
@@ -88,7 +98,7 @@ export class EventDelivery implements OnApplicationBootstrap {
     const session = this.projections?.session ?? null;
     const isBackingOff = this.clock.monotonic() < (this.failure?.at ?? -Infinity) + retryMs;
     if (session === null || isBackingOff) return;
-    this.firstSession ??= session;
+    await this.observe(session);
     for (const partition of this.directory.map().partitions()) {
       if (this.isStopped) return;
       if (!session.writes(partition)) {
@@ -101,6 +111,15 @@ export class EventDelivery implements OnApplicationBootstrap {
     this.failure = null;
   }
 
+  private async observe(session: ReadModelSession): Promise<void> {
+    if (this.clock.monotonic() < this.observedAt + observeMs) return;
+    const cursors = await this.cursorsOf(session);
+    for (const { partition, index } of await cursors.list()) {
+      this.observed.set(partitionId(partition), index);
+    }
+    this.observedAt = this.clock.monotonic();
+  }
+
   /** Delivers a partition's events up to log index `last`, stopping early after `turnMs`. */
   private async deliver(
     session: ReadModelSession,
@@ -110,7 +129,7 @@ export class EventDelivery implements OnApplicationBootstrap {
     const { clock } = this;
     const cursors = await this.cursorsOf(session);
     let leaseEndsAt = clock.monotonic() + cursorLeaseMs;
-    const stored = await cursors.acquire(partition, this.initialIndex(session, partition));
+    const stored = await cursors.acquire(partition, this.initialIndex(partition));
     if (stored === null) return;
     // Prefer the in-memory cursor if it is ahead of the stored one, which happens only if
     // PostgreSQL has lost recent transactions.
@@ -180,18 +199,17 @@ export class EventDelivery implements OnApplicationBootstrap {
   /**
    * Returns the log index at which to create a missing delivery cursor, or null if this node must
    * not create the cursor. Event handlers that are added to an existing cluster do not receive past
-   * events. If the PostgreSQL schema was dropped, only the partition's leader recreates the cursor,
-   * because it remembers the last delivered index.
+   * events. If the cursor was lost with its schema, the node that was delivering recreates it. Failing
+   * that, the partition's leader does, at the last index that it saw stored.
    */
-  private initialIndex(session: ReadModelSession, partition: PartitionId): number | null {
+  private initialIndex(partition: PartitionId): number | null {
     const { node, disk } = this.raft;
-    const head = this.source.head(partition);
-    const known = this.delivered.get(partition);
-    if (session !== this.firstSession) {
-      return node.leaderOf(partition) === node.self ? (known ?? head) : null;
-    }
+    const delivered = this.delivered.get(partition);
+    if (delivered !== undefined) return delivered;
+    const observed = this.observed.get(partition);
+    if (observed !== undefined) return node.leaderOf(partition) === node.self ? observed : null;
     const isFounder = this.directory.cluster().began.disks[node.self] === disk.own;
-    return known ?? this.indexAtStart.get(partition) ?? (isFounder ? 0 : head);
+    return this.indexAtStart.get(partition) ?? (isFounder ? 0 : this.source.head(partition));
   }
 
   private async cursorsOf(session: ReadModelSession): Promise<EventCursors> {

@@ -26,8 +26,8 @@ export const isNoLeaderError = (error: unknown): error is MetadError =>
 
 /**
  * Hides leader changes from clients by retrying requests that found no leader, for at most
- * 2 seconds. Only one waiting request per partition is retried at a time. When it gets a reply,
- * the others are retried too.
+ * 2 seconds. Only one waiting request per partition is retried at a time. When it gets a reply, the
+ * others are retried too.
  *
  * Only the node that received a request from the client retries it. A request to a leader's subject
  * is rejected at once, because its sender does the retrying.
