@@ -32,7 +32,8 @@ export class BearerTokenAuthenticator {
       const rights = () => [book.find(given)].filter((found) => found !== null);
       return { kind: 'token', name: entry.name, rights };
     }
-    if (provider === null || !signed.test(given)) throw new Error('the tokens file has no valid entry for this token');
+    if (provider === null || !signed.test(given))
+      throw new Error('the tokens file has no valid entry for this token');
     const { name, groups, expiresAt } = await verifyIdToken(given, provider, now());
     const rights = () => (now() < expiresAt ? book.rightsOf(groups) : []);
     return { kind: 'person', name, rights };

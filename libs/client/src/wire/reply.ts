@@ -31,7 +31,10 @@ interface WireError {
 
 function asError(error: WireError): MetadError {
   const details = typeof error.details === 'object' && error.details !== null ? error.details : {};
-  const message = typeof error.message === 'string' ? error.message : 'the server returned an error without a description';
+  const message =
+    typeof error.message === 'string'
+      ? error.message
+      : 'the server returned an error without a description';
   if (typeof error.code === 'string' && Object.hasOwn(ERROR_CODES, error.code)) {
     return new MetadError(error.code as ErrorCode, message, details as ReplyValue);
   }
