@@ -11,12 +11,8 @@ export class Bookkeeping1790000000001 implements MigrationInterface {
   async up(runner: QueryRunner): Promise<void> {
     const tables = [REGISTER, VERSIONS, FRESHNESS, CHECKPOINTS, JOBS, LETTERS, AUDIT];
     const functions = [
-      WAIT_FOR,
-      WAIT_FOR_MILLISECONDS,
-      WAIT_FOR_TEXT,
-      STANDING,
-      SHARE_VIEWS,
-      LET_READ,
+      ...[WAIT_FOR, WAIT_FOR_MILLISECONDS, WAIT_FOR_TEXT, STANDING],
+      ...[SHARE_VIEWS, LET_READ],
     ];
     for (const statement of [...tables, ...COMMENTS, ...functions]) await runner.query(statement);
   }
