@@ -299,7 +299,7 @@ describe('a cache', () => {
     expect(cache.get('a')).toMatchObject({ data: { cell: 'eu' } });
     expect(cache.get('z')).toBeNull();
     expect(found(cache, 'eu')).toEqual(['a', 'b']);
-    expect(() => cache.by('tier', 'gold')).toThrow('no index tier');
+    expect(() => cache.by('tier', 'gold')).toThrow('no index named tier');
   });
 
   it('follows changes and removals', async () => {

@@ -146,10 +146,10 @@ export class ReplayedPartition {
    */
   finish(): boolean {
     const { log } = this;
-    if (!this.hasStateRecord) this.fail("the partition's oldest log files are missing");
+    if (!this.hasStateRecord) this.fail('the segments with its beginning are missing');
     const covered = log.slots.coveredFrom(log.firstIndex());
     if (covered < log.lastIndex()) {
-      this.fail(`entries ${covered + 1} … ${log.lastIndex()} were not found in any log file`);
+      this.fail(`entries ${covered + 1} … ${log.lastIndex()} are in no segment`);
     }
     this.loss ??= this.doubted;
     if (this.loss === null) return false;
