@@ -26,7 +26,7 @@ interface Scenario<K extends CustomKind, C extends CustomCommands, E extends str
  *     pools
  *       .given({ region: 'eu-1', pool: 'a100', size: 8, reserved: 3 })
  *       .when('ReserveGpus', { region: 'eu-1', pool: 'a100', count: 9 })
- *       .thenRefused('RULE_VIOLATED', 'pool-fits');
+ *       .thenRejected('RULE_VIOLATED', 'pool-fits');
  *
  * Each step also checks two properties that replication relies on: the rules do not modify their
  * inputs, and they give the same result when they run twice.

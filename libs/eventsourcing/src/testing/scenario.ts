@@ -136,6 +136,11 @@ export class WhenStep<V extends Value, E extends DomainEvent> {
     return this;
   }
 
+  /** @deprecated Use `thenRejected`. */
+  thenRefused(code: string, rule: string): this {
+    return this.thenRejected(code, rule);
+  }
+
   private accepted() {
     const { decision } = this;
     assert.ok(
