@@ -28,9 +28,9 @@ export function parseIsoTime(text: string): number | null {
 
 const RFC_3339 =
   /^(\d{4})-(\d\d)-(\d\d)[Tt ](\d\d):(\d\d):(\d\d)(?:\.(\d+))?([Zz]|[+-](?:[01]\d|2[0-3]):[0-5]\d)$/;
-/** The first millisecond of the year 1. PostgreSQL has no year 0. */
+/** The earliest time that a record can store: the start of the year 1. PostgreSQL has no year 0. */
 const MIN_MILLIS = -62_135_596_800_000;
-/** The last millisecond of the year 9999. */
+/** The latest time that a record can store: the last millisecond of the year 9999. */
 const MAX_MILLIS = 253_402_300_799_999;
 
 /**

@@ -25,7 +25,9 @@ export type FilterCondition = { readonly path: string } & (
   | { readonly operator: 'label'; readonly requirement: LabelRequirement }
 );
 
-/** The name of the selector parameter that cannot be the name of a field. */
+/**
+ * The alternative name of the selector parameter, for kinds that have a filter named `selector`.
+ */
 export const UNAMBIGUOUS_SELECTOR_PARAMETER = 'label-selector';
 
 /** Returns true if a filter can test a field: a scalar, labels, or a list of scalars. */

@@ -67,7 +67,7 @@ export function addQueryReplyGetters(query: string, { item, items }: QueryReply)
   else addItemGetters(item);
 }
 
-/** A change in the history and the outcome of a command have their record in `record`. */
+/** History items and command outcomes hold their record in the property `record`. */
 function addItemGetters(item: unknown): void {
   if (isObject(item)) addRecordGetters(item['record'] ?? item);
 }

@@ -67,7 +67,7 @@ function fieldOf(name: string, isRequired: boolean, shapes: readonly Shape[]): F
   };
 }
 
-/** Returns true for a string that a line of its own can represent exactly. */
+/** Returns true if a schema allows only non-empty strings without line breaks. */
 const isLine = ({ type, minLength, maxLength }: Shape = {}): boolean =>
   type === 'string' && minLength !== 0 && maxLength === undefined;
 

@@ -1,6 +1,9 @@
 type Fields = Readonly<Record<string, unknown>>;
 
-/** One key field of each built-in kind. A resource has a `tenantId` too, so it comes first. */
+/**
+ * A key field that identifies each built-in kind. `resourceId` precedes `tenantId`, because a
+ * resource has both.
+ */
 const KINDS_BY_KEY_FIELD = [
   ['resourceId', 'resource'],
   ['tenantId', 'tenant'],

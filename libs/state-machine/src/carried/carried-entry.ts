@@ -57,7 +57,10 @@ export interface CarriedLease {
   readonly endsAt: number;
 }
 
-/** An event and the record after it. A removal gets the removed record's version plus one. */
+/**
+ * A migrated event and the record that results from it. The version of a removal is the removed
+ * record's version plus one.
+ */
 export interface CarriedChange extends CarriedRecordName {
   readonly type: string;
   readonly data: JsonRecordData;

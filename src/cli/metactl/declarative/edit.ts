@@ -89,7 +89,10 @@ class EditedFile {
   }
 }
 
-/** Returns null if the user cancels. On a terminal, the user may correct an invalid file. */
+/**
+ * Runs the editor and applies the edited record, or returns null if the user cancels. On a
+ * terminal, the user may correct an invalid file.
+ */
 async function editUntilValid(
   file: EditedFile,
   write: () => Promise<RecordChange | null>,

@@ -81,7 +81,10 @@ export const waitForRecord: SubcommandAction = {
     action.run(args, { ...values, waitMs: timeout }),
 };
 
-/** Returns undefined if the record cannot be read at the moment, for example during an election. */
+/**
+ * Reads the awaited record. Returns undefined if the read fails temporarily, for example during an
+ * election.
+ */
 async function tryRead(read: () => Promise<State>): Promise<State | undefined> {
   try {
     return await read();

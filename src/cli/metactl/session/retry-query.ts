@@ -4,7 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 /** Maximum number of times that metactl sends one query. */
 export const queryAttemptsMax = 10;
 
-/** No attempt begins later than this after the first, so that a lasting error is shown promptly. */
+/**
+ * Time after the first attempt at which retries stop, so that a lasting error is shown promptly.
+ */
 const retryWindowMs = 3_000;
 const retryDelayMs = 100;
 

@@ -13,7 +13,7 @@ import type {
 } from './release-code.js';
 import { SourceError } from './source-error.js';
 
-/** The first release allocated every log segment with this much room. It had no setting for it. */
+/** Size of a log segment in the first release, where the size was not configurable. */
 const SEGMENT_BYTES = 64 * 1024 * 1024;
 const SEGMENT_HEADER_BYTES = 64;
 const RECORD_HEADER_BYTES = 36;

@@ -11,7 +11,7 @@ import {
 
 export type Conditions = Readonly<Record<string, string>>;
 
-/** The symbol of each operator. Equality has the empty name. */
+/** Maps the name of each operator to its symbol. The name of equality is the empty string. */
 export const OPERATOR_SYMBOLS: Conditions = {
   '': '=',
   ne: '≠',

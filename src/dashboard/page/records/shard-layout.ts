@@ -31,7 +31,10 @@ export function layOutShards({ keyspace, shards }: ShardMapData): readonly Shard
 }
 
 const firstHue = 215;
-/** Steps of the golden angle keep hues far apart for any number of nodes. */
+/**
+ * The difference in hue between consecutive nodes. The golden angle keeps any number of hues far
+ * apart.
+ */
 const hueStep = 137.5;
 
 /** Returns the nodes of a laid-out shard map by name, in the order of their names. */

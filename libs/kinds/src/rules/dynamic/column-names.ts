@@ -3,7 +3,7 @@ import type { KindDeclaration } from '../../declaration.js';
 import { viewColumns } from '../../presentation/columns.js';
 import { DECLARATION_LIMITS } from './declaration-limits.js';
 
-/** PostgreSQL truncates longer identifiers. */
+/** Maximum length of a column name. PostgreSQL truncates longer identifiers. */
 const columnNameBytesMax = 63;
 const { columnsMax } = DECLARATION_LIMITS;
 

@@ -3,7 +3,7 @@ import { columnNameForField, type KindDeclaration } from '@metad/kinds';
 import { childPath, type DraftField, type DraftKind, type Loss } from './draft.js';
 import { declarationErrors } from './validation.js';
 
-/** Options without which a field keeps its type. */
+/** The field options that can be removed without changing the field's type. */
 const OMITTABLE = ['pattern', 'default', 'immutable', 'about'];
 
 /**
@@ -22,7 +22,7 @@ export function repairDraft(draft: DraftKind, others: readonly KindDeclaration[]
   }
 }
 
-/** Returns null if the error is not about a field. */
+/** Simplifies the field that caused an error. Returns null if the error is not about a field. */
 function repairError(draft: DraftKind, error: FieldError, renamed: Set<DraftField>): Loss | null {
   const segments = error.field.split('.');
   const detail = error.reason;
