@@ -3,6 +3,7 @@ import { MetadError, type CommandRequest } from '@metad/contract';
 import type { SetRecordRequest } from '@metad/contract/requests';
 import { SET_RECORD_COMMAND_FEATURE_LEVEL } from '@metad/state-machine';
 import { asPartitionId, type PartitionId } from '@metad/foundation';
+import { isLockKind, LOCK_FEATURE_LEVEL } from '@metad/kinds';
 import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
 import { ClusterTopologyCache } from '../consensus/partition-directory.js';
 import { partitionMovedError } from '../consensus/proposal-outcome.js';
@@ -58,6 +59,9 @@ export class CommandRouter {
       request,
       this.partitionOf,
     );
+    if (checked.steps.some(({ registered }) => isLockKind(registered.kind.kind))) {
+      this.requireLevel(LOCK_FEATURE_LEVEL, 'a lock');
+    }
     checkValuesAtLevel(command, request, checked, this.directory.cluster().featureLevel);
     this.checkPreconditionLevel(command, request, checked);
     return { namespace, command, request, partition: asPartitionId(checked.partition), checked };

@@ -27,6 +27,8 @@ export {
   SHARD_COLUMNS,
   ROUTING_TABLE_ROUTE_COLUMNS,
 };
+export { isLockKind, LOCK_FEATURE_LEVEL, lockKindDeclaration } from './lock.js';
+export type { AcquireLockCommandData, ReleaseLockCommandData } from './lock.js';
 export {
   fieldDefaultValue,
   defineKind,

@@ -5,6 +5,7 @@ import {
   type KindDeclaration,
 } from './declaration.js';
 import { fieldAtPath, fieldPaths } from './field-paths.js';
+import { isLockKind } from './lock.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
@@ -18,13 +19,10 @@ interface Named {
 }
 
 /** Returns the names of a kind's get and list queries, such as `GetTenant` and `ListTenants`. */
-export const queryNames = ({
-  kind,
-  plural = `${kind}s`,
-}: Named): { get: string; list: string } => ({
-  get: `Get${toPascalCase(kind)}`,
-  list: `List${toPascalCase(plural)}`,
-});
+export function queryNames({ kind, plural = `${kind}s` }: Named): { get: string; list: string } {
+  if (isLockKind(kind)) return { get: '_GetLock', list: '_ListLocks' };
+  return { get: `Get${toPascalCase(kind)}`, list: `List${toPascalCase(plural)}` };
+}
 
 /**
  * Returns the key that is hashed to find the partition of records with these field values, or null

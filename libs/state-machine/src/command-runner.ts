@@ -11,7 +11,7 @@ import {
   type StoredRecord,
   type JsonRecordData,
 } from '@metad/eventsourcing';
-import { keyFieldsOf, type KindDeclaration } from '@metad/kinds';
+import { isLockKind, keyFieldsOf, LOCK_FEATURE_LEVEL, type KindDeclaration } from '@metad/kinds';
 import {
   BATCH_COMMAND_NAME,
   CHECK_STEP_FEATURE_LEVEL,
@@ -108,9 +108,10 @@ export class CommandRunner {
     level: number,
   ): RegisteredCommand | null {
     if (isCheckStep(command, level)) return findCheckStep(this.registry, data);
-    return isSetRecordCommand(command, level)
+    const registered = isSetRecordCommand(command, level)
       ? this.registry.setRecordCommand(data)
       : this.registry.command(command);
+    return level < LOCK_FEATURE_LEVEL && isLockKind(registered?.kind.kind) ? null : registered;
   }
 
   private runOne(

@@ -84,6 +84,8 @@ function valueAfter(
     case 'delete':
     case 'expire':
       return null;
+    case 'claim':
+      return value ?? kind.valueOnFirstClaim?.(event.data) ?? null;
     case 'rule':
       return kind.evolve(value, event);
     default:

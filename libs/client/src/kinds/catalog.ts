@@ -16,6 +16,7 @@ import type {
   ReceivedTenant,
   RecordOf,
 } from './declared.js';
+import type { LockCommands, LockEvents, LockQueries, LockRecord } from './lock.js';
 import type {
   RoutingTableCommands,
   RoutingTableQueries,
@@ -50,14 +51,20 @@ export interface Commands
     InstanceRenewalCommands,
     ShardMapCommands,
     RoutingTableCommands,
+    LockCommands,
     CommandsForAllRecordKinds {}
 
 /** Maps the name of each known query to the types of its `params` and its `item` or `items`. */
 export interface Queries
-  extends BuiltInKindQueries, ShardMapQueries, RoutingTableQueries, QueriesForAllRecordKinds {}
+  extends
+    BuiltInKindQueries,
+    ShardMapQueries,
+    RoutingTableQueries,
+    LockQueries,
+    QueriesForAllRecordKinds {}
 
 /** Maps the name of each known event to the type of its `data`. */
-export interface Events extends BuiltInKindEvents, ShardMapEvents, RoutingTableEvents {}
+export interface Events extends BuiltInKindEvents, ShardMapEvents, RoutingTableEvents, LockEvents {}
 
 type Plain = Readonly<Record<string, unknown>>;
 
@@ -120,6 +127,7 @@ export interface KindRecords {
   instance: ReceivedInstance;
   'shard-map': ReceivedShardMap;
   'routing-table': ReceivedRoutingTable;
+  _lock: LockRecord;
 }
 
 /** The record type of a built-in kind or of one of the kinds `K`, by the name of the kind. */

@@ -31,8 +31,9 @@ export class QueryCatalog {
  * give its list query the name of a built-in query, such as `ListServices`. The built-in query then
  * keeps the name, and the kind's records can be listed with `Browse`.
  */
-export const queryCatalogOf = memoizeByObject(({ declarations }: ActiveKinds): QueryCatalog => {
-  const queries = declarations.flatMap((kind) => queriesForKind(kind).queries);
+export const queryCatalogOf = memoizeByObject((kinds: ActiveKinds): QueryCatalog => {
+  const { declarations, declarationsWithLocks } = kinds;
+  const queries = declarationsWithLocks.flatMap((kind) => queriesForKind(kind).queries);
   const byName = new Map(queries.toReversed().map((query) => [query.name, query]));
   return new QueryCatalog([...byName.values(), ...crossKindQueries(declarations)]);
 });

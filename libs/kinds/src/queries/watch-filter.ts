@@ -1,7 +1,7 @@
 import { ALL_NAMESPACES, invalidFieldError } from '@metad/contract';
 import type { RecordChange, StoredRecord } from '@metad/eventsourcing';
 import { isObject, type PartitionId } from '@metad/foundation';
-import { buildRecordPredicate, type RecordPredicate } from '../index.js';
+import { buildRecordPredicate, isLockKind, type RecordPredicate } from '../index.js';
 import type { ActiveKinds } from '../rules/index.js';
 import {
   findMatchingKinds,
@@ -26,7 +26,7 @@ type Wanted = Readonly<Record<string, unknown>>;
  * kind and id, and all other properties match its fields.
  *
  * A change matches if the record matches before or after the change, so a watcher also sees records
- * that stop matching.
+ * that stop matching. Locks match only a filter that names their kind.
  *
  * The filter also applies to kinds that are added or changed while the watch is open. If a kind is
  * removed, the filter still matches the changes of that kind that have not been delivered yet.
@@ -60,7 +60,8 @@ export class WatchFilter {
     const sorted = Object.entries(wanted).sort(([a], [b]) => (a < b ? -1 : 1));
     this.key = JSON.stringify([namespace, sorted]);
     this.seen = kinds.now;
-    this.take(requireMatchingKinds(wanted, 'filter', this.seen.declarations));
+    const candidates = isLockKind(kind) ? this.seen.declarationsWithLocks : this.seen.declarations;
+    this.take(requireMatchingKinds(wanted, 'filter', candidates));
   }
 
   /**
@@ -120,25 +121,30 @@ export function partitionsForFilter(
   return all.partitions().filter((partition) => owners.has(partition));
 }
 
+const kindMatchesFilter = (filter: WatchFilter, kind: string): boolean =>
+  filter.kind === null ? !isLockKind(kind) : filter.kind === kind;
+
 /** Returns true if a change matches the filter's namespace, kind, id and fields. */
 export function changeMatchesFilter(filter: WatchFilter, change: RecordChange): boolean {
   const { namespace, kind, key } = change;
   if (filter.namespace !== null && filter.namespace !== namespace) return false;
-  if (filter.kind !== null && filter.kind !== kind) return false;
+  if (!kindMatchesFilter(filter, kind)) return false;
   if (filter.id !== null && filter.id !== key) return false;
   return changeMatchesFields(filter, change);
 }
 
 /**
  * Returns true if the record satisfies the filter's field conditions before or after the change.
- * Does not check the namespace, kind or id.
+ * Does not check the namespace or id.
  */
-export function changeMatchesFields(filter: WatchFilter, { after, before }: RecordChange): boolean {
-  if (filter.tests === null) return true;
+export function changeMatchesFields(filter: WatchFilter, change: RecordChange): boolean {
+  const { kind, after, before } = change;
+  if (filter.tests === null) return kindMatchesFilter(filter, kind);
   return recordMatchesFilter(filter, after) || recordMatchesFilter(filter, before);
 }
 
-export function recordMatchesFilter({ tests }: WatchFilter, record: StoredRecord | null): boolean {
-  if (record === null) return false;
+export function recordMatchesFilter(filter: WatchFilter, record: StoredRecord | null): boolean {
+  if (record === null || !kindMatchesFilter(filter, record.kind)) return false;
+  const { tests } = filter;
   return tests === null || tests.get(record.kind)?.(record) === true;
 }

@@ -10,6 +10,7 @@ import {
   type FieldError,
 } from '@metad/contract';
 import { isObject } from '@metad/foundation';
+import { isLockKind } from '../index.js';
 import { CHECK_STEP_NAME, findCheckStep } from './check-step.js';
 import type { PartitionRouting } from './kind.js';
 import type { KindRegistry, RegisteredCommand } from './kind-registry.js';
@@ -72,6 +73,10 @@ export function validateSetRecordCommand(
   request: { readonly data: Data; readonly expect?: unknown },
   partitionOf: PartitionOf,
 ): ValidatedCommand {
+  if (isLockKind(request.data['kind'])) {
+    const reason = 'cannot be _lock; change a lock with _AcquireLock or _ReleaseLock';
+    throw invalidArgumentError([{ field: 'kind', reason }]);
+  }
   const registered = registry.setRecordCommand(request.data);
   if (registered !== null) return checkOne(registered, namespace, request, partitionOf);
   const known = registry.kinds.map(({ kind }) => kind);
@@ -93,7 +98,7 @@ function checkOne(
   }
   refuseIf(faults);
   const partition = partitionOf(definition.routing(namespace, data));
-  return { partition, grows: definition.grows, steps: [{ registered, data }] };
+  return { partition, grows: mayGrow(registered, expect), steps: [{ registered, data }] };
 }
 
 function checkBatch(
@@ -118,11 +123,16 @@ function checkBatch(
       'the commands of this batch belong to different partitions; send one batch for each partition';
     throw new MetadError('CROSS_PARTITION', message, { keys });
   }
-  const grows = checked.some(({ registered }) => registered.definition.grows);
+  const grows = checked.some(({ registered }, at) =>
+    mayGrow(registered, (commands[at] as Data)['expect']),
+  );
   const [one, other] = new Set(keys.map(({ key }) => key));
   if (one === undefined || other === undefined) return { partition, grows, steps: checked };
   return { partition, grows, steps: checked, warnings: [partitionKeysWarning(one, other)] };
 }
+
+const mayGrow = ({ definition }: RegisteredCommand, expect: unknown): boolean =>
+  definition.grows && definition.isRenewal?.(expect) !== true;
 
 const partitionKeysWarning = (one: string, other: string): CommandWarning => ({
   code: 'BATCH_SPANS_PARTITION_KEYS',

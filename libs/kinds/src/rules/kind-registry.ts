@@ -2,6 +2,7 @@ import { invariant } from '@metad/foundation';
 import type { JsonRecordData } from '@metad/eventsourcing';
 import { setRecordCommandDefinition, type SetRecordCommandData } from './declared/set-record.js';
 import type { CommandDefinition, KindDefinition } from './kind.js';
+import { LOCK_KIND } from './lock.js';
 
 /** A command together with the kind that it belongs to. */
 export interface RegisteredCommand {
@@ -9,14 +10,21 @@ export interface RegisteredCommand {
   readonly kind: KindDefinition;
 }
 
-/** Looks up kinds and commands by name. Names of kinds, commands and events must be unique. */
+/**
+ * Looks up kinds and commands by name. Names of kinds, commands and events must be unique. Every
+ * registry finds the `_lock` kind by name, but `kinds` lists only the kinds that hold users' data.
+ */
 export class KindRegistry {
   private readonly byKind = new Map<string, KindDefinition>();
   private readonly byCommand = new Map<string, RegisteredCommand>();
 
+  /** The kinds in `kinds`, followed by the `_lock` kind. */
+  readonly kindsWithLocks: readonly KindDefinition[];
+
   constructor(readonly kinds: readonly KindDefinition[]) {
+    this.kindsWithLocks = [...kinds, LOCK_KIND];
     const events = new Set<string>();
-    for (const kind of kinds) {
+    for (const kind of this.kindsWithLocks) {
       invariant(!this.byKind.has(kind.kind), 'kind names must be unique');
       this.byKind.set(kind.kind, kind);
       for (const definition of kind.commands) {

@@ -50,6 +50,11 @@ export interface CommandDefinition<D = unknown> {
    */
   readonly grows: boolean;
   /**
+   * Returns true if the preconditions (`expect`) restrict the command to renewing an existing
+   * lease. Such a command adds no data, whatever `grows` says.
+   */
+  isRenewal?(expect: unknown): boolean;
+  /**
    * Returns the event that tells the client which of the targeted records do not exist. The event
    * appears only in the reply and is not published. This method is defined only for commands that
    * process several records independently, such as `RenewInstances`.
@@ -88,6 +93,11 @@ export interface KindDefinition extends Decider {
   readonly form: RecordValidators;
   /** Schema of the `expect` conditions that the kind's commands accept. */
   readonly expectation: z.ZodType;
+  /**
+   * Returns the data of the record that a claim creates if the record does not exist. Only the
+   * `_lock` kind creates records that way.
+   */
+  readonly valueOnFirstClaim?: (claim: JsonRecordData) => JsonRecordData;
   /** Returns the event to emit when a record's TTL or its ownership's TTL runs out. */
   expiryOf(lease: LeaseRenewalTarget, record: StoredRecord): DomainEvent;
   /**

@@ -136,7 +136,7 @@ export class RecordStore {
       );
       this.kinds.delete(kind.kind);
     }
-    for (const kind of registry.kinds) {
+    for (const kind of registry.kindsWithLocks) {
       const known = this.kinds.get(kind.kind);
       if (known?.kind === kind) continue;
       const { digest = new RecordSetDigest(), dependents = new Map<string, ChildCounts>() } =

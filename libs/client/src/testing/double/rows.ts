@@ -169,8 +169,10 @@ const history =
 
 /** Returns the implementation of each list query that `MemoryMetad` supports, by query name. */
 export function createListQueries(state: InMemoryClusterState): ReadonlyMap<string, List> {
-  const { declarations } = state.now;
-  const ofKinds = declarations.map((kind) => [queryNames(kind).list, recordRows(kind)] as const);
+  const { declarations, declarationsWithLocks } = state.now;
+  const ofKinds = declarationsWithLocks.map(
+    (kind) => [queryNames(kind).list, recordRows(kind)] as const,
+  );
   return new Map<string, List>([
     ...ofKinds,
     ['ListShards', shards],

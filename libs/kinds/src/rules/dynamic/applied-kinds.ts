@@ -138,9 +138,14 @@ export class ActiveKinds implements DynamicKindSet {
     return known;
   }
 
-  /** Declarations of all kinds, both compiled-in and dynamic. */
+  /** Declarations of the compiled-in and dynamic kinds, without the `_lock` kind. */
   get declarations(): readonly KindDeclaration[] {
     return this.registry.kinds.map(({ declaration }) => declaration);
+  }
+
+  /** Declarations of all kinds, followed by the declaration of the `_lock` kind. */
+  get declarationsWithLocks(): readonly KindDeclaration[] {
+    return this.registry.kindsWithLocks.map(({ declaration }) => declaration);
   }
 
   find(kind: string): DynamicKind | null {

@@ -1,0 +1,73 @@
+import { MemoryMetad } from './memory-metad.js';
+
+const key = { group: 'nightly', name: 'lock' };
+let metad: MemoryMetad;
+let client: Awaited<ReturnType<MemoryMetad['client']>>;
+
+const acquire = (owner: string, fence?: number | null, ttlMs = 1_000) =>
+  client.command('_AcquireLock', { ...key, owner, ttlMs }, fence ? { expect: { fence } } : {});
+const heldLocks = async () => (await client.query('_ListLocks', {})).items;
+
+beforeEach(async () => {
+  metad = new MemoryMetad({ strictBatches: true });
+  client = await metad.client('acme');
+});
+afterEach(() => metad.close());
+
+describe('the _lock kind', () => {
+  it('gives a lock to one owner at a time, with rising fences', async () => {
+    const first = await acquire('one');
+    await expect(acquire('two')).rejects.toMatchObject({ code: 'ALREADY_OWNED' });
+    await expect(client.command('_ReleaseLock', { ...key, owner: 'two' })).rejects.toMatchObject({
+      code: 'RULE_VIOLATED',
+    });
+    expect((await client.query('_GetLock', key)).item).toMatchObject({
+      owner: 'one',
+      fence: first.fence,
+    });
+
+    await client.command('_ReleaseLock', { ...key, owner: 'one' });
+    expect(await heldLocks()).toEqual([]);
+    const second = await acquire('two');
+    await metad.advance(1_000);
+    expect(await heldLocks()).toEqual([]);
+    const third = await acquire('one');
+
+    expect(second.fence).toBeGreaterThan(first.fence as number);
+    expect(third.fence).toBeGreaterThan(second.fence as number);
+  });
+
+  it('renews a held lock, and rejects the renewal of an expired lock', async () => {
+    const { fence } = await acquire('one');
+    await metad.advance(900);
+    expect(await acquire('one', fence)).toMatchObject({ fence, events: [] });
+    await metad.advance(900);
+    expect(await acquire('one', fence, 2_000)).toMatchObject({ fence });
+    await metad.advance(1_900);
+    expect(await heldLocks()).toHaveLength(1);
+
+    await metad.advance(100);
+    await expect(acquire('one', fence)).rejects.toMatchObject({ code: 'PRECONDITION_FAILED' });
+    expect(await heldLocks()).toEqual([]);
+  });
+
+  it.each([undefined, null, 99])('rejects a ttlMs of %s', async (ttlMs) => {
+    const data = { ...key, owner: 'one', ttlMs } as never;
+    await expect(client.command('_AcquireLock', data)).rejects.toThrow('data.ttlMs');
+  });
+
+  it('sends locks only to watches that name the kind', async () => {
+    await acquire('one');
+    await client.command('PlaceTenant', { tenantId: 'a', cell: 'eu-1' });
+    const kindsInSnapshot = async (filter: Record<string, string>) => {
+      const kinds: string[] = [];
+      for await (const message of client.watch(filter, { from: 'snapshot' })) {
+        if (message.event !== 'snapshot') break;
+        kinds.push(message.record.kind);
+      }
+      return kinds;
+    };
+    expect(await kindsInSnapshot({})).toEqual(['tenant']);
+    expect(await kindsInSnapshot({ kind: '_lock', group: 'nightly' })).toEqual(['_lock']);
+  });
+});
