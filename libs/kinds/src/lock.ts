@@ -32,12 +32,10 @@ export const lockKindDeclaration = defineKind({
 /** Returns true if `kind` is the name of the kind that stores locks. */
 export const isLockKind = (kind: unknown): boolean => kind === lockKindDeclaration.kind;
 
-export interface ReleaseLockCommandData {
+export type ReleaseLockCommandData = {
   readonly group: string;
   readonly name: string;
   readonly owner: string;
-}
+};
 
-export interface AcquireLockCommandData extends ReleaseLockCommandData {
-  readonly ttlMs: number;
-}
+export type AcquireLockCommandData = ReleaseLockCommandData & { readonly ttlMs: number };
