@@ -80,7 +80,7 @@ export class RecordKindAdminService {
 
   /** Describes a kind, given its singular or plural name. Throws UNKNOWN_KIND. */
   show(name: string): object {
-    const declaration = this.kinds.declarations.find(
+    const declaration = this.kinds.now.declarationsWithLocks.find(
       ({ kind, plural }) => kind === name || plural === name,
     );
     if (declaration === undefined) {

@@ -71,7 +71,8 @@ export class DiskReserveGuard {
   }
 }
 
-const isRemovalOrClaim = ({ steps }: ValidatedCommand): boolean =>
+const isRemovalOrClaim = ({ grows, steps }: ValidatedCommand): boolean =>
+  !grows ||
   steps.every(
     ({ registered: { kind, definition } }) =>
       !definition.grows || kind.declaration.commands[definition.name] === 'claim',

@@ -94,8 +94,8 @@ export class KindTableSynchronizer {
   shows(generation: number): boolean {
     const { processor, projected } = this.ports;
     if (this.generation < generation) return false;
-    return projected().definitions.every(({ name, applied }) => {
-      if (applied?.since === null) return true;
+    return projected().definitions.every(({ name, applied, isLateAddition = false }) => {
+      if (applied?.since === null || isLateAddition) return true;
       const live = processor.versions.find((version) => version.name === name);
       return (
         live !== undefined && (live.matchesDeclaration || (applied?.generation ?? 0) < generation)

@@ -1,6 +1,10 @@
 import type { DynamicKind, ActiveKinds } from '@metad/kinds/rules';
 import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
-import { KIND_PROJECTIONS, createKindProjectionClass } from '@metad/kinds/projections';
+import {
+  KIND_PROJECTIONS,
+  LockProjection,
+  createKindProjectionClass,
+} from '@metad/kinds/projections';
 import { dynamicKindTableDefinition } from '@metad/kinds/queries';
 import {
   sortAndValidateProjections,
@@ -13,6 +17,11 @@ import type { ProjectionSet } from './projection-ports.js';
 
 /** The projection classes that are built into every cluster. */
 export const BUILT_IN_PROJECTIONS = [...KIND_PROJECTIONS, HistoryProjection] as const;
+
+const lockProjection = (): ProjectionDefinition => ({
+  ...(getProjectionDefinition(new LockProjection()) as ProjectionDefinition),
+  isLateAddition: true,
+});
 
 /**
  * Returns all projection definitions without starting a Nest application: the built-in projections,
@@ -34,7 +43,12 @@ export class ProjectionDefinitionProvider {
   private readonly made = new WeakMap<DynamicKind, ProjectionDefinition>();
   /** Cache of the projections that are defined in code. They never change while the node runs. */
   private program: readonly ProjectionDefinition[] | null = null;
-  private last: { readonly kinds: ActiveKinds; readonly projected: ProjectionSet } | null = null;
+  private readonly locks = lockProjection();
+  private last: {
+    readonly kinds: ActiveKinds;
+    readonly hasLocks: boolean;
+    readonly projected: ProjectionSet;
+  } | null = null;
 
   constructor(
     /**
@@ -43,20 +57,30 @@ export class ProjectionDefinitionProvider {
      */
     private readonly brought: () => readonly ProjectionDefinition[],
     private readonly known: Pick<NodeRecordKindCatalog, 'now'>,
+    /**
+     * Returns true once the cluster's feature level allows locks. Until then the table of locks is
+     * left out, because nodes of earlier releases may share the schema and would not update it.
+     */
+    private readonly hasLocks: () => boolean = () => true,
   ) {}
 
   now(): ProjectionSet {
     const kinds = this.known.now;
-    if (this.last?.kinds === kinds) return this.last.projected;
+    const hasLocks = this.hasLocks();
+    if (this.last?.kinds === kinds && this.last.hasLocks === hasLocks) return this.last.projected;
     const applied = kinds.applied.map((one) => this.definitionOf(one, kinds));
     const brought = (this.program ??= [...this.brought(), ...customKindProjections(kinds)]);
     // If a record kind declared at runtime has the same name as a custom projection, the kind's
     // projection takes precedence.
     const taken = new Set(applied.map(({ name }) => name));
     const left = brought.filter((one) => one.applied === undefined || !taken.has(one.name));
-    const definitions = sortAndValidateProjections([...left, ...applied]);
+    const definitions = sortAndValidateProjections([
+      ...left,
+      ...(hasLocks ? [this.locks] : []),
+      ...applied,
+    ]);
     const projected = { definitions, generation: kinds.generation };
-    this.last = { kinds, projected };
+    this.last = { kinds, hasLocks, projected };
     return projected;
   }
 

@@ -1,10 +1,12 @@
 import { Module } from '@nestjs/common';
 import { DiscoveryModule } from '@nestjs/core';
+import { LOCK_FEATURE_LEVEL } from '@metad/kinds';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import { ProjectionRegistry } from '@metad/projection';
 import { NODE_CONFIGURATION_TOKEN, COMPILED_RECORD_KINDS_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
 import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
+import { ClusterTopologyCache } from '../consensus/partition-directory.js';
 import { EventBusModule } from '../events/event-bus.module.js';
 import { ProjectionEngineDependencyProvider } from './node-projection-ports.js';
 import { BUILT_IN_PROJECTIONS, ProjectionDefinitionProvider } from './projected-kinds.js';
@@ -19,15 +21,18 @@ function createProjectionService(
   registry: ProjectionRegistry,
   program: CompiledInKinds,
   known: NodeRecordKindCatalog,
+  directory: ClusterTopologyCache,
   adapter?: ReadModelAdapter,
 ): ProjectionService | null {
   if (database === null) return null;
   const { url, schema } = database;
   const settings = { ...defaultProjectionSettings, url, schema, adapter };
-  const kinds = new ProjectionDefinitionProvider(() => {
+  let hasLocks = false;
+  const listCompiledIn = () => {
     const compiledIn = [...registry.definitions(), ...program.projections];
     return adapter?.definitions(compiledIn) ?? compiledIn;
-  }, known);
+  };
+  const kinds = new ProjectionDefinitionProvider(listCompiledIn, known, () => hasLocks);
   const publicName = (name: string): string => {
     const alias = adapter?.publicNames.get(name);
     // A declared kind can have a projection with the same name as the alias.
@@ -38,6 +43,11 @@ function createProjectionService(
   const dependencies = { ...ports.forSchema(schema), publicName };
   const service = new ProjectionService(() => kinds.now(), dependencies, settings);
   known.onChange(() => service.follow());
+  directory.onChange(({ featureLevel }) => {
+    if (hasLocks || featureLevel < LOCK_FEATURE_LEVEL) return;
+    hasLocks = true;
+    service.follow();
+  });
   return service;
 }
 
@@ -60,6 +70,7 @@ function createProjectionService(
         ProjectionRegistry,
         COMPILED_RECORD_KINDS_TOKEN,
         NodeRecordKindCatalog,
+        ClusterTopologyCache,
         { token: READ_MODEL_ADAPTER, optional: true },
       ],
       useFactory: createProjectionService,

@@ -64,15 +64,15 @@ export const isCompiledInProjection = ({ applied }: ProjectionDefinition): boole
 
 /**
  * Returns true if, for every projection that is defined in code, the tables in use match the
- * definition.
+ * definition. The tables of a late addition may be missing.
  */
 export const tablesMatchDeclarations = (
   definitions: readonly ProjectionDefinition[],
   versions: readonly ProjectionVersion[],
 ): boolean =>
-  definitions.filter(isCompiledInProjection).every(({ name }) => {
+  definitions.filter(isCompiledInProjection).every(({ name, isLateAddition = false }) => {
     const version = versions.find((found) => found.name === name);
-    return version !== undefined && version.fault?.kind !== 'outdated';
+    return version === undefined ? isLateAddition : version.fault?.kind !== 'outdated';
   });
 
 interface Attempt {

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
+import { BUILT_IN_DECLARATIONS, lockKindDeclaration, type KindDeclaration } from '@metad/kinds';
 import { ActiveKinds, BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { queryCatalogOf } from '@metad/kinds/queries';
 import { code, table } from './markdown.js';
@@ -76,11 +76,18 @@ const CODED_EVENTS: Readonly<Record<string, readonly [string, string]>> = {
   ShardMapDropped: ['The map was removed.', '`map`'],
   RoutePut: ['The route was added or replaced.', '`table` `routeId` `match` `targets` `priority`'],
   RouteRemoved: ['The route was removed; the table goes with its last route.', '`table` `routeId`'],
+  _LockAcquired: ['The lock has a new holder and a new fence.', '`group` `name` `owner` `ttlMs`'],
+  _LockTtlChanged: [
+    'The holder renewed the lock with another time to live.',
+    '`group` `name` `owner` `ttlMs`',
+  ],
+  _LockReleased: ['The holder released the lock, and its record was removed.', '`group` `name`'],
+  _LockExpired: ["The holder's lease ended, and the record was removed.", '`group` `name`'],
 };
 
 function eventRows({ kind, events }: KindDeclaration): string[][] {
   return Object.entries(events).map(([name, effect]) => {
-    const cells = effect === 'rule' ? CODED_EVENTS[name] : EFFECTS[effect];
+    const cells = CODED_EVENTS[name] ?? (effect === 'rule' ? undefined : EFFECTS[effect]);
     if (cells === undefined) throw new Error(`the event ${name} has no description`);
     return [code(name), kind, ...cells];
   });
@@ -118,7 +125,7 @@ A [check step](protocol.md#preconditions) tests a record without writing it.
 
 ## Events
 
-${table(['Event', 'Kind', 'Meaning', 'Data'], BUILT_IN_DECLARATIONS.flatMap(eventRows))}
+${table(['Event', 'Kind', 'Meaning', 'Data'], [...BUILT_IN_DECLARATIONS, lockKindDeclaration].flatMap(eventRows))}
 
 A renewal that keeps its time to live produces no event. The reply to \`RenewInstances\` lists
 \`InstancesRenewed\` with \`service\`, the number \`renewed\` and the ids that are \`unknown\`; watches

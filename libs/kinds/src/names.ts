@@ -9,9 +9,9 @@ import { isLockKind } from './lock.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** Converts a kind name to PascalCase: `gpu-pool` becomes `GpuPool`. */
+/** Converts a kind name to PascalCase: `gpu-pool` becomes `GpuPool`, and `_lock` `Lock`. */
 export const toPascalCase = (kind: string): string =>
-  kind.replace(/(^|-)([a-z])/g, (_all, _dash, letter: string) => letter.toUpperCase());
+  kind.replace(/(^_?|-)([a-z])/g, (_all, _prefix, letter: string) => letter.toUpperCase());
 
 interface Named {
   readonly kind: string;
@@ -20,8 +20,8 @@ interface Named {
 
 /** Returns the names of a kind's get and list queries, such as `GetTenant` and `ListTenants`. */
 export function queryNames({ kind, plural = `${kind}s` }: Named): { get: string; list: string } {
-  if (isLockKind(kind)) return { get: '_GetLock', list: '_ListLocks' };
-  return { get: `Get${toPascalCase(kind)}`, list: `List${toPascalCase(plural)}` };
+  const prefix = isLockKind(kind) ? '_' : '';
+  return { get: `${prefix}Get${toPascalCase(kind)}`, list: `${prefix}List${toPascalCase(plural)}` };
 }
 
 /**

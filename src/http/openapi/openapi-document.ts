@@ -1,4 +1,5 @@
 import {
+  isLockKind,
   commandDataJsonSchema,
   toPascalCase,
   queryNames,
@@ -48,7 +49,10 @@ export function openApiDocument(
     },
     servers: [{ url: '/' }],
     security: [{}, { token: [] }],
-    tags: kinds.declarations.map(({ kind, about }) => ({ name: kind, description: about })),
+    tags: kinds.declarationsWithLocks.map(({ kind, about }) => ({
+      name: tagOf(kind),
+      description: about,
+    })),
     paths: { ...paths, ...adminPaths(admin, schemas), ...WATCH_AND_ADMIN_OPENAPI_PATHS },
     components: {
       schemas: schemas.all,
@@ -87,7 +91,7 @@ class DescribedKinds {
   private readonly query = this.schemas.of(queryOptionsSchema);
 
   constructor(kinds: ActiveKinds) {
-    for (const kind of kinds.registry.kinds) this.addKind(kind);
+    for (const kind of kinds.registry.kindsWithLocks) this.addKind(kind);
     const reply = this.schemas.add(
       'BatchReply',
       commandReplySchema(ANYTHING, BATCH_REPLY_PROPERTIES),
@@ -103,7 +107,7 @@ class DescribedKinds {
   private addKind(kind: KindDefinition): void {
     const { schemas } = this;
     const { declaration, commands, expectation } = kind;
-    const name = toPascalCase(kind.kind);
+    const name = typeNameOf(kind.kind);
     const record = schemas.add(`${name}Record`, this.recordOf(kind));
     const expect = schemas.add(`${name}Expectation`, schemas.of(expectation));
     const reply = schemas.add(`${name}CommandReply`, commandReplySchema({ allOf: [record] }));
@@ -113,12 +117,12 @@ class DescribedKinds {
         verb === 'rule'
           ? schemas.of(command.schema)
           : schemas.portable(commandDataJsonSchema(declaration, verb));
-      this.addCommand(command.name, kind.kind, data, { reply, expect });
+      this.addCommand(command.name, tagOf(kind.kind), data, { reply, expect });
     }
     const { get, list } = queryNames(declaration);
     for (const query of queriesForKind(declaration).queries) {
       const isRecord = query.name === get || query.name === list;
-      this.addQuery(query, kind.kind, isRecord ? record : ANYTHING);
+      this.addQuery(query, tagOf(kind.kind), isRecord ? record : ANYTHING);
     }
   }
 
@@ -129,22 +133,25 @@ class DescribedKinds {
     // the OpenAPI schema from the validation schema.
     const isDeclared = Object.keys(declaration.fields).length > 0;
     const said = isDeclared ? (properties['data'] as JsonSchema) : this.schemas.of(form.schema());
-    const data = this.schemas.add(`${toPascalCase(declaration.kind)}RecordData`, said);
+    const data = this.schemas.add(`${typeNameOf(declaration.kind)}RecordData`, said);
     return { ...schema, properties: { ...properties, data } };
   }
 
   private addCommand(
-    name: string,
+    command: string,
     tag: string,
     said: JsonSchema,
     { reply, ...own }: Schemas & { readonly reply: JsonSchema },
   ): void {
+    const name = operationIdOf(command);
     const data = this.schemas.add(`${name}Data`, said);
     const body = this.schemas.add(`${name}Command`, withProperties(this.command, { data, ...own }));
-    this.paths[`/api/v1/commands/{namespace}/${name}`] = createPathItem(name, tag, body, reply);
+    this.paths[`/api/v1/commands/{namespace}/${command}`] = createPathItem(name, tag, body, reply);
   }
 
-  private addQuery({ name, mode, params }: QueryDefinition, tag: string, item: JsonSchema): void {
+  private addQuery(query: QueryDefinition, tag: string, item: JsonSchema): void {
+    const { mode, params } = query;
+    const name = operationIdOf(query.name);
     const isList = mode === 'list' || mode === 'events';
     const found = isList ? { items: { type: 'array', items: item } } : { item };
     const reply = this.schemas.add(`${name}Reply`, queryReplySchema(found));
@@ -155,9 +162,20 @@ class DescribedKinds {
     const required = schema['required'] === undefined ? {} : { required: ['params'] };
     const asked = { ...withProperties(this.query, own), ...required };
     const body = this.schemas.add(`${name}Query`, asked);
-    this.paths[queryPath(name)] = createPathItem(name, tag, body, reply);
+    this.paths[queryPath(query.name)] = createPathItem(name, tag, body, reply);
   }
 }
+
+/**
+ * Prefix of the operation ids and schema names of the `_lock` kind. Client generators drop a leading
+ * underscore, so `_GetLock` alone would clash with `GetLock` of an application's kind `lock`.
+ */
+const LOCK_PREFIX = '_BuiltIn';
+
+const operationIdOf = (name: string): string => name.replace(/^_/, LOCK_PREFIX);
+const typeNameOf = (kind: string): string =>
+  `${isLockKind(kind) ? LOCK_PREFIX : ''}${toPascalCase(kind)}`;
+const tagOf = (kind: string): string => (isLockKind(kind) ? 'built-in locks' : kind);
 
 const queryPath = (name: string): string => `/api/v1/queries/{namespace}/${name}`;
 

@@ -1,5 +1,6 @@
 import {
   instanceKindDeclaration,
+  lockKindDeclaration,
   resourceKindDeclaration,
   tenantKindDeclaration,
 } from '../index.js';
@@ -15,6 +16,9 @@ export const KIND_PROJECTIONS = [
   ShardProjection,
   RouteProjection,
 ] as const;
+
+/** The projection that maintains the SQL table of held locks. */
+export const LockProjection = /* @__PURE__ */ createKindProjectionClass(lockKindDeclaration);
 
 export { createKindProjectionClass } from './projection.js';
 export {

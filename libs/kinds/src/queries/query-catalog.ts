@@ -32,8 +32,8 @@ export class QueryCatalog {
  * keeps the name, and the kind's records can be listed with `Browse`.
  */
 export const queryCatalogOf = memoizeByObject((kinds: ActiveKinds): QueryCatalog => {
-  const { declarations, declarationsWithLocks } = kinds;
-  const queries = declarationsWithLocks.flatMap((kind) => queriesForKind(kind).queries);
+  const declarations = kinds.declarationsWithLocks;
+  const queries = declarations.flatMap((kind) => queriesForKind(kind).queries);
   const byName = new Map(queries.toReversed().map((query) => [query.name, query]));
   return new QueryCatalog([...byName.values(), ...crossKindQueries(declarations)]);
 });

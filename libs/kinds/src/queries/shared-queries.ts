@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '../index.js';
+import { BUILT_IN_DECLARATIONS, isLockKind, type KindDeclaration } from '../index.js';
 import { nonEmptyTextSchema } from '../rules/fields.js';
 import type { QueryDefinition } from './query-definition.js';
 import { buildBrowseRecordsQuery } from './search/browse.js';
@@ -65,7 +65,7 @@ const catchup: QueryDefinition = {
 export const crossKindQueries = (kinds: Kinds): readonly QueryDefinition[] => [
   buildRecordHistoryQuery(kinds),
   buildPointInTimeQuery(kinds),
-  buildChangedRecordsQuery(kinds),
+  buildChangedRecordsQuery(kinds.filter(({ kind }) => !isLockKind(kind))),
   buildBrowseRecordsQuery(kinds),
   buildCountByFieldQuery(kinds),
   buildFacetCountsQuery(kinds),

@@ -91,4 +91,10 @@ export interface ProjectionDefinition {
    * compiled into the binary.
    */
   readonly applied?: DeclarationGenerations;
+  /**
+   * True for a built-in projection that schemas of earlier releases lack. In a schema that already
+   * has tables, a rebuild creates the projection's tables, so that the other projections neither
+   * wait for a replay of the whole log nor stop if the tables cannot be created.
+   */
+  readonly isLateAddition?: boolean;
 }

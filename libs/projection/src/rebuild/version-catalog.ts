@@ -71,7 +71,7 @@ const WRITERS_TIMEOUT = `SET LOCAL lock_timeout = '2s'`;
  *
  * Projections that the application declares are an exception, because a rebuild must fill their
  * tables before queries use them. Such a projection is left out of the result if it has no tables,
- * unless `createAll` is true.
+ * unless `createAll` is true. So is a late addition (`isLateAddition`) to an existing schema.
  *
  * If a projection's declaration has changed, its old tables are returned marked as outdated. They
  * stay live until new tables are built.
@@ -85,8 +85,10 @@ export function openLiveProjectionVersions(
     await session.run({ text: 'LOCK TABLE projection_version IN EXCLUSIVE MODE' });
     await session.run({ text: LOCK_TIMEOUT });
     const versions: ProjectionVersion[] = [];
+    const isNewSchema = (await listProjectionVersions(session)).length === 0;
     for (const definition of definitions) {
-      const version = await openVersion(session, definition, createAll);
+      const needsRebuild = definition.isLateAddition === true ? !isNewSchema : !!definition.applied;
+      const version = await openVersion(session, definition, createAll || !needsRebuild);
       if (version) versions.push(version);
     }
     return versions;
@@ -97,7 +99,7 @@ export function openLiveProjectionVersions(
 async function openVersion(
   session: SqlSession,
   definition: ProjectionDefinition,
-  createAll: boolean,
+  mayCreate: boolean,
 ): Promise<ProjectionVersion | null> {
   const { name, applied } = definition;
   const catalog = await typeOrmRepositoryForSession(session, ProjectionVersionEntity);
@@ -108,7 +110,7 @@ async function openVersion(
   const isRecreated = rows.some(({ since }) => since !== (applied?.since ?? null));
   if (isRecreated) await forgetProjection(session, name);
   if (live && !isRecreated) return openLive(session, definition, live);
-  if (applied && !createAll) return null;
+  if (!mayCreate) return null;
   const version = await createProjectionVersion(session, definition, 'log');
   await makeLive(session, definition, version);
   return new ProjectionVersion(definition, version);

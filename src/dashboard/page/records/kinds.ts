@@ -1,4 +1,4 @@
-import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
+import { BUILT_IN_DECLARATIONS, lockKindDeclaration, type KindDeclaration } from '@metad/kinds';
 import { runAdminOperation } from '../data/api.js';
 
 /** Summary of one record kind, as returned by the admin operation `kind.list`. */
@@ -14,7 +14,7 @@ export interface KindSummary {
 }
 
 export const findBuiltInKind = (name: string): KindDeclaration | null =>
-  BUILT_IN_DECLARATIONS.find(({ kind }) => kind === name) ?? null;
+  [...BUILT_IN_DECLARATIONS, lockKindDeclaration].find(({ kind }) => kind === name) ?? null;
 
 interface KindList {
   /** Increases with every change of a kind. */
@@ -24,8 +24,19 @@ interface KindList {
 
 const fetchKindList = (): Promise<KindList> => runAdminOperation('_any', 'kind', 'list', {});
 
-export const fetchRecordKinds = async (): Promise<readonly KindSummary[]> =>
-  (await fetchKindList()).items;
+/** The summary of the `_lock` kind, which `kind.list` omits. */
+const LOCKS: KindSummary = {
+  kind: lockKindDeclaration.kind,
+  about: lockKindDeclaration.about,
+  applied: false,
+  state: 'ready',
+  fields: 0,
+};
+
+export const fetchRecordKinds = async (): Promise<readonly KindSummary[]> => [
+  ...(await fetchKindList()).items,
+  LOCKS,
+];
 
 /** The declarations of all kinds, kept until a kind changes. */
 let cached = { generation: -1, declarations: [] as readonly KindDeclaration[] };

@@ -1,4 +1,4 @@
-import { commandLabel, type KindDeclaration } from '@metad/kinds';
+import { commandLabel, isLockKind, type KindDeclaration } from '@metad/kinds';
 import { useEffect, useState } from 'preact/hooks';
 import { writeDeniedReason } from '../data/rights.js';
 import { Button } from '../parts/parts.js';
@@ -28,6 +28,8 @@ export function RecordActions({ kind, namespace, record }: ActsParts) {
     );
     return () => void (isWanted = false);
   }, [kind]);
+  // A lock that someone else releases would have a second holder before the first one notices.
+  if (isLockKind(kind.kind)) return null;
   const whyNot = writeDeniedReason(namespace);
   if (whyNot !== null) return <p class="muted small">{whyNot}</p>;
   return (

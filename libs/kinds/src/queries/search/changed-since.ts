@@ -1,6 +1,6 @@
 import { hasReservedIdentityPrefix } from '@metad/contract';
 import { z } from 'zod';
-import type { KindDeclaration } from '../../index.js';
+import { lockKindDeclaration, type KindDeclaration } from '../../index.js';
 import { nonEmptyTextSchema } from '../../rules/fields.js';
 import {
   defineListQuery,
@@ -34,6 +34,7 @@ interface ChangedParams {
 /**
  * Builds the `ChangedSince` query, which finds the records that changed after a given time. For
  * each record, the query returns its state before the first of those changes and its current state.
+ * The query omits locks, because `metactl undo` reverts the records that it returns.
  *
  * The `actor` parameter restricts the query to changes made by one user or service. The result
  * field `other` then reports the latest change that someone else made to the record afterwards.
@@ -91,7 +92,8 @@ function changedRecords({ since, actor }: ChangedParams, bind: BindSqlParameter)
       AND c.record::text IS DISTINCT FROM before.record::text ${newest}`;
   return `(SELECT r.namespace, r.kind, r.record_id, row_to_json(first) AS first,
       row_to_json(before) AS before, row_to_json(now) AS now, row_to_json(other) AS other
-    FROM (SELECT DISTINCT c.namespace, c.kind, c.record_id FROM change c WHERE ${isMeant}) r
+    FROM (SELECT DISTINCT c.namespace, c.kind, c.record_id FROM change c
+      WHERE ${isMeant} AND c.kind <> '${lockKindDeclaration.kind}') r
     CROSS JOIN LATERAL (SELECT ${CHANGE} FROM change c WHERE ${SAME} AND ${isMeant}
       ORDER BY c.index, c.step LIMIT 1) first
     LEFT JOIN LATERAL (SELECT ${CHANGE} FROM change c
