@@ -368,6 +368,44 @@ for (const { commit } of inPlaceReleases) {
       });
     });
 
+    describe('locks', () => {
+      const key = { group: 'nightly', name: 'lock' };
+      const acquire = () =>
+        client.in('locks').command('_AcquireLock', { ...key, owner: 'one', ttlMs: dayMs });
+
+      it('are rejected, and have no table, at the feature level of the release', async () => {
+        await expect(acquire()).rejects.toMatchObject({
+          code: 'RULE_VIOLATED',
+          details: { rule: 'feature-level' },
+        });
+        expect(await cluster.sql(`SELECT to_regclass('_lock') AS view`)).toEqual([{ view: null }]);
+      });
+
+      it('get a table once the level is raised, which is built without a replay', async () => {
+        await metactl('cluster level --raise --no-backup');
+        const { fence } = await eventually('the lock is acquired', acquire);
+        const rows = await eventually('the table has the lock', async () => {
+          const found = await cluster.sql('SELECT "group", owner, fence::float8 FROM _lock');
+          return found.length > 0 && found;
+        });
+        expect(rows).toEqual([{ group: 'nightly', owner: 'one', fence }]);
+        expect(
+          await cluster.sql(`SELECT source FROM projection_version WHERE projection = '_lock'`),
+        ).toEqual([{ source: 'snapshot' }]);
+      });
+
+      it("appear in neither the release's watches nor its exports", async () => {
+        await client.in('locks').command('PlaceTenant', { tenantId: 'a', cell: 'eu-1' });
+        const watch = oldClient.in('locks').watch({}, { from: 'snapshot' });
+        expect(await readUntil(watch, 'snapshot-end')).toMatchObject([
+          { record: { kind: 'tenant' } },
+          { event: 'snapshot-end' },
+        ]);
+        const exported = await cluster.tryMetactl(release, 'export -n locks');
+        expect(exported).toMatchObject({ code: 0, out: expect.not.stringContaining('nightly') });
+      });
+    });
+
     describe("the release's backup", () => {
       it('is restored by the current code with its records, history and command ids', async () => {
         await cluster.nodes.stop(...members);
