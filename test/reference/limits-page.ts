@@ -1,5 +1,5 @@
 import { DEFAULT_API_LIMITS, MAX_FIELD_ERRORS, type ErrorCode } from '@metad/contract';
-import { SELECTOR_LIMITS } from '@metad/kinds';
+import { MAX_TTL_MS, MIN_TTL_MS, SELECTOR_LIMITS } from '@metad/kinds';
 import {
   DECLARATION_LIMITS,
   MAX_FILLED_DEFAULTS_BYTES,
@@ -82,8 +82,8 @@ function recordRows(): Row[] {
   const fields = 'libs/kinds/src/rules/fields.ts';
   const shards = 'libs/kinds/src/rules/shard-map/shard-map.commands.ts';
   const routes = 'libs/kinds/src/rules/routing-table/routing-table.commands.ts';
-  const ttlMs = sourceConstant(fields, 'MIN_TTL_MS');
-  const ttlDays = sourceConstant(fields, 'MAX_TTL_MS') / (24 * 3_600_000);
+  const ttlMs = MIN_TTL_MS;
+  const ttlDays = MAX_TTL_MS / (24 * 3_600_000);
   return [
     [
       'Data of a record',

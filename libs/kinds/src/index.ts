@@ -48,6 +48,7 @@ export type {
   ObjectField,
   TextField,
 } from './declaration.js';
+export { MAX_TTL_MS, MIN_TTL_MS } from './ttl-limits.js';
 export { fieldAtPath, fieldPaths, valueAtPath } from './field-paths.js';
 export type {
   CommandDataByName,

@@ -12,9 +12,8 @@ import {
   commandSchemaWithKeySizeLimit,
   nonEmptyTextSchema,
   ttlMsSchema,
-  MAX_TTL_MS,
-  MIN_TTL_MS,
 } from './fields.js';
+import { MAX_TTL_MS, MIN_TTL_MS } from '../ttl-limits.js';
 import type { CommandDefinition, RecordValidators } from './kind.js';
 import {
   createFastObjectValidator,

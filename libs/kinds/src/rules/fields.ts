@@ -1,6 +1,7 @@
 import { DEFAULT_API_LIMITS, MAX_FIELD_ERRORS } from '@metad/contract';
 import { canonicalTime, parseIsoTime, parseRfc3339Time } from '@metad/eventsourcing';
 import { z } from 'zod';
+import { MAX_TTL_MS, MIN_TTL_MS } from '../ttl-limits.js';
 
 /**
  * Schemas that the commands of all kinds share. No schema transforms its input, so the log receives
@@ -131,9 +132,6 @@ export const storedTimeSchema = z.string().refine(isCanonicalTime, notCanonical)
 export const isLevel2Time = (value: unknown): boolean =>
   typeof value === 'string' && isCanonicalTime(value) && parseIsoTime(value) !== null;
 export const level2TimeSchema = z.string().refine(isLevel2Time, notCanonical);
-
-export const MIN_TTL_MS = 100;
-export const MAX_TTL_MS = 30 * 24 * 3_600_000;
 
 /** Schema of a TTL in milliseconds, from 100 ms to 30 days. */
 export const ttlMsSchema = z
