@@ -8,11 +8,12 @@ import {
   type NatsSubjectBuilders,
 } from '@metad/contract';
 import type { Clock, Random } from '@metad/foundation';
-import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
+import { BUILT_IN_DECLARATIONS, lockKindDeclaration, type KindDeclaration } from '@metad/kinds';
 import type { BackoffOptions } from './call/backoff.js';
 import { RetryingCaller } from './call/caller.js';
 import type { ClientStatistics } from './call/call-statistics.js';
 import type { ClientOptions } from './client-options.js';
+import { OpenHandles } from './coordination/open-handles.js';
 import { PartitionMapCache } from './routing/partition-routes.js';
 import { PartitionKeyHashResolver } from './routing/record-points.js';
 import { ConnectionStatusTracker } from './wire/connection-follower.js';
@@ -41,6 +42,7 @@ export class SharedClientState {
   readonly points: PartitionKeyHashResolver;
   readonly follower: ConnectionStatusTracker;
   readonly caller: RetryingCaller;
+  readonly handles: OpenHandles;
   private readonly restoredListeners = new Set<() => void>();
   private readonly closers = new Set<() => void>();
   private readonly reportedWarningCodes = new Set<string>();
@@ -52,10 +54,11 @@ export class SharedClientState {
   ) {
     this.clock = options.clock ?? systemClock;
     this.random = options.random ?? systemRandom;
+    this.handles = new OpenHandles(this.clock, options.closeTimeoutMs);
     this.subjects = createNatsSubjectBuilders(options.subjectPrefix ?? 'metad.v1');
     this.requester = new NatsRequester(connection, this.clock, this.newInboxToken(), options);
     this.backoff = options.backoff ?? backoffDefault;
-    this.kinds = [...BUILT_IN_DECLARATIONS, ...(options.kinds ?? [])];
+    this.kinds = [...BUILT_IN_DECLARATIONS, lockKindDeclaration, ...(options.kinds ?? [])];
     this.points = new PartitionKeyHashResolver(this.kinds);
     this.routes = new PartitionMapCache(this.requester, this.subjects, this.clock);
     this.follower = new ConnectionStatusTracker(connection, this.clock, {

@@ -37,6 +37,11 @@ export interface ClientOptions<
   readonly backoff?: BackoffOptions;
   /** Maximum number of calls in flight. Further calls fail with OVERLOADED. Default 16,384. */
   readonly pendingMax?: number;
+  /**
+   * Maximum time for which `close()` of the client, an election or a shard worker waits for
+   * handlers to end and for locks to be released, in milliseconds. Default 10,000.
+   */
+  readonly closeTimeoutMs?: number;
   /** The name sent as `meta.actor` with every command that does not set its own. */
   readonly actor?: string;
   /**

@@ -56,6 +56,15 @@ export type {
   /** @deprecated Use `CacheStatus`. */
   CacheStatus as CacheStanding,
 } from './watch/record-cache.js';
+export type { Lock, LockOptions, TryLockOptions } from './coordination/lock.js';
+export type { Leader } from './coordination/claim.js';
+export type {
+  Election,
+  ElectionHandler,
+  ElectionOptions,
+  Leadership,
+  ObserveLeaderOptions,
+} from './coordination/election.js';
 export type { BatchEntry, KindName } from './kinds/any-kind.js';
 export type {
   InstanceRecord,

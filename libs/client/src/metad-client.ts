@@ -14,6 +14,25 @@ import type {
 } from './client-options.js';
 import { addQueryReplyGetters, addRecordGetters } from './compat/record-getters.js';
 import type { CommandReply } from './compat/record-types.js';
+import type { Leader } from './coordination/claim.js';
+import type { CoordinationContext } from './coordination/context.js';
+import {
+  elect,
+  observeLeader,
+  readLeader,
+  type Election,
+  type ElectionHandler,
+  type ElectionOptions,
+  type ObserveLeaderOptions,
+} from './coordination/election.js';
+import { reportError } from './coordination/errors.js';
+import {
+  lock,
+  tryLock,
+  type Lock,
+  type LockOptions,
+  type TryLockOptions,
+} from './coordination/lock.js';
 import type { KindRecords, RecordOfKind } from './kinds/catalog.js';
 import type { BatchEntry } from './kinds/any-kind.js';
 import type { QueryReplyOf, CommandDataOf, QueryItemOf, QueryParamsOf } from './kinds/catalog.js';
@@ -220,6 +239,44 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   }
 
   /**
+   * Waits until the named lock is free and acquires it. The call keeps waiting while the cluster is
+   * unavailable; pass `signal` to limit the wait. A lock is not reentrant.
+   */
+  lock(name: string, options: LockOptions = {}): Promise<Lock> {
+    return lock(this.coordination(), name, options);
+  }
+
+  /** Acquires the named lock, or returns null if the lock is held. */
+  tryLock(name: string, options: TryLockOptions = {}): Promise<Lock | null> {
+    return tryLock(this.coordination(), name, options);
+  }
+
+  /**
+   * Enters the named election, and calls the handler each time this candidate becomes the leader.
+   * The candidate leads until the handler's signal aborts, even if the handler returns earlier. If
+   * the handler throws, the candidate resigns and competes again after a delay.
+   */
+  elect(name: string, options: ElectionOptions, handler: ElectionHandler): Election {
+    return elect(this.coordination(), name, options, handler);
+  }
+
+  /** Returns the leader of an election or the holder of a lock, or null if there is none. */
+  leader(name: string): Promise<Leader | null> {
+    return readLeader(this.coordination(), name);
+  }
+
+  /**
+   * Yields the result of `leader(name)`, first immediately and then whenever the result changes. A
+   * leadership that ends before the client has read it is skipped.
+   */
+  observeLeader(
+    name: string,
+    options: ObserveLeaderOptions = {},
+  ): AsyncGenerator<Leader | null, void, void> {
+    return observeLeader(this.coordination(), name, options);
+  }
+
+  /**
    * Calls an administrative operation. The request is sent once, because operations are not
    * deduplicated. Throws a MetadError on failure, with the code OUTCOME_UNKNOWN after a timeout.
    */
@@ -264,12 +321,30 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   }
 
   /**
-   * Closes the client. Pending calls fail, although their commands may still take effect. The NATS
-   * connection is closed only if the client opened it.
+   * Closes the client. Its locks, elections, registrations and shard workers are ended first, which
+   * takes at most `closeTimeoutMs`. Pending calls then fail, although their commands may still take
+   * effect. The NATS connection is closed only if the client opened it.
+   *
+   * When the handler of an election or a shard calls this method, the method returns immediately,
+   * and the client closes after the handler has ended.
    */
   async close(): Promise<void> {
+    const { handles } = this.core;
+    const closing = this.closeHandlesAndConnection();
+    if (!handles.isInHandlerOf(handles)) return closing;
+    closing.catch((error: unknown) => reportError('closing the client', error, undefined));
+  }
+
+  private async closeHandlesAndConnection(): Promise<void> {
+    const { handles } = this.core;
+    const handlesClosed = handles.closeAll();
+    if (!handles.isEmpty) await handlesClosed;
     this.core.close();
     await this.closeConnection();
+  }
+
+  private coordination(): CoordinationContext {
+    return { client: this as unknown as MetadClient, core: this.core };
   }
 
   /** Reads from the cluster the declaration of a kind that is not in the client's options. */

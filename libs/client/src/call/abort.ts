@@ -24,5 +24,8 @@ export function waitOrAbort(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   if (waitMs === 0) return Promise.resolve();
-  return rejectOnAbort(new Promise((resolve) => void clock.after(waitMs, resolve)), signal);
+  let cancel = (): void => {};
+  const waiting = new Promise<void>((resolve) => (cancel = clock.after(waitMs, resolve)));
+  // A timer that is left running after an abort would keep the process alive.
+  return rejectOnAbort(waiting, signal).finally(cancel);
 }

@@ -1,0 +1,116 @@
+import { randomBytes } from 'node:crypto';
+import { hostname } from 'node:os';
+import { MetadError } from '@metad/contract';
+import { abortReason, rejectOnAbort } from '../call/abort.js';
+import type { CoordinationContext } from './context.js';
+import { explainMissingLocks } from './errors.js';
+import { describeKey, instantOf, Lease, usableMs, type LockKey } from './lease.js';
+import { LeaseRenewer } from './lease-renewer.js';
+
+/** Maximum time for which the client tries to release a claim before leaving it to expire. */
+export const releaseTimeoutMsMax = 5_000;
+/** Number of times that a claim is sent while its replies arrive too late to be useful. */
+const lateClaimsMax = 3;
+
+export interface ClaimOptions {
+  readonly ttlMs: number;
+  /** The label that starts the owner's name. Default: the host name and the process id. */
+  readonly owner?: string | undefined;
+  /** Cancels the acquisition. Has no effect on a lease that was already returned. */
+  readonly signal: AbortSignal;
+  /** Renews the lease together with other leases. By default, the lease is renewed alone. */
+  readonly renewer?: LeaseRenewer | undefined;
+}
+
+/** The current holder of a lock, or the current leader of an election. */
+export interface Leader {
+  /** The label from the holder's `owner` option, followed by `#` and a random suffix. */
+  readonly owner: string;
+  readonly fence: number;
+}
+
+/**
+ * Claims a lock record without waiting. Returns a lease that renews itself, or null if another
+ * owner holds the lock. A claim that succeeds after the signal has aborted is released.
+ */
+export async function tryClaim(
+  context: CoordinationContext,
+  key: LockKey,
+  options: ClaimOptions,
+): Promise<Lease | null> {
+  const { signal, renewer = new LeaseRenewer(context) } = options;
+  if (signal.aborted) throw abortReason(signal);
+  // The command is not cancelled by the signal, because a release must not overtake the claim.
+  const claiming = claim(context, key, options);
+  try {
+    const lease = await rejectOnAbort(claiming, signal);
+    if (lease !== null) renewer.add(lease);
+    return lease;
+  } catch (error) {
+    context.core.handles.track(claiming.then((lease) => lease?.release()));
+    throw explainMissingLocks(error);
+  }
+}
+
+async function claim(
+  context: CoordinationContext,
+  key: LockKey,
+  { ttlMs, owner: label = `${hostname()}:${process.pid}`, signal }: ClaimOptions,
+): Promise<Lease | null> {
+  const { client, core } = context;
+  const owner = `${label}#${randomBytes(8).toString('hex')}`;
+  const release = (): Promise<void> => releaseClaim(context, key, owner, ttlMs);
+  let wasClaimed = false;
+  try {
+    for (let attempt = 1; attempt <= lateClaimsMax; attempt += 1) {
+      const sentAt = instantOf(core.clock);
+      const { fence } = await client.command('_AcquireLock', { ...key, owner, ttlMs });
+      wasClaimed = true;
+      if (signal.aborted) throw abortReason(signal);
+      // A reply that arrives late leaves too little time for the first renewal. Repeating the claim
+      // starts the time to live again, and returns a new fence if the first claim has expired.
+      if (fence !== undefined && usableMs(core.clock, sentAt, ttlMs) > ttlMs / 2) {
+        return new Lease(core.clock, { key, owner, fence, ttlMs }, sentAt, release);
+      }
+    }
+    const message = `the cluster answers too slowly to hold ${describeKey(key)} with a ttlMs of ${ttlMs}`;
+    throw new MetadError('DEADLINE_EXCEEDED', message, { field: 'ttlMs' });
+  } catch (error) {
+    if (error instanceof MetadError && error.code === 'ALREADY_OWNED') return null;
+    if (wasClaimed || (error instanceof MetadError && !error.definite)) void release();
+    throw error;
+  }
+}
+
+/**
+ * Removes a claim if it still exists. The owner's name identifies the acquisition, so the command
+ * needs no fence. The fence is unknown after a lost reply, and changes in a restore.
+ */
+function releaseClaim(
+  { client, core }: CoordinationContext,
+  key: LockKey,
+  owner: string,
+  ttlMs: number,
+): Promise<void> {
+  const timeoutMs = Math.min(ttlMs, releaseTimeoutMsMax);
+  const releasing = client.command('_ReleaseLock', { ...key, owner }, { timeoutMs });
+  core.handles.track(releasing);
+  // A failed release needs no handling: the claim is either gone already or will expire.
+  const ignore = (): void => {};
+  return releasing.then(ignore, ignore);
+}
+
+/** Returns the holder of a lock record from a linearizable read, or null if the lock is free. */
+export async function readHolder(
+  { client }: CoordinationContext,
+  key: LockKey,
+  signal?: AbortSignal,
+): Promise<Leader | null> {
+  try {
+    const reply = await client.find('_GetLock', key, signal === undefined ? {} : { signal });
+    const { owner, fence } = (reply?.item ?? {}) as Partial<Leader>;
+    return owner === undefined || fence === undefined ? null : { owner, fence };
+  } catch (error) {
+    throw explainMissingLocks(error);
+  }
+}

@@ -1,0 +1,77 @@
+import { DEFAULT_API_LIMITS, MetadError } from '@metad/contract';
+import { isDefiniteRejection } from '../call/call.js';
+import type { CoordinationContext } from './context.js';
+import { instantOf, timerMsMax, type Lease } from './lease.js';
+
+/** Number of renewals that are sent within one time to live. */
+export const renewalsPerTtl = 3;
+
+/**
+ * Renews leases until their signals abort. All leases of one renewer must have the same group and
+ * time to live, because they are renewed together in batches.
+ *
+ * A round of renewals starts on schedule even if the previous round is unanswered, so that one lost
+ * message does not cost the lease.
+ */
+export class LeaseRenewer {
+  private readonly leases = new Set<Lease>();
+  private cancelTimer: (() => void) | null = null;
+  /** Cancels the renewals in flight when the last lease is removed. */
+  private inFlight = new AbortController();
+
+  constructor(private readonly context: CoordinationContext) {}
+
+  add(lease: Lease): void {
+    if (lease.signal.aborted) return;
+    this.leases.add(lease);
+    lease.signal.addEventListener('abort', () => this.remove(lease), { once: true });
+    if (this.cancelTimer !== null) return;
+    const ageMs = this.context.core.clock.monotonic() - lease.sentAt.monotonic;
+    this.schedule(lease.ttlMs, ageMs);
+  }
+
+  private remove(lease: Lease): void {
+    this.leases.delete(lease);
+    if (this.leases.size > 0) return;
+    this.cancelTimer?.();
+    this.cancelTimer = null;
+    this.inFlight.abort();
+    this.inFlight = new AbortController();
+  }
+
+  private schedule(ttlMs: number, elapsedMs: number): void {
+    const delayMs = Math.max(0, Math.floor(ttlMs / renewalsPerTtl - elapsedMs));
+    this.cancelTimer = this.context.core.clock.after(delayMs, () => {
+      this.schedule(ttlMs, 0);
+      const live = [...this.leases].filter(({ signal }) => !signal.aborted);
+      while (live.length > 0) {
+        void this.renew(live.splice(0, DEFAULT_API_LIMITS.batchCommandsMax), ttlMs);
+      }
+    });
+  }
+
+  private async renew(leases: readonly Lease[], ttlMs: number): Promise<void> {
+    const { client, core } = this.context;
+    const steps = leases.map(({ key, owner, fence }) => ({
+      command: '_AcquireLock',
+      data: { ...key, owner, ttlMs },
+      expect: { fence },
+    }));
+    const only = steps.length === 1 ? steps[0] : undefined;
+    // Each call gets its own signal, because Node.js warns about many listeners on one signal.
+    const signal = AbortSignal.any([this.inFlight.signal]);
+    const options = { timeoutMs: Math.min(ttlMs, timerMsMax), signal };
+    const sentAt = instantOf(core.clock);
+    try {
+      if (only === undefined) await client.batch(steps, options);
+      else await client.command(only.command, only.data, { ...options, expect: only.expect });
+      for (const lease of leases) lease.renewed(sentAt);
+    } catch (error) {
+      // After any other failure the claims may still exist, and the next round tries again.
+      if (!(error instanceof MetadError) || !isDefiniteRejection(error)) return;
+      if (only !== undefined) leases[0]?.lose(`the renewal was rejected: ${error.message}`, error);
+      // One rejected step rejects a whole batch, so the leases of the batch are renewed separately.
+      else for (const lease of leases) if (!lease.signal.aborted) void this.renew([lease], ttlMs);
+    }
+  }
+}

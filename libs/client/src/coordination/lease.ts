@@ -1,0 +1,138 @@
+import type { Clock } from '@metad/foundation';
+import { abortError } from './errors.js';
+
+/** The longest delay that `setTimeout` accepts. A time to live can be longer. */
+export const timerMsMax = 2 ** 31 - 1;
+/** The fraction of the time to live for which a client relies on an acknowledged claim. */
+const usableFraction = 0.9;
+
+/** The key of a record of the kind `_lock`. */
+export type LockKey = { readonly group: string; readonly name: string };
+
+/** A reading of the monotonic clock and of the wall clock. */
+export interface Instant {
+  readonly monotonic: number;
+  readonly wall: number;
+}
+
+export const instantOf = (clock: Clock): Instant => ({
+  monotonic: clock.monotonic(),
+  wall: clock.now(),
+});
+
+/**
+ * Returns the time for which a claim that was first sent at `sentAt` can still be relied on. The
+ * clock that has advanced more counts: the monotonic clock stops while a machine is suspended, and
+ * the wall clock can be set back.
+ */
+export function usableMs(clock: Clock, sentAt: Instant, ttlMs: number): number {
+  const elapsedMs = Math.max(clock.monotonic() - sentAt.monotonic, clock.now() - sentAt.wall);
+  return ttlMs * usableFraction - elapsedMs;
+}
+
+/** An acknowledged claim of a lock record. */
+export interface Claim {
+  readonly key: LockKey;
+  /** The owner's name, which no other acquisition uses. */
+  readonly owner: string;
+  readonly fence: number;
+  readonly ttlMs: number;
+}
+
+/**
+ * The client's view of a claim. The cluster counts the time to live from the moment at which it
+ * logs a claim or renewal. The client counts from the earlier moment at which it first sent the
+ * command, so `signal` aborts before the cluster can give the lock to another owner.
+ */
+export class Lease implements Claim {
+  readonly key: LockKey;
+  readonly owner: string;
+  readonly fence: number;
+  readonly ttlMs: number;
+  /**
+   * Aborts when the holder must stop. Reading `aborted` or `reason`, or calling `throwIfAborted()`,
+   * checks the clock, so the result is correct even if a pause has delayed the timers.
+   */
+  readonly signal: AbortSignal;
+  /** Resolves when the claim was released or lost, or its usable time has run out. */
+  readonly ended: Promise<void>;
+  private readonly controller = new AbortController();
+  private isStopped = false;
+  private isEnded = false;
+  private resolveEnded = (): void => {};
+  private cancelTimer = (): void => {};
+  private releasing: Promise<void> | null = null;
+
+  constructor(
+    private readonly clock: Clock,
+    claim: Claim,
+    /** The time at which the latest acknowledged claim or renewal was first sent. */
+    public sentAt: Instant,
+    private readonly sendRelease: () => Promise<void>,
+  ) {
+    ({ key: this.key, owner: this.owner, fence: this.fence, ttlMs: this.ttlMs } = claim);
+    this.ended = new Promise((resolve) => (this.resolveEnded = resolve));
+    this.signal = checkBeforeReading(this.controller.signal, () => this.checkDeadline());
+    this.watchDeadline();
+  }
+
+  /** Extends the lease after an acknowledged renewal. A lease that has run out stays ended. */
+  renewed(sentAt: Instant): void {
+    this.checkDeadline();
+    if (sentAt.monotonic >= this.sentAt.monotonic) this.sentAt = sentAt;
+  }
+
+  /** Aborts the signal, which also ends renewals. The claim remains until its release or expiry. */
+  stop(reason: Error): void {
+    if (this.isStopped) return;
+    this.isStopped = true;
+    this.controller.abort(reason);
+  }
+
+  /** Aborts the signal because the claim can no longer be relied on. */
+  lose(why: string, cause?: unknown): void {
+    this.end();
+    this.stop(abortError(`the lease on ${describeKey(this.key)} is lost: ${why}`, cause));
+  }
+
+  /**
+   * Aborts the signal and removes the claim. Never rejects: a claim that cannot be removed expires.
+   */
+  release(): Promise<void> {
+    this.stop(abortError(`the lease on ${describeKey(this.key)} was released`));
+    return (this.releasing ??= this.sendRelease().then(() => this.end()));
+  }
+
+  private checkDeadline(): void {
+    if (this.isEnded || usableMs(this.clock, this.sentAt, this.ttlMs) > 0) return;
+    this.lose('no renewal was acknowledged in time');
+  }
+
+  private watchDeadline(): void {
+    const leftMs = Math.ceil(usableMs(this.clock, this.sentAt, this.ttlMs));
+    this.cancelTimer = this.clock.after(Math.min(Math.max(leftMs, 0), timerMsMax), () => {
+      this.checkDeadline();
+      if (!this.isEnded) this.watchDeadline();
+    });
+  }
+
+  private end(): void {
+    this.isEnded = true;
+    this.cancelTimer();
+    this.resolveEnded();
+  }
+}
+
+export const describeKey = ({ group, name }: LockKey): string => `${group}/${name}`;
+
+/** Makes a signal call `check`, which may abort the signal, before every read of its state. */
+function checkBeforeReading(signal: AbortSignal, check: () => void): AbortSignal {
+  for (const property of ['aborted', 'reason', 'throwIfAborted']) {
+    const get = (): unknown => {
+      check();
+      return Reflect.get(AbortSignal.prototype, property, signal);
+    };
+    Object.defineProperty(signal, property, { get, configurable: true });
+  }
+  return signal;
+}

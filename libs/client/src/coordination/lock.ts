@@ -1,0 +1,105 @@
+import { abortReason } from '../call/abort.js';
+import { checkArgument, checkOptions, checks, ttlMsDefault } from './check-options.js';
+import { tryClaim, type ClaimOptions } from './claim.js';
+import type { CoordinationContext } from './context.js';
+import type { Lease, LockKey } from './lease.js';
+import { acquire } from './lock-queue.js';
+import { clientClosedError } from './open-handles.js';
+
+export interface TryLockOptions {
+  /**
+   * Time after which the cluster frees the lock of a holder that has stopped renewing it, in
+   * milliseconds. Default 15,000.
+   */
+  readonly ttlMs?: number | undefined;
+  /**
+   * A label that identifies the holder to observers. The client appends `#` and a random suffix for
+   * each acquisition. Default: the host name and the process id.
+   */
+  readonly owner?: string | undefined;
+}
+
+export interface LockOptions extends TryLockOptions {
+  /** Cancels the wait for the lock. Has no effect once the lock is acquired. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** An acquired lock, which the client renews until it is released or lost. */
+export interface Lock {
+  readonly name: string;
+  /** The name under which the cluster knows this acquisition. */
+  readonly owner: string;
+  /** A number that is higher than the fence of every earlier holder of the lock. */
+  readonly fence: number;
+  /** Aborts when the lock is released or lost, before the cluster can give it to another owner. */
+  readonly signal: AbortSignal;
+  /**
+   * Aborts `signal` and frees the lock. Can be called repeatedly, and never rejects. If the cluster
+   * cannot be reached within 5 seconds, the lock is left to expire.
+   */
+  release(): Promise<void>;
+}
+
+/** Returns the key of the record behind the lock or election with the given name. */
+export const lockKeyOf = (name: string): LockKey => ({ group: name, name: 'lock' });
+
+export async function lock(
+  context: CoordinationContext,
+  name: string,
+  options: LockOptions,
+): Promise<Lock> {
+  const { ttlMs, owner, signal } = checks;
+  checkArgument('lock', 'name', name, checks.lockName);
+  checkOptions('lock', options, { ttlMs, owner, signal });
+  return (await openLock(context, name, options, acquire)) as Lock;
+}
+
+export async function tryLock(
+  context: CoordinationContext,
+  name: string,
+  options: TryLockOptions,
+): Promise<Lock | null> {
+  const { ttlMs, owner } = checks;
+  checkArgument('tryLock', 'name', name, checks.lockName);
+  checkOptions('tryLock', options, { ttlMs, owner });
+  return openLock(context, name, options, tryClaim);
+}
+
+/** Obtains a lease with `take`, and makes `client.close()` cancel the attempt or release the lease. */
+async function openLock(
+  context: CoordinationContext,
+  name: string,
+  { ttlMs = ttlMsDefault, owner, signal }: LockOptions,
+  take: (
+    context: CoordinationContext,
+    key: LockKey,
+    options: ClaimOptions,
+  ) => Promise<Lease | null>,
+): Promise<Lock | null> {
+  signal?.throwIfAborted();
+  const waiting = new AbortController();
+  const cancel = (): void => waiting.abort(signal?.reason);
+  let lease: Lease | null = null;
+  const forget = context.core.handles.add(async () => {
+    waiting.abort(clientClosedError());
+    lease?.stop(clientClosedError());
+    await (await taking)?.release();
+  });
+  signal?.addEventListener('abort', cancel, { once: true });
+  const taking = take(context, lockKeyOf(name), { ttlMs, owner, signal: waiting.signal });
+  try {
+    lease = await taking;
+  } finally {
+    signal?.removeEventListener('abort', cancel);
+    if (lease === null) forget();
+  }
+  if (lease === null) return null;
+  const held = lease;
+  void held.ended.then(forget);
+  if (waiting.signal.aborted) {
+    void held.release();
+    throw abortReason(waiting.signal);
+  }
+  const release = (): Promise<void> => held.release();
+  return { name, owner: held.owner, fence: held.fence, signal: held.signal, release };
+}
