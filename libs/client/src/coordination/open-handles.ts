@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import type { Clock } from '@metad/foundation';
+import type { ClientClock } from '../wire/system-clock.js';
 import { abortError } from './errors.js';
 
 /** Default of the client option `closeTimeoutMs`. */
@@ -22,7 +22,7 @@ export class OpenHandles {
   private closing: Promise<void> | null = null;
 
   constructor(
-    private readonly clock: Clock,
+    private readonly clock: ClientClock,
     private readonly closeTimeoutMs = closeTimeoutMsDefault,
   ) {}
 
@@ -40,6 +40,7 @@ export class OpenHandles {
    */
   add(close: () => Promise<void>): () => void {
     if (this.isClosing) throw clientClosedError();
+    this.clock.onLeaseUse?.();
     this.closers.add(close);
     return () => void this.closers.delete(close);
   }
