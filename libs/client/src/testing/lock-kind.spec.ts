@@ -71,3 +71,24 @@ describe('the _lock kind', () => {
     expect(await kindsInSnapshot({ kind: '_lock', group: 'nightly' })).toEqual(['_lock']);
   });
 });
+
+describe('MemoryMetad.advance', () => {
+  it('lets a client renew its lock, while a lock without renewals expires', async () => {
+    const { fence } = await acquire('crashed');
+    const waiting = client.lock('nightly', { ttlMs: 3_000 });
+    await metad.advance(1_000);
+    const lock = await waiting;
+    expect(lock.fence).toBeGreaterThan(fence as number);
+
+    await metad.advance(600_000);
+    expect(lock.signal.aborted).toBe(false);
+    expect(await heldLocks()).toMatchObject([{ fence: lock.fence }]);
+  });
+
+  it('makes a holder notice that its lock is gone', async () => {
+    const lock = await client.lock('nightly', { ttlMs: 3_000 });
+    await client.command('_ReleaseLock', { ...key, owner: lock.owner });
+    await metad.advance(1_000);
+    expect(lock.signal.aborted).toBe(true);
+  });
+});

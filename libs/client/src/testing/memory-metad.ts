@@ -3,8 +3,8 @@ import type { Clock } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import type { ClientOptions } from '../client-options.js';
 import { MetadClient } from '../metad-client.js';
-import { systemClock } from '../wire/system-clock.js';
 import type { WireConnection, WireMessage } from '../wire/wire-connection.js';
+import { MemoryClientClock } from './double/client-clock.js';
 import { decideCommand } from './double/decide-command.js';
 import { InMemoryClusterState } from './double/memory-partitions.js';
 import { MemoryQueryHandler } from './double/memory-query-handler.js';
@@ -28,6 +28,8 @@ export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration>
   readonly now?: Date;
 }
 
+const runPendingPromises = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
 type Answer = (names: readonly string[], data: Uint8Array) => object;
 
 /**
@@ -41,6 +43,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   private readonly state: InMemoryClusterState;
   private readonly kinds: readonly K[];
   private readonly clients: MetadClient<K>[] = [];
+  private readonly clocks: MemoryClientClock[] = [];
 
   constructor(options: MemoryMetadOptions<K> = {}) {
     const { kinds = [], partitions = 8, strictBatches = false, now = new Date() } = options;
@@ -66,7 +69,8 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
    * `MetadataClientModule.forRoot`.
    */
   get wire(): { connection: WireConnection; clock: Clock; kinds: readonly K[] } {
-    const clock = { ...systemClock, now: () => this.state.time };
+    const clock = new MemoryClientClock(() => this.state.time);
+    this.clocks.push(clock);
     return { connection: this.broker.connect(), clock, kinds: this.kinds };
   }
 
@@ -79,10 +83,22 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     return client;
   }
 
-  /** Advances the clock, expires the leases and TTLs that are due, and notifies watches. */
+  /**
+   * Advances the clock, expires the leases and TTLs that are due, and notifies watches. Meanwhile
+   * clients renew their locks, elections, registrations and shards, as they would in real time.
+   */
   async advance(ms: number): Promise<void> {
-    this.state.advance(ms);
-    await new Promise((resolve) => setImmediate(resolve));
+    const clocksWithLeases = () => this.clocks.filter(({ hasLeases }) => hasLeases);
+    if (clocksWithLeases().length > 0) await runPendingPromises();
+    let leftMs = ms;
+    do {
+      const clocks = clocksWithLeases();
+      const stepMs = Math.min(leftMs, ...clocks.map((clock) => clock.msUntilNextTimer()));
+      this.state.advance(stepMs);
+      for (const clock of clocks) clock.advance(stepMs);
+      leftMs -= stepMs;
+      await runPendingPromises();
+    } while (leftMs > 0);
   }
 
   /** Closes the clients created by `client()` and stops answering requests. */
