@@ -31,7 +31,7 @@ describe('scheduled jobs', () => {
     await operator.cluster.rows('n1', `UPDATE resource_v1 SET node = 'wrong'`);
     const verified = await runAll('verify');
     expect(verified).toMatchObject({ code: 7, ok: false });
-    expect(verified.jobs).toHaveLength(6);
+    expect(verified.jobs).toHaveLength(7);
     for (const check of ['health', 'tables']) {
       expect(await metactl('check', check)).toMatchObject({
         code: 7,

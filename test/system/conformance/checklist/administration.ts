@@ -87,6 +87,7 @@ export function administrationChapter(bench: () => Bench): void {
       await cluster.settled();
       const { items } = (await wire.admin('n1', 'projection.list')) as { items: Fields[] };
       expect(items.map(({ name }) => name).sort()).toEqual([
+        '_lock',
         'history',
         'instance',
         'resource',

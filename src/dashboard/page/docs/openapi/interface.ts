@@ -21,6 +21,9 @@ interface Content {
   readonly content?: Readonly<Record<string, { readonly schema: OpenApiSchema }>>;
 }
 
+/** Matches the path of a command or query, and captures the name that clients send. */
+const COMMAND_OR_QUERY_PATH = /^\/api\/v1\/(?:commands|queries)\/\{namespace\}\/(\w+)$/;
+
 interface Operation {
   readonly operationId: string;
   readonly tags: readonly [string];
@@ -67,7 +70,7 @@ export class OpenApiReader {
   ) {
     this.calls = Object.entries(description.paths).flatMap(([path, methods]) =>
       Object.entries(methods).map(([method, operation]) => ({
-        name: operation.operationId,
+        name: COMMAND_OR_QUERY_PATH.exec(path)?.[1] ?? operation.operationId,
         group: operation.tags[0],
         path,
         method: method.toUpperCase(),
