@@ -1,11 +1,6 @@
 import { formatNameSuggestion } from '@metad/contract';
 import { findClosestName } from '@metad/foundation';
-import {
-  BUILT_IN_DECLARATIONS,
-  commandDataJsonSchema,
-  type CommandVerb,
-  type KindDeclaration,
-} from '@metad/kinds';
+import { commandDataJsonSchema, type CommandVerb, type KindDeclaration } from '@metad/kinds';
 import { BATCH_COMMAND_NAME, BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { z } from 'zod';
 import { UsageError } from '../../errors.js';
@@ -58,7 +53,7 @@ export async function describeCommand(name: string, values: object): Promise<str
   if (name === BATCH_COMMAND_NAME) {
     return `Batch applies several commands atomically.\n\nFields:\n${formatRows(BATCH_ROWS)}`;
   }
-  const kind = findKindOf(name, BUILT_IN_DECLARATIONS) ?? (await fetchKindOf(name, values));
+  const kind = BUILT_IN_KINDS.command(name)?.kind.declaration ?? (await fetchKindOf(name, values));
   const verb = kind.commands[name] as CommandVerb;
   const heading = `${name} ${EFFECTS[verb]} a record of the kind ${kind.kind}.`;
   const coded = BUILT_IN_KINDS.command(name)?.definition.schema;
