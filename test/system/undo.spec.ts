@@ -81,6 +81,20 @@ describe('metactl undo', () => {
     );
   });
 
+  it('leaves locks alone, and so does an export', async () => {
+    const since = await moment();
+    const lock = { group: 'nightly', name: 'lock', owner: 'one', ttlMs: 3_600_000 };
+    await send('ann', 'locked', '_AcquireLock', lock);
+    await assign('ann', 'locked', 'db-1', 'n1');
+    const exported = await operator.metactl('export', '-n', 'locked');
+    expect(exported).toMatchObject({ code: 0, out: expect.not.stringContaining('nightly') });
+    expect(await undo('-n', 'locked', '--since', since, '--apply', '--yes')).toMatchObject({
+      code: 0,
+      err: expect.stringMatching(/1 changed back, 0 in conflict/),
+    });
+    expect(await operator.json('list', '_lock', '-n', 'locked')).toMatchObject([{ owner: 'one' }]);
+  });
+
   it('gives a namespace back, parents first, and has nothing to do the second time', async () => {
     const ids = Array.from({ length: 20 }, (_, at) => `db-${at}`);
     for (const tenantId of ['acme', 'beta']) {

@@ -1,4 +1,4 @@
-import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
+import { BUILT_IN_DECLARATIONS, isLockKind, type KindDeclaration } from '@metad/kinds';
 import { UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { enumFlag } from '../flags.js';
@@ -31,7 +31,9 @@ async function chosenKinds(
   const names = words.length > 0 ? words : applied.map(({ kind }) => String(kind));
   if (names.length === 0) throw new UsageError('no kind has been applied to this cluster');
   const chosen = await Promise.all(names.map((name) => kinds.named(name)));
-  const known = chosen.find((kind) => (BUILT_IN_DECLARATIONS as readonly unknown[]).includes(kind));
+  const known = chosen.find(
+    (kind) => (BUILT_IN_DECLARATIONS as readonly unknown[]).includes(kind) || isLockKind(kind.kind),
+  );
   if (known === undefined) return chosen;
   const where = 'its types are in @metad/client and its schemas in /openapi.json';
   throw new UsageError(`${known.kind} is a built-in kind: ${where}`);

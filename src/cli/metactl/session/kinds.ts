@@ -1,10 +1,10 @@
 import { formatNameSuggestion, MetadError } from '@metad/contract';
 import { findClosestName } from '@metad/foundation';
-import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
+import { BUILT_IN_DECLARATIONS, lockKindDeclaration, type KindDeclaration } from '@metad/kinds';
 import { NotPermitted, UsageError } from '../../errors.js';
 import type { OutputTableRow } from '../output/table.js';
 
-const BUILT_IN: readonly KindDeclaration[] = BUILT_IN_DECLARATIONS;
+const BUILT_IN: readonly KindDeclaration[] = [...BUILT_IN_DECLARATIONS, lockKindDeclaration];
 
 /** Aliases of built-in kinds. For example, `shard` refers to the kind `shard-map`. */
 const KINDS_BY_PART: Readonly<Record<string, string>> = {
@@ -86,7 +86,8 @@ export class KindDeclarationResolver {
     try {
       return (await this.ask('list', {}))['items'] as readonly OutputTableRow[];
     } catch (error) {
-      if (isUnknown(error)) return BUILT_IN.map(({ kind, about }) => ({ kind, about }));
+      if (isUnknown(error))
+        return BUILT_IN_DECLARATIONS.map(({ kind, about }) => ({ kind, about }));
       throw error;
     }
   }

@@ -35,7 +35,7 @@ export function describeCondition(key: string): string {
 /** Returns the operators that a filter accepts. */
 export function operatorsOf(kind: KindDeclaration, filter: string): readonly string[] {
   // The lists of shards and routes are written by hand and compare only for equality.
-  if (Object.keys(kind.fields).length === 0) return [''];
+  if (isListedInParts(kind)) return [''];
   const path = fieldOfFilter(kind, filter);
   const field = fieldAtPath(kind, path) ?? { type: 'id' };
   if (!isScalarField(field)) return [''];
@@ -73,3 +73,7 @@ export function toWhereParameter(conditions: Conditions): object {
   }
   return Object.fromEntries(where);
 }
+
+/** Returns true for the kinds whose lists have one row per shard or route instead of per record. */
+export const isListedInParts = ({ kind }: KindDeclaration): boolean =>
+  kind === 'shard-map' || kind === 'routing-table';

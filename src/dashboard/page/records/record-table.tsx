@@ -1,6 +1,7 @@
 import {
   fieldPaths,
   filterableFields,
+  isLockKind,
   isScalarField,
   selectorFieldOf,
   sortableFields,
@@ -15,6 +16,7 @@ import {
   type ColumnSortState,
   type TableColumnDefinition,
 } from '../parts/table.js';
+import { isListedInParts } from './conditions.js';
 import { formatValue, type RecordBody } from './diff.js';
 import { recordSearchToUrlFragment, type RecordSearch } from './record-address.js';
 
@@ -38,10 +40,7 @@ interface RecordTableProps {
 /** Shows one page of records. The headers of sortable columns are links that change the order. */
 export function RecordTable({ kind, search, items }: RecordTableProps) {
   const { order = '', namespace } = search;
-  const paths =
-    Object.keys(kind.fields).length === 0
-      ? columnsOfParts(kind, items[0])
-      : columnPaths(kind, search);
+  const paths = isListedInParts(kind) ? columnsOfParts(kind, items[0]) : columnPaths(kind, search);
   // Keep the same table component while the columns are unchanged. A new component would recreate
   // the header, and a clicked sort link would lose the keyboard focus.
   const Table = useMemo(
@@ -77,6 +76,7 @@ function columnPaths(kind: KindDeclaration, { order, selector }: RecordSearch): 
   const all = new Set([
     ...scalars.filter((path) => indexed.includes(path)),
     ...(kind.owner === true ? ['owner'] : []),
+    ...(isLockKind(kind.kind) ? ['fence'] : []),
     ...scalars,
     ...leaves.map(([path]) => path),
   ]);
@@ -110,7 +110,7 @@ function columnsOf(kind: KindDeclaration, paths: readonly string[], isOfAll: boo
   const columns: Column[] = [['id', link]];
   for (const path of isOfAll ? ['namespace', ...paths] : paths) columns.push([path, cellAt(path)]);
   if (kind.ttl !== undefined) columns.push(['expires', expiryCell, 'r']);
-  if (Object.keys(kind.fields).length > 0) columns.push(['changed', changedCell, 'r']);
+  if (!isListedInParts(kind)) columns.push(['changed', changedCell, 'r']);
   return columns;
 }
 
