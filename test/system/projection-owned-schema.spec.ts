@@ -104,6 +104,19 @@ describe('a schema that its owner created from the output of `metad schema print
     );
   });
 
+  it('serves the other tables while the role may not create the table of locks', async () => {
+    const schema = await printed();
+    const node = new ProjectedNode({ url: ofRole(), schema, server: postgres.url, hasLocks: true });
+    nodes.push(node);
+    node.work(1, 100);
+    await eventually('the reason', () => node.status('_lock')?.reason?.includes('needs CREATE'));
+    await eventually('the other tables are current', () =>
+      node.query('ListTenants', { consistency: 'linearizable' }),
+    );
+    await node.sql(`GRANT CREATE ON SCHEMA ${schema} TO metad_node`);
+    await eventually('locks can be listed', () => node.query('_ListLocks'));
+  });
+
   it('gets no table of an applied kind until the role may create one', async () => {
     const kinds = new NodeRecordKindCatalog();
     const node = begin(ofRole(), await printed(), kinds);

@@ -132,7 +132,7 @@ export function projectionsChapter(operator: () => Operator): void {
         err: expect.stringMatching(/Take over the tables .* Pass --yes to confirm/),
       });
       expect(await metactl(...adopt, '--yes')).toMatchObject({ code: 0 });
-      expect(await json('projection', 'list')).toHaveLength(18);
+      expect(await json('projection', 'list')).toHaveLength(21);
     });
   });
 
