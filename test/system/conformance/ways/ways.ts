@@ -169,7 +169,7 @@ export function waysChapter(bench: () => Bench): void {
 
     it('delivers the same watch messages, if it is the client library', async () => {
       const told = await Promise.all(
-        ways.flatMap(({ client }, at) => (client ? [toldOf(client, at + 1)] : [])),
+        ways.flatMap(({ client }, at) => (client ? [toldOf(client, transcripts[at].tag)] : [])),
       );
       expect(told).toHaveLength(3);
       expect(told).toEqual(told.map(() => told[0]));
