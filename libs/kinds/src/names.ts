@@ -9,7 +9,7 @@ import { isLockKind } from './lock.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** Converts a kind name to PascalCase: `gpu-pool` becomes `GpuPool`, and `_lock` `Lock`. */
+/** Converts a kind name to PascalCase: `gpu-pool` becomes `GpuPool`, and `_lock` becomes `Lock`. */
 export const toPascalCase = (kind: string): string =>
   kind.replace(/(^_?|-)([a-z])/g, (_all, _prefix, letter: string) => letter.toUpperCase());
 

@@ -33,8 +33,8 @@ describe('the _lock kind', () => {
     expect(await heldLocks()).toEqual([]);
     const third = await acquire('one');
 
-    expect(second.fence).toBeGreaterThan(first.fence as number);
-    expect(third.fence).toBeGreaterThan(second.fence as number);
+    expect(second.fence).toBeGreaterThan(first.fence);
+    expect(third.fence).toBeGreaterThan(second.fence);
   });
 
   it('renews a held lock, and rejects the renewal of an expired lock', async () => {
@@ -78,7 +78,7 @@ describe('MemoryMetad.advance', () => {
     const waiting = client.lock('nightly', { ttlMs: 3_000 });
     await metad.advance(1_000);
     const lock = await waiting;
-    expect(lock.fence).toBeGreaterThan(fence as number);
+    expect(lock.fence).toBeGreaterThan(fence);
 
     await metad.advance(600_000);
     expect(lock.signal.aborted).toBe(false);

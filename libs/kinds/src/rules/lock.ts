@@ -92,7 +92,7 @@ function decideRelease({ ownership }: RecordState, data: JsonRecordData): Decisi
  */
 export const LOCK_KIND: KindDefinition = {
   ...buildKindDefinition(lockKindDeclaration, {
-    commands: commands as readonly CommandDefinition[],
+    commands,
     decider: {
       decide: (state, command: RecordCommand<string, JsonRecordData>) =>
         command.name === '_AcquireLock'

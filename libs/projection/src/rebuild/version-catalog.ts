@@ -71,7 +71,8 @@ const WRITERS_TIMEOUT = `SET LOCAL lock_timeout = '2s'`;
  *
  * Projections that the application declares are an exception, because a rebuild must fill their
  * tables before queries use them. Such a projection is left out of the result if it has no tables,
- * unless `createAll` is true. So is a late addition (`isLateAddition`) to an existing schema.
+ * unless `createAll` is true. The same holds for a late addition (`isLateAddition`) to an existing
+ * schema.
  *
  * If a projection's declaration has changed, its old tables are returned marked as outdated. They
  * stay live until new tables are built.
