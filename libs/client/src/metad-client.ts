@@ -33,6 +33,7 @@ import {
   type LockOptions,
   type TryLockOptions,
 } from './coordination/lock.js';
+import { checkCloseTimeout } from './coordination/open-handles.js';
 import type { KindRecords, RecordOfKind } from './kinds/catalog.js';
 import type { BatchEntry } from './kinds/any-kind.js';
 import type { QueryReplyOf, CommandDataOf, QueryItemOf, QueryParamsOf } from './kinds/catalog.js';
@@ -68,6 +69,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   static async connect<const K extends KindDeclaration = KindDeclaration>(
     options: ClientOptions<K> & OpenConnectionOptions,
   ): Promise<MetadClient<K>> {
+    checkCloseTimeout(options.closeTimeoutMs);
     const connection = await openConnection(options);
     const core = await SharedClientState.start(connection, options);
     const close = (): Promise<void> => connection.close();
@@ -79,6 +81,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     connection: WireConnection,
     options: ClientOptions<K>,
   ): Promise<MetadClient<K>> {
+    checkCloseTimeout(options.closeTimeoutMs);
     const core = await SharedClientState.start(connection, options);
     return new MetadClient(core, options.namespace, new SessionLogPositions(), async () => {});
   }

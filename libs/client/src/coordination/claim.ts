@@ -70,11 +70,13 @@ async function claim(
       // A reply that arrives late leaves too little time for the first renewal. Repeating the claim
       // starts the time to live again, and returns a new fence if the first claim has expired.
       if (fence !== undefined && usableMs(core.clock, sentAt, ttlMs) > ttlMs / 2) {
-        return new Lease(core.clock, { key, owner, fence, ttlMs }, sentAt, release);
+        const lease = new Lease(core.clock, { key, owner, fence, ttlMs }, sentAt, release);
+        void lease.ended.then(core.onClose(() => lease.lose('the client is closed')));
+        return lease;
       }
     }
     const message = `the cluster answers too slowly to hold ${describeKey(key)} with a ttlMs of ${ttlMs}`;
-    throw new MetadError('DEADLINE_EXCEEDED', message, { field: 'ttlMs' });
+    throw new MetadError('DEADLINE_EXCEEDED', message, { ttlMs });
   } catch (error) {
     if (error instanceof MetadError && error.code === 'ALREADY_OWNED') return null;
     if (wasClaimed || (error instanceof MetadError && !error.definite)) void release();

@@ -5,6 +5,7 @@ export type ErrorListener = (error: Error) => void;
 /** Returns true if a call that failed with the error may succeed later without anybody's action. */
 export const isTransient = (error: unknown): boolean =>
   error instanceof MetadError &&
+  error.details['reason'] !== 'closed' &&
   (ERROR_CODES[error.code].retryable ||
     error.code === 'DEADLINE_EXCEEDED' ||
     error.details['limit'] === 'rejectedBytes');

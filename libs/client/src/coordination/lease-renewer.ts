@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { DEFAULT_API_LIMITS, MetadError } from '@metad/contract';
 import { isDefiniteRejection } from '../call/call.js';
 import type { CoordinationContext } from './context.js';
@@ -58,8 +59,9 @@ export class LeaseRenewer {
       expect: { fence },
     }));
     const only = steps.length === 1 ? steps[0] : undefined;
-    // Each call gets its own signal, because Node.js warns about many listeners on one signal.
-    const signal = AbortSignal.any([this.inFlight.signal]);
+    const { signal } = this.inFlight;
+    // Every call in flight listens to the signal, and Node.js warns about more than ten listeners.
+    setMaxListeners(0, signal);
     const options = { timeoutMs: Math.min(ttlMs, timerMsMax), signal };
     const sentAt = instantOf(core.clock);
     try {

@@ -10,11 +10,12 @@ import { LockWatch } from './lock-watch.js';
 
 /** Maximum number of calls of one client that wait for the same lock. */
 export const lockWaitersMax = 16_384;
-/** Time for which a client may pass a lock among its own callers before it lets other clients in. */
-export const turnMs = 250;
-/** Length of the pause at the end of a turn, in latencies of the latest claim. */
-const pauseLatencies = 4;
-const pauseMsMax = 250;
+/** Time for which a client may keep taking a lock again before it lets other clients go first. */
+export const turnMs = 500;
+/** The length of the pause in which other clients go first, as a multiple of a claim's latency. */
+const pause = { latencies: 4, minMs: 20, maxMs: 250 };
+/** Time for which a holder keeps its watch open, in case it releases the lock and waits again. */
+const watchKeptMs = 1_000;
 
 /** The queues of each client, by namespace and lock key. */
 const queuesByClient = new WeakMap<SharedClientState, Map<string, LockQueue>>();
@@ -41,17 +42,24 @@ export function acquire(
  * talks to the cluster, and it stays first until its lease ends.
  *
  * The cluster keeps no queue. A client that releases a lock learns of the release before any
- * watcher does, and would win every race for the next claim. After holding the lock for `turnMs`,
- * a client therefore pauses long enough for a waiter of another client to claim the lock.
+ * watcher does, and would win every race for the next claim. Two rules prevent starvation:
+ * - A client that had to wait for the lock does not claim it again until another client has had the
+ *   lock, or a short pause has passed.
+ * - A client that has kept taking the lock for `turnMs` makes the whole pause. This rule admits
+ *   waiters that the client has never met, and waiters with slower watches.
  */
 class LockQueue {
   private readonly waiters = new Set<() => void>();
   private isBusy = false;
   private watch: LockWatch | null = null;
-  /** The monotonic time since which this client has held the lock without a pause. */
+  /** True if the latest acquisition found another client holding the lock. */
+  private isContended = false;
+  /** The monotonic time of the first acquisition since the last whole pause. */
   private turnStartedAt: number | null = null;
+  private lastFence = 0;
   private pauseMs = 0;
-  private freedAt = 0;
+  /** The monotonic time at which the pause after the latest lease ends. */
+  private pauseEndsAt = -Infinity;
   private cancelRemoval = (): void => {};
 
   constructor(
@@ -63,14 +71,8 @@ class LockQueue {
   async acquire(context: CoordinationContext, options: ClaimOptions): Promise<Lease> {
     await this.becomeFirst(options.signal);
     try {
-      await this.pauseAfterTurn(options.signal);
       const lease = await this.contend(context, options);
-      this.turnStartedAt ??= this.core.clock.monotonic();
-      if (this.waiters.size === 0) this.closeWatch();
-      void lease.ended.then(() => {
-        this.freedAt = this.core.clock.monotonic();
-        this.admitNext();
-      });
+      this.admitNextAfter(lease);
       return lease;
     } catch (error) {
       if (this.watch?.hasFailed === true) this.closeWatch();
@@ -105,45 +107,77 @@ class LockQueue {
     });
   }
 
+  private admitNextAfter(lease: Lease): void {
+    const { clock } = this.core;
+    this.turnStartedAt ??= clock.monotonic();
+    this.lastFence = lease.fence;
+    const cancelClose = this.watch && clock.after(watchKeptMs, () => this.closeWatch());
+    void lease.ended.then(() => {
+      cancelClose?.();
+      this.pauseEndsAt = clock.monotonic() + this.pauseMs;
+      this.admitNext();
+    });
+  }
+
   private admitNext(): void {
     const [admit] = this.waiters;
     if (admit !== undefined) return admit();
     this.isBusy = false;
-    this.closeWatch();
-    // The empty queue is kept briefly, so that the turn continues if a caller locks again at once.
-    if (this.pauseMs === 0) this.remove();
-    else this.cancelRemoval = this.core.clock.after(this.pauseMs, this.remove);
-  }
-
-  private async pauseAfterTurn(signal: AbortSignal): Promise<void> {
-    const now = this.core.clock.monotonic();
-    if (this.turnStartedAt === null || now - this.turnStartedAt < turnMs) return;
-    this.turnStartedAt = null;
-    await waitOrAbort(this.core.clock, Math.max(0, this.freedAt + this.pauseMs - now), signal);
+    const remove = (): void => {
+      this.closeWatch();
+      this.remove();
+    };
+    // The empty queue is kept during the pause, which also applies to a caller that arrives then.
+    const leftMs = this.pauseEndsAt - this.core.clock.monotonic();
+    if (leftMs > 0) this.cancelRemoval = this.core.clock.after(leftMs, remove);
+    else remove();
   }
 
   private async contend(context: CoordinationContext, options: ClaimOptions): Promise<Lease> {
     const { clock, backoff, random } = this.core;
     const { signal } = options;
+    this.isContended = await this.letOthersGoFirst(context, signal);
+    // The number of changes that the watch had received before the lock was last found to be held.
+    let heldAfter = this.isContended ? 0 : null;
     for (let failures = 0; ;) {
       try {
+        if (heldAfter !== null) await this.untilFree(context, heldAfter, signal);
         // The count is read before the claim, so a release during the claim's round trip is noticed.
-        const seen = this.watch?.changes ?? 0;
+        const changes = this.watch?.changes ?? 0;
         const sentAt = clock.monotonic();
         const lease = await tryClaim(context, this.key, options);
         if (lease !== null) {
-          this.pauseMs = Math.min(pauseMsMax, pauseLatencies * (clock.monotonic() - sentAt));
+          this.pauseMs = pauseMsFor(clock.monotonic() - sentAt);
           return lease;
         }
         failures = 0;
-        this.turnStartedAt = null;
-        await this.untilFree(context, seen, signal);
+        heldAfter = changes;
+        this.isContended = true;
       } catch (error) {
         if (signal.aborted || !isTransient(error)) throw error;
         failures += 1;
+        heldAfter = null;
+        if (this.watch?.hasFailed === true) this.closeWatch();
         await waitOrAbort(clock, retryBackoffMs(backoff, failures, random, 1), signal);
       }
     }
+  }
+
+  /** Makes the pause after a release. Returns true if another client was seen to take the lock. */
+  private async letOthersGoFirst(
+    context: CoordinationContext,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { clock } = this.core;
+    const leftMs = this.pauseEndsAt - clock.monotonic();
+    if (leftMs <= 0 || clock.monotonic() - (this.turnStartedAt ?? 0) >= turnMs) {
+      this.turnStartedAt = null;
+      await waitOrAbort(clock, Math.max(0, leftMs), signal);
+      return (this.watch?.highestFence ?? 0) > this.lastFence;
+    }
+    if (!this.isContended) return false;
+    const watch = (this.watch ??= new LockWatch(context, this.key));
+    return watch.until(() => watch.highestFence > this.lastFence, signal, leftMs);
   }
 
   private async untilFree(
@@ -161,4 +195,10 @@ class LockQueue {
     this.watch?.close();
     this.watch = null;
   }
+}
+
+/** Returns the length of a pause. A test's manual clock measures no latency, and gets no pause. */
+function pauseMsFor(latencyMs: number): number {
+  if (latencyMs === 0) return 0;
+  return Math.min(pause.maxMs, Math.max(pause.minMs, pause.latencies * latencyMs));
 }

@@ -21,6 +21,8 @@ export class LockWatch {
   changes = 0;
   /** True if the latest snapshot or event shows that the lock has no owner. */
   isFree = false;
+  /** The highest fence of the holders that the watch has shown. */
+  highestFence = 0;
   private readonly watch: Watch;
   private failure: Error | null = null;
   private wake: (() => void) | null = null;
@@ -42,10 +44,14 @@ export class LockWatch {
   }
 
   /**
-   * Resolves with true as soon as the condition holds, or with false when the caller should read
-   * the lock itself. Rejects if the signal aborts or the watch fails permanently.
+   * Resolves with true as soon as the condition holds. Resolves with false after `waitMsMax`, or
+   * when the caller should read the lock itself. Rejects if the signal aborts or the watch fails permanently.
    */
-  async until(condition: () => boolean, signal: AbortSignal): Promise<boolean> {
+  async until(
+    condition: () => boolean,
+    signal: AbortSignal,
+    waitMsMax = recheckMs,
+  ): Promise<boolean> {
     const { clock } = this.context.core;
     const startedAt = clock.monotonic();
     for (;;) {
@@ -53,7 +59,8 @@ export class LockWatch {
       if (this.failure !== null) throw this.failure;
       if (condition()) return true;
       const limitMs = this.watch.standing().live ? recheckMs : recheckWithoutWatchMs;
-      if (clock.monotonic() - startedAt >= limitMs) return false;
+      const leftMs = startedAt + Math.min(limitMs, waitMsMax) - clock.monotonic();
+      if (leftMs <= 0) return false;
       await new Promise<void>((resolve) => {
         const wake = (): void => {
           this.wake = null;
@@ -61,7 +68,7 @@ export class LockWatch {
           signal.removeEventListener('abort', wake);
           resolve();
         };
-        const cancel = clock.after(recheckWithoutWatchMs, wake);
+        const cancel = clock.after(Math.min(leftMs, recheckWithoutWatchMs), wake);
         signal.addEventListener('abort', wake);
         this.wake = wake;
       });
@@ -76,7 +83,10 @@ export class LockWatch {
     let isOwned = false;
     for await (const message of this.watch) {
       if (message.event === 'restart') isOwned = false;
-      if ('record' in message) isOwned = message.record?.owner !== undefined;
+      if ('record' in message) {
+        isOwned = message.record?.owner !== undefined;
+        this.highestFence = Math.max(this.highestFence, message.record?.fence ?? 0);
+      }
       if (message.event !== 'change' && message.event !== 'snapshot-end') continue;
       this.isFree = !isOwned;
       this.changes += 1;

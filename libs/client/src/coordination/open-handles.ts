@@ -1,9 +1,15 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Clock } from '@metad/foundation';
+import { checkArgument, integer, optional } from './check-options.js';
 import { abortError } from './errors.js';
+import { timerMsMax } from './lease.js';
 
 /** Default of the client option `closeTimeoutMs`. */
 export const closeTimeoutMsDefault = 10_000;
+
+export function checkCloseTimeout(closeTimeoutMs: unknown): void {
+  checkArgument('MetadClient', 'closeTimeoutMs', closeTimeoutMs, optional(integer(0, timerMsMax)));
+}
 
 /** One call of an application's handler. */
 interface HandlerCall {
