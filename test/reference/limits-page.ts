@@ -30,6 +30,30 @@ const INVALID = error('INVALID_ARGUMENT');
 const limitTable = (rows: readonly Row[]): string =>
   table(['Limit', 'Value', 'When exceeded'], rows);
 
+function lockRows(): Row[] {
+  const constant = (file: string, name: string): number =>
+    sourceConstant(`libs/client/src/coordination/${file}.ts`, name);
+  return [
+    ['Name of a lock or election', bytes(DEFAULT_API_LIMITS.keyBytesMax - '/lock'.length), INVALID],
+    ['`owner` label', bytes(constant('check-options', 'ownerLabelBytesMax')), INVALID],
+    [
+      'Calls of one client that wait for one lock',
+      count(constant('lock-queue', 'lockWaitersMax')),
+      error('OVERLOADED', 'lockWaitersMax'),
+    ],
+    [
+      'Time to release a lock',
+      `${seconds(constant('claim', 'releaseTimeoutMsMax'))}, or \`ttlMs\` if shorter`,
+      'The lock is left to expire',
+    ],
+    [
+      'Wait of `close()` for handlers and releases (`closeTimeoutMs`)',
+      seconds(constant('open-handles', 'closeTimeoutMsDefault')),
+      'The remaining locks are left to expire',
+    ],
+  ];
+}
+
 function requestRows(): Row[] {
   const depth = sourceConstant('libs/contract/src/requests/request-body.ts', 'depthMax');
   const renewed = sourceConstant('libs/kinds/src/rules/instance.ts', 'renewedMax');
@@ -487,6 +511,10 @@ ${limitTable(kindRows())}
 ## Queries and watches
 
 ${limitTable(readRows())}
+
+## Locks and elections in the Node client
+
+${limitTable(lockRows())}
 
 ## Namespace quotas
 

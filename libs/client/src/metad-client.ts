@@ -244,6 +244,9 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   /**
    * Waits until the named lock is free and acquires it. The call keeps waiting while the cluster is
    * unavailable; pass `signal` to limit the wait. A lock is not reentrant.
+   *
+   * The calls of one client are served in order. Different clients race for a released lock, and
+   * each of them sends one command per release.
    */
   lock(name: string, options: LockOptions = {}): Promise<Lock> {
     return lock(this.coordination(), name, options);

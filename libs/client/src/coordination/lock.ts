@@ -31,7 +31,13 @@ export interface Lock {
   readonly owner: string;
   /** A number that is higher than the fence of every earlier holder of the lock. */
   readonly fence: number;
-  /** Aborts when the lock is released or lost, before the cluster can give it to another owner. */
+  /**
+   * Aborts when the lock is released or lost, before the cluster can give it to another owner.
+   * Reading `aborted` or calling `throwIfAborted()` checks the clock, and is correct right after the
+   * process was paused. Listeners and derived signals learn of the loss when timers run again.
+   *
+   * `client.close()` aborts the signal and releases the lock without waiting for the holder's code.
+   */
   readonly signal: AbortSignal;
   /**
    * Aborts `signal` and frees the lock. Can be called repeatedly, and never rejects. If the cluster
