@@ -5,7 +5,7 @@ import { Contender } from './contender.js';
 import type { CoordinationContext } from './context.js';
 import { abortError, isTransient } from './errors.js';
 import { lockKeyOf, type TryLockOptions } from './lock.js';
-import { LockWatch, recheckWithoutWatchMs } from './lock-watch.js';
+import { LockWatch, recheckMs } from './lock-watch.js';
 import { clientClosedError } from './open-handles.js';
 
 export interface ElectionOptions extends TryLockOptions {
@@ -96,8 +96,7 @@ export async function* observeLeader(
   checkOptions('observeLeader', options, { signal: checks.signal });
   const { core } = context;
   if (options.signal?.aborted === true || core.handles.isClosing) return;
-  const key = lockKeyOf(name);
-  const watch = new LockWatch(context, key);
+  const watch = new LockWatch(context, lockKeyOf(name));
   const ending = new AbortController();
   const { signal } = ending;
   const end = (): void => {
@@ -110,12 +109,12 @@ export async function* observeLeader(
     let last: Leader | null | undefined;
     for (;;) {
       const seen = watch.changes;
-      const leader = await readHolder(context, key, signal).catch((error: unknown) => {
+      const leader = await watch.readHolder(signal).catch((error: unknown) => {
         if (!isTransient(error)) throw error;
         return undefined;
       });
       if (leader === undefined) {
-        await waitOrAbort(core.clock, recheckWithoutWatchMs, signal);
+        await waitOrAbort(core.clock, recheckMs, signal);
         continue;
       }
       if (last === undefined || leader?.fence !== last?.fence) yield leader;

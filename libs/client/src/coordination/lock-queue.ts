@@ -2,7 +2,7 @@ import { MetadError } from '@metad/contract';
 import { abortReason, waitOrAbort } from '../call/abort.js';
 import { retryBackoffMs } from '../call/backoff.js';
 import type { SharedClientState } from '../client-core.js';
-import { readHolder, tryClaim, type ClaimOptions } from './claim.js';
+import { tryClaim, type ClaimOptions } from './claim.js';
 import type { CoordinationContext } from './context.js';
 import { isTransient } from './errors.js';
 import { describeKey, type Lease, type LockKey } from './lease.js';
@@ -187,7 +187,7 @@ class LockQueue {
   ): Promise<void> {
     const watch = (this.watch ??= new LockWatch(context, this.key));
     while (!(await watch.until(() => watch.changes > seen && watch.isFree, signal))) {
-      if ((await readHolder(context, this.key, signal)) === null) return;
+      if ((await watch.readHolder(signal)) === null) return;
     }
   }
 

@@ -1,13 +1,15 @@
 import type { Watch } from '../watch/watch.js';
 import { abortReason } from '../call/abort.js';
+import { readHolder, type Leader } from './claim.js';
 import type { CoordinationContext } from './context.js';
 import { explainMissingLocks } from './errors.js';
 import { describeKey, type LockKey } from './lease.js';
 
-/** Interval at which a waiter reads a lock, in case the node that serves its watch is isolated. */
-export const recheckMs = 5_000;
-/** Interval at which a waiter reads a lock while its watch is not open, as at the watch limit. */
-export const recheckWithoutWatchMs = 1_000;
+/**
+ * Interval at which a waiter reads a lock itself. The node that serves its watch may have failed, or
+ * may reject the watch because too many are open.
+ */
+export const recheckMs = 1_000;
 
 /**
  * Tells one waiter at a time when a lock record has changed. The watch may come from a lagging
@@ -29,7 +31,7 @@ export class LockWatch {
 
   constructor(
     private readonly context: CoordinationContext,
-    key: LockKey,
+    private readonly key: LockKey,
   ) {
     const filter = { kind: '_lock', id: describeKey(key) };
     this.watch = context.client.watch(filter, { from: 'snapshot' });
@@ -44,22 +46,17 @@ export class LockWatch {
   }
 
   /**
-   * Resolves with true as soon as the condition holds. Resolves with false after `waitMsMax`, or
-   * when the caller should read the lock itself. Rejects if the signal aborts or the watch fails permanently.
+   * Resolves with true as soon as the condition holds, or with false after `waitMs`. Rejects if the
+   * signal aborts or the watch fails permanently.
    */
-  async until(
-    condition: () => boolean,
-    signal: AbortSignal,
-    waitMsMax = recheckMs,
-  ): Promise<boolean> {
+  async until(condition: () => boolean, signal: AbortSignal, waitMs = recheckMs): Promise<boolean> {
     const { clock } = this.context.core;
-    const startedAt = clock.monotonic();
+    const endsAt = clock.monotonic() + waitMs;
     for (;;) {
       if (signal.aborted) throw abortReason(signal);
       if (this.failure !== null) throw this.failure;
       if (condition()) return true;
-      const limitMs = this.watch.standing().live ? recheckMs : recheckWithoutWatchMs;
-      const leftMs = startedAt + Math.min(limitMs, waitMsMax) - clock.monotonic();
+      const leftMs = endsAt - clock.monotonic();
       if (leftMs <= 0) return false;
       await new Promise<void>((resolve) => {
         const wake = (): void => {
@@ -68,11 +65,22 @@ export class LockWatch {
           signal.removeEventListener('abort', wake);
           resolve();
         };
-        const cancel = clock.after(Math.min(leftMs, recheckWithoutWatchMs), wake);
+        const cancel = clock.after(Math.ceil(leftMs), wake);
         signal.addEventListener('abort', wake);
         this.wake = wake;
       });
     }
+  }
+
+  /**
+   * Reads the lock's holder from the cluster. If the watch has missed a change and has been silent
+   * for `recheckMs`, the watch is opened again, possibly on another node.
+   */
+  async readHolder(signal: AbortSignal): Promise<Leader | null> {
+    const holder = await readHolder(this.context, this.key, signal);
+    const isBehind = holder === null ? !this.isFree : holder.fence > this.highestFence;
+    if (isBehind && (this.watch.standing().heardMs ?? 0) >= recheckMs) this.watch.reload('BEHIND');
+    return holder;
   }
 
   close(): void {

@@ -6,7 +6,7 @@ import { MetadClient } from '../metad-client.js';
 import { ManualClock, MemoryMetad } from '../testing/index.js';
 import { acquire, turnMs } from './lock-queue.js';
 import { LeaseRenewer } from './lease-renewer.js';
-import { recheckMs, recheckWithoutWatchMs } from './lock-watch.js';
+import { recheckMs } from './lock-watch.js';
 
 const ttlMs = 900;
 let metad;
@@ -345,12 +345,13 @@ describe('a waiter', () => {
     expect(lock.value.fence).toBeGreaterThan(first.fence);
   });
 
-  it('notices a release although its watch delivers nothing', async () => {
+  it('notices a release although its watch delivers nothing, and replaces the watch', async () => {
     peer.eventMs = Infinity;
     const lock = observe(peer.client.lock('job'));
     await settle();
     await first.release();
     await advance(recheckMs, 500);
+    expect(peer.count('watch')).toBe(2);
     expect(lock.value.fence).toBeGreaterThan(first.fence);
   });
 
@@ -358,10 +359,10 @@ describe('a waiter', () => {
     const full = new MetadError('OVERLOADED', 'too many watches', { limit: 'watches' });
     peer.onSend = ({ name }) => (name === 'watch' ? full : 0);
     const lock = observe(peer.client.lock('job'));
-    await advance(3 * recheckWithoutWatchMs, 100);
+    await advance(3 * recheckMs, 100);
     expect(peer.count('_AcquireLock')).toBe(1);
     await first.release();
-    await advance(recheckWithoutWatchMs, 100);
+    await advance(recheckMs, 100);
     expect(lock.value.fence).toBeGreaterThan(first.fence);
   });
 
