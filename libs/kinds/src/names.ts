@@ -5,12 +5,13 @@ import {
   type KindDeclaration,
 } from './declaration.js';
 import { fieldAtPath, fieldPaths } from './field-paths.js';
+import { isLockKind } from './lock.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** Converts a kind name to PascalCase: `gpu-pool` becomes `GpuPool`. */
+/** Converts a kind name to PascalCase: `gpu-pool` becomes `GpuPool`, and `_lock` `Lock`. */
 export const toPascalCase = (kind: string): string =>
-  kind.replace(/(^|-)([a-z])/g, (_all, _dash, letter: string) => letter.toUpperCase());
+  kind.replace(/(^_?|-)([a-z])/g, (_all, _prefix, letter: string) => letter.toUpperCase());
 
 interface Named {
   readonly kind: string;
@@ -18,13 +19,10 @@ interface Named {
 }
 
 /** Returns the names of a kind's get and list queries, such as `GetTenant` and `ListTenants`. */
-export const queryNames = ({
-  kind,
-  plural = `${kind}s`,
-}: Named): { get: string; list: string } => ({
-  get: `Get${toPascalCase(kind)}`,
-  list: `List${toPascalCase(plural)}`,
-});
+export function queryNames({ kind, plural = `${kind}s` }: Named): { get: string; list: string } {
+  const prefix = isLockKind(kind) ? '_' : '';
+  return { get: `${prefix}Get${toPascalCase(kind)}`, list: `${prefix}List${toPascalCase(plural)}` };
+}
 
 /**
  * Returns the key that is hashed to find the partition of records with these field values, or null

@@ -31,7 +31,8 @@ export class QueryCatalog {
  * give its list query the name of a built-in query, such as `ListServices`. The built-in query then
  * keeps the name, and the kind's records can be listed with `Browse`.
  */
-export const queryCatalogOf = memoizeByObject(({ declarations }: ActiveKinds): QueryCatalog => {
+export const queryCatalogOf = memoizeByObject((kinds: ActiveKinds): QueryCatalog => {
+  const declarations = kinds.declarationsWithLocks;
   const queries = declarations.flatMap((kind) => queriesForKind(kind).queries);
   const byName = new Map(queries.toReversed().map((query) => [query.name, query]));
   return new QueryCatalog([...byName.values(), ...crossKindQueries(declarations)]);
