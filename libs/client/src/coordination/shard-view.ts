@@ -62,6 +62,10 @@ export class ShardView {
     void this.follow();
   }
 
+  get isLoaded(): boolean {
+    return this.caches !== null;
+  }
+
   /** The shard map, or null if the map does not exist or has not been loaded. */
   get map(): ShardMapRecord | null {
     return this.caches?.maps.get(this.mapName) ?? null;
