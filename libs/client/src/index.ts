@@ -65,6 +65,13 @@ export type {
   Leadership,
   ObserveLeaderOptions,
 } from './coordination/election.js';
+export type { Registration, RegistrationOptions } from './coordination/registration.js';
+export type {
+  ShardOwnership,
+  ShardOwnershipHandler,
+  ShardWorker,
+  ShardWorkerOptions,
+} from './coordination/shard-worker.js';
 export type { BatchEntry, KindName } from './kinds/any-kind.js';
 export type {
   InstanceRecord,

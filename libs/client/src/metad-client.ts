@@ -33,6 +33,17 @@ import {
   type LockOptions,
   type TryLockOptions,
 } from './coordination/lock.js';
+import {
+  register,
+  type Registration,
+  type RegistrationOptions,
+} from './coordination/registration.js';
+import {
+  startShardWorker,
+  type ShardOwnershipHandler,
+  type ShardWorker,
+  type ShardWorkerOptions,
+} from './coordination/shard-worker.js';
 import type { KindRecords, RecordOfKind } from './kinds/catalog.js';
 import type { BatchEntry } from './kinds/any-kind.js';
 import type { QueryReplyOf, CommandDataOf, QueryItemOf, QueryParamsOf } from './kinds/catalog.js';
@@ -274,6 +285,23 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     options: ObserveLeaderOptions = {},
   ): AsyncGenerator<Leader | null, void, void> {
     return observeLeader(this.coordination(), name, options);
+  }
+
+  /**
+   * Registers a service instance and keeps it registered until `close()`. An instance that has
+   * expired, for example during an outage, is registered again.
+   */
+  register(options: RegistrationOptions): Promise<Registration> {
+    return register(this.coordination(), options);
+  }
+
+  /**
+   * Joins the workers that share the shards of a map, and calls the handler for each shard that this
+   * worker receives. The worker keeps a shard until the handler's signal aborts, even if the handler
+   * returns earlier. If the handler throws, the worker releases the shard and retries after a delay.
+   */
+  shards(options: ShardWorkerOptions, handler: ShardOwnershipHandler): ShardWorker {
+    return startShardWorker(this.coordination(), options, handler);
   }
 
   /**

@@ -15,6 +15,8 @@ export interface ContenderOptions extends Omit<ClaimOptions, 'signal'> {
   readonly onError?: ErrorListener | undefined;
   /** The handle whose `close()` must not wait when the handler itself calls it. */
   readonly handle: object;
+  /** Replaces the function that waits for the lock and claims it. */
+  readonly acquire?: typeof acquire;
 }
 
 /**
@@ -62,7 +64,8 @@ export class Contender {
     while (!signal.aborted) {
       let startedAt: number | null = null;
       try {
-        const lease = await acquire(this.context, this.key, { ...this.options, signal });
+        const take = this.options.acquire ?? acquire;
+        const lease = await take(this.context, this.key, { ...this.options, signal });
         startedAt = clock.monotonic();
         await this.hold(lease);
         failures = 0;
