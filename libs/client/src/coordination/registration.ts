@@ -128,9 +128,13 @@ class RenewedRegistration {
   private async keepAlive(): Promise<void> {
     const { clock } = this.context.core;
     const { signal } = this.stopping;
-    for (let startedAt = clock.monotonic(); !signal.aborted; ) {
+    for (let startedAt = clock.monotonic(); !signal.aborted;) {
       try {
-        await waitOrAbort(clock, Math.max(1, startedAt + this.periodMs - clock.monotonic()), signal);
+        await waitOrAbort(
+          clock,
+          Math.max(1, startedAt + this.periodMs - clock.monotonic()),
+          signal,
+        );
         startedAt = clock.monotonic();
         await this.renew();
         this.lastReported = null;

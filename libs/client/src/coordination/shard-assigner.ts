@@ -28,7 +28,7 @@ export async function runAssigner(
   const { signal } = lease;
   // A view from before the election could lack live workers, whose shards would move needlessly.
   await view.untilCaughtUp(() => view.contains(lease), signal);
-  for (let failures = 0; ; ) {
+  for (let failures = 0; ;) {
     const { map, revision } = view;
     const moves = assign(map?.data.shards ?? [], view.members().instances);
     if (map === null || moves.length === 0) {

@@ -42,7 +42,7 @@ async function claimWhenFree(
 ): Promise<Lease> {
   const { clock, backoff, random } = context.core;
   const { signal } = options;
-  for (let failures = 0; ; ) {
+  for (let failures = 0; ;) {
     await view.until(() => view.ownerOf(key) === undefined, signal);
     const { revision } = view;
     try {

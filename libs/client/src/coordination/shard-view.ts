@@ -106,7 +106,9 @@ export class ShardView {
     const shards = this.map?.data.shards ?? [];
     const digests =
       this.digestsByMap.get(shards) ??
-      new Map(shards.map((one) => [claimKeyOf(this.mapName, one.shardId).name, boundsDigestOf(one)]));
+      new Map(
+        shards.map((one) => [claimKeyOf(this.mapName, one.shardId).name, boundsDigestOf(one)]),
+      );
     this.digestsByMap.set(shards, digests);
     return (this.claimsMatch = this.locks().every(
       ({ data, owner = '' }) =>
@@ -158,7 +160,7 @@ export class ShardView {
   private async follow(): Promise<void> {
     const { clock, random } = this.context.core;
     const { signal } = this.closing;
-    for (let failures = 0; !signal.aborted; ) {
+    for (let failures = 0; !signal.aborted;) {
       try {
         await this.followOnce();
         failures = 0;

@@ -126,11 +126,16 @@ class Worker implements ShardWorker {
       onChange: () => this.reconcile(),
       onError: (error) => this.report(error),
     });
-    this.membership = new Contender(context, membershipKeyOf(map, instance), this.shared, (lease) => {
-      this.memberName = lease.owner;
-      lease.signal.addEventListener('abort', () => this.reconcile());
-      this.reconcile();
-    });
+    this.membership = new Contender(
+      context,
+      membershipKeyOf(map, instance),
+      this.shared,
+      (lease) => {
+        this.memberName = lease.owner;
+        lease.signal.addEventListener('abort', () => this.reconcile());
+        this.reconcile();
+      },
+    );
     this.assigner = new Contender(context, assignerKeyOf(map), this.shared, (lease) =>
       runAssigner(context, this.view, lease),
     );
