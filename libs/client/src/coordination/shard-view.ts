@@ -4,6 +4,7 @@ import { retryBackoffMs } from '../call/backoff.js';
 import type { LockRecord } from '../kinds/lock.js';
 import type { ShardMapRecord } from '../kinds/shard-map.js';
 import type { RecordCache } from '../watch/record-cache.js';
+import { RequiredPosition } from '../watch/required-position.js';
 import { errorBackoff } from './contender.js';
 import type { CoordinationContext } from './context.js';
 import { abortError, explainMissingLocks } from './errors.js';
@@ -18,6 +19,11 @@ import {
 
 /** Time after which a view that lacks a change known to be committed opens new watches. */
 export const catchUpMs = 1_000;
+/**
+ * Interval at which a view checks that its watches advance. A healthy node sends its log position at
+ * least every 5 seconds.
+ */
+export const progressCheckMs = 6_000;
 
 /** The live workers of a shard map. */
 export interface Members {
@@ -184,17 +190,41 @@ export class ShardView {
     };
     const maps = client.cache('shard-map', { ...options, filter: { id: this.mapName } });
     const locks = client.cache('_lock', { ...options, filter: { group: this.mapName } });
+    let stopChecking = (): void => {};
     try {
       await rejectOnAbort(Promise.all([maps.ready(), locks.ready()]), this.closing.signal);
       if (this.closing.signal.aborted) return;
       this.caches = { maps, locks };
       this.changed();
+      stopChecking = this.checkProgress(this.caches);
       await rejectOnAbort(new Promise<void>((resolve) => (this.reopen = resolve)), ended.signal);
     } finally {
+      stopChecking();
       // A closed cache stays readable, so the view keeps its contents until new caches are ready.
       void maps.close();
       void locks.close();
     }
+  }
+
+  /**
+   * Opens new watches if a watch falls a whole interval behind the worker's own renewals. A node that
+   * is cut off from the cluster keeps its watches open, but delivers no more changes. Returns a
+   * function that ends the checks.
+   */
+  private checkProgress({ maps, locks }: Caches): () => void {
+    const { client, core } = this.context;
+    const checkLater = (): (() => void) => {
+      const written = client.position();
+      return core.clock.after(progressCheckMs, () => {
+        const isBehind = [maps.standing(), locks.standing()].some(
+          ({ position }) => position !== '' && !new RequiredPosition(written, position).isReached,
+        );
+        if (isBehind) this.reopen();
+        else cancel = checkLater();
+      });
+    };
+    let cancel = checkLater();
+    return () => cancel();
   }
 
   private changed(): void {

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { MetadError } from '@metad/contract';
 import { MetadClient } from '../metad-client.js';
 import { ManualClock, MemoryMetad } from '../testing/index.js';
-import { catchUpMs } from './shard-view.js';
+import { catchUpMs, progressCheckMs } from './shard-view.js';
 
 const ttlMs = 900;
 let metad;
@@ -328,6 +328,16 @@ describe('shard workers', () => {
     expect(b.ids()).toEqual(['s1']);
   });
 
+  it('open new watches if the old ones fall behind their renewals', async () => {
+    await createMap(2);
+    const a = await startWorker('a');
+    a.holdsEvent = ({ event }) => event === 'change';
+    const b = await startWorker('b');
+    expect(countsOf(a, b)).toEqual([2, 0]);
+    await advance(2 * progressCheckMs + 3 * catchUpMs, 250);
+    expect(countsOf(a, b)).toEqual([1, 1]);
+  });
+
   it('serve shards whose ids are too long for a lock id', async () => {
     await createMap(2, (at) => `${'é'.repeat(255)}${at}`);
     const a = await startWorker('w#'.repeat(125), undefined, { service: 's#'.repeat(125) });
@@ -399,6 +409,22 @@ describe('shard workers', () => {
     await advance(20_000, 300);
     const served = workers.flatMap((one) => one.ids());
     expect(served.sort()).toEqual((await storedShards()).map(({ shardId }) => shardId).sort());
+  });
+});
+
+describe('the clients of MemoryMetad', () => {
+  it('renew shards and registrations while the simulated time advances', async () => {
+    await createMap(2);
+    const client = await metad.client('acme');
+    const options = { service: 'mail', ttlMs: 600_000 };
+    await client.register({ ...options, instanceId: 'a', address: 'h', port: 80 });
+    const started = []; 
+    const worker = client.shards({ ...options, map: 'm', instance: 'a' }, (call) => started.push(call));
+    await metad.advance(700_000);
+    expect(worker.shards()).toHaveLength(2);
+    expect(started).toHaveLength(2);
+    expect((await admin.query('ListInstances', {})).items).toHaveLength(1);
+    await client.close();
   });
 });
 
