@@ -9,6 +9,7 @@ export const SYSTEM_ONLY = [
   'src/http/client-certificates.spec.ts', // Needs openssl.
   'test/deploy/publish.spec.ts', // Needs git and a repository.
   // These take too long for the quick set.
+  'libs/client/src/coordination/shards-and-registration.spec.ts',
   'libs/kinds/src/rules/plain-data.spec.ts',
   'src/backup/create/make-backup.spec.ts',
   'src/backup/restore/restored-kinds.spec.ts',

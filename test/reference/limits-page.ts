@@ -37,6 +37,11 @@ function lockRows(): Row[] {
     ['Name of a lock or election', bytes(DEFAULT_API_LIMITS.keyBytesMax - '/lock'.length), INVALID],
     ['`owner` label', bytes(constant('check-options', 'ownerLabelBytesMax')), INVALID],
     [
+      '`map`, `service` or `instance` of a shard worker',
+      bytes(constant('shard-worker', 'shardWorkerNameBytesMax')),
+      INVALID,
+    ],
+    [
       'Calls of one client that wait for one lock',
       count(constant('lock-queue', 'lockWaitersMax')),
       error('OVERLOADED', 'lockWaitersMax'),
