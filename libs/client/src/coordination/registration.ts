@@ -179,7 +179,7 @@ class RenewedRegistration {
     }
   }
 
-  /** Reports an error unless it repeats the previous one or will pass by itself. */
+  /** Reports an error of the registration, except a transient error or a repeat of the last one. */
   private report(error: unknown): void {
     // A precondition fails if another process has just registered or removed the instance.
     const isRace = error instanceof MetadError && error.code === 'PRECONDITION_FAILED';

@@ -37,8 +37,8 @@ export const boundsDigestOf = ({ start, end }: Shard): string =>
   digestOf(JSON.stringify([start, end]));
 
 /**
- * Returns the label of a lock's owner. The tag is the service in a membership, and the digest of the
- * shard's bounds in a claim.
+ * Returns the label of a lock's owner. The tag is the service in a membership, and the digest of
+ * the shard's bounds in a claim.
  */
 export const ownerLabelOf = (instance: string, tag: string): string => `${instance}/${tag}`;
 

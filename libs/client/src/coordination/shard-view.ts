@@ -20,8 +20,8 @@ import {
 /** Time after which a view that lacks a change known to be committed opens new watches. */
 export const catchUpMs = 1_000;
 /**
- * Interval at which a view checks that its watches advance. A healthy node sends its log position at
- * least every 5 seconds.
+ * Interval at which a view checks that its watches advance. A healthy node sends its log position
+ * at least every 5 seconds.
  */
 export const progressCheckMs = 6_000;
 
@@ -104,8 +104,8 @@ export class ShardView {
   }
 
   /**
-   * Returns true if every shard claim has the id and the bounds of a shard in the map. The shards of
-   * a map do not overlap, so no key is then covered by two claims.
+   * Returns true if every shard claim has the id and the bounds of a shard in the map. The shards
+   * of a map do not overlap, so no key is then covered by two claims.
    */
   claimsMatchMap(): boolean {
     if (this.claimsMatch !== null) return this.claimsMatch;
@@ -207,9 +207,9 @@ export class ShardView {
   }
 
   /**
-   * Opens new watches if a watch falls a whole interval behind the worker's own renewals. A node that
-   * is cut off from the cluster keeps its watches open, but delivers no more changes. Returns a
-   * function that ends the checks.
+   * Opens new watches if a watch falls a whole interval behind the worker's own renewals. A node
+   * that is cut off from the cluster keeps its watches open, but delivers no more changes. Returns
+   * a function that ends the checks.
    */
   private checkProgress({ maps, locks }: Caches): () => void {
     const { client, core } = this.context;

@@ -58,8 +58,9 @@ export interface ShardWorker {
   /** Returns the shards whose handlers were called and whose signals have not aborted. */
   shards(): ShardOwnership[];
   /**
-   * Hands the shards over to the other workers: aborts all signals, and releases each shard when its
-   * handler has ended. Waits for at most `closeTimeoutMs`, and not at all if a handler calls it.
+   * Hands the shards over to the other workers: aborts all signals, and releases each shard when
+   * its handler has ended. Waits for at most `closeTimeoutMs`, and not at all if a handler calls
+   * it.
    */
   close(): Promise<void>;
 }
@@ -83,7 +84,7 @@ export function startShardWorker(
 }
 
 /**
- * A shard worker competes for three sorts of lock, which it renews together:
+ * A shard worker competes for three types of lock, which it renews together:
  *
  * - its membership, which tells the assigner that the worker accepts shards;
  * - the assigner's lock, whose holder writes the assignment into the shard map;
@@ -160,8 +161,8 @@ class Worker implements ShardWorker {
       .then(this.forget);
     this.view.close();
     this.obstacle?.cancel();
-    // The membership is released without waiting for the handlers, so that the assigner can move the
-    // shards while the handlers are ending.
+    // The membership is released without waiting for the handlers, so that the assigner can move
+    // the shards while the handlers are ending.
     this.stopContender(this.assigner, reason);
     this.stopContender(this.membership, reason);
     for (const shardId of this.assigned.keys()) this.giveUp(shardId, reason);
@@ -211,8 +212,8 @@ class Worker implements ShardWorker {
   }
 
   /**
-   * Runs the handler. Rejects if the handler is still running when its lease has expired, so that a
-   * handler that hangs cannot keep the worker from serving the shard again.
+   * Runs the handler. Rejects if the handler is still running `ttlMs` after its signal aborted, so
+   * that a handler that hangs cannot keep the worker from serving the shard again.
    */
   private async serve(shard: Shard, { fence, signal, ttlMs }: Lease): Promise<void> {
     const { clock } = this.context.core;
@@ -245,8 +246,9 @@ class Worker implements ShardWorker {
   }
 
   /**
-   * Reports an obstacle once, after it has lasted for two times to live. Shorter obstacles are
-   * normal: for example, a restarted worker waits for the membership of its predecessor to expire.
+   * Reports once why the worker gets no shards, if the cause lasts for twice `ttlMs`. Shorter waits
+   * are normal: for example, a restarted worker waits for the membership of its predecessor to
+   * expire.
    */
   private noteObstacle(): void {
     const message = this.findObstacle();

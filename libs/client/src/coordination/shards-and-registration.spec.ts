@@ -93,7 +93,12 @@ function createMap(count, idOf = (at) => `s${at}`, more = {}) {
   return admin.command('CreateShardMap', { map: 'm', keyspace: 'hash', shards });
 }
 
-async function startWorker(instance, handler = () => {}, options = {}, peer = undefined) {
+async function startWorker(
+  instance,
+  handler = (_call): unknown => undefined,
+  options = {},
+  peer = undefined,
+) {
   peer ??= await connect();
   const onError = (error) => peer.errors.push(error.message);
   const given = { map: 'm', service: 'mail', instance, ttlMs, onError, ...options };
@@ -418,8 +423,10 @@ describe('the clients of MemoryMetad', () => {
     const client = await metad.client('acme');
     const options = { service: 'mail', ttlMs: 600_000 };
     await client.register({ ...options, instanceId: 'a', address: 'h', port: 80 });
-    const started = []; 
-    const worker = client.shards({ ...options, map: 'm', instance: 'a' }, (call) => started.push(call));
+    const started = [];
+    const worker = client.shards({ ...options, map: 'm', instance: 'a' }, (call) =>
+      started.push(call),
+    );
     await metad.advance(700_000);
     expect(worker.shards()).toHaveLength(2);
     expect(started).toHaveLength(2);
