@@ -3,7 +3,7 @@ const lib = (name) => `^libs/${name}/`;
 const SPEC = '\\.spec\\.ts$';
 /** The files through which a library may be imported. */
 const LIBRARY_ENTRY =
-  '^libs/[^/]+/src/((testing|rules|queries|projections|custom|requests)/)?index\\.ts$';
+  '^libs/[^/]+/src/((testing|rules|queries|projections|resolution|custom|requests)/)?index\\.ts$';
 
 /** The folders of `src`, from the top layer down. */
 const SOURCE_LAYERS = [

@@ -11,7 +11,7 @@ import {
 } from './query-definition.js';
 import { copyNonNullColumns } from './record-columns.js';
 import { idSchema, nonEmptyTextSchema } from '../rules/fields.js';
-import { resolveRoute, type RequestToRoute } from '../rules/routing-table/route-match.js';
+import { resolveRouteInRecord } from '../resolution/index.js';
 
 const resolveParams = z.strictObject({
   table: idSchema,
@@ -24,11 +24,7 @@ const resolve = defineRecordByKeyQuery<z.infer<typeof resolveParams>, RoutingTab
   name: 'ResolveRoute',
   params: resolveParams,
   ...singleRecordQueryRouting(routingTableKindDeclaration),
-  answer: ({ namespace, value, version }, { table, ...request }) => {
-    // The cast is safe because the schema omits missing fields instead of making them undefined.
-    const route = resolveRoute(value.routes, request as RequestToRoute);
-    return route && { namespace, table, tableVersion: version, ...route };
-  },
+  answer: (record, request) => resolveRouteInRecord(record, request),
 });
 
 const listRoutes = defineListQuery({

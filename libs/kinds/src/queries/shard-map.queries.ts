@@ -10,7 +10,7 @@ import {
   type SqlRow,
 } from './query-definition.js';
 import { idSchema, nonEmptyTextSchema } from '../rules/fields.js';
-import { resolveShard } from '../rules/shard-map/resolve-shard.js';
+import { resolveShardInRecord } from '../resolution/index.js';
 
 const resolve = defineRecordByKeyQuery<
   { readonly map: string; readonly key: string },
@@ -20,10 +20,7 @@ const resolve = defineRecordByKeyQuery<
   // The key to look up may be empty, because every string maps to a shard.
   params: z.strictObject({ map: idSchema, key: z.string().max(4_096) }),
   ...singleRecordQueryRouting(shardMapKindDeclaration),
-  answer: ({ namespace, value, version }, { key: wanted }) => {
-    const { map, keyspace } = value;
-    return { namespace, map, keyspace, mapVersion: version, ...resolveShard(value, wanted) };
-  },
+  answer: (record, { key }) => resolveShardInRecord(record, key),
 });
 
 const listShards = defineListQuery({

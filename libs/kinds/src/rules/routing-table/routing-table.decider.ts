@@ -2,7 +2,7 @@ import type { Route, RouteMatch, RoutingTableData, RoutingTableEvents } from '..
 import { accept, reject, hasSameJsonContent } from '@metad/eventsourcing';
 import type { Decider, Decision, DomainEventUnion } from '@metad/eventsourcing';
 import type { SetRecordHandler } from '../kind.js';
-import { findConflictingRoute, normalizeRouteMatch, totalRouteWeight } from './route-match.js';
+import { normalizeRouteMatch, totalRouteWeight } from '../../resolution/route-match.js';
 import type { PutRoute, RemoveRoute, RoutingTableCommand } from './routing-table.commands.js';
 
 type RoutingTableEvent = DomainEventUnion<RoutingTableEvents>;
@@ -107,3 +107,17 @@ function remove(value: RoutingTableData | null, { table, routeId }: RemoveRoute)
 
 const sortRoutes = (routes: Route[]): Route[] =>
   routes.sort((a, b) => (a.routeId < b.routeId ? -1 : 1));
+
+/**
+ * Returns another route that has the same match conditions and priority as `route`, or null if
+ * there is none. Two such routes would compete for the same requests.
+ */
+function findConflictingRoute(routes: readonly Route[], route: Route): Route | null {
+  const conflict = routes.find(
+    ({ routeId, priority, match }) =>
+      routeId !== route.routeId &&
+      priority === route.priority &&
+      hasSameJsonContent(match, route.match),
+  );
+  return conflict ?? null;
+}

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { textSchema, idSchema, distinctListSchema, nonEmptyTextSchema } from '../fields.js';
 import { commandRoutingForKind } from '../commands.js';
 import type { CommandDefinition } from '../kind.js';
-import { HASH_KEYSPACE_END } from './keyspace.js';
+import { HASH_KEYSPACE_END } from '../../resolution/keyspace.js';
 
 const shardsMax = 4_096;
 const replicasMax = 16;

@@ -1,7 +1,7 @@
 import type { Shard } from '../../index.js';
 import { describe, expect, it } from '@jest/globals';
 import { deciderScenario } from '@metad/eventsourcing/testing';
-import { compareUtf8, HASH_KEYSPACE_END } from './keyspace.js';
+import { compareUtf8, HASH_KEYSPACE_END } from '../../resolution/keyspace.js';
 import { shardMapDecider } from './shard-map.decider.js';
 import { createTestEvent } from '@metad/eventsourcing/testing';
 

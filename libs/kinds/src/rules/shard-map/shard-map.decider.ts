@@ -7,7 +7,7 @@ import {
   findShardGapOrOverlap,
   isEndAfterStart,
   isValidShardBound,
-} from './keyspace.js';
+} from '../../resolution/keyspace.js';
 import type {
   CreateShardMap,
   MergeShards,

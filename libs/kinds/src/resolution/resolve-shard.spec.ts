@@ -1,4 +1,4 @@
-import type { Shard, ShardMapData } from '../../index.js';
+import type { Shard, ShardMapData } from '../index.js';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { loadKeyHashFunction } from '@metad/contract';

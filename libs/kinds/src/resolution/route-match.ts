@@ -1,5 +1,4 @@
-import type { Route, RouteMatch } from '../../index.js';
-import { hasSameJsonContent } from '@metad/eventsourcing';
+import type { Route, RouteMatch } from '../index.js';
 
 /**
  * Matches requests to routes. Among the routes that match, the most specific one wins:
@@ -12,11 +11,11 @@ import { hasSameJsonContent } from '@metad/eventsourcing';
  */
 export interface RequestToRoute {
   /** The request's host name. Its case and any port are ignored. */
-  readonly host?: string;
+  readonly host?: string | undefined;
   /** The request's path, without the query string. */
-  readonly path?: string;
-  /** The request's headers. Header names are case-insensitive. */
-  readonly headers?: Readonly<Record<string, string>>;
+  readonly path?: string | undefined;
+  /** The request's headers. Names are case-insensitive, and a list of values matches no route. */
+  readonly headers?: Readonly<Record<string, string | readonly string[] | undefined>> | undefined;
 }
 
 /** Normalises a route match for storage and comparison: lower-case names, no trailing slash. */
@@ -27,20 +26,6 @@ export function normalizeRouteMatch({ host, pathPrefix, headers }: RouteMatch): 
     ...(pathPrefix === undefined ? {} : { pathPrefix: withoutTrailingSlash(pathPrefix) }),
     ...(lowered.length === 0 ? {} : { headers: Object.fromEntries(lowered) }),
   };
-}
-
-/**
- * Returns another route that has the same match conditions and priority as `route`, or null if
- * there is none. Two such routes would compete for the same requests.
- */
-export function findConflictingRoute(routes: readonly Route[], route: Route): Route | null {
-  const conflict = routes.find(
-    ({ routeId, priority, match }) =>
-      routeId !== route.routeId &&
-      priority === route.priority &&
-      hasSameJsonContent(match, route.match),
-  );
-  return conflict ?? null;
 }
 
 /** Returns the most specific route that matches a request, or null if none does. */
@@ -97,7 +82,7 @@ function pathMatches(prefix: string | undefined, path: string | null): boolean {
 
 function headersMatch(
   wanted: RouteMatch['headers'],
-  headers: Readonly<Record<string, string>>,
+  headers: Readonly<Record<string, unknown>>,
 ): boolean {
   if (wanted === undefined) return true;
   return Object.entries(wanted).every(
@@ -112,5 +97,5 @@ const hostName = (host: string): string =>
 const withoutTrailingSlash = (path: string): string =>
   path.length > 1 && path.endsWith('/') ? path.slice(0, -1) : path;
 
-const lowerNames = (headers: Readonly<Record<string, string>>): Record<string, string> =>
+const lowerNames = <Value>(headers: Readonly<Record<string, Value>>): Record<string, Value> =>
   Object.fromEntries(Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value]));

@@ -1,4 +1,4 @@
-import type { Shard, ShardMapData } from '../../index.js';
+import type { Shard, ShardMapData } from '../index.js';
 
 /** Exclusive upper bound of a hash keyspace. */
 export const HASH_KEYSPACE_END = 0x1_0000_0000;

@@ -1,4 +1,4 @@
-import type { Shard, ShardMapData } from '../../index.js';
+import type { Shard, ShardMapData } from '../index.js';
 import { hashHigh32Bits } from '@metad/contract';
 import { compareShardBounds, type ShardBound } from './keyspace.js';
 

@@ -1,4 +1,4 @@
-import type { Route, RouteMatch } from '../../index.js';
+import type { Route, RouteMatch } from '../index.js';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { normalizeRouteMatch, resolveRoute, totalRouteWeight } from './route-match.js';
