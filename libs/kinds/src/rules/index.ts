@@ -67,3 +67,4 @@ export type {
   RawKindDeclaration,
 } from './dynamic/applied-kinds.js';
 export { expectsOwnershipTtl, normalizePreconditions } from './expectation.js';
+export { shardsMax } from './shard-map/shard-map.commands.js';

@@ -6,7 +6,7 @@ import { commandRoutingForKind } from '../commands.js';
 import type { CommandDefinition } from '../kind.js';
 import { HASH_KEYSPACE_END } from '../../resolution/keyspace.js';
 
-const shardsMax = 4_096;
+export const shardsMax = 4_096;
 const replicasMax = 16;
 const replicas = distinctListSchema(nonEmptyTextSchema, replicasMax);
 
