@@ -49,7 +49,11 @@ const action = subcommandWithClusterConnection(FLAGS, async (session, values, co
   const isTyped = values.set !== undefined || values.expect !== undefined;
   const kind = isTyped ? await session.kinds.ofCommand(command) : null;
   const request = requestOf(values, kind);
-  const reply = await sendCommand(client, command, request, values.timeout);
+  const data =
+    command === 'CreateShardMap'
+      ? (await import('./equal-shards.js')).expandEqualShards(request.data)
+      : request.data;
+  const reply = await sendCommand(client, command, { ...request, data }, values.timeout);
   if (printer.format === 'table') printer.text(summaryOf(reply, values.dryRun === true));
   else printer.value(reply);
 });

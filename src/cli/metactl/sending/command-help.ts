@@ -11,6 +11,7 @@ import { z } from 'zod';
 import { UsageError } from '../../errors.js';
 import { formatTableCell } from '../output/table.js';
 import { MetactlSession } from '../session/session.js';
+import { EQUAL_SHARDS_HELP } from './equal-shards.js';
 
 /** The keywords of JSON Schema that the help shows. */
 interface Schema {
@@ -76,7 +77,8 @@ export async function describeCommand(name: string, values: object): Promise<str
       : commandDataJsonSchema(kind, verb);
   const merges = verb === 'merge' || verb === 'patch';
   const omitted = merges ? ' An omitted field keeps its value.' : '';
-  return `${heading}${omitted}\n\nFields:\n${formatRows(fieldRows([schema], ''))}`;
+  const shortForm = name === 'CreateShardMap' ? `\n\n${EQUAL_SHARDS_HELP}` : '';
+  return `${heading}${omitted}\n\nFields:\n${formatRows(fieldRows([schema], ''))}${shortForm}`;
 }
 
 const findKindOf = (name: string, kinds: readonly KindDeclaration[]): KindDeclaration | undefined =>
