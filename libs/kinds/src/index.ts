@@ -27,6 +27,8 @@ export {
   SHARD_COLUMNS,
   ROUTING_TABLE_ROUTE_COLUMNS,
 };
+export { isLockKind, LOCK_FEATURE_LEVEL, lockKindDeclaration } from './lock.js';
+export type { AcquireLockCommandData, ReleaseLockCommandData } from './lock.js';
 export {
   fieldDefaultValue,
   defineKind,
@@ -46,6 +48,7 @@ export type {
   ObjectField,
   TextField,
 } from './declaration.js';
+export { MAX_TTL_MS, MIN_TTL_MS } from './ttl-limits.js';
 export { fieldAtPath, fieldPaths, valueAtPath } from './field-paths.js';
 export type {
   CommandDataByName,
