@@ -72,6 +72,8 @@ export type {
   ServiceRecord,
   TenantRecord,
 } from './kinds/declared.js';
+export type { Router, RouteResolver, RouterOptions, ShardRouter } from './coordination/router.js';
+export type { RequestToRoute, ResolvedRoute, ResolvedShard } from '@metad/kinds/resolution';
 export type { ShardMapRecord } from './kinds/shard-map.js';
 export type { RoutingTableRecord } from './kinds/routing-table.js';
 export type { KindDeclaration, Route, RouteMatch, RouteTarget, Shard } from '@metad/kinds';

@@ -33,6 +33,13 @@ import {
   type LockOptions,
   type TryLockOptions,
 } from './coordination/lock.js';
+import {
+  createRouteResolver,
+  createShardRouter,
+  type RouteResolver,
+  type RouterOptions,
+  type ShardRouter,
+} from './coordination/router.js';
 import type { KindRecords, RecordOfKind } from './kinds/catalog.js';
 import type { BatchEntry } from './kinds/any-kind.js';
 import type { QueryReplyOf, CommandDataOf, QueryItemOf, QueryParamsOf } from './kinds/catalog.js';
@@ -236,6 +243,16 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
       position: () => this.session.position(),
     };
     return new RecordCache(this.namespace, watch, filter, options, context);
+  }
+
+  /** Returns a router that resolves keys from a local copy of a shard map. Await `ready()` first. */
+  shardRouter(map: string, options: RouterOptions = {}): ShardRouter {
+    return createShardRouter(this as unknown as MetadClient, map, options);
+  }
+
+  /** Returns a router that resolves requests from a local copy of a routing table. */
+  routeResolver(table: string, options: RouterOptions = {}): RouteResolver {
+    return createRouteResolver(this as unknown as MetadClient, table, options);
   }
 
   /**
