@@ -12,7 +12,8 @@ const EXIT_MEANINGS: Readonly<Record<keyof typeof EXIT_CODES, string>> = {
     'The request was rejected because of a rule, a conflict or a deadline, and had no effect.',
   serverFault: 'The service cannot handle the request at the moment.',
   outcomeUnknown: 'The command may have taken effect. Retry it with the same `--command-id`.',
-  degraded: 'A check found a problem, or the condition of `wait` was not met in time.',
+  degraded:
+    'A check found a problem, the condition of `wait` was not met in time, or `lock` did not acquire its lock.',
 };
 
 /** The environment variables that metactl reads. */
@@ -45,6 +46,28 @@ const ENVIRONMENT = [
   ['`METAD_BACKUP_SECRET`', 'Secret that authenticates backups.'],
   ['`METAD_BACKUP_STAGING`', 'Local directory in which backups for S3 are assembled.'],
   ['`METAD_SUBJECT_PREFIX`', 'Subject prefix of the nodes, `metad.v1` by default.'],
+];
+
+/** What `metactl lock` does in each situation. */
+const LOCK_EVENTS = [
+  [
+    'The command exits',
+    'Its remaining child processes are stopped. metactl exits with the status of the command, which is 128 plus the signal number if a signal ended it.',
+  ],
+  [
+    'The command cannot be started',
+    'Exit code 127 if it is not found, 126 if it is not executable.',
+  ],
+  ['The lock is not acquired', 'Exit code 7, with `--no-wait` or after `--timeout`.'],
+  [
+    'The lock is lost or cannot be renewed',
+    'The process group receives SIGTERM at 90% of `--ttl` after the last renewal, or at once if a renewal is rejected, and SIGKILL 5% of `--ttl` later. Exit code 6.',
+  ],
+  [
+    'metactl receives a signal',
+    'SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2 and SIGWINCH are forwarded, and the lock is held until the command exits. Ctrl-Z is ignored.',
+  ],
+  ['metactl is killed', 'A watchdog process kills the process group, and the lock expires.'],
 ];
 
 function leaves(command: Command, path: string): [path: string, command: Command][] {
@@ -118,6 +141,19 @@ ${table(['Variable', 'Meaning'], ENVIRONMENT)}
 ## Exit codes
 
 ${table(['Code', 'Meaning'], exits)}
+
+## Running a command under a lock
+
+\`metactl lock NAME -- COMMAND\` acquires a [lock](../guides/locks-and-elections.md), runs the
+command in a new process group, and releases the lock. The command's environment has
+\`METAD_LOCK_NAME\`, \`METAD_LOCK_OWNER\` and \`METAD_LOCK_FENCE\`.
+
+${table(['Event', 'Result'], LOCK_EVENTS)}
+
+The command inherits the standard streams but has no controlling terminal, so a program that opens
+\`/dev/tty\`, such as a password prompt, fails. A process that leaves the process group is not
+stopped. The command also keeps running while metactl alone is paused by SIGSTOP. Pass the fence to
+the systems that the command writes to, so that they can reject a former holder.
 
 ## Flags of most commands
 

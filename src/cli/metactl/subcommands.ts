@@ -65,6 +65,11 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
     'wait until a record meets a condition; exits with code 7 after the timeout',
     from(() => import('./declarative/wait.js'), 'waitForRecord'),
   ],
+  [
+    'lock <name> <command...>',
+    'run a command while holding a lock, as in lock nightly -- ./backup.sh; METAD_LOCK_FENCE holds the fence',
+    from(() => import('./lock/lock.js'), 'runWithLock'),
+  ],
   ['get <kind> <id>', `print a record by ${ID}`, from(reading, 'getRecord')],
   [
     'list <kind>',
