@@ -54,10 +54,7 @@ const LOCK_EVENTS = [
     'The command exits',
     'Its remaining child processes are stopped. metactl exits with the status of the command, which is 128 plus the signal number if a signal ended it.',
   ],
-  [
-    'The command cannot be started',
-    'Exit code 127 if it is not found, 126 if it is not executable.',
-  ],
+  ['The command cannot be started', 'Exit code 127 if it is not found, otherwise 126.'],
   ['The lock is not acquired', 'Exit code 7, with `--no-wait` or after `--timeout`.'],
   [
     'The lock is lost or cannot be renewed',

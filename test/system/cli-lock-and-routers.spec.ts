@@ -94,9 +94,14 @@ describe('metactl lock', () => {
   });
 
   it('reports a missing command or separator, and releases the lock', async () => {
-    const runs = [lock('bad', '--', 'no-such-program'), lock('bad', 'grep', '-n', 'x')];
+    const runs = [
+      lock('bad', '--', 'no-such-program'),
+      lock('bad', '--', '/dev/null/x'),
+      lock('bad', 'grep', '-n', 'x'),
+    ];
     expect(await Promise.all(runs.map(({ ended }) => ended))).toMatchObject([
       { code: 127, err: 'metactl: cannot run no-such-program: command not found\n' },
+      { code: 126, err: 'metactl: cannot run /dev/null/x: not a directory\n' },
       { code: 1, err: expect.stringContaining('write -- before the command') },
     ]);
     expect(await holderOf('bad')).toBeNull();

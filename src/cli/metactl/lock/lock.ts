@@ -1,3 +1,4 @@
+import { getSystemErrorMap } from 'node:util';
 import { MetadError, type Lock, type MetadClient, type TryLockOptions } from '@metad/client';
 import { CheckFailedError, CliTimeoutError, OutcomeUnknown, UsageError } from '../../errors.js';
 import { currentUserAtHost } from '../../service-requester.js';
@@ -26,11 +27,8 @@ const graceFraction = 1 / 20;
 const TERMINATING_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
 const FORWARDED_SIGNALS = [...TERMINATING_SIGNALS, 'SIGUSR1', 'SIGUSR2', 'SIGWINCH'] as const;
 
-/** The exit statuses that shells use for a command that cannot be started, by error code. */
-const START_FAILURES: Readonly<Record<string, readonly [status: number, reason: string]>> = {
-  ENOENT: [127, 'command not found'],
-  EACCES: [126, 'permission denied'],
-};
+/** The exit statuses that shells use for a command that cannot be started. */
+const START_FAILURE_STATUS = { notFound: 127, notExecutable: 126 };
 
 const FLAGS = {
   namespace: NAMESPACE_FLAG,
@@ -169,11 +167,12 @@ async function runCommand(
   try {
     group = await ProcessGroup.start(command, env, [interrupted, lock.signal]);
   } catch (error) {
-    const { code = '' } = error as NodeJS.ErrnoException;
-    const [status, reason] = START_FAILURES[code] ?? [];
-    if (status === undefined) throw error;
-    printer.note(`metactl: cannot run ${command[0]}: ${reason}`);
-    return status;
+    const { code, errno } = error as NodeJS.ErrnoException;
+    if (errno === undefined) throw error;
+    const isMissing = code === 'ENOENT';
+    const reason = isMissing ? 'command not found' : getSystemErrorMap().get(errno)?.[1];
+    printer.note(`metactl: cannot run ${command[0]}: ${reason ?? code}`);
+    return isMissing ? START_FAILURE_STATUS.notFound : START_FAILURE_STATUS.notExecutable;
   }
   for (const signal of FORWARDED_SIGNALS) process.on(signal, () => group.send(signal));
 

@@ -43,7 +43,9 @@ export class ProcessGroup {
       detached: true,
       stdio: ['pipe', 'ignore', 'ignore'],
     });
-    await once(watchdog, 'spawn');
+    await once(watchdog, 'spawn').catch(({ message }: Error) => {
+      throw new Error(`cannot start the watchdog process: ${message}`);
+    });
     // A write fails only if someone has killed the watchdog, which must not end the command.
     watchdog.stdin.on('error', () => undefined);
     try {
