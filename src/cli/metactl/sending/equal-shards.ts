@@ -21,7 +21,9 @@ export function expandEqualShards(data: Fields): Fields {
   if (typeof shards === 'string' && shards.startsWith('[')) return data;
   const count = parseIntegerInRange('shards', String(shards), 1, shardsMax);
   if (keyspace !== 'hash') {
-    throw new UsageError(`shards=${count} needs keyspace=hash; list the shards of a range keyspace`);
+    throw new UsageError(
+      `shards=${count} needs keyspace=hash; list the shards of a range keyspace`,
+    );
   }
   if (typeof node !== 'string' || node === '') {
     throw new UsageError('node must be a string that is not empty');
