@@ -71,6 +71,36 @@ const common = {
   outDir: './dist',
   rootDir: './src',
 };
+const electionTest = `
+import { Test } from '@nestjs/testing';
+import type { Leadership } from '@metad/client';
+import { MetadataClientModule } from '@metad/client/nest';
+import { MetadataCoordinationModule, OnElected } from '@metad/client/nest/coordination';
+import { MemoryMetad } from '@metad/client/testing';
+
+it('runs a decorated method', async () => {
+  let elected: (leadership: Leadership) => void;
+  const leading = new Promise<Leadership>((resolve) => (elected = resolve));
+  class Scheduler {
+    @OnElected('scheduler')
+    lead(leadership: Leadership) {
+      elected(leadership);
+    }
+  }
+  const memory = new MemoryMetad();
+  const client = MetadataClientModule.forRoot({ namespace: 'prod', ...memory.wire });
+  const application = await Test.createTestingModule({
+    imports: [client, MetadataCoordinationModule],
+    providers: [Scheduler],
+  }).compile();
+  await application.init();
+  const { signal } = await leading;
+  await application.close();
+  await memory.close();
+  expect(signal.aborted).toBe(true);
+}, 240_000);
+`;
+
 /** Compiler options of Nest 10 and early Nest 11, whose module resolution ignores `exports`. */
 const commonJs = { ...common, module: 'commonjs', target: 'ES2021' };
 export const nodeNext = {
@@ -120,6 +150,7 @@ export function nestProjectsChapter(packed: () => PackedClient): void {
       const folder = projectOf(packed(), [...nest, ...tools], { strictNullChecks: false });
       expect(check(folder)).toBe('');
       writeFileSync(join(folder, 'src/application.spec.ts'), test);
+      writeFileSync(join(folder, 'src/election.spec.ts'), electionTest);
       run(process.execPath, ['node_modules/jest/bin/jest.js'], folder);
     });
 

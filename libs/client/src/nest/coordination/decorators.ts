@@ -1,0 +1,96 @@
+import 'reflect-metadata';
+import type { ElectionOptions } from '../../coordination/election.js';
+import type { ShardWorkerOptions } from '../../coordination/shard-worker.js';
+import type { MetadClient } from '../../metad-client.js';
+
+interface NamespaceOption {
+  /** Overrides the namespace of `MetadataClientModule`. */
+  readonly namespace?: string;
+}
+
+export type OnElectedOptions = ElectionOptions & NamespaceOption & { readonly name: string };
+export type ShardHandlerOptions = ShardWorkerOptions & NamespaceOption;
+
+/**
+ * The options of a decorator, or a function that computes them from the decorated provider when the
+ * application starts. The function can read the provider's injected configuration.
+ */
+type OptionsSource<Provider, Options> = Options | ((provider: Provider) => Options);
+
+/** What `MetadataCoordinationModule` supplies to start one decorated method. */
+interface HandlerContext {
+  readonly client: MetadClient;
+  readonly provider: object;
+  readonly handler: (argument: object) => Promise<void>;
+  readonly onError: (error: Error) => void;
+}
+
+/** An election or a shard worker. */
+export interface RunningHandler {
+  close(): Promise<void>;
+}
+
+export type HandlerStarter = (context: HandlerContext) => RunningHandler;
+
+const HANDLER_STARTERS = Symbol('metad:handler-starters');
+
+/**
+ * Calls the decorated method with `{ fence, signal }` whenever this application instance wins an
+ * election. The method behaves like a handler of `MetadClient.elect`.
+ */
+export function OnElected(name: string, options?: Omit<OnElectedOptions, 'name'>): MethodDecorator;
+export function OnElected<Provider>(
+  options: OptionsSource<Provider, OnElectedOptions>,
+): MethodDecorator;
+export function OnElected<Provider>(
+  source: string | OptionsSource<Provider, OnElectedOptions>,
+  otherOptions: Omit<OnElectedOptions, 'name'> = {},
+): MethodDecorator {
+  return handlerDecorator<Provider, OnElectedOptions>(
+    typeof source === 'string' ? { ...otherOptions, name: source } : source,
+    (client, { name, ...options }, handler) => client.elect(name, options, handler),
+  );
+}
+
+/**
+ * Calls the decorated method with `{ shard, fence, signal }` for each shard that this application
+ * instance takes. The method behaves like a handler of `MetadClient.shards`.
+ */
+export function ShardHandler<Provider>(
+  options: OptionsSource<Provider, ShardHandlerOptions>,
+): MethodDecorator {
+  return handlerDecorator<Provider, ShardHandlerOptions>(options, (client, resolved, handler) =>
+    client.shards(resolved, handler),
+  );
+}
+
+/** Returns one starter for each `@OnElected` or `@ShardHandler` decorator of a method. */
+export const handlerStartersOf = (prototype: object, method: string): readonly HandlerStarter[] =>
+  (Reflect.getMetadata(HANDLER_STARTERS, prototype, method) as HandlerStarter[] | undefined) ?? [];
+
+function handlerDecorator<
+  Provider,
+  Options extends NamespaceOption & Pick<ElectionOptions, 'onError'>,
+>(
+  source: OptionsSource<Provider, Options>,
+  start: (
+    client: MetadClient,
+    options: Omit<Options, 'namespace'>,
+    handler: HandlerContext['handler'],
+  ) => RunningHandler,
+): MethodDecorator {
+  const starter: HandlerStarter = ({ client, provider, handler, onError }) => {
+    const { namespace, ...options } =
+      typeof source === 'function' ? source(provider as Provider) : source;
+    const namespaced = namespace === undefined ? client : client.in(namespace);
+    return start(namespaced, { ...options, onError: options.onError ?? onError }, handler);
+  };
+  return (prototype, method) => {
+    if (typeof prototype === 'function' || typeof method !== 'string') {
+      throw new TypeError(`${String(method)} must be a named instance method to be a handler`);
+    }
+    // The metadata belongs to the property, because another decorator may replace the function.
+    const others = (Reflect.getOwnMetadata(HANDLER_STARTERS, prototype, method) ?? []) as unknown[];
+    Reflect.defineMetadata(HANDLER_STARTERS, [...others, starter], prototype, method);
+  };
+}

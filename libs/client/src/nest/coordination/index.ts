@@ -1,0 +1,7 @@
+/**
+ * Elections and shards for Nest applications. This entry point needs `@nestjs/core`, which
+ * `@metad/client/nest` does not.
+ */
+export { MetadataCoordinationModule } from './coordination.module.js';
+export { OnElected, ShardHandler } from './decorators.js';
+export type { OnElectedOptions, ShardHandlerOptions } from './decorators.js';
