@@ -39,6 +39,13 @@ import {
   type RegistrationOptions,
 } from './coordination/registration.js';
 import {
+  createRouteResolver,
+  createShardRouter,
+  type RouteResolver,
+  type RouterOptions,
+  type ShardRouter,
+} from './coordination/router.js';
+import {
   startShardWorker,
   type ShardOwnershipHandler,
   type ShardWorker,
@@ -250,6 +257,16 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
       position: () => this.session.position(),
     };
     return new RecordCache(this.namespace, watch, filter, options, context);
+  }
+
+  /** Returns a router that resolves keys from a local copy of a shard map. Await `ready()` first. */
+  shardRouter(map: string, options: RouterOptions = {}): ShardRouter {
+    return createShardRouter(this as unknown as MetadClient, map, options);
+  }
+
+  /** Returns a router that resolves requests from a local copy of a routing table. */
+  routeResolver(table: string, options: RouterOptions = {}): RouteResolver {
+    return createRouteResolver(this as unknown as MetadClient, table, options);
   }
 
   /**
