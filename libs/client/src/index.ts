@@ -56,6 +56,15 @@ export type {
   /** @deprecated Use `CacheStatus`. */
   CacheStatus as CacheStanding,
 } from './watch/record-cache.js';
+export type { Lock, LockOptions, TryLockOptions } from './coordination/lock.js';
+export type { Leader } from './coordination/claim.js';
+export type {
+  Election,
+  ElectionHandler,
+  ElectionOptions,
+  Leadership,
+  ObserveLeaderOptions,
+} from './coordination/election.js';
 export type { BatchEntry, KindName } from './kinds/any-kind.js';
 export type {
   InstanceRecord,
@@ -63,6 +72,8 @@ export type {
   ServiceRecord,
   TenantRecord,
 } from './kinds/declared.js';
+export type { Router, RouteResolver, RouterOptions, ShardRouter } from './coordination/router.js';
+export type { RequestToRoute, ResolvedRoute, ResolvedShard } from '@metad/kinds/resolution';
 export type { ShardMapRecord } from './kinds/shard-map.js';
 export type { RoutingTableRecord } from './kinds/routing-table.js';
 export type { KindDeclaration, Route, RouteMatch, RouteTarget, Shard } from '@metad/kinds';
