@@ -34,17 +34,17 @@ import {
   type TryLockOptions,
 } from './coordination/lock.js';
 import {
+  register,
+  type Registration,
+  type RegistrationOptions,
+} from './coordination/registration.js';
+import {
   createRouteResolver,
   createShardRouter,
   type RouteResolver,
   type RouterOptions,
   type ShardRouter,
 } from './coordination/router.js';
-import {
-  register,
-  type Registration,
-  type RegistrationOptions,
-} from './coordination/registration.js';
 import {
   startShardWorker,
   type ShardOwnershipHandler,
