@@ -1,0 +1,228 @@
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { seededRandom } from '@metad/foundation';
+import { isRetryableFailure, runMetactl } from '../fixtures/cli/metactl.js';
+import { eventually } from '../fixtures/eventually.js';
+import { ProcessUnderTest, whileStopped } from '../fixtures/process-under-test.js';
+import { NamedNodes } from '../fixtures/secured/named-nodes.js';
+import { testSeed } from '../fixtures/share.js';
+import { findEarlyStarts, findSafetyViolations } from './coordination/journal.js';
+import { Workers, type Worker } from './coordination/workers.js';
+
+// Runs locks, elections, registrations and shards in real worker processes, against three nodes
+// without a database. The workers record when their signals are live, and the tests compare the
+// records of all workers.
+
+const MEMBERS = ['n1', 'n2', 'n3'];
+/** A time to live for the tests that wait for leases to expire. */
+const SHORT_TTL_MS = 2_000;
+/** A time to live that no running worker exceeds, even on a busy machine. */
+const LONG_TTL_MS = 120_000;
+
+const main = fileURLToPath(new URL('../../dist/src/main.js', import.meta.url));
+const random = seededRandom(testSeed);
+
+let nodes: NamedNodes;
+let workers: Workers;
+
+const launch = (name: string, folder = nodes.folder) =>
+  nodes.launch(name, MEMBERS, { METAD_PARTITIONS: '3', METAD_DATA_DIR: join(folder, name) });
+
+beforeAll(async () => {
+  nodes = await NamedNodes.open('coordination');
+  for (const name of MEMBERS) launch(name);
+  await nodes.ready(...MEMBERS);
+});
+afterEach(() => workers.close());
+afterAll(() => nodes.close());
+
+/** Creates the map `orders` in a new namespace, and starts the given workers. */
+async function startWorkers(
+  namespace: string,
+  ttlMs: number,
+  shardsCount: number,
+  instances: string[],
+) {
+  workers = new Workers(nodes.broker, namespace, ttlMs, shardsCount);
+  const width = 2 ** 32 / shardsCount;
+  const shards = Array.from({ length: shardsCount }, (_, at) => ({
+    shardId: `s${at}`,
+    start: at * width,
+    end: (at + 1) * width,
+    node: 'unassigned',
+  }));
+  await client().command('CreateShardMap', { map: 'orders', keyspace: 'hash', shards });
+  for (const instance of instances) await workers.start(instance);
+  return workers.settled();
+}
+
+const client = () => nodes.client.in(workers.namespace);
+
+const isRegistered = async (instanceId: string) =>
+  (await client().find('GetInstance', { service: 'api', instanceId })) !== null;
+
+const unregistered = ({ instance }: Worker) =>
+  eventually(`${instance} is no longer registered`, async () => !(await isRegistered(instance)));
+
+/** Asks every partition to move its leadership to another node. A transfer may fail. */
+async function moveLeaders(): Promise<void> {
+  const { items } = await nodes.admin('_any', 'partition.describe');
+  const transfers = (items as { partition: number; leader: string | null }[]).map(
+    ({ partition, leader }) => {
+      const others = MEMBERS.filter((name) => name !== leader);
+      const to = others[random.below(others.length)];
+      return nodes.admin('_any', 'partition.transfer', { partition, to });
+    },
+  );
+  await Promise.all(transfers);
+}
+
+describe('workers that start and stop gracefully', () => {
+  it('move 12 of 64 shards to a fifth worker, and start a handler only after the previous one has ended', async () => {
+    const before = await startWorkers('graceful', LONG_TTL_MS, 64, ['w1', 'w2', 'w3', 'w4']);
+    const shardHolds = () =>
+      workers.holds().filter(({ resource }) => resource.startsWith('shard:'));
+    const startsCount = shardHolds().length;
+
+    await workers.start('w5');
+    const after = await workers.settled();
+    const moved = [...after].filter(([shard, instance]) => before.get(shard) !== instance);
+    expect(moved.map(([, instance]) => instance)).toEqual(Array(12).fill('w5'));
+    expect(shardHolds()).toHaveLength(startsCount + 12);
+
+    for (const resource of ['election:scheduler', 'lock:kept']) {
+      const leaving = await workers.holderOf(resource);
+      await eventually('the worker is registered', () => isRegistered(leaving.instance));
+      await moveLeaders();
+      expect(await leaving.end('SIGTERM')).toBe(0);
+      await workers.settled();
+      await unregistered(leaving);
+    }
+    const codes = await Promise.all(workers.running.map((worker) => worker.end('SIGTERM')));
+    expect(codes).toEqual([0, 0, 0]);
+    expect(findSafetyViolations(workers.holds())).toEqual([]);
+    expect(findEarlyStarts(workers.holds())).toEqual([]);
+  });
+});
+
+describe('workers that fail while the leaders of metad change', () => {
+  /** Waits until the remaining workers have taken over everything that `victim` held. */
+  async function takenOver(victim: Worker): Promise<void> {
+    await moveLeaders();
+    await workers.settled(workers.running.filter((worker) => worker !== victim));
+    await unregistered(victim);
+  }
+
+  const disconnect = (mode: 'stall' | 'reset' | 'one-way') => async (victim: Worker) => {
+    victim.link.misbehave(mode, 'backward');
+    await eventually('all signals abort without a broker', () => victim.current().length === 0);
+    // A worker that can still send may acquire locks without learning of it, and hold up the others.
+    if (mode === 'one-way') await unregistered(victim);
+    else await takenOver(victim);
+    victim.link.heal();
+  };
+
+  const faults = {
+    async kill(victim: Worker) {
+      await victim.end('SIGKILL');
+      await takenOver(victim);
+      await workers.start(victim.instance);
+    },
+    pause: (victim: Worker) => whileStopped([victim.child.pid], () => takenOver(victim)),
+    stall: disconnect('stall'),
+    reset: disconnect('reset'),
+    loseReplies: disconnect('one-way'),
+    async duplicateThenKill(victim: Worker) {
+      const duplicate = await workers.start(victim.instance);
+      await eventually('the second process is connected', () => duplicate.holds().length > 0);
+      await victim.end('SIGKILL');
+    },
+    async killWithNode(victim: Worker) {
+      const node = MEMBERS[random.below(MEMBERS.length)]!;
+      await Promise.all([nodes.kill(node), victim.end('SIGKILL')]);
+      launch(node);
+      await workers.start(victim.instance);
+      await nodes.ready(node);
+    },
+  };
+
+  /** Returns the worker that assigns the shards. */
+  const assigner = () =>
+    eventually('a worker is the assigner', async () => {
+      const { item } = await client().query('_GetLock', { group: 'orders', name: 'assigner' });
+      return workers.running.find(({ instance }) => item.owner?.startsWith(instance));
+    });
+  const leader = () => workers.holderOf('election:scheduler');
+  const lockHolder = () => workers.holderOf('lock:kept');
+
+  it('never hold two live signals for one resource, and get rising fences', async () => {
+    await startWorkers('faults', SHORT_TTL_MS, 16, ['w1', 'w2', 'w3']);
+    const rounds = [
+      [faults.pause, assigner],
+      [faults.kill, assigner],
+      [faults.stall, leader],
+      [faults.pause, leader],
+      [faults.reset, lockHolder],
+      [faults.pause, lockHolder],
+      [faults.loseReplies, assigner],
+      [faults.duplicateThenKill, lockHolder],
+      [faults.killWithNode, leader],
+    ] as const;
+    for (const [fault, findVictim] of rounds) {
+      const victim = await findVictim();
+      await fault(victim);
+      await workers.settled();
+      await eventually('the instance is registered again', () => isRegistered(victim.instance));
+      expect(findSafetyViolations(workers.holds())).toEqual([]);
+    }
+    const holdersOf = (resource: string) =>
+      new Set(
+        workers
+          .holds()
+          .filter((hold) => hold.resource === resource)
+          .map(({ worker }) => worker),
+      );
+    for (const resource of ['election:scheduler', 'lock:kept', 'lock:contended']) {
+      expect(holdersOf(resource).size).toBeGreaterThan(1);
+    }
+  });
+});
+
+// This test replaces the cluster, so it must be the last.
+describe('workers of a cluster that is restored from a backup', () => {
+  it('resume with fences above those of the lost history', async () => {
+    await startWorkers('restore', SHORT_TTL_MS, 16, ['w1', 'w2']);
+    const backup = join(nodes.folder, 'backup');
+    const created = await eventually('the backup is complete', async () => {
+      const env = { METAD_SUBJECT_PREFIX: nodes.broker.prefix };
+      const run = await runMetactl(nodes.broker.url, ['backup', 'create', backup], env);
+      return !isRetryableFailure(run) && run;
+    });
+    expect(created).toMatchObject({ code: 0 });
+
+    // The backup contains neither the third worker nor the fences of the handovers below.
+    await workers.start('w3');
+    await (await workers.holderOf('election:scheduler')).end('SIGTERM');
+    await workers.settled();
+    await Promise.all(MEMBERS.map((name) => nodes.kill(name)));
+    await eventually('all signals abort without a cluster', () =>
+      workers.running.every((worker) => worker.current().length === 0),
+    );
+
+    const folder = join(nodes.folder, 'restored');
+    const restore = new ProcessUnderTest(main, ['restore', backup], {
+      METAD_NODE: 'n1',
+      METAD_MEMBERS: MEMBERS.join(),
+      METAD_CLUSTER: nodes.broker.cluster,
+      METAD_DATA_DIR: join(folder, 'n1'),
+    });
+    expect([await restore.exited(), restore.text]).toEqual([0, expect.any(String)]);
+    launch('n1', folder);
+    await workers.settled();
+    for (const { instance } of workers.running) {
+      await eventually(`${instance} is registered again`, () => isRegistered(instance));
+    }
+    expect(findSafetyViolations(workers.holds())).toEqual([]);
+  });
+});
