@@ -1,0 +1,64 @@
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { runMetactl } from '../../test/fixtures/cli/metactl.js';
+import { eventually } from '../../test/fixtures/eventually.js';
+import { ProcessUnderTest } from '../../test/fixtures/process-under-test.js';
+import { RunningCluster } from '../../test/fixtures/running-cluster.js';
+
+const read = (path: string) => readFileSync(join(import.meta.dirname, path), 'utf8');
+
+const folder = mkdtempSync(join(tmpdir(), 'metad-shard-workers-'));
+const started: ProcessUnderTest[] = [];
+let cluster: RunningCluster;
+
+beforeAll(async () => {
+  // The copy of the example imports the built client, which is faster than installing the package.
+  cpSync(import.meta.dirname, folder, {
+    recursive: true,
+    filter: (path) => !path.endsWith('node_modules'),
+  });
+  const client = join(folder, 'node_modules/@metad/client');
+  const built = new URL('../../dist/libs/client/src/index.js', import.meta.url);
+  mkdirSync(client, { recursive: true });
+  writeFileSync(join(client, 'package.json'), '{ "type": "module", "exports": "./index.js" }');
+  writeFileSync(join(client, 'index.js'), `export * from '${built.href}';`);
+  cluster = await RunningCluster.start({ nodes: 1, partitions: 2 });
+});
+
+afterAll(async () => {
+  await Promise.all(started.map((child) => child.stop()));
+  await cluster.stop();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+function run(program: string, ...args: string[]): ProcessUnderTest {
+  const child = new ProcessUnderTest(join(folder, program), args, { NATS_URL: cluster.nats });
+  started.push(child);
+  return child;
+}
+
+const servedCount = ({ text }: ProcessUnderTest) =>
+  text.split(' serves ').length - text.split(' stopped ').length;
+
+it('shares the shards among the workers, and routes keys to the remaining worker', async () => {
+  const [, create = ''] = /npx metactl (.*)/.exec(read('README.md')) ?? [];
+  expect(await runMetactl(cluster.nats, create.split(' '))).toMatchObject({ code: 0 });
+  const [first, second] = [run('worker.mjs', 'w1'), run('worker.mjs', 'w2')];
+  await eventually('each worker serves four shards', () =>
+    [first, second].every((worker) => servedCount(worker) === 4),
+  );
+
+  first.signal('SIGINT');
+  expect(await first.exited()).toBe(0);
+  expect(servedCount(first)).toBe(0);
+  await eventually('the second worker serves all shards', () => servedCount(second) === 8);
+
+  const route = run('route.mjs', 'user-42');
+  expect([await route.exited(), route.text]).toEqual([0, 'user-42 is in s1 on w2\n']);
+});
+
+it.each(['worker.mjs', 'route.mjs'])('has %s quoted word for word in the guide', (file) => {
+  expect(read('../../docs/guides/shards-and-routes.md')).toContain(read(file));
+});
