@@ -98,6 +98,11 @@ export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => 
       expectOutputAsShown('libs/client/README.md');
     });
 
+    it.each(['locks-and-elections', 'discovery'])(
+      'of the guide %s compile and print what the guide shows',
+      (name) => void expectOutputAsShown(`docs/guides/${name}.md`),
+    );
+
     it('of the Nest guide compile, send commands and handle events', () => {
       const nest = ['common', 'core', 'cqrs', 'typeorm'].map((name) => `@nestjs/${name}`);
       const others = ['typeorm', 'rxjs', 'reflect-metadata', '@types/node'];
