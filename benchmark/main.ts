@@ -5,6 +5,7 @@ import { parseArgs } from 'node:util';
 import { baseline } from './measures/baseline.js';
 import { measureMetadAlone } from './measures/commands.js';
 import { consensus } from './measures/consensus.js';
+import { coordination } from './measures/coordination.js';
 import { failover } from './measures/failover.js';
 import { growth } from './measures/growth.js';
 import { idle } from './measures/idle.js';
@@ -42,6 +43,7 @@ const usage = `usage: npm run bench -- <what> [options]
   backup                  throughput during a backup of a million records, and the restore time
   members                 latency while growing to five nodes, shrinking to three and killing nodes
   tenants                 one tenant's commands while another floods the same nodes
+  coordination            handover of locks and shards, and lock throughput compared with etcd
   take-over               lag of shared tables when their writer is killed, and list latency
   versus all              one workload on metad without and with tables, on etcd, ZooKeeper and
                           JetStream KV, in alternating rounds, with the other systems paused
@@ -58,7 +60,8 @@ options
   --quick                 one load (commands@256), within 100 s; nothing is saved
   --no-projections        metad without SQL
   --partitions N          user partitions of metad (8)
-  --rounds N              rounds in versus (3), kills in failover and take-over (20)
+  --rounds N              rounds in versus and coordination (3),
+                          kills in failover and take-over (20)
   --node PATH             the \`node\` binary that runs metad (24 or newer, if available)`;
 
 type Measure = (options: VersusOptions, argument: string) => Promise<Report | FigureReport | null>;
@@ -82,6 +85,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   recovery,
   members,
   tenants,
+  coordination,
   'take-over': takeOver,
   versus,
   baseline: (options, program) => nothing(baseline(options, program)),

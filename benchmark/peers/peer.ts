@@ -32,6 +32,13 @@ export interface PeerClient {
   close(): Promise<void>;
 }
 
+/** One contender for locks, with its own connection to the store. */
+export interface LockClient {
+  /** Waits until the named lock is acquired, and returns the function that releases the lock. */
+  lock(name: string): Promise<() => Promise<void>>;
+  close(): Promise<void>;
+}
+
 export interface PeerServers {
   readonly name: PeerName;
   readonly address: PeerAddress;

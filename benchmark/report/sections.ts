@@ -119,6 +119,40 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'coordination',
+    title: 'Locks and shards',
+    method:
+      "metad runs without tables and is driven by `@metad/client`. etcd's lock service is called " +
+      'on its leader, with one lease per client, through the minimal client and, in the "library" ' +
+      'rows, through `@grpc/grpc-js`. In both stores, an uncontended lock and its release are ' +
+      'one request each. Uncontended, one client locks and releases 64 names concurrently. ' +
+      'Contended, 8 clients with separate connections loop on one name, and only acquisitions ' +
+      'that change the holder count. Rates are medians of three rounds of 1.5 s. A lock handover ' +
+      'runs from the call to release until a waiting client has the lock. Its median over 75 ' +
+      "handovers is also given as a multiple of the same store's median write latency. Four " +
+      'worker processes share 64 shards with `ttlMs: 2000`, and one of them ends, three times in ' +
+      'each way. The result is the longest time from the request to close, or from SIGKILL, ' +
+      'until all of its 16 shards are served again.',
+    figures: [
+      ['metad: uncontended locks', 'Uncontended locks, metad', 'per second'],
+      ['etcd: uncontended locks', 'Uncontended locks, etcd', 'per second'],
+      ['etcd, library: uncontended locks', 'Uncontended locks, etcd, library', 'per second'],
+      ['metad: contended locks that changed holder', 'Contended locks, metad', 'per second'],
+      ['etcd: contended locks that changed holder', 'Contended locks, etcd', 'per second'],
+      ['etcd, library: contended locks that changed holder', 'Contended locks, etcd, library', 'per second'],
+      ['metad: least successful contender', 'Least successful contender, metad', 'of an equal share'],
+      ['etcd: least successful contender', 'Least successful contender, etcd', 'of an equal share'],
+      ['metad: lock handover', 'Lock handover, metad', 'ms'],
+      ['etcd: lock handover', 'Lock handover, etcd', 'ms'],
+      ['metad: lock handover in commands', 'Lock handover relative to a write, metad', ''],
+      ['etcd: lock handover in commands', 'Lock handover relative to a write, etcd', ''],
+      ['a worker closes: shards served again, worst', 'Shards, a worker closes', 'ms'],
+      ['the assigner closes: shards served again, worst', 'Shards, the assigner closes', 'ms'],
+      ['a worker is killed: shards served again, worst', 'Shards, a worker is killed', 'ms'],
+      ['the assigner is killed: shards served again, worst', 'Shards, the assigner is killed', 'ms'],
+    ],
+  },
+  {
     what: 'projection',
     title: 'Lag of the SQL tables',
     method: 'Commands arrive at half the peak rate. Lists read from a table of 300,000 rows.',

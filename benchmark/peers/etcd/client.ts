@@ -39,8 +39,19 @@ export async function connectEtcd(address: PeerAddress): Promise<PeerClient> {
   };
 }
 
+/** Returns the leader's URL, its number from 1 to 3 and its term, or null if there is no leader. */
+export async function findLeader(endpoints: readonly string[]): Promise<{ url: string; place: number; term: number } | null> {
+  for (const [at, url] of endpoints.entries()) {
+    const session = new GrpcSession(url);
+    const term = await termLedBy(session).catch(() => 0);
+    session.close();
+    if (term > 0) return { url, place: at + 1, term };
+  }
+  return null;
+}
+
 /** Returns the current term if the session's server is the leader, otherwise 0. */
-export function termLedBy(session: GrpcSession): Promise<number> {
+function termLedBy(session: GrpcSession): Promise<number> {
   return new Promise((resolve, reject) => {
     session.call(STATUS, grpcFrame(), (error, body) => {
       if (!body) return reject(error ?? new Error('no status'));

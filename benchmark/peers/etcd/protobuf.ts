@@ -8,6 +8,14 @@ export function bytesField(field: number, value: Buffer | string): Buffer {
   return Buffer.concat([Buffer.from(head), content]);
 }
 
+/** Encodes an integer field. The value must not be negative. */
+export function varintField(field: number, value: number): Buffer {
+  const bytes: number[] = [];
+  pushVarint(bytes, field * 8);
+  pushVarint(bytes, value);
+  return Buffer.from(bytes);
+}
+
 /** Builds a gRPC message: a flag byte (uncompressed), a four-byte length and the content. */
 export function grpcFrame(...fields: readonly Buffer[]): Buffer {
   const length = fields.reduce((sum, field) => sum + field.length, 0);

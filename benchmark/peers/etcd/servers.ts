@@ -1,7 +1,6 @@
 import { join } from 'node:path';
 import { Child, eventually, listening } from '../../../test/cluster/process/child.js';
-import { termLedBy } from './client.js';
-import { GrpcSession } from './grpc-session.js';
+import { findLeader } from './client.js';
 import type { PeerOptions, PeerServers } from '../peer.js';
 import { installedVersion } from '../packages.js';
 
@@ -72,14 +71,4 @@ function launch(at: number, directory: string): Child {
     logFile: join(directory, `${name}.log`),
     env: { ETCD_UNSUPPORTED_ARCH: '' },
   });
-}
-
-async function findLeader(endpoints: readonly string[]) {
-  for (const [at, url] of endpoints.entries()) {
-    const session = new GrpcSession(url);
-    const term = await termLedBy(session).catch(() => 0);
-    session.close();
-    if (term > 0) return { place: at + 1, term };
-  }
-  return null;
 }

@@ -1,0 +1,111 @@
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import type { LockClient, PeerClient } from '../peers/peer.js';
+
+/** Idle time before each timed step, in which a waiter can enter the queue or open its watch. */
+const settleMs = 25;
+
+/** Latencies in milliseconds, one of each kind per sample. */
+export interface HandoverSamples {
+  readonly commandMs: readonly number[];
+  readonly handoverMs: readonly number[];
+}
+
+/**
+ * Times lock handovers, from the holder's call to release until the waiter has the lock. Each
+ * sample also times one plain write after the same idle time, as the unit of comparison.
+ */
+export async function sampleHandovers(
+  clients: { holder: LockClient; waiter: LockClient; writer: PeerClient },
+  samples: number,
+): Promise<HandoverSamples> {
+  const { holder, waiter, writer } = clients;
+  const commandMs: number[] = [];
+  const handoverMs: number[] = [];
+  for (let sample = 0; sample < samples; sample += 1) {
+    const name = `handover-${sample}`;
+    const release = await holder.lock(name);
+    const waiting = waiter.lock(name).then((release) => ({ release, at: performance.now() }));
+    if (await Promise.race([waiting, sleep(settleMs)])) throw overlap(name);
+    const releasedAt = performance.now();
+    const [next] = await Promise.all([waiting, release()]);
+    handoverMs.push(next.at - releasedAt);
+    await next.release();
+
+    await sleep(settleMs);
+    const sentAt = performance.now();
+    await new Promise<void>((resolve, reject) => {
+      writer.put(sample, String(sentAt), (error) => (error ? reject(error) : resolve()));
+    });
+    commandMs.push(performance.now() - sentAt);
+  }
+  return { commandMs, handoverMs };
+}
+
+/**
+ * Locks and releases in `loops` concurrent loops, each with a lock of its own. Returns the number
+ * of acquisitions per second.
+ */
+export async function uncontendedRate(
+  client: LockClient,
+  loops: number,
+  seconds: number,
+): Promise<number> {
+  const startedAt = performance.now();
+  let acquisitions = 0;
+  const loop = async (name: string): Promise<void> => {
+    while (performance.now() < startedAt + seconds * 1_000) {
+      const release = await client.lock(name);
+      await release();
+      acquisitions += 1;
+    }
+  };
+  await Promise.all(Array.from({ length: loops }, (_, at) => loop(`uncontended-${at}`)));
+  return (acquisitions * 1_000) / (performance.now() - startedAt);
+}
+
+export interface Contention {
+  readonly acquisitionsPerSecond: number;
+  /** Rate of the acquisitions in which the lock went to another client than its last holder. */
+  readonly handoversPerSecond: number;
+  /** Acquisitions of the least successful client divided by the average. A fair lock gives 1. */
+  readonly leastShare: number;
+}
+
+/**
+ * Lets all clients lock and release one lock in a loop. A holder keeps the lock for one turn of the
+ * event loop. Throws an error if two clients hold the lock at once.
+ */
+export async function contend(clients: readonly LockClient[], seconds: number): Promise<Contention> {
+  const name = 'contended';
+  const endsAt = performance.now() + seconds * 1_000;
+  let isHeld = false;
+  let lastHolder: LockClient | null = null;
+  let handovers = 0;
+  const loop = async (client: LockClient): Promise<number> => {
+    let acquisitions = 0;
+    while (performance.now() < endsAt) {
+      const release = await client.lock(name);
+      if (isHeld) throw overlap(name);
+      // A starved client gets the lock once the other loops have ended, which must not count.
+      if (performance.now() < endsAt) {
+        acquisitions += 1;
+        if (lastHolder !== null && lastHolder !== client) handovers += 1;
+      }
+      lastHolder = client;
+      isHeld = true;
+      await nextTurn();
+      isHeld = false;
+      await release();
+    }
+    return acquisitions;
+  };
+  const counts = await Promise.all(clients.map(loop));
+  const total = counts.reduce((sum, count) => sum + count, 0);
+  return {
+    acquisitionsPerSecond: total / seconds,
+    handoversPerSecond: handovers / seconds,
+    leastShare: total === 0 ? 0 : (Math.min(...counts) * clients.length) / total,
+  };
+}
+
+const overlap = (name: string): Error => new Error(`two clients held the lock ${name} at once`);

@@ -1,0 +1,50 @@
+import { measureLocks, warmUpLocks, type LockSide } from '../coordination/locks.js';
+import { measureShards } from '../coordination/shards.js';
+import { SystemUnderTest } from '../load/side.js';
+import { resumeExclusively } from '../load/wake.js';
+import { startEtcd } from '../peers/etcd/servers.js';
+import { startMetad } from '../peers/metad/servers.js';
+import { assertInstalled } from '../peers/packages.js';
+import { describeMachine } from '../report/machine.js';
+import type { FigureReport } from '../report/report.js';
+import type { VersusOptions } from './versus.js';
+
+const FULL = { rounds: 3, seconds: 1.5, handovers: 25, warmUpSeconds: 4 };
+const QUICK = { rounds: 1, seconds: 1, handovers: 20, warmUpSeconds: 1 };
+
+/** Measures locks on metad and on etcd, and then the handover of shards between metad's workers. */
+export async function coordination(options: VersusOptions): Promise<FigureReport> {
+  await assertInstalled(['metad', 'etcd']);
+  const defaults = options.quick ? QUICK : FULL;
+  const settings = { ...defaults, rounds: options.rounds ?? defaults.rounds };
+  const systems: SystemUnderTest[] = [];
+  try {
+    const metad = await SystemUnderTest.start('metad', options.directory, (directory) =>
+      startMetad({ ...options, projections: false, directory }),
+    );
+    systems.push(metad);
+    const ours: LockSide = { label: 'metad', system: metad, client: 'library' };
+    await warmUpLocks(ours, settings.warmUpSeconds);
+
+    const etcd = await SystemUnderTest.start('etcd', options.directory, (directory) =>
+      startEtcd({ directory }),
+    );
+    systems.push(etcd);
+    const theirs: LockSide[] = [
+      { label: 'etcd', system: etcd, client: 'lean' },
+      { label: 'etcd, library', system: etcd, client: 'library' },
+    ];
+    // etcd is compiled ahead of time, so only its clients need to warm up.
+    for (const side of theirs) await warmUpLocks(side, settings.warmUpSeconds / 4);
+
+    const locks = await measureLocks([ours, ...theirs], settings);
+    await resumeExclusively(metad, systems);
+    const [natsUrl = ''] = metad.servers.address.endpoints;
+    const shards = await measureShards(natsUrl, settings.rounds);
+    const rows = [...locks, ...shards].map((row) => ({ ...row, value: Number(row.value.toFixed(2)) }));
+    const note = `${settings.rounds} rounds; ${metad.servers.version}; ${etcd.servers.version}`;
+    return { what: 'coordination', machine: describeMachine(), note, rows };
+  } finally {
+    await Promise.all(systems.map((system) => system.kill()));
+  }
+}
