@@ -1,8 +1,13 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import type { LockClient, PeerClient } from '../peers/peer.js';
 
-/** Idle time before each timed step, in which a waiter can enter the queue or open its watch. */
-const settleMs = 25;
+/**
+ * Time for which waiters wait before the first timed handover. The watch of an etcd waiter starts at
+ * a past revision, and etcd catches up such watches only every 100 ms.
+ */
+const waitMs = 250;
+/** Idle time before each timed step, in which the store finishes the previous step. */
+const idleMs = 20;
 
 /** Latencies in milliseconds, one of each kind per sample. */
 export interface HandoverSamples {
@@ -21,17 +26,24 @@ export async function sampleHandovers(
   const { holder, waiter, writer } = clients;
   const commandMs: number[] = [];
   const handoverMs: number[] = [];
-  for (let sample = 0; sample < samples; sample += 1) {
-    const name = `handover-${sample}`;
-    const release = await holder.lock(name);
-    const waiting = waiter.lock(name).then((release) => ({ release, at: performance.now() }));
-    if (await Promise.race([waiting, sleep(settleMs)])) throw overlap(name);
+  const names = Array.from({ length: samples }, (_, at) => `handover-${at}`);
+  const locks = await Promise.all(
+    names.map(async (name) => {
+      const release = await holder.lock(name);
+      const waiting = waiter.lock(name).then((release) => ({ release, at: performance.now() }));
+      await Promise.race([waiting, sleep(waitMs)]);
+      return { name, release, waiting };
+    }),
+  );
+  for (const [sample, { name, release, waiting }] of locks.entries()) {
+    await sleep(idleMs);
     const releasedAt = performance.now();
     const [next] = await Promise.all([waiting, release()]);
+    if (next.at < releasedAt) throw overlap(name);
     handoverMs.push(next.at - releasedAt);
     await next.release();
 
-    await sleep(settleMs);
+    await sleep(idleMs);
     const sentAt = performance.now();
     await new Promise<void>((resolve, reject) => {
       writer.put(sample, String(sentAt), (error) => (error ? reject(error) : resolve()));

@@ -8,7 +8,8 @@ import { contend, sampleHandovers, uncontendedRate } from './lock-load.js';
 import type { Contention, HandoverSamples } from './lock-load.js';
 
 const uncontendedLoops = 64;
-const contenders = 8;
+const fewContenders = 8;
+const manyContenders = 64;
 
 /** A store and the client implementation that drives it. */
 export interface LockSide {
@@ -25,8 +26,10 @@ export interface LockSettings {
   readonly handovers: number;
 }
 
-interface Round extends Contention, HandoverSamples {
+interface Round extends HandoverSamples {
   readonly uncontendedPerSecond: number;
+  readonly few: Contention;
+  readonly many: Contention;
 }
 
 /**
@@ -50,7 +53,7 @@ export async function measureLocks(
   return [...results].flatMap(([{ label }, rounds]) => figuresOf(label, rounds));
 }
 
-/** Runs both throughput loads and discards the result, so that the JIT compiler sees their code. */
+/** Runs the throughput loads and discards the result, so that the JIT compiler sees their code. */
 export async function warmUpLocks(side: LockSide, seconds: number): Promise<void> {
   await measureRound(side, { seconds, handovers: 0 });
 }
@@ -61,12 +64,13 @@ async function measureRound(
 ): Promise<Round> {
   const address = { ...system.servers.address, client };
   const writer = await connectPeer(address);
-  const clients = await Promise.all(Array.from({ length: contenders }, () => connectLocks(address)));
+  const clients = await Promise.all(Array.from({ length: manyContenders }, () => connectLocks(address)));
   const [holder, waiter] = clients as [LockClient, LockClient];
   try {
     return {
       uncontendedPerSecond: await uncontendedRate(holder, uncontendedLoops, seconds),
-      ...(await contend(clients, seconds)),
+      few: await contend(clients.slice(0, fewContenders), seconds),
+      many: await contend(clients, seconds),
       ...(await sampleHandovers({ holder, waiter, writer }, handovers)),
     };
   } finally {
@@ -76,21 +80,29 @@ async function measureRound(
 
 const formatRound = (round: Round): string =>
   `${round.uncontendedPerSecond.toFixed(0)}/s uncontended, ` +
-  `${round.acquisitionsPerSecond.toFixed(0)}/s contended, ` +
+  `${round.few.handoversPerSecond.toFixed(0)}/s among ${fewContenders}, ` +
+  `${round.many.handoversPerSecond.toFixed(0)}/s among ${manyContenders}, ` +
   `handover ${median(round.handoverMs).toFixed(2)} ms, write ${median(round.commandMs).toFixed(2)} ms`;
 
 function figuresOf(label: string, rounds: readonly Round[]): Figure[] {
-  const handoverMs = median(rounds.flatMap((round) => round.handoverMs));
-  const commandMs = median(rounds.flatMap((round) => round.commandMs));
-  const rate = (pick: (round: Round) => number): number => Math.round(median(rounds.map(pick)));
-  const rows: readonly (readonly [name: string, unit: string, value: number])[] = [
-    ['uncontended locks', 'per second', rate((round) => round.uncontendedPerSecond)],
-    ['contended locks', 'per second', rate((round) => round.acquisitionsPerSecond)],
-    ['contended locks that changed holder', 'per second', rate((round) => round.handoversPerSecond)],
-    ['least successful contender', 'of an equal share', median(rounds.map((round) => round.leastShare))],
-    ['command latency', 'ms', commandMs],
-    ['lock handover', 'ms', handoverMs],
-    ['lock handover in commands', 'command latencies', handoverMs / commandMs],
+  const figure = (name: string, unit: string, values: readonly number[]): Figure => ({
+    name: `${label}: ${name}`,
+    unit,
+    value: median(values),
+  });
+  const contended = (clients: number, results: readonly Contention[]): Figure[] => [
+    figure(`${clients} contenders, acquisitions`, 'per second', results.map((one) => one.acquisitionsPerSecond)),
+    figure(`${clients} contenders, changes of holder`, 'per second', results.map((one) => one.handoversPerSecond)),
+    figure(`${clients} contenders, the least successful`, 'of an equal share', results.map((one) => one.leastShare)),
   ];
-  return rows.map(([name, unit, value]) => ({ name: `${label}: ${name}`, unit, value }));
+  const command = figure('command latency', 'ms', rounds.flatMap((round) => round.commandMs));
+  const handover = figure('lock handover', 'ms', rounds.flatMap((round) => round.handoverMs));
+  return [
+    figure('uncontended locks', 'per second', rounds.map((round) => round.uncontendedPerSecond)),
+    ...contended(fewContenders, rounds.map((round) => round.few)),
+    ...contended(manyContenders, rounds.map((round) => round.many)),
+    command,
+    handover,
+    figure('lock handover in commands', 'command latencies', [handover.value / command.value]),
+  ];
 }

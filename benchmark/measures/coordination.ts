@@ -9,7 +9,7 @@ import { describeMachine } from '../report/machine.js';
 import type { FigureReport } from '../report/report.js';
 import type { VersusOptions } from './versus.js';
 
-const FULL = { rounds: 3, seconds: 1.5, handovers: 25, warmUpSeconds: 4 };
+const FULL = { rounds: 3, seconds: 1, handovers: 20, warmUpSeconds: 3 };
 const QUICK = { rounds: 1, seconds: 1, handovers: 20, warmUpSeconds: 1 };
 
 /** Measures locks on metad and on etcd, and then the handover of shards between metad's workers. */
