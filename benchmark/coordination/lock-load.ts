@@ -8,6 +8,8 @@ import type { LockClient, PeerClient } from '../peers/peer.js';
 const waitMs = 250;
 /** Idle time before each timed step, in which the store finishes the previous step. */
 const idleMs = 20;
+/** Time at the start of a contended load that is not counted, in which the waiters open watches. */
+const leadInMs = 250;
 
 /** Latencies in milliseconds, one of each kind per sample. */
 export interface HandoverSamples {
@@ -87,9 +89,13 @@ export interface Contention {
  * Lets all clients lock and release one lock in a loop. A holder keeps the lock for one turn of the
  * event loop. Throws an error if two clients hold the lock at once.
  */
-export async function contend(clients: readonly LockClient[], seconds: number): Promise<Contention> {
+export async function contend(
+  clients: readonly LockClient[],
+  seconds: number,
+): Promise<Contention> {
   const name = 'contended';
-  const endsAt = performance.now() + seconds * 1_000;
+  const startsAt = performance.now() + leadInMs;
+  const endsAt = startsAt + seconds * 1_000;
   let isHeld = false;
   let lastHolder: LockClient | null = null;
   let handovers = 0;
@@ -99,7 +105,8 @@ export async function contend(clients: readonly LockClient[], seconds: number): 
       const release = await client.lock(name);
       if (isHeld) throw overlap(name);
       // A starved client gets the lock once the other loops have ended, which must not count.
-      if (performance.now() < endsAt) {
+      const now = performance.now();
+      if (now >= startsAt && now < endsAt) {
         acquisitions += 1;
         if (lastHolder !== null && lastHolder !== client) handovers += 1;
       }

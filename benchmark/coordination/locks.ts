@@ -64,7 +64,9 @@ async function measureRound(
 ): Promise<Round> {
   const address = { ...system.servers.address, client };
   const writer = await connectPeer(address);
-  const clients = await Promise.all(Array.from({ length: manyContenders }, () => connectLocks(address)));
+  const clients = await Promise.all(
+    Array.from({ length: manyContenders }, () => connectLocks(address)),
+  );
   const [holder, waiter] = clients as [LockClient, LockClient];
   try {
     return {
@@ -91,16 +93,46 @@ function figuresOf(label: string, rounds: readonly Round[]): Figure[] {
     value: median(values),
   });
   const contended = (clients: number, results: readonly Contention[]): Figure[] => [
-    figure(`${clients} contenders, acquisitions`, 'per second', results.map((one) => one.acquisitionsPerSecond)),
-    figure(`${clients} contenders, changes of holder`, 'per second', results.map((one) => one.handoversPerSecond)),
-    figure(`${clients} contenders, the least successful`, 'of an equal share', results.map((one) => one.leastShare)),
+    figure(
+      `${clients} contenders, acquisitions`,
+      'per second',
+      results.map((one) => one.acquisitionsPerSecond),
+    ),
+    figure(
+      `${clients} contenders, changes of holder`,
+      'per second',
+      results.map((one) => one.handoversPerSecond),
+    ),
+    figure(
+      `${clients} contenders, the least successful`,
+      'of an equal share',
+      results.map((one) => one.leastShare),
+    ),
   ];
-  const command = figure('command latency', 'ms', rounds.flatMap((round) => round.commandMs));
-  const handover = figure('lock handover', 'ms', rounds.flatMap((round) => round.handoverMs));
+  const command = figure(
+    'command latency',
+    'ms',
+    rounds.flatMap((round) => round.commandMs),
+  );
+  const handover = figure(
+    'lock handover',
+    'ms',
+    rounds.flatMap((round) => round.handoverMs),
+  );
   return [
-    figure('uncontended locks', 'per second', rounds.map((round) => round.uncontendedPerSecond)),
-    ...contended(fewContenders, rounds.map((round) => round.few)),
-    ...contended(manyContenders, rounds.map((round) => round.many)),
+    figure(
+      'uncontended locks',
+      'per second',
+      rounds.map((round) => round.uncontendedPerSecond),
+    ),
+    ...contended(
+      fewContenders,
+      rounds.map((round) => round.few),
+    ),
+    ...contended(
+      manyContenders,
+      rounds.map((round) => round.many),
+    ),
     command,
     handover,
     figure('lock handover in commands', 'command latencies', [handover.value / command.value]),

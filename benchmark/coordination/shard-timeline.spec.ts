@@ -1,7 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { ShardTimeline, type ShardEvent } from './shard-timeline.js';
 
-function timelineOf(...events: [ShardEvent['type'], instance: string, fence: number, at: number][]) {
+function timelineOf(
+  ...events: [ShardEvent['type'], instance: string, fence: number, at: number][]
+) {
   const timeline = new ShardTimeline();
   for (const [type, instance, fence, at] of events) {
     timeline.record({ type, shardId: 's0', instance, fence, at });

@@ -59,7 +59,9 @@ export class ShardTimeline {
         throw new Error(`${tenure.instance} and ${next.instance} served ${tenure.shardId} at once`);
       }
       if (next.fence <= tenure.fence) {
-        throw new Error(`the fence of ${tenure.shardId} went from ${tenure.fence} to ${next.fence}`);
+        throw new Error(
+          `the fence of ${tenure.shardId} went from ${tenure.fence} to ${next.fence}`,
+        );
       }
     }
   }

@@ -11,7 +11,13 @@ const client = await MetadClient.connect({ servers, namespace });
 
 const worker = client.shards(options, async ({ shard: { shardId }, fence, signal }) => {
   const report = (type: ShardEvent['type']): void => {
-    const event: ShardEvent = { type, shardId, fence, instance: options.instance, at: monotonicMs() };
+    const event: ShardEvent = {
+      type,
+      shardId,
+      fence,
+      instance: options.instance,
+      at: monotonicMs(),
+    };
     process.send?.(event);
   };
   report('start');

@@ -40,12 +40,18 @@ export async function measureShards(servers: string, rounds: number): Promise<Fi
         await fillAndBalance(workers);
         // The kills are spread over the renewal interval, which is a third of the time to live.
         await sleep(settleMs + (scenario.ending === 'kill' ? (round / rounds) * (ttlMs / 3) : 0));
-        times.push(await endWorker(workers, await chooseWorker(client, workers, scenario), scenario));
+        times.push(
+          await endWorker(workers, await chooseWorker(client, workers, scenario), scenario),
+        );
       }
       console.log(`  shards, ${scenario.name}: ${times.map(Math.round).join(' ')} ms`);
       figures.push(
         { name: `${scenario.name}: shards served again, median`, unit: 'ms', value: median(times) },
-        { name: `${scenario.name}: shards served again, worst`, unit: 'ms', value: Math.max(...times) },
+        {
+          name: `${scenario.name}: shards served again, worst`,
+          unit: 'ms',
+          value: Math.max(...times),
+        },
       );
     }
     workers.timeline.assertExclusive();
@@ -72,8 +78,9 @@ async function fillAndBalance(workers: ShardWorkers): Promise<void> {
   while (workers.instances.length < workerCount) workers.start();
   const hasShare = (instance: string): boolean =>
     workers.timeline.servedBy(instance).length === shardCount / workerCount;
-  await eventually('an equal number of shards on each worker', async () =>
-    workers.instances.filter(hasShare).length === workerCount,
+  await eventually(
+    'an equal number of shards on each worker',
+    async () => workers.instances.filter(hasShare).length === workerCount,
   );
 }
 

@@ -41,7 +41,10 @@ export async function coordination(options: VersusOptions): Promise<FigureReport
     await resumeExclusively(metad, systems);
     const [natsUrl = ''] = metad.servers.address.endpoints;
     const shards = await measureShards(natsUrl, settings.rounds);
-    const rows = [...locks, ...shards].map((row) => ({ ...row, value: Number(row.value.toFixed(2)) }));
+    const rows = [...locks, ...shards].map((row) => ({
+      ...row,
+      value: Number(row.value.toFixed(2)),
+    }));
     const note = `${settings.rounds} rounds; ${metad.servers.version}; ${etcd.servers.version}`;
     return { what: 'coordination', machine: describeMachine(), note, rows };
   } finally {

@@ -122,34 +122,39 @@ export const SECTIONS: readonly Section[] = [
     what: 'coordination',
     title: 'Locks and shards',
     method:
-      "metad runs without tables and is driven by `@metad/client`. etcd's lock service is called " +
-      'on its leader, with one lease per client, through the minimal client and, in the "library" ' +
-      'rows, through `@grpc/grpc-js`. In both stores, an uncontended lock and its release are ' +
-      'one request each. Uncontended, one client locks and releases 64 names concurrently. ' +
-      'Contended, 8 clients with separate connections loop on one name, and only acquisitions ' +
-      'that change the holder count. Rates are medians of three rounds of 1.5 s. A lock handover ' +
-      'runs from the call to release until a waiting client has the lock. Its median over 75 ' +
-      "handovers is also given as a multiple of the same store's median write latency. Four " +
-      'worker processes share 64 shards with `ttlMs: 2000`, and one of them ends, three times in ' +
-      'each way. The result is the longest time from the request to close, or from SIGKILL, ' +
-      'until all of its 16 shards are served again.',
+      'metad runs without tables and is driven by `@metad/client`. The lock service of etcd is ' +
+      'called on its leader with one lease per client, so that an uncontended lock and its ' +
+      'release are one request each in both stores. Rates are medians of three rounds of 1 s.\n\n' +
+      '- **Uncontended:** one client locks and releases 64 names concurrently.\n' +
+      '- **Contended:** clients with separate connections lock and release one name in a loop. ' +
+      'Only acquisitions that change the holder count. etcd serves its waiters in order, but ' +
+      'catches up a new watch only every 100 ms, which limits each client to about ten locks per ' +
+      'second. In metad, all waiting clients compete after each release.\n' +
+      '- **Lock handover:** the median of 60 times from the call to release until a client that ' +
+      'has waited for at least 250 ms has the lock.\n' +
+      '- **Shards:** four worker processes share 64 shards with `ttlMs: 2000`, and one of them ' +
+      'ends. The result is the longest of three times from the request to close, or from ' +
+      "SIGKILL, until all of that worker's shards are served again.",
     figures: [
-      ['metad: uncontended locks', 'Uncontended locks, metad', 'per second'],
-      ['etcd: uncontended locks', 'Uncontended locks, etcd', 'per second'],
-      ['etcd, library: uncontended locks', 'Uncontended locks, etcd, library', 'per second'],
-      ['metad: contended locks that changed holder', 'Contended locks, metad', 'per second'],
-      ['etcd: contended locks that changed holder', 'Contended locks, etcd', 'per second'],
-      ['etcd, library: contended locks that changed holder', 'Contended locks, etcd, library', 'per second'],
-      ['metad: least successful contender', 'Least successful contender, metad', 'of an equal share'],
-      ['etcd: least successful contender', 'Least successful contender, etcd', 'of an equal share'],
+      ['metad: uncontended locks', 'Uncontended, metad', 'per second'],
+      ['etcd: uncontended locks', 'Uncontended, etcd', 'per second'],
+      ['etcd, library: uncontended locks', 'Uncontended, etcd, library', 'per second'],
+      ['metad: 8 contenders, changes of holder', 'Contended by 8 clients, metad', 'per second'],
+      ['etcd: 8 contenders, changes of holder', 'Contended by 8 clients, etcd', 'per second'],
+      ['metad: 64 contenders, changes of holder', 'Contended by 64 clients, metad', 'per second'],
+      ['etcd: 64 contenders, changes of holder', 'Contended by 64 clients, etcd', 'per second'],
       ['metad: lock handover', 'Lock handover, metad', 'ms'],
       ['etcd: lock handover', 'Lock handover, etcd', 'ms'],
-      ['metad: lock handover in commands', 'Lock handover relative to a write, metad', ''],
-      ['etcd: lock handover in commands', 'Lock handover relative to a write, etcd', ''],
+      ['metad: lock handover in commands', 'Lock handover relative to one write, metad', ''],
+      ['etcd: lock handover in commands', 'Lock handover relative to one write, etcd', ''],
       ['a worker closes: shards served again, worst', 'Shards, a worker closes', 'ms'],
       ['the assigner closes: shards served again, worst', 'Shards, the assigner closes', 'ms'],
       ['a worker is killed: shards served again, worst', 'Shards, a worker is killed', 'ms'],
-      ['the assigner is killed: shards served again, worst', 'Shards, the assigner is killed', 'ms'],
+      [
+        'the assigner is killed: shards served again, worst',
+        'Shards, the assigner is killed',
+        'ms',
+      ],
     ],
   },
   {

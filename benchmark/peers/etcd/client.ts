@@ -40,7 +40,9 @@ export async function connectEtcd(address: PeerAddress): Promise<PeerClient> {
 }
 
 /** Returns the leader's URL, its number from 1 to 3 and its term, or null if there is no leader. */
-export async function findLeader(endpoints: readonly string[]): Promise<{ url: string; place: number; term: number } | null> {
+export async function findLeader(
+  endpoints: readonly string[],
+): Promise<{ url: string; place: number; term: number } | null> {
   for (const [at, url] of endpoints.entries()) {
     const session = new GrpcSession(url);
     const term = await termLedBy(session).catch(() => 0);

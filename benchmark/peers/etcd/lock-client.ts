@@ -26,17 +26,28 @@ interface Channel {
 export async function connectEtcdLocks(address: PeerAddress): Promise<LockClient> {
   const leader = await findLeader(address.endpoints);
   if (!leader) throw new Error('etcd has no leader');
-  const channel = address.client === 'library' ? libraryChannel(leader.url) : leanChannel(leader.url);
+  const channel =
+    address.client === 'library' ? libraryChannel(leader.url) : leanChannel(leader.url);
   const lease = randomInt(1, 2 ** 47);
-  await channel.call(LEASE_GRANT, Buffer.concat([varintField(1, leaseSeconds), varintField(2, lease)]));
+  await channel.call(
+    LEASE_GRANT,
+    Buffer.concat([varintField(1, leaseSeconds), varintField(2, lease)]),
+  );
   return {
     lock: async (name) => {
-      const reply = await channel.call(LOCK, Buffer.concat([bytesField(1, name), varintField(2, lease)]));
+      const reply = await channel.call(
+        LOCK,
+        Buffer.concat([bytesField(1, name), varintField(2, lease)]),
+      );
       const key = parseFields(reply).get(2);
       if (!Buffer.isBuffer(key)) throw new Error(`etcd granted the lock ${name} without a key`);
       return async () => void (await channel.call(UNLOCK, bytesField(1, key)));
     },
-    close: () => channel.call(LEASE_REVOKE, varintField(1, lease)).then(() => undefined).finally(() => channel.close()),
+    close: () =>
+      channel
+        .call(LEASE_REVOKE, varintField(1, lease))
+        .then(() => undefined)
+        .finally(() => channel.close()),
   };
 }
 
