@@ -11,9 +11,8 @@ const uncontendedLoops = 64;
 const fewContenders = 8;
 const manyContenders = 64;
 
-/** A store and the client implementation that drives it. */
+/** A store, and the client implementation that sends the plain writes for comparison. */
 export interface LockSide {
-  readonly label: string;
   readonly system: SystemUnderTest;
   readonly client: ClientKind;
 }
@@ -47,15 +46,17 @@ export async function measureLocks(
       await resumeExclusively(side.system, systems);
       const result = await measureRound(side, settings);
       results.get(side)?.push(result);
-      console.log(`  locks, ${side.label}, round ${round + 1}: ${formatRound(result)}`);
+      console.log(`  locks, ${side.system.label}, round ${round + 1}: ${formatRound(result)}`);
     }
   }
-  return [...results].flatMap(([{ label }, rounds]) => figuresOf(label, rounds));
+  return [...results].flatMap(([{ system }, rounds]) => figuresOf(system.label, rounds));
 }
 
-/** Runs the throughput loads and discards the result, so that the JIT compiler sees their code. */
+/** Runs the uncontended load for `seconds`, and then one short round, and discards the results. */
 export async function warmUpLocks(side: LockSide, seconds: number): Promise<void> {
-  await measureRound(side, { seconds, handovers: 0 });
+  const client = await connectLocks(side.system.servers.address);
+  await uncontendedRate(client, uncontendedLoops, seconds).finally(() => client.close());
+  await measureRound(side, { seconds: 0.5, handovers: 5 });
 }
 
 async function measureRound(

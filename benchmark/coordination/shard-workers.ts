@@ -26,8 +26,7 @@ export class ShardWorkers {
 
   start(): void {
     this.started += 1;
-    // The fixed width ensures that no instance id is a prefix of another.
-    const instance = `worker-${String(this.started).padStart(4, '0')}`;
+    const instance = `worker-${this.started}`;
     const program = join(import.meta.dirname, 'shard-worker-process.js');
     const child = fork(program, [JSON.stringify({ ...this.settings, instance })]);
     child.on('message', (event: ShardEvent) => this.timeline.record(event));

@@ -90,7 +90,7 @@ async function chooseWorker(
   { isAssigner }: Scenario,
 ): Promise<string> {
   const { item } = await client.query('_GetLock', { group: map, name: 'assigner' });
-  const assigner = workers.instances.find((instance) => item.owner?.startsWith(instance));
+  const assigner = workers.instances.find((instance) => item.owner?.startsWith(`${instance}/`));
   if (assigner === undefined) throw new Error(`the assigner ${item.owner} is not a running worker`);
   return workers.instances.find((instance) => (instance === assigner) === isAssigner) as string;
 }

@@ -9,8 +9,10 @@ import { describeMachine } from '../report/machine.js';
 import type { FigureReport } from '../report/report.js';
 import type { VersusOptions } from './versus.js';
 
-const FULL = { rounds: 3, seconds: 1, handovers: 20, warmUpSeconds: 3 };
-const QUICK = { rounds: 1, seconds: 1, handovers: 20, warmUpSeconds: 1 };
+const FULL = { rounds: 3, seconds: 1.5, handovers: 20, warmUpSeconds: 10 };
+const QUICK = { rounds: 1, seconds: 1, handovers: 20, warmUpSeconds: 2 };
+/** Warm-up time for etcd, which is compiled ahead of time. */
+const etcdWarmUpSeconds = 1;
 
 /** Measures locks on metad and on etcd, and then the handover of shards between metad's workers. */
 export async function coordination(options: VersusOptions): Promise<FigureReport> {
@@ -23,21 +25,16 @@ export async function coordination(options: VersusOptions): Promise<FigureReport
       startMetad({ ...options, projections: false, directory }),
     );
     systems.push(metad);
-    const ours: LockSide = { label: 'metad', system: metad, client: 'library' };
-    await warmUpLocks(ours, settings.warmUpSeconds);
-
     const etcd = await SystemUnderTest.start('etcd', options.directory, (directory) =>
       startEtcd({ directory }),
     );
     systems.push(etcd);
-    const theirs: LockSide[] = [
-      { label: 'etcd', system: etcd, client: 'lean' },
-      { label: 'etcd, library', system: etcd, client: 'library' },
-    ];
-    // etcd is compiled ahead of time, so only its clients need to warm up.
-    for (const side of theirs) await warmUpLocks(side, settings.warmUpSeconds / 4);
+    const ours: LockSide = { system: metad, client: 'library' };
+    const theirs: LockSide = { system: etcd, client: 'lean' };
+    await warmUpLocks(theirs, etcdWarmUpSeconds);
+    await warmUpLocks(ours, settings.warmUpSeconds);
+    const locks = await measureLocks([ours, theirs], settings);
 
-    const locks = await measureLocks([ours, ...theirs], settings);
     await resumeExclusively(metad, systems);
     const [natsUrl = ''] = metad.servers.address.endpoints;
     const shards = await measureShards(natsUrl, settings.rounds);

@@ -122,9 +122,10 @@ export const SECTIONS: readonly Section[] = [
     what: 'coordination',
     title: 'Locks and shards',
     method:
-      'metad runs without tables and is driven by `@metad/client`. The lock service of etcd is ' +
-      'called on its leader with one lease per client, so that an uncontended lock and its ' +
-      'release are one request each in both stores. Rates are medians of three rounds of 1 s.\n\n' +
+      'metad runs without tables and is driven by `@metad/client`. The minimal client calls the ' +
+      "lock service on etcd's leader with one lease per client, so that an uncontended lock and " +
+      'its release are one request each in both stores. Rates are medians of three rounds of ' +
+      '1.5 s, after a warm-up of 10 s for metad and 1 s for etcd.\n\n' +
       '- **Uncontended:** one client locks and releases 64 names concurrently.\n' +
       '- **Contended:** clients with separate connections lock and release one name in a loop. ' +
       'Only acquisitions that change the holder count. etcd serves its waiters in order, but ' +
@@ -138,7 +139,6 @@ export const SECTIONS: readonly Section[] = [
     figures: [
       ['metad: uncontended locks', 'Uncontended, metad', 'per second'],
       ['etcd: uncontended locks', 'Uncontended, etcd', 'per second'],
-      ['etcd, library: uncontended locks', 'Uncontended, etcd, library', 'per second'],
       ['metad: 8 contenders, changes of holder', 'Contended by 8 clients, metad', 'per second'],
       ['etcd: 8 contenders, changes of holder', 'Contended by 8 clients, etcd', 'per second'],
       ['metad: 64 contenders, changes of holder', 'Contended by 64 clients, metad', 'per second'],
