@@ -1,9 +1,15 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import type { Clock } from '@metad/foundation';
+import { checkArgument, integer, optional } from './check-options.js';
+import type { ClientClock } from '../wire/system-clock.js';
 import { abortError } from './errors.js';
+import { timerMsMax } from './lease.js';
 
 /** Default of the client option `closeTimeoutMs`. */
 export const closeTimeoutMsDefault = 10_000;
+
+export function checkCloseTimeout(closeTimeoutMs: unknown): void {
+  checkArgument('MetadClient', 'closeTimeoutMs', closeTimeoutMs, optional(integer(0, timerMsMax)));
+}
 
 /** One call of an application's handler. */
 interface HandlerCall {
@@ -22,7 +28,7 @@ export class OpenHandles {
   private closing: Promise<void> | null = null;
 
   constructor(
-    private readonly clock: Clock,
+    private readonly clock: ClientClock,
     private readonly closeTimeoutMs = closeTimeoutMsDefault,
   ) {}
 
@@ -40,6 +46,7 @@ export class OpenHandles {
    */
   add(close: () => Promise<void>): () => void {
     if (this.isClosing) throw clientClosedError();
+    this.clock.onLeaseUse?.();
     this.closers.add(close);
     return () => void this.closers.delete(close);
   }
