@@ -104,7 +104,7 @@ export async function contend(
     while (performance.now() < endsAt) {
       const release = await client.lock(name);
       if (isHeld) throw overlap(name);
-      // A starved client gets the lock once the other loops have ended, which must not count.
+      // Acquisitions after the end do not count, because even a starved client gets the lock then.
       const now = performance.now();
       if (now >= startsAt && now < endsAt) {
         acquisitions += 1;

@@ -4,7 +4,7 @@ import type { WorkerSettings } from './shard-workers.js';
 
 /**
  * Entry point of a shard worker. The worker reports over IPC when it starts and stops serving a
- * shard. Any message from the parent makes it hand over its shards and exit.
+ * shard. Any message from the parent makes the worker hand over its shards and exit.
  */
 const { servers, namespace, ...options } = JSON.parse(process.argv[2] ?? '') as WorkerSettings;
 const client = await MetadClient.connect({ servers, namespace });
