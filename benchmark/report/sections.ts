@@ -119,6 +119,45 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'coordination',
+    title: 'Locks and shards',
+    method:
+      'metad runs without tables and is driven by `@metad/client`. The minimal client calls the ' +
+      "lock service on etcd's leader with one lease per client, so that an uncontended lock and " +
+      'its release are one request each in both stores. Rates are medians of three rounds of ' +
+      '1.5 s, after a warm-up of 10 s for metad and 1 s for etcd.\n\n' +
+      '- **Uncontended:** one client locks and releases 64 names concurrently.\n' +
+      '- **Contended:** clients with separate connections lock and release one name in a loop. ' +
+      'Only acquisitions that change the holder count. etcd serves its waiters in order, but ' +
+      'catches up a new watch only every 100 ms, which limits each client to about ten locks per ' +
+      'second. In metad, all waiting clients compete after each release.\n' +
+      '- **Lock handover:** the median of 60 times from the call to release until a client that ' +
+      'has waited for at least 250 ms has the lock.\n' +
+      '- **Shards:** four worker processes share 64 shards with `ttlMs: 2000`, and one of them ' +
+      'ends. The result is the longest of three times from the request to close, or from ' +
+      "SIGKILL, until all of that worker's shards are served again.",
+    figures: [
+      ['metad: uncontended locks', 'Uncontended, metad', 'per second'],
+      ['etcd: uncontended locks', 'Uncontended, etcd', 'per second'],
+      ['metad: 8 contenders, changes of holder', 'Contended by 8 clients, metad', 'per second'],
+      ['etcd: 8 contenders, changes of holder', 'Contended by 8 clients, etcd', 'per second'],
+      ['metad: 64 contenders, changes of holder', 'Contended by 64 clients, metad', 'per second'],
+      ['etcd: 64 contenders, changes of holder', 'Contended by 64 clients, etcd', 'per second'],
+      ['metad: lock handover', 'Lock handover, metad', 'ms'],
+      ['etcd: lock handover', 'Lock handover, etcd', 'ms'],
+      ['metad: lock handover in commands', 'Lock handover relative to one write, metad', ''],
+      ['etcd: lock handover in commands', 'Lock handover relative to one write, etcd', ''],
+      ['a worker closes: shards served again, worst', 'Shards, a worker closes', 'ms'],
+      ['the assigner closes: shards served again, worst', 'Shards, the assigner closes', 'ms'],
+      ['a worker is killed: shards served again, worst', 'Shards, a worker is killed', 'ms'],
+      [
+        'the assigner is killed: shards served again, worst',
+        'Shards, the assigner is killed',
+        'ms',
+      ],
+    ],
+  },
+  {
     what: 'projection',
     title: 'Lag of the SQL tables',
     method: 'Commands arrive at half the peak rate. Lists read from a table of 300,000 rows.',
