@@ -11,8 +11,6 @@ export const SYSTEM_ONLY = [
   // These take too long for the quick set.
   'libs/client/src/coordination/shards-and-registration.spec.ts',
   'libs/client/src/coordination/locks-and-elections.spec.ts',
-  'libs/client/src/coordination/locks-and-elections.spec.ts',
-  'libs/client/src/coordination/shards-and-registration.spec.ts',
   'libs/kinds/src/rules/plain-data.spec.ts',
   'src/backup/create/make-backup.spec.ts',
   'src/backup/restore/restored-kinds.spec.ts',
