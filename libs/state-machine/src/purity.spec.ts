@@ -26,8 +26,7 @@ const WALKS_OVER_PROPERTIES: Readonly<Record<string, string>> = {
   'libs/kinds/src/rules/field-values.ts': 'each property is converted on its own',
   'libs/kinds/src/rules/declared/merge.ts': 'what results has the same content in any order',
   'libs/kinds/src/rules/removed-fields.ts': 'each property is kept or dropped on its own',
-  'libs/kinds/src/resolution/route-match.ts':
-    'headers are compared as a set, never by place',
+  'libs/kinds/src/resolution/route-match.ts': 'headers are compared as a set, never by place',
 };
 
 function faultsOf(path: string, text = readFileSync(path, 'utf8')): string[] {

@@ -8,11 +8,7 @@ import {
   type KindDeclaration,
 } from '../index.js';
 import { z } from 'zod';
-import {
-  commandSchemaWithKeySizeLimit,
-  nonEmptyTextSchema,
-  ttlMsSchema,
-} from './fields.js';
+import { commandSchemaWithKeySizeLimit, nonEmptyTextSchema, ttlMsSchema } from './fields.js';
 import { MAX_TTL_MS, MIN_TTL_MS } from '../ttl-limits.js';
 import type { CommandDefinition, RecordValidators } from './kind.js';
 import {
