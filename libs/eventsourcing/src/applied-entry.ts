@@ -34,4 +34,13 @@ export interface AppliedEntry {
   readonly prolonged: readonly RecordChange[];
   /** The error code if the command was rejected when it was applied, otherwise null. */
   readonly rejected: string | null;
+  /** Set only on an accepted `erase` entry. Consumers must delete the matching history. */
+  readonly erased?: ErasureScope;
+}
+
+/** The subject of an erasure: one deleted record, or a whole namespace if `kind` and `key` are absent. */
+export interface ErasureScope {
+  readonly namespace: string;
+  readonly kind?: string;
+  readonly key?: string;
 }

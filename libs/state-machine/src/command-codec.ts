@@ -10,6 +10,8 @@ import {
   UnreadableEntry,
 } from './feature-level.js';
 import type { StateMachineSettings } from './machine-settings.js';
+import type { EraseEntryPayload } from './retention/erasure.js';
+import type { RetainEntryPayload } from './retention/partition-retention.js';
 import type { SystemCommand } from './system/system-state.js';
 
 /**
@@ -39,6 +41,8 @@ const TYPES = [
   'incarnation', // Written only at cluster feature level 2 or higher.
   'provedCommand', // Written only at cluster feature level 2 or higher.
   'carried', // Written only by `metad migrate`, at feature level 3.
+  'retain', // Written only at cluster feature level 3 or higher.
+  'erase', // Written only at cluster feature level 3 or higher.
 ] as const;
 /**
  * Type of a decoded log entry. The stored type `provedCommand` (a command with an authenticated
@@ -59,6 +63,8 @@ interface Payloads {
   readonly kinds: DynamicKindsDiff;
   readonly incarnation: RestoreOrRecoveryEntryPayload;
   readonly carried: Omit<CarriedEntry, 'time'>;
+  readonly retain: RetainEntryPayload;
+  readonly erase: EraseEntryPayload;
 }
 
 interface CommandEntry extends LogEntryHeaderFields {

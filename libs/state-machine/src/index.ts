@@ -44,6 +44,7 @@ export { NamespaceMemoryLimiter } from './checks/memory-share-guard.js';
 export { checkRecordBytesPerCommand, maxRecordBytesPerCommand } from './checks/work.js';
 export {
   FEATURE_LEVELS,
+  featureLevelError,
   AUTHENTICATED_COMMAND_FEATURE_LEVEL,
   SET_RECORD_COMMAND_FEATURE_LEVEL,
   UnknownLevel,
@@ -76,3 +77,10 @@ export type {
   SystemCommandResult,
   SystemState,
 } from './system/system-state.js';
+export { countRecordsInScope } from './retention/erasure.js';
+export type { EraseEntryPayload, RetentionEntryResult } from './retention/erasure.js';
+export { NO_HORIZON } from './retention/partition-retention.js';
+export type { Horizon, RetainEntryPayload } from './retention/partition-retention.js';
+export { RETENTION_FEATURE_LEVEL, RETENTION_MINIMUMS } from './retention/retention-policy.js';
+export type { RetentionPolicy, RevisedRetentionPolicy } from './retention/retention-policy.js';
+export { retentionPolicyOf } from './system/retention-rules.js';

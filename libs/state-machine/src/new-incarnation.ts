@@ -29,6 +29,8 @@ export function beginPartitionIncarnation(
   const payload = JSON.parse(body) as RestoreOrRecoveryEntryPayload;
   const { versionsSkipped, versionFloor = 0, keepsFences = false } = payload;
   const { clock, index, term, level, records, kinds } = state;
+  // Partition 0 may have been restored to an earlier revision of the retention policy.
+  if (state.retention !== null) state.retention = { ...state.retention, revision: 0 };
   if (level < RISING_FENCES_FEATURE_LEVEL) {
     state.version += versionsSkipped;
     return [];

@@ -65,6 +65,23 @@ import { RecordStore } from './records/record-store.js';
 import type { DeduplicationEntry } from './deduplication/command-rows.js';
 import { unparsedRecordToJson } from './record-text.js';
 import { DeduplicationTable } from './deduplication/deduplication-table.js';
+import {
+  countRecordsInScope,
+  type EraseEntryPayload,
+  type RetentionEntryResult,
+} from './retention/erasure.js';
+import {
+  applyRetain,
+  initialRetention,
+  isRetainDue,
+  NO_HORIZON,
+  type Horizon,
+  type RetainEntryPayload,
+} from './retention/partition-retention.js';
+import {
+  RETENTION_FEATURE_LEVEL,
+  type RevisedRetentionPolicy,
+} from './retention/retention-policy.js';
 
 interface PartitionMachineOptions {
   readonly partition: PartitionId;
@@ -152,11 +169,50 @@ export class UserPartitionStateMachine extends DigestCheckedStateMachine impleme
     return this.state.settings;
   }
 
+  /** Returns the point up to which the partition's history is removed. */
+  horizon(): Horizon {
+    return this.state.retention?.horizon ?? NO_HORIZON;
+  }
+
+  horizonIndex(): LogIndex {
+    return this.horizon().index;
+  }
+
+  /** Returns the indexes to which the retention policy is likely to move the horizon, in order. */
+  futureHorizons(): readonly LogIndex[] {
+    return this.state.retention?.marks.map(({ index }) => index) ?? [];
+  }
+
+  /** Returns the horizon that would remove every applied entry. */
+  fullHorizon(): Horizon {
+    const { index, latestTime, clock } = this.state;
+    return { index, at: Math.max(latestTime, clock.time) };
+  }
+
+  /** Returns the revision of the newest retention policy in the partition's log. */
+  retentionRevision(): number {
+    return this.state.retention?.revision ?? 0;
+  }
+
+  /**
+   * Returns true if the leader of Raft term `term` should propose a `retain` entry with the policy.
+   * `monotonic` is the leader's monotonic clock.
+   */
+  isRetainDue(policy: RevisedRetentionPolicy, term: Term, monotonic: number): boolean {
+    const { retention, clock, index } = this.state;
+    const isAging = clock.term === term;
+    const age = isAging ? clock.ageAt(monotonic) : clock.age;
+    const next = { index: (index + 1) as LogIndex, at: clock.time, age };
+    // The age stands still until the term has a timestamped entry, so that entry is due at once.
+    const idleMs = isAging ? age - clock.age : Infinity;
+    return isRetainDue(retention ?? initialRetention(index), policy, next, idleMs);
+  }
+
   /**
    * Applies a log entry. Returns one result for a command, a list of results for a batch of lease
-   * renewals, and undefined for any other entry.
+   * renewals, a `RetentionEntryResult` for a `retain` or `erase` entry, and otherwise undefined.
    */
-  apply(entry: Entry, attachment: unknown): ApplyResult | readonly ApplyResult[] | undefined {
+  apply(entry: Entry, attachment: unknown): EntryResult {
     const { state } = this;
     invariant(
       entry.index === state.index + 1,
@@ -183,6 +239,12 @@ export class UserPartitionStateMachine extends DigestCheckedStateMachine impleme
       state.records.leases.grantAll(state.clock);
     }
     state.remembered.evict(state.clock.age, state.settings, this.hasIdsPerNamespace());
+    if (state.level >= RETENTION_FEATURE_LEVEL && decoded.time > state.latestTime) {
+      state.latestTime = decoded.time;
+    }
+    if (state.retention !== null && decoded.type !== 'retain' && decoded.type !== 'digest') {
+      state.retention.lastWrite = entry.index;
+    }
     return this.applyDecoded(decoded, attachment);
   }
 
@@ -329,10 +391,7 @@ export class UserPartitionStateMachine extends DigestCheckedStateMachine impleme
     records.leases.beginGrace(clock);
   }
 
-  private applyDecoded(
-    decoded: DecodedStateMachineEntry,
-    attachment: unknown,
-  ): ApplyResult | readonly ApplyResult[] | undefined {
+  private applyDecoded(decoded: DecodedStateMachineEntry, attachment: unknown): EntryResult {
     switch (decoded.type) {
       case 'command':
         return this.applyCommand(decoded, attachment);
@@ -354,6 +413,10 @@ export class UserPartitionStateMachine extends DigestCheckedStateMachine impleme
         this.compare(JSON.parse(decoded.body) as StateDigestEntryPayload, stateDigest(this.state));
         this.dispatch(NOTHING_DONE);
         return undefined;
+      case 'retain':
+        return this.applyRetain(JSON.parse(decoded.body) as RetainEntryPayload);
+      case 'erase':
+        return this.applyErase(JSON.parse(decoded.body) as EraseEntryPayload);
       case 'incarnation':
         this.dispatch({
           ...NOTHING_DONE,
@@ -366,6 +429,38 @@ export class UserPartitionStateMachine extends DigestCheckedStateMachine impleme
       case 'system':
         throw new UnreadableEntry('a system command in a user partition');
     }
+  }
+
+  private applyRetain(payload: RetainEntryPayload): RetentionEntryResult {
+    const horizonBefore = this.horizon();
+    this.retain(payload);
+    this.dispatch(NOTHING_DONE);
+    return { index: this.state.index, horizonBefore, horizon: this.horizon(), existingRecords: 0 };
+  }
+
+  /**
+   * Erases a deleted record or an empty namespace. Stored command results are the only part of the
+   * state that can still hold the values.
+   */
+  private applyErase({ scope, now }: EraseEntryPayload): RetentionEntryResult {
+    const { records, remembered, index, term, clock } = this.state;
+    const horizonBefore = this.horizon();
+    const existingRecords = countRecordsInScope(records, scope);
+    if (existingRecords > 0) {
+      this.dispatch(NOTHING_DONE);
+    } else {
+      remembered.shortenOutcomesOf(scope.namespace);
+      if (now) this.retain({ through: 'now' });
+      const { partition, sink } = this.options;
+      sink({ partition, index, term, time: clock.time, ...NOTHING_DONE, erased: scope });
+    }
+    return { index, horizonBefore, horizon: this.horizon(), existingRecords };
+  }
+
+  private retain(payload: RetainEntryPayload): void {
+    const { state } = this;
+    const now = { ...this.fullHorizon(), age: state.clock.age };
+    state.retention = applyRetain(state.retention ?? initialRetention(state.index), payload, now);
   }
 
   private applyCommand(decoded: DecodedStateMachineEntry, attachment: unknown): ApplyResult {
@@ -530,6 +625,8 @@ export class UserPartitionStateMachine extends DigestCheckedStateMachine impleme
       kinds: ActiveKinds.only(registry),
       records: new RecordStore(registry, hashSeed),
       remembered: new DeduplicationTable(hashSeed),
+      latestTime: 0,
+      retention: null,
     };
   }
 
@@ -537,6 +634,8 @@ export class UserPartitionStateMachine extends DigestCheckedStateMachine impleme
     return new CommandRunner(state.kinds.registry, state.records, () => state.settings);
   }
 }
+
+type EntryResult = ApplyResult | readonly ApplyResult[] | RetentionEntryResult | undefined;
 
 type EntryEffect = Omit<AppliedEntry, 'partition' | 'index' | 'term' | 'time'>;
 

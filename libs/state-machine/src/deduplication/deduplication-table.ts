@@ -106,6 +106,17 @@ export class DeduplicationTable {
   }
 
   /**
+   * Discards the events, records and messages from the stored results of a namespace's commands,
+   * and from those of the namespaces that share its queues. Retries are still recognized.
+   */
+  shortenOutcomesOf(namespace: string): void {
+    for (const number of [0, queueNumberOf(this.forgotten.knownNumberOf(namespace))]) {
+      const queue = this.queues[number];
+      while (queue !== undefined && queue.full > 0) queue.shorten();
+    }
+  }
+
+  /**
    * Takes a snapshot of every deduplication queue. The data is copied only when the snapshot is
    * read.
    */

@@ -18,6 +18,8 @@ import {
 import type { LeaseExpirySchedule } from '../records/lease-schedule.js';
 import type { KindAndNamespace } from '../records/record-names.js';
 import type { DeduplicationSnapshot } from '../deduplication/deduplication-table.js';
+import type { PartitionRetention } from '../retention/partition-retention.js';
+import { RETENTION_FEATURE_LEVEL } from '../retention/retention-policy.js';
 
 /**
  * Snapshot format of a user partition: JSON lines mixed with binary data, sent in chunks of about
@@ -53,6 +55,10 @@ interface Header {
   readonly forgotten: EvictedCommandIdsSnapshot;
   readonly settings: StateMachineSettings;
   readonly kinds: DynamicKindSet;
+  /** Present only if it is later than `clock.time`, and never below feature level 3. */
+  readonly latestTime?: number;
+  /** Never present below feature level 3. */
+  readonly retention?: PartitionRetention;
 }
 
 interface Footer {
@@ -61,13 +67,23 @@ interface Footer {
   readonly digest: string;
 }
 
-const headerOf = ({ records, remembered, clock, kinds, ...state }: UserPartitionState): Header => ({
+const headerOf = ({
+  records,
+  remembered,
+  clock,
+  kinds,
+  latestTime,
+  retention,
+  ...state
+}: UserPartitionState): Header => ({
   clock: { ...clock },
   ...state,
   kinds: { generation: kinds.generation, applied: kinds.applied },
   granted: records.leases.granted,
   ...(records.leases.grace !== null && { grace: records.leases.grace }),
   forgotten: remembered.forgotten.image(),
+  ...(latestTime > clock.time && { latestTime }),
+  ...(retention !== null && { retention: { ...retention } }),
 });
 
 /**
@@ -212,6 +228,9 @@ function readHeader(state: UserPartitionState, header: Header): void {
   const { generation, applied } = header.kinds;
   applyKindDeclarationsChange(state, JSON.stringify({ generation, changed: applied, removed: [] }));
   Object.assign(state.clock, header.clock);
+  if (header.level >= RETENTION_FEATURE_LEVEL)
+    state.latestTime = header.latestTime ?? header.clock.time;
+  state.retention = header.retention ?? null;
   state.remembered.forgotten.restore(header.forgotten);
   state.records.leases.grantAll(header.granted);
   if (header.grace !== undefined) state.records.leases.beginGrace(header.grace);

@@ -4,6 +4,7 @@ import type { LogDerivedClock } from '../log-clock.js';
 import type { StateMachineSettings } from '../machine-settings.js';
 import type { RecordStore } from '../records/record-store.js';
 import type { DeduplicationTable } from '../deduplication/deduplication-table.js';
+import type { PartitionRetention } from '../retention/partition-retention.js';
 
 /** The replicated state of a user partition, which is also the content of its snapshots. */
 export interface UserPartitionState {
@@ -23,6 +24,13 @@ export interface UserPartitionState {
   kinds: ActiveKinds;
   readonly records: RecordStore;
   readonly remembered: DeduplicationTable;
+  /**
+   * The latest timestamp of any entry since the partition reached feature level 3, or 0 before. It
+   * exceeds `clock.time` after a leader's wall clock has moved backward.
+   */
+  latestTime: number;
+  /** Null until the first entry that applies a retention policy or moves the horizon. */
+  retention: PartitionRetention | null;
 }
 
 /** Updates the record kinds that a partition accepts. `step` is a `DynamicKindsDiff` encoded as JSON. */

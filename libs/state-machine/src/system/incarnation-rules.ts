@@ -52,6 +52,7 @@ export function beginClusterIncarnation(
     forgotten: forgottenBy(state, Object.values(disks)),
     kinds: kinds ?? state.kinds,
     ...(state.quotas && { quotas: state.quotas }),
+    ...(state.retention && { retention: state.retention }),
     ...initialBusinessRulesFingerprints(command.rules),
   });
 }

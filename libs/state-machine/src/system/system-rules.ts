@@ -16,6 +16,7 @@ import {
   setMemberFingerprintAndZone,
 } from './member-rules.js';
 import { setQuota } from './quota-rules.js';
+import { setRetention } from './retention-rules.js';
 import type { ClusterMember, SystemCommand, SystemState } from './system-state.js';
 
 /** Returns the system state after a command, or a rejection. Has no side effects. */
@@ -45,6 +46,8 @@ export function decideSystemCommand(
       return noteBackup(state, command);
     case 'SetQuota':
       return setQuota(state, command);
+    case 'SetRetention':
+      return setRetention(state, command);
     case 'BeginIncarnation':
       return beginClusterIncarnation(state, command);
     case 'ChangeKinds':

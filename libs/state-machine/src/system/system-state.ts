@@ -1,6 +1,7 @@
 import type { DynamicKindsDiff, DynamicKindSet } from '@metad/kinds/rules';
 import type { InitialClusterConfig, DiskIdsByNode } from '@metad/raft';
 import type { NamespaceQuota } from '../checks/namespace-quota.js';
+import type { RetentionPolicy, RevisedRetentionPolicy } from '../retention/retention-policy.js';
 import type { ClusterBusinessRulesFingerprints, BusinessRulesFingerprint } from './active-rules.js';
 import type { QuotaOverrides } from './quota-rules.js';
 
@@ -49,6 +50,8 @@ export interface SystemState {
   readonly backedUpUntil?: number;
   /** Quota overrides set by operators, from feature level 2 on. Absent if there are none. */
   readonly quotas?: QuotaOverrides;
+  /** The retention policy of the user partitions. Absent until an operator sets one. */
+  readonly retention?: RevisedRetentionPolicy;
   /**
    * The kinds (record types) that were declared at run time. Changes are copied from here into the
    * log of each user partition.
@@ -150,6 +153,7 @@ export type SystemCommand =
       readonly namespace: string;
       readonly quota: Partial<NamespaceQuota> | null;
     }
+  | ({ readonly type: 'SetRetention' } & RetentionPolicy)
   | {
       readonly type: 'BeginIncarnation';
       /** The cluster's incarnation id before the restore or forced recovery. */

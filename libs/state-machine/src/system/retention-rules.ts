@@ -1,0 +1,34 @@
+import { featureLevelError } from '../feature-level.js';
+import {
+  KEEP_FOREVER,
+  RETENTION_FEATURE_LEVEL,
+  type RevisedRetentionPolicy,
+} from '../retention/retention-policy.js';
+import {
+  acceptSystemCommand,
+  rejectSystemCommand,
+  type SystemCommandDecision,
+  type SystemCommandOfType,
+} from './decision.js';
+import type { SystemState } from './system-state.js';
+
+/** Returns the cluster's retention policy, which is "forever" unless an operator has set one. */
+export const retentionPolicyOf = (state: Pick<SystemState, 'retention'>): RevisedRetentionPolicy =>
+  state.retention ?? { ...KEEP_FOREVER, revision: 0 };
+
+/** Replaces the retention policy. Setting the current policy again does not raise the revision. */
+export function setRetention(
+  state: SystemState,
+  { keepMs, maxEntries }: SystemCommandOfType<'SetRetention'>,
+): SystemCommandDecision {
+  if (state.featureLevel < RETENTION_FEATURE_LEVEL) {
+    const { message } = featureLevelError('retention', RETENTION_FEATURE_LEVEL, state.featureLevel);
+    return rejectSystemCommand('feature-level', message);
+  }
+  const current = retentionPolicyOf(state);
+  if (current.keepMs === keepMs && current.maxEntries === maxEntries) {
+    return acceptSystemCommand(state);
+  }
+  const retention = { keepMs, maxEntries, revision: current.revision + 1 };
+  return acceptSystemCommand({ ...state, retention });
+}
