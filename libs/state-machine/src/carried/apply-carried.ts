@@ -60,6 +60,7 @@ export async function loadCarriedSnapshot(
   state.term = term as Term;
   state.version = index;
   state.clock.carry(state.term, time as LogTime);
+  state.latestTime = time;
   for await (const carried of records) {
     const before = state.records.get(carried.kind, carried.namespace, carried.key);
     invariant(before === null, 'a carried snapshot must contain each record once');
