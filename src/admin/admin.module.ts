@@ -24,6 +24,12 @@ import { DatabaseSchemaAdminOperations } from './projections/schema.operations.j
 import { VerificationMetricsProvider } from './projections/verification-metrics.provider.js';
 import { QuotaOperations } from './quota.operations.js';
 import { SetRecordAdminOperations } from './record.operations.js';
+import { ErasureService } from './retention/erasure.service.js';
+import { HistoryRowCounter } from './retention/history-row-counter.js';
+import { HistoryTrimService } from './retention/history-trim.service.js';
+import { RetentionEntrySender } from './retention/retention-entry-sender.js';
+import { RetentionStatusService } from './retention/retention-status.service.js';
+import { RetentionOperations } from './retention/retention.operations.js';
 import { SystemPartitionLeaderRouter } from './system-leader.js';
 
 /** Provides the administrative operations, which inspect and control this node and the cluster. */
@@ -53,6 +59,12 @@ import { SystemPartitionLeaderRouter } from './system-leader.js';
     DeadLetterOperations,
     RecordKindAdminOperations,
     SetRecordAdminOperations,
+    RetentionOperations,
+    RetentionEntrySender,
+    RetentionStatusService,
+    HistoryRowCounter,
+    HistoryTrimService,
+    ErasureService,
   ],
   exports: [AdminRequestHandler],
 })

@@ -74,6 +74,15 @@ const job = z
   })
   .meta({ title: 'Admin_Job' });
 
+const retentionPolicy = z.object({ keepMs: count.nullable(), maxEntries: count.nullable() });
+const historyRows = { historyRows: count.nullable(), from: time.nullable(), to: time.nullable() };
+const trimmedHistory = z
+  .object({ partition: count, horizon: count, entries: count, ...historyRows })
+  .meta({ title: 'Admin_TrimmedHistory' });
+const retentionTargets = z
+  .array(z.object({ partition: count, horizon: count.optional(), erasure: count.optional() }))
+  .describe('The argument for `retention.check`');
+
 const started = z.object({ jobId: text });
 const paused = z.object({ name: text, changed: z.boolean() });
 const anyObject = z.looseObject({});
@@ -127,6 +136,40 @@ export const ADMIN_REPLY_SCHEMAS: {
   'quota.list': anyObject,
   'quota.set': anyObject,
   'record.set': anyObject,
+  'record.erase': z.object({
+    dryRun: z.boolean(),
+    unknownKind: z.boolean(),
+    items: z.array(z.object({ partition: count, ...historyRows })),
+    trimmed: z.array(trimmedHistory),
+    targets: retentionTargets,
+  }),
+  'retention.set': retentionPolicy,
+  'retention.show': retentionPolicy.extend({
+    items: z.array(
+      z.object({
+        partition: count,
+        horizon: count,
+        at: time.nullable(),
+        nodes: z.array(
+          z.object({ node: text, base: count, removedThrough: count, archiveBytes: count }),
+        ),
+      }),
+    ),
+    unreachable: z.array(text),
+  }),
+  'retention.trim': z.object({
+    dryRun: z.boolean(),
+    items: z.array(trimmedHistory),
+    complete: z.boolean().describe('False if another call would remove more'),
+    targets: retentionTargets,
+  }),
+  'retention.check': z.object({
+    done: z.boolean(),
+    unreachable: z.array(text),
+    behind: z.array(
+      z.object({ node: text, partition: count, where: z.enum(['files', 'tables']), reason: text }),
+    ),
+  }),
   'log.read': anyObject,
   'log.entries': anyObject,
   'log.copies': anyObject,

@@ -175,6 +175,8 @@ export interface TrimReply {
 
 export interface EraseReply {
   readonly dryRun: boolean;
+  /** True if no kind has the given name. The kind was removed, or the name is misspelled. */
+  readonly unknownKind: boolean;
   /** The erased history in each partition that can hold the record or the namespace. */
   readonly items: readonly {
     readonly partition: number;
@@ -200,7 +202,16 @@ export interface RetentionCheckReply {
     readonly partition: number;
     /** Where the node still holds data that must be removed. */
     readonly where: 'files' | 'tables';
+    readonly reason: string;
   }[];
+}
+
+interface TrimRequest {
+  /** An RFC 3339 time in the past, or `now`. */
+  readonly before: string;
+  /** The `items` of a dry run. No horizon then moves further than the dry run has shown. */
+  readonly upTo?: readonly { readonly partition: number; readonly horizon: number }[];
+  readonly dryRun?: boolean;
 }
 
 interface EraseRequest {
@@ -273,8 +284,7 @@ export interface AdminOperations {
     RetentionPolicyReply
   >;
   'retention.show': Operation<NoArguments, RetentionReply>;
-  /** `before` is an RFC 3339 time or `now`. */
-  'retention.trim': Operation<{ readonly before: string; readonly dryRun?: boolean }, TrimReply>;
+  'retention.trim': Operation<TrimRequest, TrimReply>;
   'retention.check': Operation<
     { readonly targets: readonly RetentionTarget[] },
     RetentionCheckReply

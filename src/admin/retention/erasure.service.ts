@@ -1,0 +1,141 @@
+import { Injectable } from '@nestjs/common';
+import type { EraseReply } from '@metad/client';
+import { invalidFieldError, MetadError, unknownNameError } from '@metad/contract';
+import type { ErasureScope } from '@metad/eventsourcing';
+import type { LogIndex, PartitionId } from '@metad/foundation';
+import { keyFieldsOf, partitionKeyOf, type KindDeclaration } from '@metad/kinds';
+import { countRecordsInScope } from '@metad/state-machine';
+import { NodeRecordKindCatalog } from '../../consensus/known-kinds.js';
+import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
+import { PartitionStateMachines } from '../../consensus/partition-machines.js';
+import {
+  HistoryRowCounter,
+  historyRowsOf,
+  type HistoryRowsByPartition,
+} from './history-row-counter.js';
+import { describeMove } from './history-trim.service.js';
+import type { EraseBody } from './request-schemas.js';
+import { RetentionEntrySender } from './retention-entry-sender.js';
+
+/** Erases the history of a deleted record, or of a namespace that has no records. */
+@Injectable()
+export class ErasureService {
+  constructor(
+    private readonly machines: PartitionStateMachines,
+    private readonly directory: ClusterTopologyCache,
+    private readonly kinds: NodeRecordKindCatalog,
+    private readonly counter: HistoryRowCounter,
+    private readonly sender: RetentionEntrySender,
+  ) {}
+
+  async erase(request: EraseBody): Promise<EraseReply> {
+    const { namespace, kind, id, now, dryRun } = request;
+    const declaration = this.findDeclaration(kind);
+    const scope =
+      kind === undefined || id === undefined
+        ? { namespace }
+        : { namespace, kind: declaration?.kind ?? kind, key: id };
+    const owner = this.findOwner(request, declaration);
+    const candidates = owner === null ? this.directory.map().partitions() : [owner];
+    await this.sender.catchUp(candidates);
+    // Check every partition before the first one is erased.
+    const existing = candidates.map((one) =>
+      countRecordsInScope(this.machines.user(one).records, scope),
+    );
+    requireNoRecords(scope, existing, []);
+    const rows = await this.counter.inScope(scope, this.appliedIndexes(candidates));
+    const partitions = this.choosePartitions(request, declaration, owner, rows);
+    const trimmedRows = now ? await this.counter.upTo(this.appliedIndexes(partitions)) : null;
+    const results = await this.sender.sendAll(
+      (dryRun ? [] : partitions).map((partition) => ({
+        partition,
+        entry: { type: 'erase', scope, now },
+      })),
+    );
+    // A client may have created a record between the check and the `erase` entry.
+    requireNoRecords(
+      scope,
+      [...results.values()].map(({ existingRecords }) => existingRecords),
+      partitions.filter((partition) => results.get(partition)?.existingRecords === 0),
+    );
+    return {
+      dryRun,
+      unknownKind: kind !== undefined && declaration === null,
+      items: partitions.map((partition) => ({ partition, ...historyRowsOf(rows, partition) })),
+      trimmed: (now ? partitions : []).map((partition) => {
+        const machine = this.machines.user(partition);
+        const planned = { horizonBefore: machine.horizon(), horizon: machine.fullHorizon() };
+        return describeMove(partition, results.get(partition) ?? planned, trimmedRows);
+      }),
+      targets: [...results]
+        .sort(([a], [b]) => a - b)
+        .map(([partition, { index }]) => ({
+          partition,
+          erasure: index,
+          ...(now && { horizon: index }),
+        })),
+    };
+  }
+
+  private findDeclaration(name: string | undefined): KindDeclaration | null {
+    return this.kinds.now.declarationsWithLocks.find(({ kind }) => kind === name) ?? null;
+  }
+
+  /** Returns the partition of a record under its kind's declaration, or null if there is none. */
+  private findOwner(
+    { namespace, id }: EraseBody,
+    declaration: KindDeclaration | null,
+  ): PartitionId | null {
+    if (declaration === null || id === undefined) return null;
+    const fields = keyFieldsOf(declaration, id);
+    const key = fields && partitionKeyOf(declaration, namespace, fields);
+    return key === null ? null : this.directory.partitionOf(key, true);
+  }
+
+  /**
+   * Returns the partitions that may hold the values. The history table is consulted as well, because
+   * a kind may have been removed, or declared again with another partition key.
+   */
+  private choosePartitions(
+    { kind, now }: EraseBody,
+    declaration: KindDeclaration | null,
+    owner: PartitionId | null,
+    rows: HistoryRowsByPartition,
+  ): readonly PartitionId[] {
+    const all = this.directory.map().partitions();
+    if (kind === undefined) return all;
+    const found = all.filter((partition) => partition === owner || rows?.has(partition) === true);
+    if (found.length > 0) return found;
+    if (declaration !== null) {
+      throw invalidFieldError('id', `must have the form ${declaration.key.join('/')}`);
+    }
+    // A misspelled kind must not end the history of every partition.
+    if (!now) return all;
+    const known = this.kinds.declarations.map((one) => one.kind);
+    const { code, message, details } = unknownNameError('UNKNOWN_KIND', kind, known);
+    const advice = 'if the kind was removed, erase without now and then trim the history';
+    throw new MetadError(code, `${message}; ${advice}`, details);
+  }
+
+  private appliedIndexes(partitions: readonly PartitionId[]): Map<PartitionId, LogIndex> {
+    return new Map(partitions.map((one) => [one, this.machines.user(one).appliedIndex()]));
+  }
+}
+
+/** Throws RULE_VIOLATED if any partition has records. `erased` lists the partitions already erased. */
+function requireNoRecords(
+  { namespace, kind, key }: ErasureScope,
+  counts: readonly number[],
+  erased: readonly PartitionId[],
+): void {
+  const count = counts.reduce((sum, one) => sum + one, 0);
+  if (count === 0) return;
+  const cause =
+    kind === undefined
+      ? `namespace ${namespace} still has ${count === 1 ? '1 record' : `${count} records`}`
+      : `${kind} ${key} still exists in namespace ${namespace}`;
+  const effect =
+    erased.length === 0 ? 'nothing was erased' : `only partition ${erased.join(', ')} was erased`;
+  const message = `${cause}, and only deleted records can be erased; ${effect}`;
+  throw new MetadError('RULE_VIOLATED', message, { rule: 'erased-is-deleted', count });
+}

@@ -1,0 +1,100 @@
+import { Injectable } from '@nestjs/common';
+import { MetadError } from '@metad/contract';
+import type { PartitionId } from '@metad/foundation';
+import type { RetentionEntryResult } from '@metad/state-machine';
+import { LeaderWaitQueue } from '../../command/leader-search.js';
+import { ConsensusService } from '../../consensus/consensus.js';
+import { PeerAdminClient } from '../../consensus/membership/peer-admin.js';
+import { proposalDroppedError } from '../../consensus/proposal-outcome.js';
+import { RetentionProposer } from '../../consensus/retention/retention-proposer.js';
+import type { ProposeBody } from './request-schemas.js';
+
+const proposeMs = 5_000;
+const catchUpMs = 2_000;
+/** Maximum number of partitions on which one operation works at the same time. */
+const partitionsAtOnce = 32;
+
+/** Commits `retain` and `erase` entries through the leaders of their partitions. */
+@Injectable()
+export class RetentionEntrySender {
+  constructor(
+    private readonly consensus: ConsensusService,
+    private readonly proposer: RetentionProposer,
+    private readonly peers: PeerAdminClient,
+    private readonly searches: LeaderWaitQueue,
+  ) {}
+
+  /** Waits until this node has applied every acknowledged entry of the partitions. */
+  async catchUp(partitions: readonly PartitionId[]): Promise<void> {
+    await mapInGroups(partitions, (partition) =>
+      this.searches.withRetries(() => this.consensus.linearize(partition, catchUpMs)),
+    );
+  }
+
+  /**
+   * Commits one entry in each partition. If a partition fails, the others are still attempted, and
+   * the error names the failed partitions.
+   */
+  async sendAll(requests: readonly ProposeBody[]): Promise<Map<PartitionId, RetentionEntryResult>> {
+    const results = new Map<PartitionId, RetentionEntryResult>();
+    const errors = new Map<PartitionId, MetadError>();
+    await mapInGroups(requests, async (request) => {
+      try {
+        results.set(request.partition, await this.send(request));
+      } catch (error) {
+        if (!(error instanceof MetadError)) throw error;
+        errors.set(request.partition, error);
+      }
+    });
+    const [first] = errors.values();
+    if (first === undefined) return results;
+    const partitions = [...errors.keys()].sort((a, b) => a - b);
+    const message =
+      `the operation may have taken effect in part, and can be repeated safely; ` +
+      `it is not confirmed in partition ${partitions.join(', ')}: ${first.code}, ${first.message}`;
+    throw new MetadError('OUTCOME_UNKNOWN', message, { partitions });
+  }
+
+  /** Proposes an entry on this node. Throws NOT_LEADER if another node leads the partition. */
+  async proposeAsLeader({ partition, entry }: ProposeBody): Promise<RetentionEntryResult> {
+    const { consensus, proposer } = this;
+    if (!consensus.serves(partition)) {
+      throw proposalDroppedError(partition, 'notLeader', consensus.leaderOf(partition));
+    }
+    switch (entry.type) {
+      case 'policy':
+        return proposer.applyPolicy(partition);
+      case 'trim':
+        return proposer.retain(partition, { through: entry.through });
+      case 'erase':
+        return proposer.erase(partition, { scope: entry.scope, now: entry.now });
+    }
+  }
+
+  private send(request: ProposeBody): Promise<RetentionEntryResult> {
+    return this.searches.withRetries(() => {
+      const leader = this.consensus.leaderOf(request.partition);
+      if (leader === null || leader === this.consensus.node.self)
+        return this.proposeAsLeader(request);
+      return this.peers.ask<RetentionEntryResult>(
+        leader,
+        'retention',
+        'propose',
+        request,
+        proposeMs,
+      );
+    });
+  }
+}
+
+/** Maps the items in order, with at most `partitionsAtOnce` calls running at the same time. */
+export async function mapInGroups<Item, Result>(
+  items: readonly Item[],
+  map: (item: Item) => Promise<Result>,
+): Promise<Result[]> {
+  const results: Result[] = [];
+  for (let at = 0; at < items.length; at += partitionsAtOnce) {
+    results.push(...(await Promise.all(items.slice(at, at + partitionsAtOnce).map(map))));
+  }
+  return results;
+}

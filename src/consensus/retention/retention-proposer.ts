@@ -1,0 +1,92 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
+import {
+  encodeJsonLogEntry,
+  featureLevelError,
+  RETENTION_FEATURE_LEVEL,
+  retentionPolicyOf,
+  type EraseEntryPayload,
+  type LogEntryHeaderFields,
+  type RetainEntryPayload,
+  type RetentionEntryResult,
+} from '@metad/state-machine';
+import type { Logger } from '../../common/logger.js';
+import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { ConsensusService } from '../consensus.js';
+import { createLogEntryHeaderFields } from '../entry-stamp.js';
+import { ClusterTopologyCache } from '../partition-directory.js';
+import { PartitionStateMachines } from '../partition-machines.js';
+import { SYSTEM_PARTITION } from '../system-partition.js';
+
+const roundMs = 100;
+/** Time limit for reading the current retention policy from partition 0. */
+const policyReadMs = 2_000;
+
+/**
+ * Proposes the `retain` and `erase` entries of the partitions that this node leads. The state
+ * machine says when the retention policy needs an entry, and decides where the horizon moves.
+ */
+@Injectable()
+export class RetentionProposer {
+  readonly rounds: PeriodicTask;
+  /** The partitions for which a periodic `retain` entry is in flight. */
+  private readonly proposing = new Set<PartitionId>();
+
+  constructor(
+    private readonly consensus: ConsensusService,
+    private readonly machines: PartitionStateMachines,
+    private readonly directory: ClusterTopologyCache,
+    @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) private readonly logger: Logger,
+  ) {
+    this.rounds = new PeriodicTask(clock, roundMs, () => this.round());
+  }
+
+  /** Throws RULE_VIOLATED if the cluster's feature level is too low for retention and erasure. */
+  requireFeatureLevel(feature: string): void {
+    const { featureLevel } = this.directory.cluster();
+    if (featureLevel >= RETENTION_FEATURE_LEVEL) return;
+    throw featureLevelError(feature, RETENTION_FEATURE_LEVEL, featureLevel);
+  }
+
+  /**
+   * Applies the retention policy to a partition. The policy is read linearizably, because an
+   * operator may have lengthened it while this node was cut off from partition 0.
+   */
+  async applyPolicy(partition: PartitionId): Promise<RetentionEntryResult> {
+    await this.consensus.linearize(SYSTEM_PARTITION, policyReadMs);
+    return this.retain(partition, { policy: retentionPolicyOf(this.directory.cluster()) });
+  }
+
+  retain(partition: PartitionId, payload: RetainEntryPayload): Promise<RetentionEntryResult> {
+    return this.consensus.propose(partition, encodeJsonLogEntry('retain', this.stamp(), payload));
+  }
+
+  erase(partition: PartitionId, payload: EraseEntryPayload): Promise<RetentionEntryResult> {
+    return this.consensus.propose(partition, encodeJsonLogEntry('erase', this.stamp(), payload));
+  }
+
+  private stamp(): LogEntryHeaderFields {
+    // Below the feature level, a replica may run a release that cannot decode these entries.
+    this.requireFeatureLevel('retention');
+    return createLogEntryHeaderFields(this.clock, this.directory.cluster().featureLevel);
+  }
+
+  private round(): void {
+    const { consensus, machines, directory, proposing } = this;
+    const policy = directory.known ? directory.cluster().retention : undefined;
+    if (policy === undefined) return;
+    const monotonic = Math.floor(this.clock.monotonic());
+    for (const partition of consensus.ledPartitions()) {
+      const term = consensus.termOf(partition);
+      if (term === null || !machines.has(partition) || proposing.has(partition)) continue;
+      if (!machines.user(partition).isRetainDue(policy, term, monotonic)) continue;
+      proposing.add(partition);
+      this.applyPolicy(partition)
+        .catch((error: unknown) => {
+          this.logger.debug({ partition, err: error }, 'failed to apply the retention policy');
+        })
+        .finally(() => proposing.delete(partition));
+    }
+  }
+}
