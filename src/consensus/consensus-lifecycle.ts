@@ -21,6 +21,7 @@ import { MembershipReconciler } from './membership/membership.js';
 import { FeatureLevelRaiser } from './membership/feature-level-raiser.js';
 import { PeerHandshake } from './membership/peer-handshake.js';
 import { BusinessRulesFingerprintVerifier } from './membership/rules-agreement.js';
+import { RetentionProposer } from './retention/retention-proposer.js';
 
 const pollMs = 50;
 const catchUpTimeoutMs = 1_000;
@@ -49,6 +50,7 @@ export class ConsensusLifecycle {
     private readonly bootstrapper: ClusterBootstrapper,
     private readonly rules: BusinessRulesFingerprintVerifier,
     private readonly leases: LeaseExpiryProposer,
+    private readonly retention: RetentionProposer,
     private readonly levels: FeatureLevelRaiser,
     private readonly changes: KindChangeCoordinator,
     private readonly members: MembershipReconciler,
@@ -97,6 +99,7 @@ export class ConsensusLifecycle {
       this.opening = this.opening.then(() => this.openPartitions());
     });
     leases.rounds.start();
+    this.retention.rounds.start();
     if (this.configuration.levelRaise === 'auto') levels.rounds.start();
     changes.rounds.start();
     members.rounds.start();
@@ -171,7 +174,7 @@ export class ConsensusLifecycle {
   async stop(): Promise<void> {
     this.isStopped = true;
     const { bootstrapper, leases, clocks, states, changes, rules, members, levels, raft } = this;
-    const rounds = [bootstrapper, leases, changes, rules, members, levels].map(
+    const rounds = [bootstrapper, leases, changes, rules, members, levels, this.retention].map(
       (part) => part.rounds,
     );
     const working = [...rounds, clocks, states, this.backfill];

@@ -39,6 +39,8 @@ import { RaftNodeResources, RAFT_NODE } from './opened-raft.js';
 import { ClusterTopologyCache } from './partition-directory.js';
 import { PartitionStateMachines } from './partition-machines.js';
 import { NamespaceQuotaCache } from './quotas.js';
+import { HorizonSearch } from './retention/horizon-search.js';
+import { RetentionProposer } from './retention/retention-proposer.js';
 
 /** Opens the data directory and creates the Raft node. `ConsensusLifecycle` starts and stops it. */
 const openedRaftProvider: Provider = {
@@ -94,6 +96,8 @@ const exported: Provider[] = [
   NamespaceQuotaCache,
   BusinessRulesFingerprintVerifier,
   ReplicaDivergenceDetector,
+  RetentionProposer,
+  HorizonSearch,
 ];
 
 /** Provides the Raft node of this process, its state machines and their background tasks. */

@@ -2,8 +2,15 @@ export { MetadClient } from './metad-client.js';
 export type {
   AdminOperations,
   AdminOptions,
+  EraseReply,
   JobReply,
   ProjectionStatusReply,
+  RetentionCheckReply,
+  RetentionPolicyReply,
+  RetentionReply,
+  RetentionTarget,
+  TrimmedHistory,
+  TrimReply,
   VerificationStatusReply,
 } from './admin-operations.js';
 export type {
