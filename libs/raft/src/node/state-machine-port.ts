@@ -21,6 +21,14 @@ export interface StateMachine {
   /** Returns the index of the last applied entry. */
   appliedIndex(): LogIndex;
   /**
+   * Returns the retention horizon: the index up to which log entries are to be removed, or 0 if all
+   * entries are kept. The horizon is part of the replicated state, never decreases, and is at most
+   * `appliedIndex()`.
+   */
+  horizonIndex?(): LogIndex;
+  /** Returns the indexes to which the horizon is expected to move later, in ascending order. */
+  futureHorizons?(): readonly LogIndex[];
+  /**
    * Captures a consistent snapshot of the state at `appliedIndex()`. The snapshot's data can be
    * streamed while further entries are applied.
    */

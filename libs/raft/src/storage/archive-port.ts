@@ -29,7 +29,10 @@ export interface LogEntryArchive {
   ranges(partition: PartitionId): readonly ArchivedIndexRange[];
   /** Returns the files that `ranges` merges, ordered by their first index. */
   files(partition: PartitionId): readonly ArchiveFileRange[];
-  /** Returns the highest index that `prune` has deleted since the archive was opened, or 0. */
+  /**
+   * Returns the highest index that `prune` has deleted, or that was passed to `removeThrough`, since
+   * the archive was opened. Returns 0 if there is none.
+   */
   prunedThrough(partition: PartitionId): LogIndex;
   /**
    * Writes consecutive committed entries to one archive file, which is durable when the promise
@@ -49,7 +52,15 @@ export interface LogEntryArchive {
   read(partition: PartitionId, from: LogIndex): AsyncGenerator<readonly Entry[]>;
   /** Deletes archive files older than the retention period and returns how many it deleted. */
   prune(): Promise<number>;
-  stats(): ArchiveStats;
+  /**
+   * Durably removes the partition's entries up to `index`. A file that also holds later entries is
+   * replaced by a file with only the later entries; if the file is damaged, the entries after the
+   * damage become a gap. Until the archive is opened again, `write` skips the entries up to `index`.
+   * A failure or crash removes no later entry, and the call can be repeated.
+   */
+  removeThrough(partition: PartitionId, index: LogIndex): Promise<void>;
+  /** Returns the number and size of the files of one partition, or of all partitions. */
+  stats(partition?: PartitionId): ArchiveStats;
 }
 
 export interface ArchiveStats {

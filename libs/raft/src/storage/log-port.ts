@@ -149,6 +149,17 @@ export interface NodeWriteAheadLog {
    * persisted, so the caller must repeat it after a restart.
    */
   compact(partition: PartitionId, snapshot: SnapshotMeta, upTo: LogIndex): void;
+  /**
+   * Discards the partition's entries up to `through` without archiving them, and resolves when no
+   * file of the log holds a byte of those entries. The snapshot last passed to `compact` must cover
+   * `through`.
+   *
+   * The log's files are rewritten for all waiting partitions at once, with a pause of up to ten
+   * seconds between two rewrites, so callers should not purge one partition after another. If the
+   * promise rejects, for example because the disk is full, the log remains usable and the call can
+   * be repeated.
+   */
+  purge(partition: PartitionId, through: LogIndex): Promise<void>;
   /** Returns the term of the partition's last entry, or of its snapshot if it has no entries. */
   lastTerm(partition: PartitionId): Term;
   stats(): LogStats;

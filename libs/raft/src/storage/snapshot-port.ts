@@ -39,8 +39,23 @@ export interface SnapshotStore {
    * number of chunks that are already stored.
    */
   receive(partition: PartitionId, snapshot: StoredSnapshot): Promise<IncomingSnapshot>;
-  /** Deletes all snapshots of the partition except the newest `keep`. */
-  prune(partition: PartitionId, keep: number): Promise<void>;
+  /** Returns the log indexes of the partition's snapshots, in ascending order. */
+  indexes(partition: PartitionId): readonly LogIndex[];
+  /**
+   * Deletes all snapshots of the partition except the newest `keep` and the snapshots whose indexes
+   * are listed in `pinned`.
+   */
+  prune(partition: PartitionId, keep: number, pinned?: readonly LogIndex[]): Promise<void>;
+  /**
+   * Deletes every snapshot of the partition whose index is below `index`, including damaged and
+   * partly received snapshots, and snapshots that were being written when the call was made. When
+   * the promise resolves, the deletions and all remaining snapshots are durable.
+   */
+  removeBefore(partition: PartitionId, index: LogIndex): Promise<void>;
+  /** Stops offering a snapshot in which `read` has found damage. */
+  markDamaged(partition: PartitionId, index: LogIndex, error: SnapshotCorruption): void;
+  /** Returns the total size in bytes of all stored snapshots. */
+  bytes(): number;
 }
 
 export interface IncomingSnapshot {

@@ -2,6 +2,7 @@ import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { SnapshotMeta } from '../../core/index.js';
 import { realFileSystem } from '../disk/real-file-system.js';
 import type { FileSystem } from '../file-system-port.js';
+import { RunningWrites } from '../running-writes.js';
 import {
   SnapshotCorruption,
   type IncomingSnapshot,
@@ -22,6 +23,9 @@ import {
 } from './snapshot-file.js';
 import { SnapshotWriter } from './snapshot-writer.js';
 
+/** Matches the file name of a damaged or partly received snapshot, and captures partition and index. */
+const UNUSABLE_SNAPSHOT_NAME = /^p(\d+)\.(\d+)\..*\.(?:damaged|part)$/;
+
 interface SnapshotStoreOptions {
   /** The node's data directory. Snapshots are stored in its `snapshots/` subdirectory. */
   readonly directory: string;
@@ -41,8 +45,12 @@ export function openSnapshotStore(options: SnapshotStoreOptions): FileSnapshotSt
 export class FileSnapshotStore implements SnapshotStore {
   private readonly directory: string;
   /** The log indexes of each partition's snapshots, in ascending order. */
-  private readonly indexes = new Map<PartitionId, number[]>();
+  private readonly byPartition = new Map<PartitionId, LogIndex[]>();
   private readonly newest = new Map<PartitionId, StoredSnapshot>();
+  /** The size in bytes of each snapshot file, by path. */
+  private readonly sizes = new Map<string, number>();
+  private readonly writes = new RunningWrites<{ partition: PartitionId; index: LogIndex }>();
+  private isDirectorySynced = false;
   private temporaries = 0;
   private footer: { path: string; footer: SnapshotFooter } | null = null;
   /** Messages for the operator about snapshot files that could not be used. */
@@ -59,14 +67,18 @@ export class FileSnapshotStore implements SnapshotStore {
       const found = parseSnapshotFileName(name);
       if (found !== null) this.addIndex(found.partition, found.index);
     }
-    for (const partition of this.indexes.keys()) this.findNewest(partition);
+    for (const partition of this.byPartition.keys()) this.findNewest(partition);
   }
 
-  private addIndex(partition: PartitionId, index: number): void {
-    const indexes = this.indexes.get(partition) ?? [];
+  private addIndex(partition: PartitionId, index: LogIndex): void {
+    const indexes = this.byPartition.get(partition) ?? [];
     if (!indexes.includes(index)) indexes.push(index);
     indexes.sort((a, b) => a - b);
-    this.indexes.set(partition, indexes);
+    this.byPartition.set(partition, indexes);
+    const path = this.pathOf(partition, index);
+    const file = this.fileSystem.open(path, 'read');
+    this.sizes.set(path, file.size());
+    file.close();
   }
 
   private findNewest(partition: PartitionId): void {
@@ -76,13 +88,12 @@ export class FileSnapshotStore implements SnapshotStore {
   }
 
   /** Renames a damaged snapshot file so that it is never used again but can still be examined. */
-  private setAside(partition: PartitionId, index: number, error: SnapshotCorruption): void {
+  markDamaged(partition: PartitionId, index: LogIndex, error: SnapshotCorruption): void {
+    if (!this.indexes(partition).includes(index)) return;
     const path = this.pathOf(partition, index);
     this.findings.push(`${error.message}; the file was renamed with the suffix .damaged`);
     this.fileSystem.rename(path, `${path}.damaged`);
-    const indexes = this.indexes.get(partition) ?? [];
-    indexes.splice(indexes.indexOf(index), 1);
-    if (this.newest.get(partition)?.meta.index === index) this.findNewest(partition);
+    this.forget(partition, index);
   }
 
   private pathOf(partition: PartitionId, index: number): string {
@@ -107,20 +118,28 @@ export class FileSnapshotStore implements SnapshotStore {
   }
 
   newestUpTo(partition: PartitionId, atMost: LogIndex): StoredSnapshot | null {
-    const indexes = this.indexes.get(partition) ?? [];
     for (;;) {
-      const index = indexes.findLast((held) => held <= atMost);
+      const index = this.byPartition.get(partition)?.findLast((held) => held <= atMost);
       if (index === undefined) return null;
       try {
-        return this.footerOf(partition, asLogIndex(index)).stored;
+        return this.footerOf(partition, index).stored;
       } catch (error) {
         if (!(error instanceof SnapshotCorruption)) throw error;
-        this.setAside(partition, index, error);
+        this.markDamaged(partition, index, error);
       }
     }
   }
 
-  async write(
+  write(
+    partition: PartitionId,
+    meta: SnapshotMeta,
+    chunks: AsyncIterable<Uint8Array>,
+  ): Promise<StoredSnapshot> {
+    const written = this.writeFile(partition, meta, chunks);
+    return this.writes.track({ partition, index: meta.index }, written);
+  }
+
+  private async writeFile(
     partition: PartitionId,
     meta: SnapshotMeta,
     chunks: AsyncIterable<Uint8Array>,
@@ -130,11 +149,11 @@ export class FileSnapshotStore implements SnapshotStore {
     const writer = SnapshotWriter.begin(this.fileSystem, this.directory, temporary, partition);
     try {
       for await (const chunk of chunks) await writer.add(chunk);
+      return await this.publish(writer, partition, meta);
     } catch (error) {
       writer.abandon(false);
       throw error;
     }
-    return this.publish(writer, partition, meta);
   }
 
   /** Completes a written or received snapshot and makes it visible. */
@@ -145,6 +164,7 @@ export class FileSnapshotStore implements SnapshotStore {
   ): Promise<StoredSnapshot> {
     this.footer = null;
     const stored = await writer.publish(meta, snapshotFileName(partition, meta.index));
+    this.footer = null;
     this.addIndex(partition, meta.index);
     if (meta.index >= (this.newest.get(partition)?.meta.index ?? 0)) {
       this.newest.set(partition, stored);
@@ -161,7 +181,7 @@ export class FileSnapshotStore implements SnapshotStore {
     index: LogIndex,
     chunk: number,
   ): Promise<Uint8Array | null> {
-    const known = this.indexes.get(partition)?.includes(index) ?? false;
+    const known = this.byPartition.get(partition)?.includes(index) ?? false;
     if (!known) return null;
     const path = this.pathOf(partition, index);
     const { chunkLengths } = this.footerOf(partition, index);
@@ -193,14 +213,51 @@ export class FileSnapshotStore implements SnapshotStore {
     return new IncomingSnapshotFile(this, writer, partition, snapshot);
   }
 
-  async prune(partition: PartitionId, keep: number): Promise<void> {
-    const indexes = this.indexes.get(partition) ?? [];
-    const dropped = indexes.splice(0, Math.max(0, indexes.length - keep));
+  indexes(partition: PartitionId): readonly LogIndex[] {
+    return [...(this.byPartition.get(partition) ?? [])];
+  }
+
+  async prune(partition: PartitionId, keep: number, pinned: readonly LogIndex[] = []): Promise<void> {
+    const indexes = this.indexes(partition);
+    const older = indexes.slice(0, Math.max(0, indexes.length - keep));
+    const dropped = older.filter((index) => !pinned.includes(index));
     if (dropped.length === 0) return;
-    for (const index of dropped) {
-      this.fileSystem.remove(this.pathOf(partition, index));
-    }
-    this.footer = null;
+    for (const index of dropped) this.remove(partition, index);
     await this.fileSystem.syncDirectory(this.directory);
+  }
+
+  async removeBefore(partition: PartitionId, index: LogIndex): Promise<void> {
+    await this.writes.settled((write) => write.partition === partition && write.index < index);
+    // A killed process may have renamed a snapshot without syncing the directory. That snapshot
+    // must be durable before the older snapshots are deleted.
+    if (!this.isDirectorySynced) await this.fileSystem.syncDirectory(this.directory);
+    this.isDirectorySynced = true;
+    for (const held of this.indexes(partition)) if (held < index) this.remove(partition, held);
+    for (const name of this.fileSystem.list(this.directory)) {
+      const match = UNUSABLE_SNAPSHOT_NAME.exec(name);
+      if (match !== null && Number(match[1]) === partition && Number(match[2]) < index) {
+        this.fileSystem.remove(`${this.directory}/${name}`);
+      }
+    }
+    await this.fileSystem.syncDirectory(this.directory);
+  }
+
+  bytes(): number {
+    let bytes = 0;
+    for (const size of this.sizes.values()) bytes += size;
+    return bytes;
+  }
+
+  private remove(partition: PartitionId, index: LogIndex): void {
+    this.fileSystem.remove(this.pathOf(partition, index));
+    this.forget(partition, index);
+  }
+
+  private forget(partition: PartitionId, index: LogIndex): void {
+    const others = this.indexes(partition).filter((held) => held !== index);
+    this.byPartition.set(partition, others);
+    this.sizes.delete(this.pathOf(partition, index));
+    this.footer = null;
+    if (this.newest.get(partition)?.meta.index === index) this.findNewest(partition);
   }
 }

@@ -10,9 +10,10 @@ import {
 
 const RUN_ENTRIES = 64;
 
-/** An in-memory archive for tests and demonstrations. It never prunes entries. */
+/** An in-memory archive for tests and demonstrations. Its entries never expire. */
 export class MemoryArchive implements LogEntryArchive {
   private readonly held = new Map<PartitionId, Map<number, Entry>>();
+  private readonly removed = new Map<PartitionId, LogIndex>();
 
   private indexes(partition: PartitionId): number[] {
     return [...(this.held.get(partition)?.keys() ?? [])].sort((a, b) => a - b);
@@ -40,8 +41,8 @@ export class MemoryArchive implements LogEntryArchive {
     return this.ranges(partition).map((range) => ({ ...range, writtenAt: 0 }));
   }
 
-  prunedThrough(): LogIndex {
-    return asLogIndex(0);
+  prunedThrough(partition: PartitionId): LogIndex {
+    return this.removed.get(partition) ?? asLogIndex(0);
   }
 
   async write(partition: PartitionId, runs: AsyncIterable<readonly Entry[]>): Promise<void> {
@@ -49,20 +50,24 @@ export class MemoryArchive implements LogEntryArchive {
     for await (const run of runs) entries.push(...run);
     const held = this.held.get(partition) ?? new Map<number, Entry>();
     this.held.set(partition, held);
-    for (const entry of entries) held.set(entry.index, entry);
+    for (const entry of entries) {
+      if (entry.index > this.prunedThrough(partition)) held.set(entry.index, entry);
+    }
   }
 
   async *read(partition: PartitionId, from: LogIndex): AsyncGenerator<readonly Entry[]> {
-    const indexes = this.indexes(partition).filter((index) => index >= from);
+    const entries = this.indexes(partition)
+      .filter((index) => index >= from)
+      .map((index) => this.held.get(partition)?.get(index) as Entry);
     let next: number = from;
-    for (let at = 0; at < indexes.length; at += RUN_ENTRIES) {
+    for (let at = 0; at < entries.length; at += RUN_ENTRIES) {
       const run: Entry[] = [];
-      for (const index of indexes.slice(at, at + RUN_ENTRIES)) {
-        if (index !== next) {
+      for (const entry of entries.slice(at, at + RUN_ENTRIES)) {
+        if (entry.index !== next) {
           if (run.length > 0) yield run;
-          throw new ArchiveGap(partition, asLogIndex(next), asLogIndex(index));
+          throw new ArchiveGap(partition, asLogIndex(next), entry.index);
         }
-        run.push(this.held.get(partition)?.get(index) as Entry);
+        run.push(entry);
         next += 1;
       }
       yield run;
@@ -74,7 +79,15 @@ export class MemoryArchive implements LogEntryArchive {
     return 0;
   }
 
-  stats(): ArchiveStats {
-    return { files: this.held.size, bytes: 0 };
+  async removeThrough(partition: PartitionId, index: LogIndex): Promise<void> {
+    if (index > this.prunedThrough(partition)) this.removed.set(partition, index);
+    for (const held of this.indexes(partition)) {
+      if (held <= index) this.held.get(partition)?.delete(held);
+    }
+  }
+
+  stats(partition?: PartitionId): ArchiveStats {
+    const partitions = partition === undefined ? [...this.held.keys()] : [partition];
+    return { files: partitions.flatMap((id) => this.files(id)).length, bytes: 0 };
   }
 }

@@ -227,6 +227,12 @@ export class MemoryNodeLog implements NodeWriteAheadLog {
     this.log(partition).compact(snapshot, upTo);
   }
 
+  async purge(partition: PartitionId, through: LogIndex): Promise<void> {
+    const log = this.log(partition);
+    invariant(through <= log.snapshot().index, 'only entries that the snapshot covers are purged');
+    if (through >= log.firstIndex()) log.compact(log.snapshot(), through);
+  }
+
   lastTerm(partition: PartitionId): Term {
     const log = this.log(partition);
     return log.termAt(log.lastIndex()) ?? asRaftTerm(0);

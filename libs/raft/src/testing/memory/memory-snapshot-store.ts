@@ -1,5 +1,6 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { SnapshotMeta } from '../../core/index.js';
+import { RunningWrites } from '../../storage/running-writes.js';
 import { checksum } from '../../storage/wal/format/checksum.js';
 import type {
   IncomingSnapshot,
@@ -26,6 +27,7 @@ function summary(meta: SnapshotMeta, chunks: readonly Uint8Array[]): StoredSnaps
 export class MemorySnapshotStore implements SnapshotStore {
   private readonly held = new Map<PartitionId, Held[]>();
   private readonly parts = new Map<string, Uint8Array[]>();
+  private readonly writes = new RunningWrites<{ partition: PartitionId; index: LogIndex }>();
 
   latest(partition: PartitionId): StoredSnapshot | null {
     return this.held.get(partition)?.at(-1)?.stored ?? null;
@@ -36,7 +38,15 @@ export class MemorySnapshotStore implements SnapshotStore {
     return held.findLast(({ stored }) => stored.meta.index <= atMost)?.stored ?? null;
   }
 
-  async write(
+  write(
+    partition: PartitionId,
+    meta: SnapshotMeta,
+    chunks: AsyncIterable<Uint8Array>,
+  ): Promise<StoredSnapshot> {
+    return this.writes.track({ partition, index: meta.index }, this.copy(partition, meta, chunks));
+  }
+
+  private async copy(
     partition: PartitionId,
     meta: SnapshotMeta,
     chunks: AsyncIterable<Uint8Array>,
@@ -106,8 +116,35 @@ export class MemorySnapshotStore implements SnapshotStore {
     };
   }
 
-  async prune(partition: PartitionId, keep: number): Promise<void> {
-    const held = this.held.get(partition) ?? [];
-    this.held.set(partition, held.slice(Math.max(0, held.length - keep)));
+  indexes(partition: PartitionId): readonly LogIndex[] {
+    return (this.held.get(partition) ?? []).map(({ stored }) => stored.meta.index);
+  }
+
+  async prune(partition: PartitionId, keep: number, pinned: readonly LogIndex[] = []): Promise<void> {
+    const indexes = this.indexes(partition);
+    const newest = indexes.slice(Math.max(0, indexes.length - keep));
+    this.retain(partition, (index) => newest.includes(index) || pinned.includes(index));
+  }
+
+  async removeBefore(partition: PartitionId, index: LogIndex): Promise<void> {
+    await this.writes.settled((write) => write.partition === partition && write.index < index);
+    this.retain(partition, (held) => held >= index);
+    for (const key of this.parts.keys()) {
+      const [owner, partIndex = 0] = key.split('/').map(Number);
+      if (owner === partition && partIndex < index) this.parts.delete(key);
+    }
+  }
+
+  markDamaged(partition: PartitionId, index: LogIndex): void {
+    this.retain(partition, (held) => held !== index);
+  }
+
+  bytes(): number {
+    return [...this.held.values()].flat().reduce((sum, { stored }) => sum + stored.bytes, 0);
+  }
+
+  private retain(partition: PartitionId, isKept: (index: LogIndex) => boolean): void {
+    const kept = (this.held.get(partition) ?? []).filter(({ stored }) => isKept(stored.meta.index));
+    this.held.set(partition, kept);
   }
 }
