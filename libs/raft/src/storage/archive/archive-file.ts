@@ -92,14 +92,21 @@ interface ArchiveFileInfo extends ArchivedIndexRange {
   readonly partition: PartitionId;
 }
 
+/** The entries of one block of an archive file. */
+export interface ArchiveBlock {
+  readonly entries: readonly Entry[];
+  /** The block as it is stored, in parts. It is absent if the entries are not compressed yet. */
+  readonly stored?: readonly Uint8Array[];
+}
+
 /**
- * Yields the entries of an archive file, block by block. Throws `ArchiveCorruption` if a block is
- * damaged or out of order, or if the file ends before its last entry.
+ * Yields the blocks of an archive file. Throws `ArchiveCorruption` if a block is damaged or out of
+ * order, or if the file ends before its last entry.
  */
 export async function* readArchiveFile(
   file: DiskFile,
   { path, partition, first, last }: ArchiveFileInfo,
-): AsyncGenerator<readonly Entry[]> {
+): AsyncGenerator<ArchiveBlock> {
   const size = file.size();
   const header = readExactly(file, path, 0, HEADER_BYTES);
   const expected = encodeArchiveHeader(partition);
@@ -117,7 +124,7 @@ export async function* readArchiveFile(
     const run = await unpack(body, unpacked, path, offset);
     if (run[0]?.index !== next) throw corruptionError(path, offset);
     next += run.length;
-    yield run;
+    yield { entries: run, stored: [head, body] };
     offset += BLOCK_HEADER_BYTES + packed;
   }
   if (next !== last + 1) throw corruptionError(path, offset);

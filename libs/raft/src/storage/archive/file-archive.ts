@@ -11,12 +11,14 @@ import type {
 } from '../archive-port.js';
 import { realFileSystem } from '../disk/real-file-system.js';
 import type { DiskFile, FileSystem } from '../file-system-port.js';
+import { RunningWrites } from '../running-writes.js';
 import {
   parseArchiveFileName,
   encodeArchiveHeader,
   archiveFileName,
   compressArchiveBlock,
   readArchiveFile,
+  type ArchiveBlock,
 } from './archive-file.js';
 
 interface ArchiveOptions {
@@ -48,7 +50,11 @@ class FileArchive implements LogEntryArchive {
   private readonly directory: string;
   private readonly byPartition = new Map<PartitionId, ArchivedFile[]>();
   private readonly pruned = new Map<PartitionId, LogIndex>();
+  /** The highest index passed to `removeThrough` for each partition. */
+  private readonly removed = new Map<PartitionId, LogIndex>();
+  private readonly writes = new RunningWrites<PartitionId>();
   private temporaries = 0;
+  private hasRemovedTemporaryFiles = false;
 
   constructor(
     private readonly fileSystem: FileSystem,
@@ -85,7 +91,7 @@ class FileArchive implements LogEntryArchive {
   }
 
   prunedThrough(partition: PartitionId): LogIndex {
-    return this.pruned.get(partition) ?? asLogIndex(0);
+    return asLogIndex(Math.max(this.pruned.get(partition) ?? 0, this.removed.get(partition) ?? 0));
   }
 
   ranges(partition: PartitionId): readonly ArchivedIndexRange[] {
@@ -98,17 +104,22 @@ class FileArchive implements LogEntryArchive {
     return ranges;
   }
 
-  async write(
+  write(partition: PartitionId, runs: AsyncIterable<readonly Entry[]>, time?: number): Promise<void> {
+    return this.writes.track(partition, this.writeFile(partition, toBlocks(runs), time));
+  }
+
+  private async writeFile(
     partition: PartitionId,
-    runs: AsyncIterable<readonly Entry[]>,
+    blocks: AsyncIterable<ArchiveBlock>,
     time?: number,
   ): Promise<void> {
-    if (this.temporaries === 0) this.removeTemporaryFiles();
+    this.removeTemporaryFiles();
     this.temporaries += 1;
     const temporary = `${this.directory}/p${partition}.${this.temporaries}.tmp`;
     const file = this.fileSystem.open(temporary, 'create');
+    let unfinished = temporary;
     try {
-      const written = await this.writeBlocks(file, partition, runs);
+      const written = await this.writeBlocks(file, partition, blocks);
       file.close();
       if (written === null) {
         this.fileSystem.remove(temporary);
@@ -117,11 +128,14 @@ class FileArchive implements LogEntryArchive {
       const writtenAt = Math.max(0, Math.floor(time ?? this.options.clock.now()));
       const name = archiveFileName({ partition, writtenAt, ...written });
       this.fileSystem.rename(temporary, `${this.directory}/${name}`);
+      if (this.filesOf(partition).every((held) => held.name !== name)) {
+        unfinished = `${this.directory}/${name}`;
+      }
       await this.fileSystem.syncDirectory(this.directory);
       this.addFile(partition, { name, writtenAt, ...written });
     } catch (error) {
       file.close();
-      this.fileSystem.remove(temporary);
+      this.fileSystem.remove(unfinished);
       throw error;
     }
     this.removeReplacedFiles(partition);
@@ -147,16 +161,18 @@ class FileArchive implements LogEntryArchive {
 
   /** Deletes temporary files that a previous process left in the archive directory. */
   private removeTemporaryFiles(): void {
+    if (this.hasRemovedTemporaryFiles) return;
     this.fileSystem.ensureDirectory(this.directory);
     for (const name of this.fileSystem.list(this.directory)) {
       if (name.endsWith('.tmp')) this.fileSystem.remove(`${this.directory}/${name}`);
     }
+    this.hasRemovedTemporaryFiles = true;
   }
 
   private async writeBlocks(
     file: DiskFile,
     partition: PartitionId,
-    runs: AsyncIterable<readonly Entry[]>,
+    blocks: AsyncIterable<ArchiveBlock>,
   ): Promise<{ first: LogIndex; last: LogIndex; bytes: number } | null> {
     const header = encodeArchiveHeader(partition);
     file.write(header, 0);
@@ -164,15 +180,19 @@ class FileArchive implements LogEntryArchive {
     let first: LogIndex | null = null;
     let last = asLogIndex(0);
     const scratch = new ByteWriter();
-    for await (const run of runs) {
+    const removed = this.removed.get(partition) ?? 0;
+    for await (const { entries, stored } of blocks) {
+      const run = entries.filter(({ index }) => index > removed);
       const [head] = run;
       if (head === undefined) continue;
       invariant(first === null || head.index === last + 1, 'an archive file has no holes');
       first ??= head.index;
       last = asLogIndex(head.index + run.length - 1);
-      const block = await compressArchiveBlock(run, scratch);
-      file.write(block, offset);
-      offset += block.length;
+      const isUnchanged = stored !== undefined && run.length === entries.length;
+      for (const part of isUnchanged ? stored : [await compressArchiveBlock(run, scratch)]) {
+        file.write(part, offset);
+        offset += part.length;
+      }
     }
     if (first === null) return null;
     await file.sync();
@@ -187,23 +207,67 @@ class FileArchive implements LogEntryArchive {
       const found = later.find(({ first, isDamaged }) => first <= next && !isDamaged) ?? later[0];
       if (found === undefined) break;
       if (found.first > next) throw new ArchiveGap(partition, asLogIndex(next), found.first);
-      const path = `${this.directory}/${found.name}`;
-      const file = this.fileSystem.open(path, 'read');
-      try {
-        for await (const run of readArchiveFile(file, { ...found, path, partition })) {
-          const wanted = run.filter((entry) => entry.index >= next);
-          if (wanted.length === 0) continue;
-          next += wanted.length;
-          yield wanted;
-        }
-      } catch (error) {
-        if (error instanceof ArchiveCorruption) found.isDamaged = true;
-        throw error;
-      } finally {
-        file.close();
+      for await (const { entries } of this.readBlocks(partition, found)) {
+        const wanted = entries.filter((entry) => entry.index >= next);
+        if (wanted.length === 0) continue;
+        next += wanted.length;
+        yield wanted;
       }
     }
-    if (next === from) throw new ArchiveGap(partition, from, null);
+    if (next === from || next <= (this.removed.get(partition) ?? 0)) {
+      throw new ArchiveGap(partition, asLogIndex(next), null);
+    }
+  }
+
+  /** Yields the blocks of a file. Deleting the file does not interrupt a read that has begun. */
+  private async *readBlocks(
+    partition: PartitionId,
+    archived: ArchivedFile,
+  ): AsyncGenerator<ArchiveBlock> {
+    const path = `${this.directory}/${archived.name}`;
+    const file = this.fileSystem.open(path, 'read');
+    try {
+      yield* readArchiveFile(file, { ...archived, path, partition });
+    } catch (error) {
+      if (error instanceof ArchiveCorruption) archived.isDamaged = true;
+      throw error;
+    } finally {
+      file.close();
+    }
+  }
+
+  removeThrough(partition: PartitionId, index: LogIndex): Promise<void> {
+    if (index > (this.removed.get(partition) ?? 0)) this.removed.set(partition, index);
+    return this.writes.track(partition, this.removeEntries(partition, index));
+  }
+
+  private async removeEntries(partition: PartitionId, index: LogIndex): Promise<void> {
+    await this.writes.settled((written) => written === partition);
+    this.removeTemporaryFiles();
+    // Delete whole files first, because cutting a file needs free space.
+    for (const file of this.filesOf(partition)) {
+      if (file.last <= index) this.removeFile(partition, file);
+    }
+    for (const file of this.filesOf(partition).filter(({ first }) => first <= index)) {
+      // An interrupted call may already have written this copy. The new copy has the same name and
+      // replaces the earlier copy.
+      await this.writeFile(partition, this.intactBlocks(partition, file), file.writtenAt);
+      this.removeFile(partition, file);
+    }
+    await this.fileSystem.syncDirectory(this.directory);
+  }
+
+  /** Yields the blocks that precede any damage in a file, or none if the file has been deleted. */
+  private async *intactBlocks(
+    partition: PartitionId,
+    file: ArchivedFile,
+  ): AsyncGenerator<ArchiveBlock> {
+    if (!this.filesOf(partition).includes(file)) return;
+    try {
+      yield* this.readBlocks(partition, file);
+    } catch (error) {
+      if (!(error instanceof ArchiveCorruption)) throw error;
+    }
   }
 
   async prune(): Promise<number> {
@@ -223,13 +287,18 @@ class FileArchive implements LogEntryArchive {
     return removed;
   }
 
-  stats(): ArchiveStats {
+  stats(partition?: PartitionId): ArchiveStats {
+    const lists = partition === undefined ? this.byPartition.values() : [this.filesOf(partition)];
     let files = 0;
     let bytes = 0;
-    for (const list of this.byPartition.values()) {
+    for (const list of lists) {
       files += list.length;
       for (const file of list) bytes += file.bytes;
     }
     return { files, bytes };
   }
+}
+
+async function* toBlocks(runs: AsyncIterable<readonly Entry[]>): AsyncGenerator<ArchiveBlock> {
+  for await (const entries of runs) yield { entries };
 }

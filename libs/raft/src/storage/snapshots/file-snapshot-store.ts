@@ -23,8 +23,8 @@ import {
 } from './snapshot-file.js';
 import { SnapshotWriter } from './snapshot-writer.js';
 
-/** Matches the file name of a damaged or partly received snapshot, and captures partition and index. */
-const UNUSABLE_SNAPSHOT_NAME = /^p(\d+)\.(\d+)\..*\.(?:damaged|part)$/;
+/** Captures partition and index from the name of a complete, damaged or partly received snapshot. */
+const ANY_SNAPSHOT_NAME = /^p(\d+)\.(\d+)\.(?:snap|snap\.damaged|.*\.part)$/;
 
 interface SnapshotStoreOptions {
   /** The node's data directory. Snapshots are stored in its `snapshots/` subdirectory. */
@@ -234,7 +234,7 @@ export class FileSnapshotStore implements SnapshotStore {
     this.isDirectorySynced = true;
     for (const held of this.indexes(partition)) if (held < index) this.remove(partition, held);
     for (const name of this.fileSystem.list(this.directory)) {
-      const match = UNUSABLE_SNAPSHOT_NAME.exec(name);
+      const match = ANY_SNAPSHOT_NAME.exec(name);
       if (match !== null && Number(match[1]) === partition && Number(match[2]) < index) {
         this.fileSystem.remove(`${this.directory}/${name}`);
       }

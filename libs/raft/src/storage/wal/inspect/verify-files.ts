@@ -83,7 +83,7 @@ async function findArchiveDamage(
   name: Parameters<typeof readArchiveFile>[1],
 ): Promise<string | null> {
   try {
-    for await (const _run of readArchiveFile(file, name));
+    for await (const _block of readArchiveFile(file, name));
     return null;
   } catch (fault) {
     if (fault instanceof ArchiveCorruption) return fault.message;
