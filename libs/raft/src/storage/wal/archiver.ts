@@ -75,15 +75,17 @@ export class LogEntryArchiver {
 
   private async archiveUpTo(log: PartitionLog, upTo: LogIndex): Promise<void> {
     const { restarts } = log;
-    // Prune the archive first, because the new archive file may need the space.
-    await this.archive.prune();
     const start = log.firstIndex();
     const archived = this.archive
       .ranges(log.partition)
       .find(({ first, last }) => first <= start && start <= last);
     const from = archived === undefined ? start : asLogIndex(archived.last + 1);
-    if (restarts !== log.restarts) return;
     if (from <= upTo) await this.archive.write(log.partition, this.runs(log, from, upTo));
+    if (restarts === log.restarts && start !== log.firstIndex()) {
+      // A purge removed entries during the write, so the archive file may end before `upTo`.
+      if (!this.wanted.has(log)) this.wanted.set(log, upTo);
+      return;
+    }
     // Skip the compaction if a snapshot from a peer replaced the log during archiving, because the
     // archived entries are then already gone.
     if (restarts === log.restarts && upTo >= log.firstIndex()) this.release(log, upTo);

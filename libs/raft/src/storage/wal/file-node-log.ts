@@ -69,8 +69,9 @@ export class FileNodeLog implements NodeWriteAheadLog {
   private readonly found: readonly RecoveredPartition[];
 
   constructor(private readonly parts: LogParts) {
-    const { archive, clock, writer, cleaner, report } = parts;
+    const { archive, clock, reader, writer, cleaner, report } = parts;
     this.mayHaveLost = report.unattributed;
+    reader.unwrittenRecord = (location) => writer.unwrittenRecord(location);
     writer.onRotate = () => cleaner.wake();
     this.archiver =
       archive &&
@@ -194,6 +195,14 @@ export class FileNodeLog implements NodeWriteAheadLog {
     if (upTo >= log.firstIndex()) this.archiver?.enqueue(log, upTo);
   }
 
+  purge(partition: PartitionId, through: LogIndex): Promise<void> {
+    const log = this.log(partition);
+    invariant(through <= log.snapshotMeta.index, 'only entries that the snapshot covers are purged');
+    if (this.closed) return Promise.reject(new Error('the write-ahead log is closed'));
+    if (through >= log.firstIndex()) this.drop(log, log.snapshotMeta, through);
+    return this.parts.cleaner.purge(log, through);
+  }
+
   private drop(log: PartitionLog, snapshot: SnapshotMeta, upTo: LogIndex): void {
     if (this.parts.writer.failure !== null) return;
     log.compact(snapshot, upTo);
@@ -226,7 +235,7 @@ export class FileNodeLog implements NodeWriteAheadLog {
       tailBytes: budget.bytes,
       liveBytes: use.liveBytes,
       storageFull: this.isStorageFull(),
-      cleaningFault: cleaner.fault ?? this.archiver?.fault ?? null,
+      cleaningFault: cleaner.fault ?? cleaner.purgeFault ?? this.archiver?.fault ?? null,
     };
   }
 
@@ -234,7 +243,7 @@ export class FileNodeLog implements NodeWriteAheadLog {
     if (this.closed) return;
     const { writer, cleaner, segments, release } = this.parts;
     await this.archiver?.close();
-    await cleaner.settle();
+    await cleaner.close();
     this.closed = true;
     if (writer.failure === null) await writer.flushed(true).catch(() => undefined);
     await writer.settle();

@@ -135,7 +135,7 @@ async function openLocked(
   const encoder = new RecordEncoder(writer);
   const lost = result.unattributed || result.past.forgiven.length > 0;
   const { logs, unattributed } = finishRecovery(found.values(), lost, encoder);
-  const cleaner = new SegmentCleaner(segments, use, writer, encoder, reader, logs);
+  const cleaner = new SegmentCleaner(segments, use, writer, encoder, reader, logs, options.clock);
   segments.neededFrom = result.neededFrom || durable.segment + 1;
   await segments.prepare(durable.segment + 1);
   if (isNew || repaired) await writeDirectoryIdentityFile(fileSystem, options.directory, stamp);
@@ -292,7 +292,7 @@ async function applyRecoveryResult(
   }
   for (const { sequence, end } of result.segments) {
     const file = fileSystem.open(`${directory}/${segmentFileName(sequence)}`, 'write');
-    const segment = { sequence, file, end };
+    const segment = { sequence, file, end, hasUnknownContent: true };
     segments.adopt(segment);
     if (sequence === result.segments.at(-1)?.sequence) await file.sync();
   }

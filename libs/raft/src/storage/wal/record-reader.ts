@@ -41,12 +41,17 @@ export class RecordReader implements LogRecordSource {
   private readonly header = new RecordHeader();
   private readonly reader = new ByteReader(new Uint8Array(0));
 
+  /** Returns the bytes of a record that is still in a write buffer, or null if it is in its file. */
+  unwrittenRecord: (location: RecordLocation) => Uint8Array | null = () => null;
+
   constructor(private readonly segments: SegmentFileManager) {}
 
   entriesAt(slot: RecordLocation, partition: PartitionId): readonly Entry[] {
-    const at = this.load(slot);
+    const unwritten = this.unwrittenRecord(slot);
+    const at = unwritten === null ? this.load(slot) : 0;
     const end = at + slot.length;
-    const { header, window } = this;
+    const { header } = this;
+    const window = unwritten ?? this.window;
     const sound =
       readRecordHeader(
         window,

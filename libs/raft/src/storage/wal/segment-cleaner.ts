@@ -1,4 +1,4 @@
-import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
+import { asLogIndex, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { BatchWriter } from './write/batch-writer.js';
 import type { PartitionLog } from './partition/partition-log.js';
 import type { RecordEncoder } from './write/record-encoder.js';
@@ -14,22 +14,48 @@ import type { SegmentFileManager } from './segments.js';
  */
 const SLACK_SEGMENTS = 4;
 const MOVE_BYTES = 1024 * 1024;
+/** Shortest pause in milliseconds between two rewrites of the log for a purge. */
+const PURGE_PAUSE_MS_MIN = 500;
+/** Longest pause in milliseconds between two rewrites of the log for a purge. */
+const PURGE_PAUSE_MS_MAX = 10_000;
+/** The pause after a purge grows by one millisecond for each so many bytes that were copied. */
+const PURGE_BYTES_PER_PAUSE_MS = 512;
+
+/** A caller's request that no log file hold a partition's entries up to `through`. */
+interface PurgeRequest {
+  readonly log: PartitionLog;
+  readonly through: LogIndex;
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+}
 
 /**
  * Deletes old log segments whose records are no longer needed. An idle partition can keep a few
  * needed records in an old segment. If most of the log is obsolete, those records are copied to the
  * end of the log so that the segment can be deleted. This limits the log to about twice the size of
  * the needed records, plus a few segments.
+ *
+ * A purge removes segments in the same way, however many of their records are still needed, and
+ * ends the current segment early if it holds purged entries. One rewrite serves all waiting
+ * requests. A pause follows each rewrite and grows with the bytes copied, so that frequent purges
+ * take only a small share of the disk and the CPU.
  */
 export class SegmentCleaner {
   private running: Promise<void> | null = null;
   private again = false;
+  /** Number of bytes copied since the cleaner last waited for the writer. */
+  private unflushedBytes = 0;
   private readonly slot = new RecordLocation();
   /**
    * The error that stopped the deletion of old segments, or null. After such an error the log still
    * accepts writes, but no longer frees disk space.
    */
   fault: string | null = null;
+  /** The error that made the last purge fail, or null if the purge succeeded. */
+  purgeFault: string | null = null;
+  private requests: PurgeRequest[] = [];
+  private cancelPause: (() => void) | null = null;
+  private closed = false;
 
   constructor(
     private readonly segments: SegmentFileManager,
@@ -38,29 +64,108 @@ export class SegmentCleaner {
     private readonly encoder: RecordEncoder,
     private readonly reader: RecordReader,
     private readonly partitions: ReadonlyMap<PartitionId, PartitionLog>,
+    private readonly clock: Clock,
   ) {}
+
+  /** Resolves when no log file holds the entries up to `through`, which must be compacted. */
+  purge(log: PartitionLog, through: LogIndex): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.requests.push({ log, through, resolve, reject });
+      this.wake();
+    });
+  }
 
   /** Starts a cleaning pass in the background, or schedules another one if a pass is running. */
   wake(): void {
     this.again = true;
     this.running ??= this.run().finally(() => {
       this.running = null;
+      if (this.again) this.wake();
     });
   }
 
-  async settle(): Promise<void> {
+  /** Waits for the running pass, and rejects the purge requests that are still waiting. */
+  async close(): Promise<void> {
+    this.closed = true;
+    this.wake();
     while (this.running !== null) await this.running;
+    this.cancelPause?.();
   }
 
   private async run(): Promise<void> {
+    while (this.again) {
+      this.again = false;
+      if (this.fault === null && this.writer.failure === null) await this.removeObsoleteSegments();
+      if (this.requests.length > 0) await this.serveRequests();
+    }
+  }
+
+  private async removeObsoleteSegments(): Promise<void> {
     try {
-      while (this.again && this.fault === null && this.writer.failure === null) {
-        this.again = false;
-        while (this.oldestCanGo()) await this.cleanOldest();
-      }
+      while (this.oldestCanGo()) await this.cleanOldest();
     } catch (fault) {
       this.fault = fault instanceof Error ? fault.message : String(fault);
     }
+  }
+
+  /** Settles the purge requests, except those that need a rewrite while rewrites are paused. */
+  private async serveRequests(): Promise<void> {
+    let requests = this.requests.splice(0);
+    try {
+      if (this.writer.failure !== null) throw this.writer.failure;
+      if (this.closed) throw new Error('the write-ahead log is closed');
+      await this.segments.zeroSpares();
+      // A failed removal may have left the deletion of a segment file unsynced.
+      if ((this.fault ?? this.purgeFault) !== null) await this.segments.syncDirectory();
+      for (const request of requests) if (this.newestSegmentFor(request) === 0) request.resolve();
+      requests = requests.filter((request) => this.newestSegmentFor(request) > 0);
+      if (requests.length === 0) return;
+      if (this.cancelPause !== null) {
+        this.requests.unshift(...requests);
+        return;
+      }
+      await this.rewriteThrough(Math.max(...requests.map((one) => this.newestSegmentFor(one))));
+      this.purgeFault = null;
+      for (const { resolve } of requests) resolve();
+    } catch (fault) {
+      this.purgeFault = fault instanceof Error ? fault.message : String(fault);
+      for (const { reject } of requests) reject(fault);
+    }
+  }
+
+  /** Returns the newest segment that a purge must remove, or 0 if there is none. */
+  private newestSegmentFor({ log, through }: PurgeRequest): number {
+    const unknown = this.segments.newestWithUnknownContent();
+    return Math.max(unknown, log.footprint.newestSegmentThrough(through));
+  }
+
+  /** Removes all segments up to number `newest`, after copying their needed records forward. */
+  private async rewriteThrough(newest: number): Promise<void> {
+    const { segments, use, writer } = this;
+    let copiedBytes = 0;
+    try {
+      while (writer.currentSegment <= newest) await writer.endSegment();
+      await writer.flushed(false);
+      while (segments.oldestSequence() <= newest) {
+        const bytes = use.liveBytesIn(segments.oldestSequence());
+        // Running out of space while copying would stop the node, so the copy is not begun unless
+        // half a segment remains for other writes.
+        if (bytes > 0 && !segments.hasRoomFor(bytes + segments.bytesPerSegment / 2)) {
+          throw new Error(`ENOSPC: no space left to copy ${bytes} bytes out of a log segment`);
+        }
+        await this.cleanOldest();
+        copiedBytes += bytes;
+      }
+    } finally {
+      this.pauseRewrites(PURGE_PAUSE_MS_MIN + Math.floor(copiedBytes / PURGE_BYTES_PER_PAUSE_MS));
+    }
+  }
+
+  private pauseRewrites(ms: number): void {
+    this.cancelPause = this.clock.after(Math.min(ms, PURGE_PAUSE_MS_MAX), () => {
+      this.cancelPause = null;
+      if (this.requests.length > 0) this.wake();
+    });
   }
 
   private oldestCanGo(): boolean {
@@ -79,9 +184,16 @@ export class SegmentCleaner {
     this.segments.neededFrom = oldest + 1;
     await this.writer.confirm();
     if (this.use.isNeeded(oldest)) return;
-    this.segments.dropOldest();
-    this.use.forget(oldest);
-    await this.segments.syncDirectory();
+    try {
+      await this.segments.dropOldest();
+    } finally {
+      if (this.segments.oldestSequence() > oldest) this.forget(oldest);
+    }
+  }
+
+  private forget(segment: number): void {
+    this.use.forget(segment);
+    for (const log of this.partitions.values()) log.footprint.forget(segment);
   }
 
   private async moveOut(log: PartitionLog, segment: number): Promise<void> {
@@ -89,16 +201,15 @@ export class SegmentCleaner {
       this.encoder.writeStateRecord(log, false);
       this.writer.start();
     }
-    let moved = 0;
-    for (;;) {
-      const position = log.slots.firstInSegment(segment);
+    for (let from = 0; ; from = this.slot.first) {
+      const position = log.slots.firstInSegment(segment, from);
       if (position < 0) return;
       log.slots.get(position, this.slot);
-      moved += this.slot.length;
+      this.unflushedBytes += this.slot.length;
       this.moveRecord(log);
       this.writer.start();
-      if (moved < MOVE_BYTES) continue;
-      moved = 0;
+      if (this.unflushedBytes < MOVE_BYTES) continue;
+      this.unflushedBytes = 0;
       await this.writer.flushed(false);
     }
   }

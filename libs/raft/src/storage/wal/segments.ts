@@ -72,6 +72,18 @@ export interface Segment {
   readonly file: DiskFile;
   /** Offset at which the segment's records end. The rest of the file is unused. */
   end: number;
+  /**
+   * True if the file may hold entries of which this process has no record: the file was written
+   * before the log was opened, or was reused without being overwritten with zeros.
+   */
+  readonly hasUnknownContent?: boolean;
+}
+
+/** An obsolete segment file that is kept for reuse. */
+interface SpareFile {
+  readonly path: string;
+  readonly file: DiskFile;
+  readonly isZeroed: boolean;
 }
 
 /** Maximum number of removed segment files that are kept for reuse. */
@@ -84,7 +96,8 @@ const SPARES_MAX = 2;
  *
  * An obsolete full-size segment is kept and later renamed to become the next segment, which saves
  * zero-filling a new file. Its old records cannot be mistaken for new ones, because record header
- * checksums are seeded with the segment number.
+ * checksums are seeded with the segment number. Once `zeroSpares` has been called, the used part of
+ * such a file is overwritten with zeros, so that removed entries do not remain on disk.
  */
 export class SegmentFileManager {
   /**
@@ -96,8 +109,11 @@ export class SegmentFileManager {
   private prepared: { sequence: number; done: Promise<DiskFile> } | null = null;
   private oldest = 0;
   private newest: Segment | null = null;
-  private readonly spares: { readonly path: string; readonly file: DiskFile }[] = [];
+  private readonly spares: SpareFile[] = [];
   private sparesMade = 0;
+  private zeroesSpares = false;
+  /** Number of the newest segment whose file was reused without being zeroed, or 0. */
+  private newestUnzeroed = 0;
 
   constructor(
     private readonly fileSystem: FileSystem,
@@ -172,6 +188,7 @@ export class SegmentFileManager {
   private async makeFile(sequence: number): Promise<DiskFile> {
     const spare = this.spares.pop();
     if (spare !== undefined) {
+      if (!spare.isZeroed) this.newestUnzeroed = sequence;
       this.fileSystem.rename(spare.path, this.pathOf(sequence));
       await this.fileSystem.syncDirectory(this.directory);
       return spare.file;
@@ -201,32 +218,80 @@ export class SegmentFileManager {
     const file = await this.prepare(sequence);
     this.prepared = null;
     file.write(writeSegmentHeader({ version: LOG_FORMAT_VERSION, sequence, salt: this.salt }), 0);
-    const segment = { sequence, file, end: SEGMENT_HEADER_BYTES };
+    const hasUnknownContent = sequence <= this.newestUnzeroed;
+    const segment = { sequence, file, end: SEGMENT_HEADER_BYTES, hasUnknownContent };
     this.adopt(segment);
     return segment;
   }
 
-  /** Removes the oldest segment. The records that make it obsolete must already be durable. */
-  dropOldest(): void {
+  /** Deletes the spare files that hold old records, and zeroes all spare files from now on. */
+  async zeroSpares(): Promise<void> {
+    if (this.zeroesSpares) return;
+    for (let spare = this.spares.at(-1); spare !== undefined; spare = this.spares.at(-1)) {
+      this.fileSystem.remove(spare.path);
+      this.spares.pop();
+      spare.file.close();
+    }
+    await this.syncDirectory();
+    this.zeroesSpares = true;
+  }
+
+  /**
+   * Returns the number of the newest segment that may hold entries of which this process has no
+   * record, or 0 if there is none. The result can be the prepared segment, which is not in use yet.
+   */
+  newestWithUnknownContent(): number {
+    const segment = [...this.all()].findLast(({ hasUnknownContent }) => hasUnknownContent);
+    const newest = Math.max(segment?.sequence ?? 0, this.newestUnzeroed);
+    return newest >= this.oldest ? newest : 0;
+  }
+
+  /** Returns true if `bytes` more bytes can be appended without running out of disk space. */
+  hasRoomFor(bytes: number): boolean {
+    const freeSegments = Math.floor(this.fileSystem.freeBytes(this.directory) / this.bytesPerSegment);
+    return bytes <= this.unwrittenBytes + freeSegments * this.bytesPerSegment;
+  }
+
+  /** Durably removes the oldest segment. The records that make it obsolete must be durable. */
+  async dropOldest(): Promise<void> {
     const segment = this.get(this.oldest);
-    this.retire(segment);
+    const sparePath = this.retire(segment);
     this.bySequence.delete(segment.sequence);
     const next = this.bySequence.keys().next();
     invariant(next.done !== true, 'the segment being written is never dropped');
     this.oldest = next.value;
+    if (sparePath !== null && this.zeroesSpares) return this.keepZeroed(sparePath, segment);
+    if (sparePath !== null) this.spares.push({ path: sparePath, file: segment.file, isZeroed: false });
+    await this.syncDirectory();
   }
 
-  private retire({ sequence, file }: Segment): void {
+  /** Renames a segment file for reuse and returns its new path, or deletes it and returns null. */
+  private retire({ sequence, file, hasUnknownContent = false }: Segment): string | null {
     const path = this.pathOf(sequence);
-    if (this.spares.length < SPARES_MAX && file.size() === this.bytesPerSegment) {
+    const isReusable =
+      file.size() === this.bytesPerSegment && !(this.zeroesSpares && hasUnknownContent);
+    if (isReusable && this.spares.length < SPARES_MAX) {
       this.sparesMade += 1;
       const spare = `${this.directory}/spare-${this.sparesMade}.tmp`;
       this.fileSystem.rename(path, spare);
-      this.spares.push({ path: spare, file });
-      return;
+      return spare;
     }
     this.fileSystem.remove(path);
     file.close();
+    return null;
+  }
+
+  private async keepZeroed(path: string, { file, end }: Segment): Promise<void> {
+    try {
+      // The rename must be durable first, because recovery reports a zeroed segment as damage.
+      await this.syncDirectory();
+      await file.allocate(end);
+      this.spares.push({ path, file, isZeroed: true });
+    } catch (fault) {
+      file.close();
+      this.fileSystem.remove(path);
+      throw fault;
+    }
   }
 
   /** Syncs the log directory, which makes segment removals durable. */

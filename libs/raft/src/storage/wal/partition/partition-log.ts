@@ -15,6 +15,7 @@ import {
 } from '../../../core/index.js';
 import { RecentEntryCache, cachedEntryBytes } from './recent-entry-cache.js';
 import { RecordLocationIndex, RecordLocation } from './record-location-index.js';
+import { SegmentFootprint } from './segment-footprint.js';
 import type { SegmentUsageTracker } from './segment-usage-tracker.js';
 import type { PartitionLogState } from '../format/partition-log-state.js';
 import type { EntryCacheBudget } from './entry-cache-budget.js';
@@ -49,6 +50,7 @@ export class PartitionLog implements StoredLog {
   private readonly tail = new RecentEntryCache();
   private newestBatch = 0;
   readonly slots: RecordLocationIndex;
+  readonly footprint = new SegmentFootprint();
   snapshotMeta: SnapshotMeta = EMPTY_SNAPSHOT;
   hardState: HardState = { term: asRaftTerm(0), vote: null, commit: asLogIndex(0) };
   /** Why this partition is corrupt and must not vote or lead, or null if it is intact. */
@@ -154,6 +156,7 @@ export class PartitionLog implements StoredLog {
     const { budget, tail } = this;
     budget.bytes -= tail.cutAfter(last);
     this.truncations += 1;
+    this.footprint.noteDiscardedEntries();
     budget.readmit(this, tail.count, tail.bytes(), this.newestBatch);
   }
 
@@ -183,6 +186,7 @@ export class PartitionLog implements StoredLog {
     this.forgetTail(this.last);
     this.truncations += 1;
     this.restarts += 1;
+    this.footprint.noteDiscardedEntries();
     this.slots.clear();
     this.terms.clear();
     this.snapshotMeta = snapshot;

@@ -60,6 +60,13 @@ export class RecordLocationIndex {
   replace(slot: RecordLocation): void {
     const last = slot.first + slot.count - 1;
     let at = this.upper(last);
+    if (at > this.start && this.firstAt(at - 1) === slot.first) {
+      // Overwriting the one affected row avoids shifting all later rows.
+      this.release(at - 1);
+      this.put(at - 1, slot);
+      this.use.addRecord(slot.segment, slot.length);
+      return;
+    }
     while (at > this.start && this.lastAt(at - 1) >= slot.first) {
       if (this.firstAt(at - 1) < slot.first) {
         this.setCount(at - 1, slot.first - this.firstAt(at - 1));
@@ -153,11 +160,12 @@ export class RecordLocationIndex {
   }
 
   /**
-   * Finds the first of this partition's log records that is stored in segment number `segment`.
-   * Returns the record's position in this index, or −1 if there is none.
+   * Finds the first of this partition's log records that is stored in segment number `segment`,
+   * beginning the search at the record that holds entry `from`. Returns the record's position in
+   * this index, or −1 if there is none.
    */
-  firstInSegment(segment: number): number {
-    for (let at = this.start; at < this.end; at += 1) {
+  firstInSegment(segment: number, from: number): number {
+    for (let at = Math.max(this.start, this.upper(from) - 1); at < this.end; at += 1) {
       if (this.words[at * WORDS + SEGMENT] === segment) return at - this.start;
     }
     return -1;

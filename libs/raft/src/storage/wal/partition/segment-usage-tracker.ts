@@ -53,6 +53,11 @@ export class SegmentUsageTracker {
     return use !== undefined && (use.liveRecords > 0 || use.standings > 0);
   }
 
+  /** Returns the total size in bytes of the records in a segment whose entries are still needed. */
+  liveBytesIn(segment: number): number {
+    return this.uses.get(segment)?.liveBytes ?? 0;
+  }
+
   forget(segment: number): void {
     this.uses.delete(segment);
     if (segment === this.newestSegment) this.newest = null;

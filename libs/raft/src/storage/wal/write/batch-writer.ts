@@ -8,6 +8,7 @@ import {
   segmentChecksumSeed,
 } from '../format/record.js';
 import type { WalBatchIdentity } from '../log-marks.js';
+import type { RecordLocation } from '../partition/record-location-index.js';
 import { SEGMENT_HEADER_BYTES, type Segment, type SegmentFileManager } from '../segments.js';
 import type { FsyncStrategy } from './fsync-strategy.js';
 
@@ -43,6 +44,7 @@ export interface SegmentPosition {
 export class BatchWriter {
   private open: WriteBatch | null = null;
   private closed: WriteBatch[] = [];
+  private writing: readonly WriteBatch[] = [];
   private readonly spare: WriteBatch[] = [];
   private active: Segment | null = null;
   private running = false;
@@ -169,6 +171,45 @@ export class BatchWriter {
     return this.confirm();
   }
 
+  /** Returns the number of the segment that receives the next record. */
+  get currentSegment(): number {
+    return this.nextSegment;
+  }
+
+  /**
+   * Ends the current segment before it is full, and continues in the next segment. If the file of
+   * the next segment cannot be created, the promise rejects and the current segment stays in use.
+   */
+  async endSegment(): Promise<void> {
+    const sequence = this.nextSegment;
+    // Recovery requires a segment to hold an fsynced batch before the next segment file exists.
+    await this.confirm();
+    if (this.nextSegment === sequence) await this.segments.prepare(sequence + 1);
+    if (this.nextSegment === sequence) {
+      if (this.open !== null) this.close(this.open);
+      this.nextSegment += 1;
+      this.nextOffset = SEGMENT_HEADER_BYTES;
+    }
+    await this.confirm();
+  }
+
+  /**
+   * Returns a copy of a record that has been encoded but not yet written to its segment file, or
+   * null if the record has been written. Entries that were copied out of an old segment are not
+   * cached, so they are read this way until their write has happened.
+   */
+  unwrittenRecord({ segment, offset, length }: RecordLocation): Uint8Array | null {
+    const { active } = this;
+    if (active !== null && segment === active.sequence && offset < active.end) return null;
+    if (active !== null && segment < active.sequence) return null;
+    const batch = [...this.writing, ...this.closed, this.open].find(
+      (one) => one?.segment === segment && one.offset <= offset && offset < one.end,
+    );
+    if (!batch) return null;
+    const start = offset - batch.offset;
+    return Uint8Array.from(batch.writer.view().subarray(start, start + length));
+  }
+
   /** Schedules the encoded records to be written soon, without requesting a sync. */
   start(): void {
     if (this.running || this.failure !== null) return;
@@ -225,6 +266,7 @@ export class BatchWriter {
 
   /** Writes the collected batches, then syncs once if any of them requires it. Never throws. */
   private async put(batches: WriteBatch[]): Promise<void> {
+    this.writing = batches;
     try {
       let sync = false;
       for (const batch of batches) {
@@ -237,6 +279,7 @@ export class BatchWriter {
       this.fail(fault, batches);
       return;
     }
+    this.writing = [];
     for (const batch of batches) {
       for (const waiter of batch.waiters) waiter.resolve();
       if (this.spare.length < 2) this.spare.push(batch);

@@ -143,6 +143,7 @@ export class RecordEncoder {
     slot.segment = batch.segment;
     slot.offset = offset;
     slot.length = batch.end - offset;
+    log.footprint.add(slot.segment, slot.first);
   }
 
   private hardState(batch: WriteBatch, log: PartitionLog, hardState: HardState): void {
