@@ -81,6 +81,9 @@ export {
   retireForeignVersions,
   serializeTableDefinitions,
 } from './rebuild/version-catalog.js';
+export { isHistoryTable } from './erasure/history-rows.js';
+export type { Erasure, ErasureTarget } from './erasure/history-rows.js';
+export { eraseFromStoppedHistory } from './erasure/stopped-history.js';
 export { DeadLetterManager } from './dead-letter/dead-letters.js';
 export type { StoredDeadLetter } from './dead-letter/dead-letters.js';
 export { quoteIdentifier, upsertStatement } from './table/statements.js';

@@ -304,6 +304,7 @@ export class LiveProjectionProcessor {
       // This promise is awaited only after the next batch has been collected. Prevent an unhandled
       // rejection until then.
       writing.catch(() => undefined);
+      if (batch.erasure) await writing;
       if (!this.isFull(batch)) await this.idle(writing);
     }
     await writing;
@@ -380,6 +381,7 @@ export class LiveProjectionProcessor {
    */
   private isFull(batch: ProjectionWriteBatch): boolean {
     const { changesMax } = this;
+    if (batch.erasure) return true;
     return batch.changes >= changesMax || batch.entries >= changesMax * 4;
   }
 

@@ -467,6 +467,7 @@ export class ProjectionRebuilder {
         writing = this.write(batch);
         // The next loop iteration awaits this write. Prevent an unhandled rejection until then.
         writing.catch(() => undefined);
+        if (batch.erasure) await writing;
       }
     } finally {
       await writing;
@@ -487,7 +488,7 @@ export class ProjectionRebuilder {
       const batch = this.ports.processor.createBatch();
       try {
         const limits = { changesMax, readEntriesMax: 512, limit };
-        while (batch.changes < changesMax && batch.entries < changesMax * 4) {
+        while (!batch.erasure && batch.changes < changesMax && batch.entries < changesMax * 4) {
           const { ports, version, reader } = this;
           if (
             !(await readPartitionIntoBatch(
