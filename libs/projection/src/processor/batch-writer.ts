@@ -5,6 +5,7 @@ import {
   type ProjectionCursor,
 } from '../checkpoint/checkpoint.js';
 import { lockCheckpoints, compareAndSetCheckpoints } from '../checkpoint/checkpoint-store.js';
+import { runErasureStep } from '../erasure/erasure-step.js';
 import { sqlStateOf, type SqlDatabase, type SqlSession } from '../postgres/sql-database.js';
 import type { RowBuffer } from '../table/row-buffer.js';
 import type {
@@ -91,7 +92,8 @@ export interface BatchWriterDependencies {
 
 /**
  * Writes a batch in one transaction. First updates the checkpoints by compare-and-set. Then writes
- * each table's deletions and upserts, stores the dead letters, and runs the callback `also`.
+ * each table's deletions and upserts, stores the dead letters, runs the batch's step of an erasure,
+ * and runs the callback `also`.
  *
  * Rejects with `FencedError` if another writer has already advanced one of the checkpoints. If
  * several nodes share the tables, such a conflict is expected: only the rows of the affected
@@ -103,7 +105,8 @@ export async function writeBatch(
   { batch, moves }: RowBatchReadyToWrite,
   also?: (session: SqlSession) => Promise<void>,
 ): Promise<ReadonlySet<ProjectionCursor>> {
-  return database.transaction(
+  let afterCommit = (): void => undefined;
+  const lostCursors = await database.transaction(
     async (session) => {
       if (isShared) await lockCheckpoints(session, moves);
       const lost = await compareAndSetCheckpoints(session, incarnation, moves, isShared);
@@ -117,11 +120,32 @@ export async function writeBatch(
       for (const letter of batch.deadLetters()) {
         if (!lost.has(letter.cursor)) await insertLetter(session, letter);
       }
+      if (batch.erasure) {
+        const cursors = batch.erasure.cursors.filter(([, cursor]) => !lost.has(cursor));
+        afterCommit = await runErasureStep(
+          {
+            session,
+            incarnation,
+            createBatch: () => batch.createEmpty(),
+            writeRows: (buffer) => writeRows(session, buffer, lost),
+            tableError,
+          },
+          { ...batch.erasure, cursors },
+        );
+      }
       await also?.(session);
       return lost;
     },
     { lockMs },
   );
+  afterCommit();
+  return lostCursors;
+}
+
+/** Wraps an error in a `TableFailure` if the error means that the table is locked or missing. */
+function tableError(table: VersionedTable, error: unknown): unknown {
+  const fault = classifyTableError(error);
+  return fault === null ? error : new TableFailure(table, fault, error);
 }
 
 /**
@@ -146,8 +170,7 @@ export async function writeRows(
     const left = added.filter(({ row }) => Number(row[table.shape.keyColumns]) < 0);
     if (left.length > 0) await session.run(deleteStatement(table, left));
   } catch (error) {
-    const fault = classifyTableError(error);
-    throw fault === null ? error : new TableFailure(table, fault, error);
+    throw tableError(table, error);
   }
 }
 

@@ -6,6 +6,7 @@ import {
 } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import type { Checkpoint, CheckpointUpdate, ProjectionCursor } from '../checkpoint/checkpoint.js';
+import type { ErasureStep } from '../erasure/erasure-step.js';
 import {
   ProjectionEventDelivery,
   type ProjectionEventBus,
@@ -74,6 +75,12 @@ export class ProjectionWriteBatch {
   readonly collected: AppliedEntry[] = [];
   /** The origins of the rows, in order, so that a rejected row can be traced to its record. */
   readonly sources: RowSource[] = [];
+  /**
+   * The erasure that follows the entries of this batch, or null. A batch with an erasure takes no
+   * further entries. Writing it changes the digests of the cursors, so the caller must wait for the
+   * write before it collects the next batch.
+   */
+  erasure: ErasureStep | null = null;
 
   constructor(
     private readonly eventBus: ProjectionEventBus,
@@ -152,6 +159,20 @@ export class ProjectionWriteBatch {
       const where = `projection ${version.name} failed on ${record.kind} ${record.key}`;
       throw new Error(`${where}: ${reason}`, { cause });
     }
+  }
+
+  /** Deletes the rows that a projection has produced for one state of a record. */
+  unload(version: ProjectionVersion, cursor: ProjectionCursor, record: StoredRecord): void {
+    const sink = this.sink.of(version, cursor);
+    for (const { table, rows } of version.definition.handler.rowsOf?.(record) ?? []) {
+      sink.replace(table, rows, []);
+    }
+  }
+
+  /** Ends the batch with a step of an erasure. */
+  endWith(erasure: ErasureStep): void {
+    for (const [, cursor] of erasure.cursors) this.touch(cursor);
+    this.erasure = erasure;
   }
 
   /** Adds a row that is copied from another version of an append-only table. */

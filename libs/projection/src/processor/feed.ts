@@ -2,6 +2,7 @@ import type { AppliedEntry, RecordChange } from '@metad/eventsourcing';
 import { invariant, type LogIndex, type PartitionId } from '@metad/foundation';
 import { recordOfSource, type ProjectionWriteBatch } from './batch.js';
 import type { ProjectionCursor } from '../checkpoint/checkpoint.js';
+import { erasureStepBefore } from '../erasure/erasure-step.js';
 import {
   TABLE_WRITER,
   type ProjectionLogEntrySource,
@@ -68,7 +69,8 @@ export type ReadEndIndexGetter = (partition: PartitionId) => LogIndex;
 /**
  * Reads log entries of one partition into `batch`, until the batch is full or the log index given
  * by `limits.limit` is reached. Each projection receives only the entries that it has not processed
- * yet. Returns true if any entries were read.
+ * yet. Reading stops before an `erase` entry whose rows have not been deleted yet. Returns true if
+ * any entries were read.
  */
 export async function readPartitionIntoBatch(
   source: ProjectionLogEntrySource,
@@ -96,6 +98,11 @@ export async function readPartitionIntoBatch(
       'an entry source must return every index once and in order',
     );
     expected += 1;
+    const erasure = erasureStepBefore(entry, cursors);
+    if (erasure) {
+      batch.endWith(erasure);
+      break;
+    }
     batch.count(entry);
     const { changes, prolonged } = entry;
     for (const change of prolonged.length === 0 ? changes : [...changes, ...prolonged]) {

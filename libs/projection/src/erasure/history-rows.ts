@@ -1,0 +1,106 @@
+import type { AppliedEntry } from '@metad/eventsourcing';
+import type { PartitionId } from '@metad/foundation';
+import type { SqlSession } from '../postgres/sql-database.js';
+import type { VersionedTable } from '../processor/projection-version.js';
+import { cellOf } from '../rebuild/row-scan.js';
+import type { RowDigest } from '../table/row-digest.js';
+import { quoteIdentifier, selectColumnValueSql } from '../table/statements.js';
+import type { ProjectionTableDefinition } from '../table/table-shape.js';
+
+/** The record or namespace that an `erase` entry names. */
+export type ErasureTarget = NonNullable<AppliedEntry['erased']>;
+
+/** An erasure of the rows that one partition's log produced up to `index`. */
+export interface Erasure {
+  readonly partition: PartitionId;
+  readonly index: number;
+  readonly target: ErasureTarget;
+}
+
+/** A position in a history table's index on kind, namespace, record and log index. */
+export interface HistoryScanPosition {
+  readonly kind: string;
+  readonly recordId: string;
+  readonly index: number;
+  readonly step: number;
+}
+
+/** Maximum number of history rows that one transaction of an erasure examines. */
+const examinedRowsMax = 1_000;
+
+/** Returns true if a table has a row for each change of a record, which an erasure must delete. */
+export const isHistoryTable = ({ writes, columns }: ProjectionTableDefinition): boolean =>
+  writes === 'append' && columns.some(({ name }) => name === 'record_id');
+
+const startOf = (kind: string, { key = '' }: ErasureTarget): HistoryScanPosition => ({
+  kind,
+  recordId: key,
+  index: 0,
+  step: 0,
+});
+
+/**
+ * Deletes some of the history rows that an erasure covers, and subtracts them from `digest`. Starts
+ * at `from`, or at the beginning if `from` is null. Returns the position at which the next call must
+ * continue, or null if no row is left. The caller must hold the lock on the table's checkpoint.
+ */
+export async function deleteHistoryRows(
+  session: SqlSession,
+  table: VersionedTable,
+  erasure: Erasure,
+  digest: RowDigest,
+  from: HistoryScanPosition | null,
+): Promise<HistoryScanPosition | null> {
+  const { target } = erasure;
+  const { columns } = table.shape;
+  const name = quoteIdentifier(table.name);
+  let position = from ?? startOf(target.kind ?? '', target);
+  for (let budget = examinedRowsMax; budget > 0;) {
+    // The index does not contain the partition. Limiting the rows examined instead of the rows found
+    // keeps the statement short even if most rows of a namespace belong to other partitions.
+    const { rows } = await session.run<HistoryScanPosition & { tid: string; isErased: boolean }>({
+      text: `SELECT ctid::text AS tid, kind, record_id AS "recordId", step,
+          valid_from_index::float8 AS index, partition = $6 AND valid_from_index <= $7 AS "isErased"
+        FROM ${name} WHERE kind = $1 AND namespace = $2
+          AND (record_id, valid_from_index, step) >= ($3, $4, $5)
+          ${target.key === undefined ? '' : 'AND record_id <= $3'}
+        ORDER BY record_id, valid_from_index, step LIMIT ${budget + 1}`,
+      values: [
+        position.kind,
+        target.namespace,
+        position.recordId,
+        position.index,
+        position.step,
+        erasure.partition,
+        erasure.index,
+      ],
+    });
+    const tids = rows.slice(0, budget).flatMap(({ tid, isErased }) => (isErased ? [tid] : []));
+    if (tids.length > 0) {
+      const deleted = await session.run({
+        text: `DELETE FROM ${name} WHERE ctid = ANY($1::tid[])
+          RETURNING ${columns.map(selectColumnValueSql).join(', ')}`,
+        values: [tids],
+      });
+      for (const found of deleted.rows) {
+        const row = columns.map((column) => cellOf(column, found[column.name]));
+        digest.subtract(table.seed, row);
+      }
+    }
+    const next = rows[budget];
+    if (next) return next;
+    const kind = target.kind === undefined ? await nextKind(session, name, position.kind) : null;
+    if (kind === null) return null;
+    position = startOf(kind, target);
+    budget -= rows.length;
+  }
+  return position;
+}
+
+async function nextKind(session: SqlSession, table: string, after: string): Promise<string | null> {
+  const { rows } = await session.run<{ readonly kind: string | null }>({
+    text: `SELECT min(kind) AS kind FROM ${table} WHERE kind > $1`,
+    values: [after],
+  });
+  return rows[0]?.kind ?? null;
+}
