@@ -1,5 +1,6 @@
 import { Bookkeeping1790000000001 } from './1790000000001-bookkeeping.js';
 import { ProvedAudit1790000000023 } from './1790000000023-proved-audit.js';
+import { HistoryHorizon1790000000100 } from './1790000000100-history-horizon.js';
 
 /**
  * The schema migrations, oldest first. They only run forward, and a released one never changes.
@@ -10,4 +11,8 @@ import { ProvedAudit1790000000023 } from './1790000000023-proved-audit.js';
  * Such a migration inserts its own name and its metad version into `schema_needs`, and releases
  * that do not know the migration then reject the schema.
  */
-export const MIGRATIONS = [Bookkeeping1790000000001, ProvedAudit1790000000023] as const;
+export const MIGRATIONS = [
+  Bookkeeping1790000000001,
+  ProvedAudit1790000000023,
+  HistoryHorizon1790000000100,
+] as const;

@@ -1,5 +1,5 @@
 import { MetadError } from '@metad/contract';
-import { delay, type PartitionId } from '@metad/foundation';
+import { delay, type LogIndex, type PartitionId } from '@metad/foundation';
 import {
   sleepBeforeRetry,
   type DeadLetterManager,
@@ -7,6 +7,7 @@ import {
   type ProjectionVersion,
   type SqlDatabase,
 } from '@metad/projection';
+import { readTrimmedThrough } from './history/trimmed-through.js';
 import type { ProjectionJobRunner } from './jobs/projection-jobs.js';
 import type {
   ProjectionSet,
@@ -140,6 +141,15 @@ export class ProjectionService {
       ),
     );
     await Promise.all(waits);
+  }
+
+  /**
+   * Returns the log index up to which the database holds no change of a partition any more. Throws
+   * RESTORING while the database is not open.
+   */
+  async trimmedThrough(partition: PartitionId): Promise<LogIndex> {
+    if (this.session === null) throw this.unreachable();
+    return readTrimmedThrough(this.session.database, partition);
   }
 
   /** Returns the status of every projection, for the `projection.list` operation. */
