@@ -1,0 +1,261 @@
+import { asPartitionId, PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
+import {
+  classifySqlError,
+  describeFailure,
+  dropProjectionVersion,
+  eraseFromStoppedHistory,
+  RunSuspended,
+  type Erasure,
+  type ProjectionDefinition,
+  type ProjectionVersion,
+  type SqlDatabase,
+  type SqlSession,
+} from '@metad/projection';
+import { eraseFromJobResults } from './job-reports.js';
+import { findRunningBuild, listVersionsBehind, type VersionBehind } from './stored-versions.js';
+import {
+  eraseFromCopy,
+  findRetainedHistory,
+  hasRowsBefore,
+  type UnversionedCopy,
+} from './unversioned-copies.js';
+
+interface ErasureCleanerPorts {
+  readonly database: SqlDatabase;
+  readonly incarnation: string;
+  readonly clock: Clock;
+  /** Returns the partitions whose rows this node writes. */
+  writtenPartitions(): readonly PartitionId[];
+  definitions(): readonly ProjectionDefinition[];
+  liveVersions(): readonly ProjectionVersion[];
+  /** Returns the copies of records that are stored outside the node's schema. */
+  findOtherCopies(): Promise<readonly UnversionedCopy[]>;
+  onTrouble(reason: string, error: unknown): void;
+}
+
+interface LogRow {
+  readonly partition: number;
+  readonly index: number;
+  readonly kind: string | null;
+  readonly namespace: string;
+  readonly key: string | null;
+}
+
+const periodMs = 1_000;
+/** Maximum number of pending erasures that one round handles. Later rounds handle the rest. */
+const erasuresPerRoundMax = 500;
+
+/**
+ * Completes erasures in the tables that do not follow the log, and checks the result.
+ *
+ * A projection that reads an `erase` entry deletes its own rows, and adds the erasure to the table
+ * `erasure__log`. This class then deletes the same rows from stopped and replaced history tables,
+ * from copies of the history and from job results. Finally it clears the erased namespace and key
+ * in `erasure__log`, which marks the erasure as complete.
+ *
+ * A table of current records cannot lose a single row while it is behind the log, because a later
+ * entry subtracts that row from the digest. Such a table is dropped if nothing uses it, and is
+ * otherwise reported as an obstacle until it has caught up.
+ */
+export class ErasureCleaner {
+  private readonly rounds: PeriodicTask;
+  private isStopped = false;
+  /** The error of the last round, or null if that round succeeded. */
+  private failure: string | null = null;
+  /** The erasures that were carried out during a history rebuild, and must be repeated after it. */
+  private readonly awaitingRebuild = new Set<string>();
+
+  constructor(private readonly ports: ErasureCleanerPorts) {
+    const onError = (error: unknown): void => this.report(error);
+    this.rounds = new PeriodicTask(ports.clock, periodMs, () => this.round(), onError);
+  }
+
+  start(): void {
+    this.rounds.start();
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    await this.rounds.stop();
+  }
+
+  /**
+   * Returns the reasons why a table may still hold what the `erase` entry at `index` erased. The
+   * list is empty only if the stored state of every table shows that the erasure is complete.
+   */
+  async obstacles(partition: PartitionId, index: number): Promise<readonly string[]> {
+    const { database, incarnation } = this.ports;
+    const position = { partition, index };
+    // The versions are read first. A version that has passed the entry has also logged the erasure.
+    const behind = await listVersionsBehind(database, incarnation, position);
+    const { rows } = await database.run<{ kind: string | null; isPending: boolean }>({
+      text: `SELECT kind, namespace IS NOT NULL AS "isPending" FROM erasure__log
+        WHERE incarnation = $1 AND partition = $2 AND index = $3`,
+      values: [incarnation, partition, index],
+    });
+    const [logged] = rows;
+    const isComplete = logged?.isPending === false;
+    const obstacles = behind
+      .filter((version) => this.mayHold(version, logged?.kind ?? null))
+      .filter((version) => !(isComplete && isIdleHistory(version)))
+      .map((version) => this.describe(version));
+    if (logged?.isPending === true) {
+      const job = await findRunningBuild(database, 'history');
+      const cause = job === null ? this.failure : `job ${job} is still rebuilding the history`;
+      obstacles.push(`the copies of the history are not erased yet${cause ? `: ${cause}` : ''}`);
+    }
+    if (logged !== undefined || obstacles.length > 0) return obstacles;
+    // All tables were built from snapshots after the entry, so the erased record is not known.
+    for (const copy of await this.findCopies()) {
+      if (!(await hasRowsBefore(database, copy, position))) continue;
+      obstacles.push(
+        `${copy.table} has rows from before the erasure, which the tables skipped when they were rebuilt from a snapshot; run the erasure again`,
+      );
+    }
+    return obstacles;
+  }
+
+  private describe({ projection, version, state, job }: VersionBehind): string {
+    if (state === 'live') {
+      const fault = this.liveVersion(projection)?.fault;
+      const cause = fault ? `, because it is stopped (${fault.kind})` : '';
+      return `projection ${projection} has not reached the erasure${cause}`;
+    }
+    const tables = `version ${version} of projection ${projection}`;
+    if (job === null)
+      return `${tables} is not erased yet${this.failure ? `: ${this.failure}` : ''}`;
+    const advice = job.state === 'running' ? '' : '; complete or cancel the job';
+    return `${tables} has not reached the erasure, and its job ${job.id} is ${job.state}${advice}`;
+  }
+
+  private liveVersion(projection: string): ProjectionVersion | undefined {
+    return this.ports.liveVersions().find(({ name }) => name === projection);
+  }
+
+  /** Returns false if a projection is known to hold no records of a kind. Null means all kinds. */
+  private mayHold({ projection }: Pick<VersionBehind, 'projection'>, kind: string | null): boolean {
+    const held = this.ports.definitions().find(({ name }) => name === projection)?.handler.kind;
+    return kind === null || held === undefined || held === kind;
+  }
+
+  private async findCopies(): Promise<readonly UnversionedCopy[]> {
+    const retained = await findRetainedHistory(this.ports.database, this.ports.incarnation);
+    return [...retained, ...(await this.ports.findOtherCopies())];
+  }
+
+  private async round(): Promise<void> {
+    const partitions = this.ports.writtenPartitions();
+    if (partitions.length === 0) return;
+    const { database, incarnation } = this.ports;
+    const { rows } = await database.run<LogRow & { readonly incarnation: string }>({
+      text: `SELECT incarnation, partition, index::float8, kind, namespace, record_key AS key
+        FROM erasure__log WHERE namespace IS NOT NULL AND partition = ANY($1::integer[])
+        ORDER BY index LIMIT ${erasuresPerRoundMax}`,
+      values: [partitions],
+    });
+    for (const row of rows) {
+      if (row.incarnation === incarnation) await this.complete(toErasure(row));
+    }
+    if (rows.some((row) => row.incarnation !== incarnation)) {
+      const text = 'DELETE FROM erasure__log WHERE incarnation <> $1';
+      await database.run({ text, values: [incarnation] });
+    }
+    await this.dropUnusedVersions(partitions);
+    this.failure = null;
+  }
+
+  private async complete(erasure: Erasure): Promise<void> {
+    const { database, incarnation } = this.ports;
+    const turn = (): void => {
+      if (this.isStopped) throw new RunSuspended('the node is stopping');
+    };
+    // A rebuild ends by copying rows of replaced tables, which may include rows not yet erased.
+    const isRebuilding = (await findRunningBuild(database, 'history')) !== null;
+    const id = `${erasure.partition}.${erasure.index}`;
+    if (isRebuilding && this.awaitingRebuild.has(id)) return;
+    const behind = await listVersionsBehind(database, incarnation, erasure);
+    const isErasingItself = ({ projection, state, history }: VersionBehind): boolean =>
+      history !== null && state === 'live' && this.liveVersion(projection)?.fault === null;
+    if (behind.some(isErasingItself)) return;
+    for (const { projection, version, history: shape, job } of behind) {
+      if (shape === null || job?.state === 'running') continue;
+      const table = { projection, version, shape };
+      await eraseFromStoppedHistory(database, incarnation, table, erasure, turn);
+    }
+    for (const copy of await this.findCopies()) await eraseFromCopy(database, copy, erasure, turn);
+    if (isRebuilding) {
+      this.awaitingRebuild.add(id);
+      return;
+    }
+    const finish = async (session: SqlSession): Promise<void> => {
+      await eraseFromJobResults(session, erasure);
+      await session.run({
+        text: `UPDATE erasure__log SET namespace = NULL, record_key = NULL
+          WHERE incarnation = $1 AND partition = $2 AND index = $3`,
+        values: [incarnation, erasure.partition, erasure.index],
+      });
+    };
+    await database.transaction(finish, { durable: true });
+    this.awaitingRebuild.delete(id);
+  }
+
+  /**
+   * Drops the replaced record tables and the abandoned builds that are behind an erasure. Completed
+   * erasures count too, because a later rebuild can fail before it has replayed the `erase` entry.
+   */
+  private async dropUnusedVersions(partitions: readonly PartitionId[]): Promise<void> {
+    const { database, incarnation } = this.ports;
+    const { rows } = await database.run<Omit<LogRow, 'namespace' | 'key'>>({
+      text: `SELECT e.partition, e.kind, max(e.index)::float8 AS index
+        FROM unnest($2::integer[]) p, LATERAL (
+          SELECT min(CASE c.incarnation WHEN $1 THEN c.index ELSE 0 END) AS index
+          FROM projection_version v LEFT JOIN projection_checkpoint c
+            ON (c.projection, c.version, c.partition) = (v.projection, v.version, p)
+          WHERE v.state <> 'live') oldest, erasure__log e
+        WHERE e.incarnation = $1 AND e.partition = p AND e.index > oldest.index
+        GROUP BY e.partition, e.kind`,
+      values: [incarnation, partitions],
+    });
+    for (const { partition, kind, index } of rows) {
+      const position = { partition: asPartitionId(partition), index };
+      const listUnused = async (session: SqlSession): Promise<readonly VersionBehind[]> =>
+        (await listVersionsBehind(session, incarnation, position)).filter(
+          (version) => isDisposable(version) && this.mayHold(version, kind),
+        );
+      if ((await listUnused(database)).length === 0) continue;
+      const drop = async (session: SqlSession): Promise<void> => {
+        // The lock keeps a rollback from starting between the check and the drop.
+        await session.run({ text: 'LOCK TABLE projection_version IN EXCLUSIVE MODE' });
+        for (const { projection, version } of await listUnused(session)) {
+          // A running job may still compare the tables that it has just replaced.
+          if ((await findRunningBuild(session, projection)) !== null) continue;
+          await dropProjectionVersion(session, projection, version);
+        }
+      };
+      await database.transaction(drop, { durable: true, lockMs: 250 });
+    }
+  }
+
+  private report(error: unknown): void {
+    const failure = describeFailure(error);
+    if (this.isStopped || failure === this.failure) return;
+    this.failure = failure;
+    // The processor already reports a database that is unreachable.
+    if (classifySqlError(error) === 'unavailable') return;
+    this.ports.onTrouble(`failed to complete an erasure: ${failure}`, null);
+  }
+}
+
+const toErasure = ({ partition, index, namespace, kind, key }: LogRow): Erasure => ({
+  partition: asPartitionId(partition),
+  index,
+  target: { namespace, ...(kind !== null && { kind }), ...(key !== null && { key }) },
+});
+
+/** Returns true for a history table that gets no further rows unless an operator activates it. */
+const isIdleHistory = ({ history, state, job }: VersionBehind): boolean =>
+  history !== null && state !== 'live' && (job === null ? state !== 'building' : job.state === 'ready');
+
+/** Returns true if a version can be dropped. A replaced history table may hold the only copy of rows. */
+const isDisposable = ({ history, state, job }: VersionBehind): boolean =>
+  job === null && state !== 'live' && (history === null || state === 'building');

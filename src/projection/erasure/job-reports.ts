@@ -1,0 +1,35 @@
+import type { Erasure, SqlSession } from '@metad/projection';
+
+/** Matches the messages of a failed handler and of a rejected row, which can quote any value. */
+const RECORD_FAILURE = 'projection \\S+ (failed on|cannot write) ';
+const REMOVED_REASON = 'the job failed on a record; an erasure has removed the details';
+
+/**
+ * Removes the parts of job results that can quote an erased record: the reason of a job that failed
+ * on the record, and the keys of differing rows. The key of a custom projection can be any value of
+ * a record, so all keys of the erasure's partition are removed. The verdicts and counts remain.
+ */
+export async function eraseFromJobResults(
+  session: SqlSession,
+  { partition, target }: Erasure,
+): Promise<void> {
+  await session.run({
+    text: 'UPDATE projection_job SET reason = $1 WHERE reason ~ $2 AND strpos(reason, $3) > 0',
+    values: [REMOVED_REASON, RECORD_FAILURE, target.key ?? ''],
+  });
+  await session.run({
+    text: `UPDATE projection_job SET report = jsonb_set(report, '{nodes}', (
+        SELECT jsonb_agg(CASE WHEN node ->> 'reason' ~ $2 AND strpos(node ->> 'reason', $3) > 0
+          THEN node || jsonb_build_object('reason', $1::text) ELSE node END ORDER BY place)
+        FROM jsonb_array_elements(report -> 'nodes') WITH ORDINALITY AS nodes(node, place)))
+      WHERE kind = 'roll-out' AND report ->> 'nodes' ~ $2`,
+    values: [REMOVED_REASON, RECORD_FAILURE, target.key ?? ''],
+  });
+  await session.run({
+    text: `UPDATE projection_job SET report = jsonb_set(report, '{verification,differences}',
+        jsonb_path_query_array(report,
+          '$.verification.differences[*] ? (@.partition != $partition)', $1::jsonb))
+      WHERE report #> '{verification,differences}' @> jsonb_build_array($1::jsonb)`,
+    values: [JSON.stringify({ partition })],
+  });
+}

@@ -1,0 +1,58 @@
+import type { PartitionId } from '@metad/foundation';
+import {
+  isHistoryTable,
+  type ProjectionTableDefinition,
+  type ProjectionVersionEntity,
+  type SqlSession,
+} from '@metad/projection';
+
+/** A version of a projection's tables that has not reached a given log index. */
+export interface VersionBehind {
+  readonly projection: string;
+  readonly version: number;
+  readonly state: ProjectionVersionEntity['state'];
+  /** The declaration of the version's history table, or null if the version has none. */
+  readonly history: ProjectionTableDefinition | null;
+  /** The unfinished rebuild or rollback that uses the version, or null if there is none. */
+  readonly job: { readonly id: string; readonly state: string } | null;
+}
+
+/**
+ * Lists the table versions whose checkpoint in a partition is below `index`, or belongs to another
+ * incarnation of the cluster. Such tables can still hold a record that was erased at `index`.
+ */
+export async function listVersionsBehind(
+  session: SqlSession,
+  incarnation: string,
+  { partition, index }: { readonly partition: PartitionId; readonly index: number },
+): Promise<readonly VersionBehind[]> {
+  const { rows } = await session.run<Omit<VersionBehind, 'history'> & { readonly shape: string }>({
+    text: `SELECT projection, version, state, shape,
+        (SELECT json_build_object('id', j.job_id, 'state', j.state) FROM projection_job j
+          WHERE (j.projection, j.version) = (v.projection, v.version) AND j.kind <> 'verify'
+            AND j.state IN ('running', 'paused', 'ready') LIMIT 1) AS job
+      FROM projection_version v
+      WHERE NOT EXISTS (SELECT FROM projection_checkpoint c
+        WHERE (c.projection, c.version) = (v.projection, v.version)
+          AND c.incarnation = $1 AND c.partition = $2 AND c.index >= $3)
+      ORDER BY projection, version`,
+    values: [incarnation, partition, index],
+  });
+  return rows.map(({ shape, ...version }) => ({
+    ...version,
+    history: (JSON.parse(shape) as ProjectionTableDefinition[]).find(isHistoryTable) ?? null,
+  }));
+}
+
+/** Returns the id of a running rebuild or rollback of a projection, or null if there is none. */
+export async function findRunningBuild(
+  session: SqlSession,
+  projection: string,
+): Promise<string | null> {
+  const { rows } = await session.run<{ readonly id: string }>({
+    text: `SELECT job_id AS id FROM projection_job
+      WHERE projection = $1 AND kind IN ('rebuild', 'rollback') AND state = 'running' LIMIT 1`,
+    values: [projection],
+  });
+  return rows[0]?.id ?? null;
+}

@@ -1,0 +1,72 @@
+import type { Erasure, SqlDatabase } from '@metad/projection';
+import { RETAINED_HISTORY_TABLE } from '../jobs/retained-history.js';
+
+/** A table that holds copies of records, and that has neither a checkpoint nor a digest. */
+export interface UnversionedCopy {
+  /** The quoted name of the table, which must have a `namespace` column. */
+  readonly table: string;
+  /** The SQL expression for the kind of a row's record. */
+  readonly kind: string;
+  /** The SQL expression for the key of a row's record. */
+  readonly key: string;
+  /** An SQL condition that selects the rows which precede an erasure. Defaults to all rows. */
+  precedes?(erasure: Pick<Erasure, 'partition' | 'index'>): string;
+}
+
+/** Number of 8 KiB pages that one statement examines, so that it ends within its timeout. */
+const pagesPerStatement = 2_000;
+
+/** Describes the table of retained history rows. Returns an empty list if there is no such table. */
+export async function findRetainedHistory(
+  database: SqlDatabase,
+  incarnation: string,
+): Promise<readonly UnversionedCopy[]> {
+  const { rows } = await database.run<{ readonly literal: string }>({
+    text: 'SELECT quote_literal($2::text) AS literal WHERE to_regclass($1) IS NOT NULL',
+    values: [RETAINED_HISTORY_TABLE, incarnation],
+  });
+  return rows.map(({ literal }) => ({
+    table: RETAINED_HISTORY_TABLE,
+    kind: 'kind',
+    key: 'record_id',
+    precedes: ({ partition, index }) =>
+      `(incarnation <> ${literal} OR (partition = ${partition} AND valid_from_index <= ${index}))`,
+  }));
+}
+
+/**
+ * Deletes the rows that an erasure covers. The table is examined in ranges of pages, because it may
+ * have no suitable index. `turn` is called before each statement, and throws to interrupt the work.
+ */
+export async function eraseFromCopy(
+  database: SqlDatabase,
+  copy: UnversionedCopy,
+  erasure: Erasure,
+  turn: () => void,
+): Promise<void> {
+  const { namespace, kind = null, key = null } = erasure.target;
+  const { rows } = await database.run<{ readonly pages: number }>({
+    text: `SELECT (pg_relation_size($1::regclass) / current_setting('block_size')::integer)::float8
+      AS pages`,
+    values: [copy.table],
+  });
+  for (let page = 0; page < (rows[0]?.pages ?? 0); page += pagesPerStatement) {
+    turn();
+    await database.run({
+      text: `DELETE FROM ${copy.table} WHERE ctid >= $1::tid AND ctid < $2::tid AND namespace = $3
+        AND ($4::text IS NULL OR ${copy.kind} = $4) AND ($5::text IS NULL OR ${copy.key} = $5)
+        AND ${copy.precedes?.(erasure) ?? 'true'}`,
+      values: [`(${page},0)`, `(${page + pagesPerStatement},0)`, namespace, kind, key],
+    });
+  }
+}
+
+/** Returns true if the table has any row that precedes a log position, whichever record it holds. */
+export async function hasRowsBefore(
+  database: SqlDatabase,
+  copy: UnversionedCopy,
+  position: Pick<Erasure, 'partition' | 'index'>,
+): Promise<boolean> {
+  const text = `SELECT FROM ${copy.table} WHERE ${copy.precedes?.(position) ?? 'true'} LIMIT 1`;
+  return (await database.run({ text })).rows.length > 0;
+}
