@@ -1,4 +1,5 @@
 import type { ProjectionDefinition, SqlSession } from '@metad/projection';
+import type { UnversionedCopy } from './erasure/unversioned-copies.js';
 
 /** Injection token of the optional `ReadModelAdapter`. */
 export const READ_MODEL_ADAPTER = Symbol('READ_MODEL_ADAPTER');
@@ -11,6 +12,8 @@ export interface ReadModelAdapter {
   readonly publicNames: ReadonlyMap<string, string>;
   /** Returns the definitions to use instead of the compiled-in ones. */
   definitions(definitions: readonly ProjectionDefinition[]): readonly ProjectionDefinition[];
+  /** Lists the tables outside `schema` that hold its records, and that an erasure must cover. */
+  findCopies?(session: SqlSession, schema: string): Promise<readonly UnversionedCopy[]>;
   /**
    * Migrates a schema by calling `runMigrations`. `session` is the migration's transaction, which
    * holds the migration lock and has `schema` as its search path. If a function is returned, it is

@@ -99,10 +99,15 @@ export async function replaceFirstReleaseSchema(
   return { movedTo, staleViews, rolesWithoutCheckpoint };
 }
 
+/** Returns the schema to which the tables move. `number` counts from 1 while names are taken. */
+export function movedSchemaName(schema: string, number: number): string {
+  const suffix = number === 1 ? '_first_release' : `_first_release_${number}`;
+  return schema.slice(0, identifierLengthMax - suffix.length) + suffix;
+}
+
 async function unusedSchemaName(session: SqlSession, schema: string): Promise<string> {
   for (let number = 1; ; number += 1) {
-    const suffix = number === 1 ? '_first_release' : `_first_release_${number}`;
-    const name = schema.slice(0, identifierLengthMax - suffix.length) + suffix;
+    const name = movedSchemaName(schema, number);
     const found = await select(session, 'SELECT FROM pg_namespace WHERE nspname = $1', name);
     if (found.length === 0) return name;
   }

@@ -11,6 +11,7 @@ import type { Configuration } from '../../config/configuration.js';
 import { NodeRecordKindCatalog } from '../../consensus/known-kinds.js';
 import { listProjectionDefinitions } from '../../projection/projected-kinds.js';
 import type { ReadModelAdapter } from '../../projection/read-model-adapter.js';
+import { findFirstReleaseCopies } from './first-release-copies.js';
 import {
   isFirstReleaseSchema,
   replaceFirstReleaseSchema,
@@ -23,6 +24,7 @@ import { withFlatViews } from './flat-tables.js';
 export class SqlCompatibility implements ReadModelAdapter {
   readonly aliases = new Map([['service_instance', 'instance']]);
   readonly publicNames = new Map<string, string>();
+  readonly findCopies = findFirstReleaseCopies;
 
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Pick<Configuration, 'form'>,
