@@ -8,6 +8,7 @@ import {
   type SqlDatabase,
 } from '@metad/projection';
 import { readTrimmedThrough } from './history/trimmed-through.js';
+import { ErasureCleaner } from './erasure/erasure-cleaner.js';
 import type { ProjectionJobRunner } from './jobs/projection-jobs.js';
 import type {
   ProjectionSet,
@@ -67,6 +68,7 @@ export class ProjectionService {
   /** The open database and the state that belongs to it, or null while the database is not open. */
   session: ConnectedReadModel | null = null;
   private running: ProjectionRuntime | null = null;
+  private erasures: ErasureCleaner | null = null;
   private ended: Promise<void> = Promise.resolve();
   private stopRequested: () => void = () => undefined;
   private readonly stopping = new Promise<void>((resolve) => (this.stopRequested = resolve));
@@ -186,6 +188,21 @@ export class ProjectionService {
   /** The dead letters of all projections. Throws RESTORING while the database is not open. */
   get letters(): DeadLetterManager {
     return this.mustRun().letters;
+  }
+
+  /**
+   * Returns the reasons why this node's tables may still hold what the `erase` entry at `index`
+   * erased, or an empty list if the erasure is complete. Throws RESTORING while the database is not
+   * open.
+   */
+  async erasureObstacles(partition: PartitionId, index: number): Promise<readonly string[]> {
+    if (this.erasures === null) throw this.unreachable();
+    return this.erasures.obstacles(partition, index);
+  }
+
+  /** Returns true if `erasureObstacles` finds no obstacle. */
+  async isErased(partition: PartitionId, index: number): Promise<boolean> {
+    return (await this.erasureObstacles(partition, index)).length === 0;
   }
 
   /**
@@ -313,6 +330,18 @@ export class ProjectionService {
       writes: (partition) => running.register.writes(partition),
       projectedIndex: (partition) => running.projectedIndex(partition),
     };
+    const erasures = new ErasureCleaner({
+      database: open.database,
+      incarnation: history.incarnation,
+      clock: ports.clock,
+      writtenPartitions: () => ports.partitions().filter((one) => running.register.writes(one)),
+      definitions: () => projected().definitions,
+      liveVersions: () => running.processor.versions,
+      findOtherCopies: async () => this.settings.adapter?.findCopies?.(open.database, schema) ?? [],
+      onTrouble: (reason, error) => ports.onTrouble(reason, error),
+    });
+    this.erasures = erasures;
+    erasures.start();
     running.kinds.follow();
     this.reason = 'running';
     this.tables.open({
@@ -331,7 +360,8 @@ export class ProjectionService {
     this.session = null;
     this.reason = lost ?? 'the node is stopping';
     this.tables.close(this.reason);
-    await running.stop();
+    this.erasures = null;
+    await Promise.all([running.stop(), erasures.stop()]);
     this.running = null;
   }
 
