@@ -208,7 +208,8 @@ async function insertLetter(session: SqlSession, letter: DeadLetter): Promise<vo
   const { cursor, entry, change, reason, follows } = letter;
   const { projection, version } = cursor;
   const { partition, index } = entry;
-  const about = { ...entry, changes: undefined };
+  // The other changes of the entry are left out, because erasing their records would not find them.
+  const about = { ...entry, changes: undefined, prolonged: [] };
   const { count } = await session.run({
     text: `INSERT INTO projection_dead_letter (projection, version, partition, index, kind,
         namespace, record_key, entry, change, reason)

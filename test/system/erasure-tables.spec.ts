@@ -1,0 +1,197 @@
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { asPartitionId } from '@metad/foundation';
+import { eventually } from '../fixtures/eventually.js';
+import { tablesHolding } from '../fixtures/marked-value.js';
+import { assigned, placed, released } from '../fixtures/projection/applied-log.js';
+import { fromLog, ProjectedNode } from '../fixtures/projection/projected-node.js';
+import { allDefinitions } from '../fixtures/projection/read-model.js';
+import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
+
+const MARK = 'marked';
+const [one, two] = [asPartitionId(1), asPartitionId(2)];
+const record = { namespace: 'prod', kind: 'resource', key: `acme/${MARK}-id` };
+
+let database: TestDatabase;
+let node: ProjectedNode;
+
+beforeAll(async () => {
+  database = await openTestDatabase();
+});
+afterAll(() => database.close());
+afterEach(() => node.dispose());
+
+function begin(options = {}): void {
+  node = new ProjectedNode({ url: database.url, partitions: 2, ...options });
+}
+
+const write = async (...edits): Promise<void> => {
+  for (const edit of edits) node.log.append(one, edit);
+  node.catchUp();
+  await node.settled();
+};
+const marked = (value = MARK) => assigned('acme', `${MARK}-id`, value);
+const deletion = released('acme', `${MARK}-id`);
+
+function erase(): number {
+  const { index } = node.log.erase(one, record);
+  node.catchUp();
+  return index;
+}
+
+const obstaclesAre = (index: number, expected: unknown[], partition = one) =>
+  eventually('the obstacles of the erasure are as expected', async () => {
+    expect(await node.projections.erasureObstacles(partition, index)).toEqual(expected);
+    return true;
+  });
+
+const holders = async () =>
+  (await tablesHolding(database.url, node.schema, MARK)).map((name) => name.split('.')[1]);
+
+async function rebuild(projection: string, options = {}) {
+  await eventually('the previous job ends', () => !node.projections.jobs.isBusy(projection));
+  return node.finished(await node.projections.jobs.rebuild(projection, { ...fromLog, ...options }));
+}
+
+describe('an erase entry', () => {
+  it('deletes the earlier history of its record, in the live table and in a rebuild', async () => {
+    begin();
+    node.log.append(one, assigned('acme', 'again', MARK), assigned('acme', 'other', 'a'));
+    node.log.append(one, released('acme', 'again'));
+    const { index } = node.log.erase(one, { ...record, key: 'acme/again' });
+    await write(assigned('acme', 'again', 'b'));
+    await obstaclesAre(index, []);
+    expect(await holders()).toEqual([]);
+    expect(await node.sql('SELECT record_id, index::integer FROM change ORDER BY index')).toEqual([
+      { record_id: 'acme/other', index: 1 },
+      { record_id: 'acme/again', index: 4 },
+    ]);
+    expect((await rebuild('history')).report).toMatchObject({ equalsLive: true });
+    expect(await holders()).toEqual([]);
+    await node.proven();
+  });
+
+  it('deletes a large namespace, and only the rows of its own partition', async () => {
+    begin();
+    const inNamespace = (edit) => ({ ...edit, namespace: MARK });
+    for (let at = 0; at < 1_300; at += 1) {
+      node.log.append(one, inNamespace(assigned('t', `r${at % 3}`, `n${at}`)));
+      node.log.append(one, inNamespace(placed(`a${at}`, 'cell')));
+      node.log.append(two, inNamespace(placed(`a${at}b`, 'cell')));
+    }
+    for (const [id, stored] of node.log.records) {
+      const removal = { ...stored, type: 'ResourceReleased', value: null };
+      const edit = stored.kind === 'tenant' ? { ...removal, type: 'TenantRemoved' } : removal;
+      node.log.append(id.endsWith('b') ? two : one, edit);
+    }
+    const { index } = node.log.erase(one, { namespace: MARK });
+    await write(placed('kept', 'cell'));
+    await obstaclesAre(index, []);
+    const counts = 'SELECT partition, count(*)::integer FROM change GROUP BY 1 ORDER BY 1';
+    expect(await node.sql(counts)).toEqual([
+      { partition: 1, count: 1 },
+      { partition: 2, count: 2_600 },
+    ]);
+    const second = node.log.erase(two, { namespace: MARK });
+    node.catchUp();
+    await obstaclesAre(second.index, [], two);
+    expect(await holders()).toEqual([]);
+    expect((await rebuild('history')).report).toMatchObject({ equalsLive: true });
+    await node.proven();
+  });
+
+  it('deletes dead letters, and the row that their record left behind', async () => {
+    const definitions = allDefinitions().map((definition) => {
+      if (definition.name !== 'resource') return definition;
+      const { handler } = definition;
+      const handle = (event, rows): void => {
+        if (event.after?.value.node === 'poison') throw new Error('poison');
+        handler.handle(event, rows);
+      };
+      const rowsOf = handler.rowsOf?.bind(handler);
+      return { ...definition, onFailure: 'park', handler: { handle, rowsOf } };
+    });
+    begin({ definitions });
+    await write(marked());
+    await write(marked('poison'), deletion);
+    expect(await holders()).toEqual(['history_v1', 'projection_dead_letter', 'resource_v1']);
+    await obstaclesAre(erase(), []);
+    expect(await holders()).toEqual([]);
+    await write(marked('created again'));
+    expect(await node.sql('SELECT node FROM resource')).toEqual([{ node: 'created again' }]);
+    await node.proven();
+  });
+
+  it('reaches replaced tables, retained rows and job results', async () => {
+    begin();
+    await write(marked(), placed('acme', 'cell'));
+    for (const name of ['history', 'resource', 'tenant']) await rebuild(name);
+    await node.sql(`UPDATE resource_v2 SET node = 'wrong'`);
+    await node.finished(await node.projections.jobs.verify('resource'));
+    await node.sql(`CREATE TABLE history__retained AS
+      SELECT 'former'::text AS incarnation, * FROM history_v1`);
+    await node.sql(`INSERT INTO projection_job (job_id, node, kind, projection, state, reason)
+      VALUES ('j', 'n1', 'rebuild', 'resource', 'failed',
+        'projection resource failed on ResourceAssigned of ${record.key}: bad')`);
+    await write(deletion);
+    expect(await holders()).toEqual([
+      'history__retained',
+      'history_v1',
+      'history_v2',
+      'projection_job',
+      'resource_v1',
+    ]);
+    await obstaclesAre(erase(), []);
+    expect(await holders()).toEqual([]);
+    expect(await node.sql('SELECT record_id FROM history__retained')).toEqual([
+      { record_id: 'acme' },
+    ]);
+    for (const name of ['history', 'tenant']) {
+      const job = await node.finished(await node.projections.jobs.rollback(name));
+      expect(job).toMatchObject({ state: 'done', report: { equalsLive: true } });
+    }
+    expect(await holders()).toEqual([]);
+    await node.proven();
+  });
+
+  it('is not reported as complete while a paused projection or a job is behind it', async () => {
+    begin();
+    await write(marked());
+    const ready = await rebuild('resource', { activate: false });
+    for (const name of ['history', 'resource', 'tenant']) await node.projections.pause(name);
+    node.log.append(one, deletion);
+    const index = erase();
+    await obstaclesAre(index, [
+      'projection history has not reached the erasure, because it is stopped (paused)',
+      'projection resource has not reached the erasure, because it is stopped (paused)',
+      expect.stringContaining(`job ${ready.jobId} is ready; complete or cancel the job`),
+    ]);
+    expect(await holders()).toEqual(['resource_v1', 'resource_v2']);
+    for (const name of ['history', 'resource', 'tenant']) await node.projections.resume(name);
+    await node.projections.jobs.cancel(ready.jobId);
+    await obstaclesAre(index, []);
+    expect(await holders()).toEqual([]);
+    await node.proven();
+  });
+
+  it('does not make a rebuild of stopped history count the erased rows as lost', async () => {
+    begin();
+    await write(marked(), deletion);
+    await eventually('the job ends', () => !node.projections.jobs.isBusy('history'));
+    for (const { name } of node.projections.list()) await node.projections.pause(name);
+    erase();
+    const job = await rebuild('history', { compareWithLive: false });
+    expect(job).toMatchObject({ state: 'done', report: { lostHistoryRows: 0 } });
+    await eventually('no table holds the record', async () => (await holders()).length === 0);
+  });
+
+  it('keeps erased rows out of the differences that a verification reports', async () => {
+    begin();
+    await write(marked(), deletion, placed('acme', 'cell'));
+    await obstaclesAre(erase(), []);
+    await node.sql('DELETE FROM history_v1');
+    const { report } = await node.finished(await node.projections.jobs.verify('history'));
+    expect(report).toMatchObject({
+      verification: { differences: [{ key: ['3', '0', 'tenant', 'prod', 'acme'] }] },
+    });
+  });
+});
