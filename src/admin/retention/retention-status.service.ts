@@ -77,7 +77,7 @@ export class RetentionStatusService {
     const { node, archive } = this.raft;
     const items = this.machines.partitions().map((partition) => {
       const { base, removedThrough } = node.retentionStatus(partition);
-      return { partition, base, removedThrough, archiveBytes: archive.bytesOf(partition) };
+      return { partition, base, removedThrough, archiveBytes: archive.stats(partition).bytes };
     });
     return { items };
   }
