@@ -19,6 +19,7 @@ export type { JsonEntriesReply, JsonEntry } from './codec/entry-json.js';
 export type { StateMachine, StateSnapshot } from './node/state-machine-port.js';
 export type { ProposalObserver, ProposalDropReason } from './node/state-machine-port.js';
 export type { RaftNode, LeaderChange, PartitionStatus } from './node/raft-node-port.js';
+export type { RetentionStatus } from './node/raft-node-port.js';
 export type { NodeWriteAheadLog, LogStats } from './storage/log-port.js';
 export { openNodeLog } from './storage/wal/open-node-log.js';
 export { rejectLegacyDataDirectory } from './storage/wal/first-release.js';

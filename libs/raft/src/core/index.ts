@@ -23,6 +23,7 @@ export type {
 export type { MessageRejectionReason } from './state/validate-message.js';
 export { isAtLeastAsUpToDate } from './log/raft-log.js';
 export { createReplica } from './create-replica.js';
+export { applyConfChange } from './membership/configuration.js';
 export { nextMembershipStep } from './membership/next-step.js';
 export type { MembershipChangeStep, DesiredReplicaSet } from './membership/next-step.js';
 export { highestValueReachedByQuorum } from './membership/quorum.js';

@@ -20,6 +20,8 @@ import type { LivenessChange } from './peer/liveness.js';
 import { PeerDurabilityMarkTracker } from './peer/marks.js';
 import { PeerLinkRegistry } from './peer/peers.js';
 import type { LeaderChange } from './raft-node-port.js';
+import { BaseKeeper } from './retention/base-keeper.js';
+import { BaseTransfer } from './retention/base-transfer.js';
 import { Ticker } from './round/ticker.js';
 import { CommittedEntryApplier } from './round/applier.js';
 import { RaftLoop } from './round/raft-loop.js';
@@ -44,12 +46,14 @@ export class RaftEngine {
   readonly watched = new RequestTimeoutSweeper();
   readonly snapshots: SnapshotManager;
   readonly refills: ReplicaRecoveryManager;
+  readonly bases: BaseKeeper | null;
   readonly leaderListeners: ((change: LeaderChange) => void)[] = [];
   // Callbacks that run after every tick of the node's timer.
   readonly tickListeners: (() => void)[] = [];
   draining = false;
   stopped = false;
   private readonly applier: CommittedEntryApplier;
+  private readonly baseTransfer: BaseTransfer;
   private readonly failover: FastFailoverElections;
   private readonly spreader: LeaderBalancer;
   private readonly spreadTicks: number;
@@ -109,6 +113,8 @@ export class RaftEngine {
       onMalformed: () => void (this.stats.malformedFrames += 1),
       partition: (id) => this.partitions.get(id) ?? null,
     });
+    this.baseTransfer = new BaseTransfer(options, limits);
+    this.bases = this.makeBaseKeeper();
   }
 
   async start(): Promise<void> {
@@ -148,6 +154,7 @@ export class RaftEngine {
     this.stopped = true;
     this.rounds.stop();
     this.ticker.stop();
+    this.bases?.stop();
     for (const partition of this.partitions.values()) partition.settleAll(reason);
   }
 
@@ -187,6 +194,18 @@ export class RaftEngine {
     for (const { peer } of this.peers.all()) this.peers.of(peer).postStopped(partition.id);
     this.announce(partition);
     this.options.onPartitionStopped?.(partition.id, error);
+  }
+
+  private makeBaseKeeper(): BaseKeeper | null {
+    const { options, limits, peers } = this;
+    if (options.retention === undefined) return null;
+    return new BaseKeeper(options, options.retention, limits, {
+      partitions: this.partitions,
+      snapshots: this.snapshots,
+      transfer: this.baseTransfer,
+      livePeers: () => [...peers.all()].map(({ peer }) => peer).filter((one) => peers.isAlive(one)),
+      appliedCount: () => this.stats.applied,
+    });
   }
 
   private makeRounds(): RaftLoop {
@@ -232,6 +251,7 @@ export class RaftEngine {
       keptMark: (peer) => this.options.log.keptMarks().get(peer) ?? null,
       onSideFrame: (from, frame, respond) => {
         if (frame[0] === FRAME_KIND.snapshot) this.snapshots.onFrame(from, frame, respond);
+        else if (frame[0] === FRAME_KIND.base) this.baseTransfer.onFrame(frame, respond);
         else this.refills.onFrame(frame, respond);
       },
       onMalformed: () => void (this.stats.malformedFrames += 1),
@@ -253,6 +273,7 @@ export class RaftEngine {
     if (this.ticks % intervalTicks === 0) this.endInterval();
     this.refills.tick();
     this.marks.tick();
+    this.bases?.tick();
     this.maybeSpread();
     for (const listener of this.tickListeners) listener();
     this.rounds.schedule();

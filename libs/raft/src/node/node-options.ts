@@ -1,4 +1,5 @@
 import type { Clock, NodeName, PartitionId, Random } from '@metad/foundation';
+import type { LogEntryArchive } from '../storage/archive-port.js';
 import type { NodeWriteAheadLog } from '../storage/log-port.js';
 import type { SnapshotStore } from '../storage/snapshot-port.js';
 import type { Transport } from '../transport/transport-port.js';
@@ -51,7 +52,21 @@ export interface RaftNodeOptions {
    * null, the replay failed and the node applies the entries in the main thread.
    */
   readonly onReplayed?: (partition: PartitionId, fault: unknown) => void;
+  /** Without this option, the node ignores horizons and keeps no base snapshots. */
+  readonly retention?: RetentionOptions;
   readonly limits?: Partial<NodeLimits>;
+}
+
+/** What a node needs to keep base snapshots and to remove the history before them. */
+export interface RetentionOptions {
+  /** The archive of the node's log, or null if compacted entries are discarded. */
+  readonly archive: LogEntryArchive | null;
+  /** The age at which archive files are removed even if they are after the horizon. */
+  readonly archiveMs?: number;
+  /** Creates an empty state machine that has no side effects, for computing a base by replay. */
+  readonly replayMachine: StateMachineFactory;
+  /** Called when a snapshot is found damaged or an attempt to trim fails. The node tries again. */
+  readonly onError?: (partition: PartitionId, error: unknown) => void;
 }
 
 /** Limits and timing of a Raft node. Times are in milliseconds and sizes are in bytes. */
@@ -137,6 +152,8 @@ export interface NodeLimits {
    * uses that position to detect that its disk was rolled back.
    */
   readonly keepMarksMs: number;
+  /** Interval at which the node looks for history to remove. */
+  readonly trimIntervalMs: number;
 }
 
 export const DEFAULT_NODE_LIMITS: NodeLimits = {
@@ -169,6 +186,7 @@ export const DEFAULT_NODE_LIMITS: NodeLimits = {
   committedBytesMax: 128 * 1024,
   spreadMs: 2_000,
   keepMarksMs: 10_000,
+  trimIntervalMs: 500,
 };
 
 /**

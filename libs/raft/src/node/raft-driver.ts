@@ -27,6 +27,7 @@ import {
   type LeaderChange,
   type PartitionStatus,
   type RaftNode,
+  type RetentionStatus,
 } from './raft-node-port.js';
 import type { ProposalDropReason, ProposalObserver } from './state-machine-port.js';
 import { StartupStateMachineCatchUp } from './snapshot/startup-replay.js';
@@ -254,6 +255,22 @@ class RaftDriver implements RaftNode {
     if (partition === undefined) return;
     partition.holds ??= new Map();
     partition.holds.set(holder, index);
+  }
+
+  retentionStatus(id: PartitionId): RetentionStatus {
+    const partition = this.engine.partitions.get(id);
+    const status = partition && this.engine.bases?.status(partition);
+    const none = asLogIndex(0);
+    return status ?? { horizon: none, base: none, removedThrough: none };
+  }
+
+  async takeSnapshot(id: PartitionId): Promise<void> {
+    const partition = this.engine.partitions.get(id);
+    if (partition === undefined) throw new Error(`partition ${id} is not on this node`);
+    const { appliedIndex } = partition;
+    await this.engine.snapshots.written(partition);
+    if ((this.options.snapshots.latest(id)?.meta.index ?? 0) >= appliedIndex) return;
+    await this.engine.snapshots.take(partition);
   }
 
   stats(): NodeStatsSnapshot {

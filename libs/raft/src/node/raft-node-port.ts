@@ -30,6 +30,19 @@ export interface DiskShortage {
   readonly nodes: readonly NodeName[];
 }
 
+/** How far this node has removed the history of one partition. */
+export interface RetentionStatus {
+  /** The horizon that this node's replica has applied, or 0 if there is none. */
+  readonly horizon: LogIndex;
+  /** The index of the snapshot at which replays on this node begin, or 0 if there is none. */
+  readonly base: LogIndex;
+  /**
+   * The index up to which no file of this node holds an entry or an older snapshot. It is 0 after a
+   * restart, until the node has checked its files again.
+   */
+  readonly removedThrough: LogIndex;
+}
+
 /** Thrown when no leader confirms a read or a leadership transfer in time. It is safe to retry. */
 export class NoLeaderError extends Error {
   override readonly name = 'NoLeaderError';
@@ -119,6 +132,13 @@ export interface RaftNode {
    * retained.
    */
   holdLog(partition: PartitionId, holder: string, index: LogIndex): void;
+  /** All indexes of the result are 0 if this node has no replica of the partition. */
+  retentionStatus(partition: PartitionId): RetentionStatus;
+  /**
+   * Resolves when a snapshot at or after the currently applied index is durable. Rejects if the
+   * replica is not running or the snapshot cannot be written.
+   */
+  takeSnapshot(partition: PartitionId): Promise<void>;
   /** Returns the node's statistics. The call iterates over all partitions. */
   stats(): NodeStatsSnapshot;
   /**

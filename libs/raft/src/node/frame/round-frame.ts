@@ -18,7 +18,7 @@ import type { FrameSenderAndReceiver } from './message-codec.js';
 export const FRAME_VERSION = 1;
 
 /** Values of a frame's first byte, which identifies the frame's type. */
-export const FRAME_KIND = { round: 1, snapshot: 2, inquiry: 3, tail: 4 } as const;
+export const FRAME_KIND = { round: 1, snapshot: 2, inquiry: 3, tail: 4, base: 5 } as const;
 
 /**
  * The status that a node reports about itself at the start of every batch of Raft messages that it

@@ -7,6 +7,7 @@ import { SnapshotCorruption } from '../../storage/snapshot-port.js';
 import type { SnapshotStore, StoredSnapshot } from '../../storage/snapshot-port.js';
 import { computeTickTiming, HEARTBEAT_TICKS } from '../node-options.js';
 import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
+import { isKnownConf } from '../retention/base-replay.js';
 import { AppliedIndexWaiters } from './apply-waiters.js';
 import { Partition } from './partition.js';
 import { ProposalTracker } from './proposals.js';
@@ -95,13 +96,16 @@ async function restoreNewest(
   restore: (meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>) => Promise<void>,
 ): Promise<SnapshotMeta | null> {
   const { snapshots, log } = options;
+  const stored = log.partition(id);
+  // A base without a configuration can be restored only if the log continues from it.
+  const isUsable = ({ meta }: StoredSnapshot): boolean =>
+    isKnownConf(meta.conf) || stored.termAt(meta.index) === meta.term;
   let found = snapshots.latest(id);
-  while (found !== null && !(await canBeRead(snapshots, id, found, restore))) {
+  while (found !== null && !(isUsable(found) && (await canBeRead(snapshots, id, found, restore)))) {
     found = snapshots.newestUpTo(id, asLogIndex(found.meta.index - 1));
   }
   if (found === null) return null;
   const { meta } = found;
-  const stored = log.partition(id);
   // The snapshot is too old: the entries between it and the start of the log are missing. Return it
   // anyway, because the caller detects and handles that gap.
   if (meta.index + 1 < stored.firstIndex()) return meta;

@@ -71,6 +71,12 @@ export class Partition {
    */
   snapshotEntriesWorth = 0;
   snapshotting = false;
+  /** The index of the base snapshot that this replica is making, or made last. */
+  pendingBase: LogIndex = asLogIndex(0);
+  /** The last index of the log when the replica was opened. */
+  readonly lastIndexAtOpen: LogIndex;
+  /** True if the state machine recently had future horizons, at which snapshots are taken. */
+  hasFutureHorizons = false;
 
   state: PartitionStatus['state'] = 'running';
   /** The running recovery of this replica if it is damaged or newly joined, or null otherwise. */
@@ -132,6 +138,12 @@ export class Partition {
     this.waiters = parts.waiters;
     this.term = term;
     this.appliedIndex = applied;
+    this.lastIndexAtOpen = parts.stored.lastIndex();
+  }
+
+  /** True if the last applied entry is one to which the horizon will move later. */
+  get isAtFutureHorizon(): boolean {
+    return this.hasFutureHorizons && this.machine.futureHorizons?.().at(-1) === this.appliedIndex;
   }
 
   /**

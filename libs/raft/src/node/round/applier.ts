@@ -60,11 +60,14 @@ export class CommittedEntryApplier {
     const limit = Math.min(budget, this.host.entriesPerPartitionTurn);
     let count = 0;
     try {
-      for (; count < limit; count += 1) {
+      while (count < limit) {
         const entry = partition.applying.peek();
         if (entry === null) break;
         applyOne(partition, entry);
         partition.applying.shift();
+        count += 1;
+        // End the batch at a future horizon, so that a snapshot can be taken exactly there.
+        if (partition.isAtFutureHorizon) break;
       }
     } catch (error) {
       this.host.onApplyFailed(partition, error);

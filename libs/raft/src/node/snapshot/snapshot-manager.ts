@@ -3,6 +3,7 @@ import { DecodeError } from '../../codec/index.js';
 import type { Message, MessageOf, SnapshotMeta } from '../../core/index.js';
 import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
 import type { Partition } from '../partition/partition.js';
+import type { StateSnapshot } from '../state-machine-port.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSender } from './snapshot-sender.js';
 import { SnapshotWriter } from './snapshot-writer.js';
@@ -66,6 +67,21 @@ export class SnapshotManager {
 
   maybeTake(partition: Partition): void {
     this.writer.maybeTake(partition);
+  }
+
+  /** Takes a snapshot at the applied index, and resolves when the snapshot is durable. */
+  take(partition: Partition): Promise<void> {
+    return this.writer.takeNow(partition);
+  }
+
+  /** Resolves when the snapshots of the partition that are queued now are written or have failed. */
+  written(partition: Partition): Promise<void> {
+    return this.writer.written(partition);
+  }
+
+  /** Writes and releases a snapshot of a state machine other than the replica's own. */
+  store(partition: PartitionId, meta: SnapshotMeta, image: StateSnapshot): Promise<void> {
+    return this.writer.store(partition, meta, image);
   }
 
   send(partition: Partition, message: MessageOf<'installSnapshot'>): void {

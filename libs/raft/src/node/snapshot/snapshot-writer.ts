@@ -1,8 +1,10 @@
 import { invariant, asLogIndex } from '@metad/foundation';
-import type { LogIndex } from '@metad/foundation';
+import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { SnapshotMeta } from '../../core/index.js';
 import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
 import type { Partition } from '../partition/partition.js';
+import { pinnedSnapshots } from '../retention/snapshot-pins.js';
+import type { StateSnapshot } from '../state-machine-port.js';
 
 /**
  * Number of snapshots kept on disk per partition. The previous snapshot is kept so that a running
@@ -10,13 +12,23 @@ import type { Partition } from '../partition/partition.js';
  */
 const snapshotsKept = 2;
 
+/** The state of a partition at one index, captured but not yet written. */
+interface Capture {
+  readonly meta: SnapshotMeta;
+  readonly image: StateSnapshot;
+}
+
+const isRunning = ({ state }: Partition): boolean => state === 'running' || state === 'quiet';
+
 /**
  * Takes snapshots of partitions that have applied enough entries, a few at a time, and then
  * compacts their logs. Compaction keeps trailing entries for slow followers, and the entries that
  * subscribers still need, up to `lagEntriesMax`.
  */
 export class SnapshotWriter {
-  private readonly queue: Partition[] = [];
+  private readonly queue: (() => Promise<void>)[] = [];
+  /** For each partition with queued snapshots, resolves when all are written or have failed. */
+  private readonly pending = new Map<Partition, Promise<void>>();
   private writing = 0;
   failures = 0;
   taken = 0;
@@ -27,10 +39,47 @@ export class SnapshotWriter {
   ) {}
 
   maybeTake(partition: Partition): void {
-    if (partition.snapshotting || !this.isDue(partition)) return;
-    partition.snapshotting = true;
-    this.queue.push(partition);
-    this.next();
+    if (partition.snapshotting) return;
+    if (partition.isAtFutureHorizon && this.isFutureBaseDue(partition)) {
+      this.takeNow(partition).catch(() => undefined);
+    } else if (this.isDue(partition)) {
+      // A failure is counted, and the snapshot is retried after more entries have been applied.
+      const capture = () => (isRunning(partition) ? this.capture(partition) : null);
+      this.enqueue(partition, capture).catch(() => undefined);
+    }
+  }
+
+  /** Captures the partition's state at once, and resolves when the snapshot is durable. */
+  async takeNow(partition: Partition): Promise<void> {
+    if (!isRunning(partition)) {
+      throw new Error(`the replica of partition ${partition.id} is ${partition.state}`);
+    }
+    const capture = this.capture(partition);
+    await this.enqueue(partition, () => capture);
+  }
+
+  async written(partition: Partition): Promise<void> {
+    await this.pending.get(partition);
+  }
+
+  /** Writes a captured state to the snapshot store, and releases the state. */
+  async store(partition: PartitionId, meta: SnapshotMeta, image: StateSnapshot): Promise<void> {
+    try {
+      await this.options.snapshots.write(partition, meta, this.inSlices(image.chunks()));
+    } finally {
+      image.release();
+    }
+  }
+
+  /**
+   * Returns true if a snapshot should be taken at the future horizon that was just applied. Such a
+   * snapshot later becomes the base without a replay. It is taken only if it costs no more than the
+   * entries since the snapshot that serves the previous horizon.
+   */
+  private isFutureBaseDue({ id, machine, appliedIndex, snapshotEntriesWorth }: Partition): boolean {
+    const previous = machine.futureHorizons?.().at(-2) ?? machine.horizonIndex?.() ?? 0;
+    const start = this.options.snapshots.indexes(id).findLast((index) => index <= previous) ?? 0;
+    return appliedIndex - start >= snapshotEntriesWorth && !this.options.log.isStorageFull();
   }
 
   /**
@@ -46,65 +95,67 @@ export class SnapshotWriter {
     return voters[turn] === this.options.self || appliedIndex >= snapshotIndex + 2 * pause;
   }
 
+  private enqueue(partition: Partition, capture: () => Capture | null): Promise<void> {
+    const written = new Promise<void>((resolve, reject) => {
+      this.queue.push(() => this.take(partition, capture).then(resolve, reject));
+    });
+    const settled = Promise.allSettled([this.pending.get(partition), written]).then(() => {
+      if (this.pending.get(partition) !== settled) return;
+      this.pending.delete(partition);
+      partition.snapshotting = false;
+    });
+    this.pending.set(partition, settled);
+    partition.snapshotting = true;
+    this.next();
+    return written;
+  }
+
   private next(): void {
     if (this.writing >= this.limits.snapshotWritesMax) return;
-    const partition = this.queue.shift();
-    if (partition === undefined) return;
+    const job = this.queue.shift();
+    if (job === undefined) return;
     this.writing += 1;
-    void this.take(partition).finally(() => {
-      partition.snapshotting = false;
+    void job().finally(() => {
       this.writing -= 1;
       this.next();
     });
   }
 
-  /**
-   * Takes a snapshot of a partition. The returned promise never rejects: a failure is counted, and
-   * the snapshot is retried after more entries have been applied.
-   */
-  private async take(partition: Partition): Promise<void> {
-    if (partition.state !== 'running' && partition.state !== 'quiet') return;
+  private async take(partition: Partition, capture: () => Capture | null): Promise<void> {
     try {
-      await this.write(partition);
+      const captured = capture();
+      if (captured === null) return;
+      await this.write(partition, captured);
       this.taken += 1;
-    } catch {
+    } catch (error) {
       this.failures += 1;
       const pause = Math.ceil(this.limits.snapshotEntries / 10);
       partition.snapshotRetry = asLogIndex(partition.appliedIndex + pause);
+      throw error;
     }
   }
 
-  private async write(partition: Partition): Promise<void> {
-    const meta = await this.writeImage(partition);
+  private async write(partition: Partition, { meta, image }: Capture): Promise<void> {
+    const { log, snapshots } = this.options;
+    await this.store(partition.id, meta, image);
     if (partition.state === 'installing' || partition.state === 'stopped') return;
     // Skip compaction if a newer snapshot from the leader was installed while this snapshot was
     // being written.
     if (meta.index <= partition.snapshotIndex) return;
-    this.options.log.compact(partition.id, meta, this.compactableTo(partition, meta.index));
+    log.compact(partition.id, meta, this.compactableTo(partition, meta.index));
     partition.snapshotIndex = meta.index;
     partition.replica.compacted();
-    await this.options.snapshots.prune(partition.id, snapshotsKept);
+    await snapshots.prune(partition.id, snapshotsKept, pinnedSnapshots(partition, this.options));
   }
 
-  private async writeImage(partition: Partition): Promise<SnapshotMeta> {
-    const { snapshots } = this.options;
+  private capture(partition: Partition): Capture {
     const { conf, applied } = partition.replica.status();
+    const { appliedIndex: index } = partition;
+    const term = partition.stored.termAt(index);
+    invariant(index === applied && term !== null, 'a snapshot must be taken at the applied index');
     const image = partition.machine.capture();
-    try {
-      const { index } = image;
-      partition.snapshotEntriesWorth = image.entriesWorth ?? 0;
-      const term = partition.stored.termAt(index);
-      invariant(
-        index === applied && term !== null,
-        'a snapshot must be taken at the applied index',
-      );
-      const meta = { index, term, conf };
-      const chunks = this.inSlices(image.chunks());
-      await snapshots.write(partition.id, meta, chunks);
-      return meta;
-    } finally {
-      image.release();
-    }
+    partition.snapshotEntriesWorth = image.entriesWorth ?? 0;
+    return { meta: { index, term, conf }, image };
   }
 
   private compactableTo(partition: Partition, snapshotAt: LogIndex): LogIndex {

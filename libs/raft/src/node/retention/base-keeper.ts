@@ -1,0 +1,371 @@
+/**
+ * Removes the history that a replica no longer has to keep, and keeps a base: a snapshot at the
+ * index up to which history is removed, from which every later entry can be replayed.
+ *
+ * Two things end history. The horizon is part of the replicated state, and nothing up to it may
+ * remain in any file. The archive's retention period is a setting of this node, and only removes
+ * archive files. For each partition the keeper:
+ *
+ * 1. makes the base durable, by replay or by copying it from a peer;
+ * 2. removes the snapshots that precede the base;
+ * 3. purges the entries up to the horizon from the log, regardless of slow readers;
+ * 4. removes the archived entries up to the base.
+ *
+ * Invariants:
+ * - An entry is removed only when a durable snapshot at or after it exists.
+ * - Each step follows from the files that exist, so a crash leaves only surplus data.
+ * - One base is made at a time, so at most one additional state machine is in memory.
+ */
+import { asLogIndex } from '@metad/foundation';
+import type { LogIndex, NodeName, PartitionId } from '@metad/foundation';
+import type { SnapshotMeta } from '../../core/index.js';
+import { SnapshotCorruption } from '../../storage/snapshot-port.js';
+import type { NodeLimits, RaftNodeOptions, RetentionOptions } from '../node-options.js';
+import type { Partition } from '../partition/partition.js';
+import type { RetentionStatus } from '../raft-node-port.js';
+import type { SnapshotManager } from '../snapshot/snapshot-manager.js';
+import { confAt, holdsEntries, isKnownConf, readEntries } from './base-replay.js';
+import type { BaseOffer, BaseTransfer } from './base-transfer.js';
+import { oldestEntry } from './snapshot-pins.js';
+
+/** Maximum number of partitions that one pass trims. */
+const partitionsPerPassMax = 64;
+/** A node that applies at least this many entries per second rests between passes. */
+const busyEntriesPerSecond = 100;
+/** A busy node rests this many times as long as the pass took, up to `pauseMsMax`. */
+const restFactor = 9;
+/** Maximum pause between two passes, and between two attempts on the same partition. */
+const pauseMsMax = 60_000;
+
+/** The parts of the Raft node that the base keeper uses. */
+interface KeeperHost {
+  readonly partitions: ReadonlyMap<PartitionId, Partition>;
+  readonly snapshots: SnapshotManager;
+  readonly transfer: BaseTransfer;
+  livePeers(): readonly NodeName[];
+  /** Returns the number of entries that the node has applied since it started. */
+  appliedCount(): number;
+}
+
+/** What this process has done for one partition. */
+interface Progress {
+  /** The horizon up to which the log's segment files have been purged. */
+  purgedThrough: LogIndex;
+  /** The horizon of the purge that is in progress, or 0. */
+  purgingThrough: LogIndex;
+  /** The number of consecutive attempts that failed or ended without a base. */
+  failures: number;
+  retryAt: number;
+  attemptedAt: number;
+}
+
+const ZERO = asLogIndex(0);
+
+export class BaseKeeper {
+  private readonly progress = new Map<PartitionId, Progress>();
+  private nextPassAt = 0;
+  private isWorking = false;
+  private isStopped = false;
+
+  constructor(
+    private readonly options: RaftNodeOptions,
+    private readonly retention: RetentionOptions,
+    private readonly limits: NodeLimits,
+    private readonly host: KeeperHost,
+  ) {}
+
+  tick(): void {
+    const now = this.options.clock.monotonic();
+    if (this.isWorking || this.isStopped || now < this.nextPassAt) return;
+    this.nextPassAt = now + this.limits.trimIntervalMs;
+    const due: Partition[] = [];
+    for (const partition of this.host.partitions.values()) {
+      partition.hasFutureHorizons = (partition.machine.futureHorizons?.().length ?? 0) > 0;
+      if (this.isDue(partition, now)) due.push(partition);
+    }
+    if (due.length === 0) return;
+    due.sort((a, b) => this.progressOf(a).attemptedAt - this.progressOf(b).attemptedAt);
+    this.isWorking = true;
+    void this.pass(due.slice(0, partitionsPerPassMax)).finally(() => (this.isWorking = false));
+  }
+
+  stop(): void {
+    this.isStopped = true;
+  }
+
+  status(partition: Partition): RetentionStatus {
+    const indexes = this.options.snapshots.indexes(partition.id);
+    const start = this.historyStart(partition);
+    const purgedThrough = this.progress.get(partition.id)?.purgedThrough ?? 0;
+    const entriesRemovedThrough = oldestEntry(partition, this.options) - 1;
+    return {
+      horizon: horizonOf(partition),
+      base: indexes.findLast((index) => index <= start) ?? ZERO,
+      removedThrough: asLogIndex(
+        Math.min(purgedThrough, entriesRemovedThrough, indexes[0] ?? Infinity),
+      ),
+    };
+  }
+
+  private isDue(partition: Partition, now: number): boolean {
+    if (!this.canWorkOn(partition)) return false;
+    const horizon = horizonOf(partition);
+    if (horizon === 0 && this.retention.archiveMs === undefined) return false;
+    const { retryAt, purgingThrough } = this.progressOf(partition);
+    if (now < retryAt && horizon <= partition.pendingBase) return false;
+    if (this.expiredThrough(partition) > 0) return true;
+    const { base, removedThrough } = this.status(partition);
+    const needsBase = partition.machine.horizonIndex !== undefined;
+    return (
+      Math.max(removedThrough, purgingThrough) < horizon ||
+      (needsBase && base < this.historyStart(partition))
+    );
+  }
+
+  private canWorkOn({ state }: Partition): boolean {
+    return !this.isStopped && (state === 'running' || state === 'quiet');
+  }
+
+  /** Returns the index at which the partition's base belongs. */
+  private historyStart(partition: Partition): LogIndex {
+    const horizon = horizonOf(partition);
+    if (this.retention.archiveMs === undefined) return horizon;
+    const removed = oldestEntry(partition, this.options) - 1;
+    return asLogIndex(Math.max(horizon, removed));
+  }
+
+  /** Returns the last index of the leading archive files that have expired, or 0. */
+  private expiredThrough({ id, appliedIndex }: Partition): LogIndex {
+    const { archive, archiveMs } = this.retention;
+    if (archive === null || archiveMs === undefined) return ZERO;
+    const oldest = this.options.clock.now() - archiveMs;
+    let through = ZERO;
+    for (const { last, writtenAt } of archive.files(id)) {
+      if (writtenAt >= oldest || last > appliedIndex) break;
+      if (last > through) through = last;
+    }
+    return through;
+  }
+
+  /** Trims the partitions one after another. Never rejects. */
+  private async pass(partitions: readonly Partition[]): Promise<void> {
+    const { clock, log } = this.options;
+    const startedAt = clock.monotonic();
+    const appliedBefore = this.host.appliedCount();
+    for (const partition of partitions) {
+      if (!this.canWorkOn(partition)) continue;
+      try {
+        this.recordAttempt(partition, await this.trim(partition, horizonOf(partition)));
+      } catch (error) {
+        this.recordFailure(partition, error);
+      }
+    }
+    const tookMs = clock.monotonic() - startedAt;
+    const applied = this.host.appliedCount() - appliedBefore;
+    if (applied * 1000 < busyEntriesPerSecond * tookMs || log.isStorageFull()) return;
+    const restMs = Math.min(restFactor * tookMs, pauseMsMax);
+    this.nextPassAt = Math.max(this.nextPassAt, clock.monotonic() + restMs);
+  }
+
+  /** Removes what precedes the base. Resolves with false if the base could not be obtained. */
+  private async trim(partition: Partition, horizon: LogIndex): Promise<boolean> {
+    const { id, machine } = partition;
+    const through = asLogIndex(Math.max(horizon, this.expiredThrough(partition)));
+    if (machine.horizonIndex === undefined) {
+      await this.retention.archive?.removeThrough(id, through);
+      return true;
+    }
+    const base = asLogIndex(Math.max(through, this.historyStart(partition)));
+    partition.pendingBase = base;
+    await this.host.snapshots.written(partition);
+    if (this.options.log.isStorageFull()) await this.freeSpace(partition, horizon, through);
+    const hasBase = await this.ensureBase(partition, base, horizon);
+    await this.removeThrough(partition, horizon, through);
+    return hasBase;
+  }
+
+  /** Makes room for a new base by removing what precedes the newest existing snapshot before it. */
+  private async freeSpace(
+    partition: Partition,
+    horizon: LogIndex,
+    through: LogIndex,
+  ): Promise<void> {
+    const index = (await this.newestIntact(partition, through))?.index;
+    if (index === undefined) return;
+    await this.removeThrough(partition, asLogIndex(Math.min(horizon, index)), index);
+  }
+
+  /**
+   * Makes a snapshot at `index` durable. Resolves with false if neither this node's entries nor a
+   * peer can supply it. The entries up to `index` are then of no use to this node.
+   */
+  private async ensureBase(
+    partition: Partition,
+    index: LogIndex,
+    horizon: LogIndex,
+  ): Promise<boolean> {
+    const start = await this.newestIntact(partition, index);
+    if (start?.index === index) return true;
+    try {
+      if (index === partition.appliedIndex) await this.host.snapshots.take(partition);
+      else if (!(await this.replay(partition, start, index))) await this.fetch(partition, index);
+    } catch (error) {
+      if (!this.options.log.isStorageFull()) throw error;
+      // Only removing history frees a full disk. A base at the horizon is given up only if it can
+      // be copied from a peer afterwards.
+      if (index === horizon && (await this.offersOf(partition, index).next()).done) throw error;
+    }
+    return this.options.snapshots.indexes(partition.id).includes(index);
+  }
+
+  /** Writes the base by applying entries to `start`. Resolves with false if one is missing. */
+  private async replay(
+    partition: Partition,
+    start: SnapshotMeta | null,
+    index: LogIndex,
+  ): Promise<boolean> {
+    const { archive, replayMachine } = this.retention;
+    const after = start?.index ?? ZERO;
+    if (!holdsEntries(partition, archive, after, index)) return false;
+    const conf = confAt(partition, index);
+    const machine = replayMachine(partition.id);
+    if (start) await machine.restore(start, this.options.snapshots.read(partition.id, after));
+    let last: Pick<SnapshotMeta, 'index' | 'term'> | null = null;
+    for await (const entries of readEntries(partition, archive, after, index)) {
+      for (const entry of entries) {
+        machine.apply(entry, undefined);
+        last = entry;
+        if (entry.index % this.limits.applyEntriesPerPartitionTurn === 0) await this.nextTurn();
+      }
+    }
+    if (last?.index !== index) return false;
+    const meta = { index, term: last.term, conf };
+    await this.host.snapshots.store(partition.id, meta, machine.capture());
+    return true;
+  }
+
+  private async fetch(partition: Partition, index: LogIndex): Promise<void> {
+    for await (const offer of this.offersOf(partition, index)) {
+      if (await this.host.transfer.fetch(offer, confAt(partition, index))) return;
+    }
+  }
+
+  private async *offersOf({ id }: Partition, index: LogIndex): AsyncGenerator<BaseOffer> {
+    for (const peer of this.host.livePeers()) {
+      const offer = await this.host.transfer.findOffer(peer, id, index);
+      if (this.isStopped) throw new Interrupted();
+      if (offer !== null) yield offer;
+    }
+  }
+
+  /** Purges the log up to `horizon`, and removes archived entries and snapshots up to `through`. */
+  private async removeThrough(
+    partition: Partition,
+    horizon: LogIndex,
+    through: LogIndex,
+  ): Promise<void> {
+    if (through === 0) return;
+    const { log, snapshots } = this.options;
+    const { id, stored } = partition;
+    // Without a base, the newest snapshot becomes the only source of the state, so it is verified.
+    if (!snapshots.indexes(id).includes(through)) {
+      await this.newestIntact(partition, partition.appliedIndex);
+    }
+    if (this.restartPoint(partition, through) === null) await this.host.snapshots.take(partition);
+    this.requireRestartPoint(partition, through);
+    await snapshots.removeBefore(id, through);
+    const restartPoint = this.requireRestartPoint(partition, through);
+    if (stored.snapshot().index < through) {
+      log.compact(id, restartPoint, asLogIndex(stored.firstIndex() - 1));
+      partition.snapshotIndex = restartPoint.index;
+    }
+    if (horizon > 0) this.startPurge(partition, horizon);
+    await this.retention.archive?.removeThrough(id, through);
+  }
+
+  /** The log rewrites its files for many partitions at once, so a pass does not wait for a purge. */
+  private startPurge(partition: Partition, horizon: LogIndex): void {
+    const progress = this.progressOf(partition);
+    progress.purgingThrough = horizon;
+    void this.options.log
+      .purge(partition.id, horizon)
+      .then(
+        () => (progress.purgedThrough = asLogIndex(Math.max(progress.purgedThrough, horizon))),
+        (error: unknown) => this.recordFailure(partition, error),
+      )
+      .finally(() => {
+        if (progress.purgingThrough === horizon) progress.purgingThrough = ZERO;
+      });
+  }
+
+  /** Returns a durable snapshot at or after `index` from which the replica can restart, or null. */
+  private restartPoint(partition: Partition, index: LogIndex): SnapshotMeta | null {
+    const { id, stored, appliedIndex } = partition;
+    const meta = this.options.snapshots.newestUpTo(id, appliedIndex)?.meta;
+    const lowest = Math.max(index, stored.snapshot().index);
+    return meta !== undefined && meta.index >= lowest && isKnownConf(meta.conf) ? meta : null;
+  }
+
+  private requireRestartPoint(partition: Partition, index: LogIndex): SnapshotMeta {
+    const found = this.canWorkOn(partition) ? this.restartPoint(partition, index) : null;
+    if (found === null) throw new Interrupted();
+    return found;
+  }
+
+  /** Returns the newest snapshot up to `atMost` that can be read, and sets damaged ones aside. */
+  private async newestIntact({ id }: Partition, atMost: LogIndex): Promise<SnapshotMeta | null> {
+    const { snapshots } = this.options;
+    for (;;) {
+      const meta = snapshots.newestUpTo(id, atMost)?.meta;
+      if (meta === undefined) return null;
+      try {
+        for await (const _chunk of snapshots.read(id, meta.index)) await this.nextTurn();
+        return meta;
+      } catch (error) {
+        if (!(error instanceof SnapshotCorruption)) throw error;
+        snapshots.markDamaged(id, meta.index, error);
+        this.retention.onError?.(id, error);
+      }
+    }
+  }
+
+  private async nextTurn(): Promise<void> {
+    await new Promise<void>((resolve) => this.options.turns.next(resolve));
+    if (this.isStopped) throw new Interrupted();
+  }
+
+  private recordFailure(partition: Partition, error: unknown): void {
+    this.recordAttempt(partition, false);
+    if (error instanceof Interrupted || !this.canWorkOn(partition)) return;
+    this.retention.onError?.(partition.id, error);
+  }
+
+  private recordAttempt(partition: Partition, isComplete: boolean): void {
+    const progress = this.progressOf(partition);
+    progress.attemptedAt = this.options.clock.monotonic();
+    progress.failures = isComplete ? 0 : progress.failures + 1;
+    const pauseMs = Math.min(this.limits.trimIntervalMs * 2 ** progress.failures, pauseMsMax);
+    progress.retryAt = isComplete ? 0 : progress.attemptedAt + pauseMs;
+  }
+
+  private progressOf({ id }: Partition): Progress {
+    let progress = this.progress.get(id);
+    if (progress === undefined) {
+      progress = {
+        purgedThrough: ZERO,
+        purgingThrough: ZERO,
+        failures: 0,
+        retryAt: 0,
+        attemptedAt: 0,
+      };
+      this.progress.set(id, progress);
+    }
+    return progress;
+  }
+}
+
+/** Returns the partition's horizon. It is 0 for a state machine that has no horizons. */
+const horizonOf = ({ machine }: Partition): LogIndex => machine.horizonIndex?.() ?? ZERO;
+
+/** Ends an attempt because the node is stopping or the replica has changed its snapshot. */
+class Interrupted extends Error {}
