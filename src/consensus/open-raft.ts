@@ -21,6 +21,7 @@ import {
   openNodeLog,
   openSnapshotStore,
   NatsTransport,
+  realFileSystem,
   ReplayThread,
   type DiskIdsByNode,
   type NodeWriteAheadLog,
@@ -43,6 +44,9 @@ import { SYSTEM_PARTITION } from './system-partition.js';
  * from delaying commands.
  */
 const SNAPSHOT_PAUSE_MS = 8;
+
+/** With less free disk space, a starting node deletes expired archive files without a base. */
+const STARTUP_FREE_BYTES_MIN = 256 * 1024 * 1024;
 
 interface OpenRaftOptions {
   readonly configuration: Configuration;
@@ -79,7 +83,13 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
     clock,
     cluster,
     node: self,
-    freeSpace: pruneFiles,
+    // Expired files are normally removed once a base snapshot covers them, but a node with a full
+    // disk needs their space in order to start.
+    freeSpace: async () => {
+      if (!isArchiving || realFileSystem.freeBytes(directory) < STARTUP_FREE_BYTES_MIN) {
+        await pruneFiles();
+      }
+    },
     ...(isArchiving && { archive }),
   });
   const report = log.report();
@@ -129,6 +139,13 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
         { partitions, reason },
         'log records were lost; this node will not vote in these partitions until it has caught up',
       ),
+    retention: {
+      archive: isArchiving ? archive : null,
+      ...(typeof configuration.archive === 'number' && { archiveMs: configuration.archive }),
+      replayMachine: (partition) => machines.createForReplay(partition),
+      onError: (partition, err) =>
+        logger.warn({ partition, err }, "failed to remove a partition's old history; retrying"),
+    },
     limits: limitsOf(configuration),
   });
   const unfollow = watchNodeSecretFile(configuration, logger, (secrets) =>
@@ -150,10 +167,6 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
   const peerLog = new PeerLogReader(peers, others, clock, isMemberSource);
   const reader = new LogArchiveReader(archive);
   const readArchived = (partition: PartitionId, from: LogIndex) => reader.read(partition, from);
-  const pruneArchive = async (): Promise<void> => {
-    await pruneFiles();
-    await reader.closeDeleted();
-  };
   return {
     node,
     log,
@@ -162,7 +175,7 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
     disk,
     archive,
     readArchived,
-    pruneArchive,
+    closeDeletedArchiveFiles: () => reader.closeDeleted(),
     peerLog,
     source,
     isMemberSource,

@@ -30,8 +30,8 @@ export abstract class RaftNodeResources {
     partition: PartitionId,
     from: LogIndex,
   ) => Promise<readonly Entry[] | null>;
-  /** Deletes the archive files that are older than the retention period. */
-  abstract readonly pruneArchive: () => Promise<void>;
+  /** Closes the readers of deleted archive files, which frees the disk space of those files. */
+  abstract readonly closeDeletedArchiveFiles: () => Promise<void>;
   /** Fetches from other nodes the entries that this node skipped by installing a snapshot. */
   abstract readonly peerLog: PeerLogReader;
   /** Identifies this node's log in replies to peers. */

@@ -112,6 +112,20 @@ export class PartitionStateMachines {
     return machine;
   }
 
+  /** Creates a state machine for a user partition that notifies no listener. */
+  createForReplay(partition: PartitionId): StateMachine {
+    const { program, levels } = this;
+    const hashSeed = randomInt(0x7fff_ffff);
+    const sink = (): void => undefined;
+    return new UserPartitionStateMachine({
+      partition,
+      registry: program.registry,
+      levels,
+      sink,
+      hashSeed,
+    });
+  }
+
   has(partition: PartitionId): boolean {
     return this.users.has(partition);
   }

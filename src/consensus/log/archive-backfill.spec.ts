@@ -41,6 +41,7 @@ function createCluster(retentions: Record<string, 'keep' | 'off' | number> = {})
     const setting = retentions[self] ?? 'keep';
     const state = {
       firstIndex: 101,
+      horizon: 0,
       isDown: false,
       isFull: false,
       incarnation: 'a',
@@ -59,6 +60,7 @@ function createCluster(retentions: Record<string, 'keep' | 'off' | number> = {})
           firstIndex: id === 0 ? 1 : state.firstIndex,
           applied: lastIndex,
         }),
+        retentionStatus: (id: number) => ({ horizon: id === 0 ? 0 : state.horizon }),
         readCommitted: (_id: number, from: number) =>
           from < state.firstIndex ? null : entriesFrom(from, lastIndex - from + 1),
       },

@@ -14,6 +14,7 @@ import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { PeerAdminClient } from '../membership/peer-admin.js';
 import { RaftNodeResources } from '../opened-raft.js';
 import {
+  horizonOf,
   rangesOf,
   subtractRanges,
   type HistorySurvey,
@@ -92,7 +93,7 @@ export async function readHistory(
 }
 
 /**
- * Keeps this node's archive complete and within its retention period. A replica that installs a
+ * Keeps this node's archive complete from the horizon on. A replica that installs a
  * snapshot skips the entries before it, as does every node that joins a restored cluster. This
  * class copies those entries from the members that have them. Each step is derived from the files
  * that exist, so copying resumes after a restart.
@@ -114,9 +115,7 @@ export class ArchiveBackfill {
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
     const survey = async (): Promise<void> => {
-      await raft
-        .pruneArchive()
-        .catch((err: unknown) => logger.warn({ err }, 'failed to prune the archive'));
+      await raft.closeDeletedArchiveFiles();
       if (clock.monotonic() < this.nextSurveyAt) return;
       this.pending = await surveyor.survey();
       const replicas = this.pending.partitions.length * this.pending.members.length;
@@ -144,14 +143,15 @@ export class ArchiveBackfill {
   }
 
   /** Copies the entries that this node lacks from the members that had them in the survey. */
-  async fill({ partitions, members }: HistorySurvey): Promise<void> {
+  async fill(survey: HistorySurvey): Promise<void> {
+    const { partitions, members } = survey;
     const sources = members.filter((one) => one.hasAnswered && one.node !== this.raft.node.self);
     const failures = new Map<string, { partition: number; err: unknown }>();
     for (const partition of partitions.map(asPartitionId)) {
       for (const source of sources) {
         if (this.isStopped) return;
         try {
-          await this.fillFrom(source, partition);
+          await this.fillFrom(source, partition, horizonOf(survey, partition));
         } catch (err) {
           failures.set(source.node, { partition, err });
         }
@@ -166,14 +166,18 @@ export class ArchiveBackfill {
     }
   }
 
-  private async fillFrom(source: SurveyedMember, partition: PartitionId): Promise<void> {
+  private async fillFrom(
+    source: SurveyedMember,
+    partition: PartitionId,
+    horizon: number,
+  ): Promise<void> {
     const offered = rangesOf(source, partition);
-    for (let from = 1; !this.isStopped;) {
+    for (let from = horizon + 1; !this.isStopped;) {
       const own = this.surveyor.holdingsOf(partition);
       if (own === null) return;
       const [gap] = subtractRanges(offered, [
         ...own.ranges,
-        [1, Math.max(own.expiredThrough, from - 1)],
+        [1, Math.max(own.expiredThrough, own.horizon ?? 0, from - 1)],
         [own.compactedThrough + 1, Infinity],
       ]);
       // The space that remains on a full disk is reserved for the log.

@@ -1,6 +1,7 @@
 /**
  * Calculations on the log entries that the members hold. The history of a partition consists of the
- * committed entries that some member has in its log or archive and that have not expired.
+ * committed entries that some member has in its log or archive and that have neither expired nor
+ * been passed by the retention horizon.
  */
 
 /** The first and last index of consecutive log entries. */
@@ -14,6 +15,8 @@ export interface PartitionHoldings {
   readonly compactedThrough: number;
   /** The highest index that the node is known to have given up because of `METAD_ARCHIVE`. */
   readonly expiredThrough: number;
+  /** The retention horizon of the node's replica. Absent if the partition has none. */
+  readonly horizon?: number;
 }
 
 export interface NodeHoldings {
@@ -86,14 +89,19 @@ export function subtractRanges(
 export const rangesOf = (node: NodeHoldings, partition: number): readonly IndexRange[] =>
   node.partitions.get(partition)?.ranges ?? [];
 
+/** Returns the highest retention horizon that any member has reported for a partition. */
+export const horizonOf = ({ members }: HistorySurvey, partition: number): number =>
+  Math.max(0, ...members.map(({ partitions }) => partitions.get(partition)?.horizon ?? 0));
+
 /**
  * Returns the part of a partition's history that has left the log of at least one member. Raft
  * itself replicates the later entries. Nodes prune at slightly different indexes, so an entry has
  * expired as soon as one of the members with the longest retention has given it up.
  */
-function compactedHistory({ members }: HistorySurvey, partition: number): IndexRange[] {
+function compactedHistory(survey: HistorySurvey, partition: number): IndexRange[] {
+  const { members } = survey;
   const longest = Math.max(...members.map(({ retentionMs }) => retentionMs));
-  let expired = 0;
+  let expired = horizonOf(survey, partition);
   let compacted = 0;
   for (const { partitions, retentionMs } of members) {
     const own = partitions.get(partition);

@@ -31,18 +31,23 @@ const holdingsReply = z.object({
   partitions: z.array(
     z.tuple([index, index, index, z.array(z.tuple([index, index]).readonly()).readonly()]),
   ),
+  /** The partitions that have a retention horizon, each with its horizon. */
+  horizons: z.array(z.tuple([index, index])).optional(),
 });
 type HoldingsReply = z.infer<typeof holdingsReply>;
 
-const readHoldings = ({ retentionMs, partitions }: HoldingsReply): NodeHoldings => ({
-  retentionMs: retentionMs ?? Infinity,
-  partitions: new Map(
-    partitions.map(([partition, compactedThrough, expiredThrough, ranges]) => [
-      partition,
-      { compactedThrough, expiredThrough, ranges },
-    ]),
-  ),
-});
+function readHoldings(reply: HoldingsReply): NodeHoldings {
+  const horizons = new Map(reply.horizons);
+  return {
+    retentionMs: reply.retentionMs ?? Infinity,
+    partitions: new Map(
+      reply.partitions.map(([partition, compactedThrough, expiredThrough, ranges]) => [
+        partition,
+        { compactedThrough, expiredThrough, ranges, horizon: horizons.get(partition) ?? 0 },
+      ]),
+    ),
+  };
+}
 
 /** Finds out which log entries each member holds. */
 @Injectable()
@@ -77,6 +82,7 @@ export class HistorySurveyor {
       ranges: mergeRanges([...archived, [status.firstIndex, status.applied]]),
       compactedThrough,
       expiredThrough: this.retentionMs === 0 ? compactedThrough : expired,
+      horizon: node.retentionStatus(partition).horizon,
     };
   }
 
@@ -88,12 +94,15 @@ export class HistorySurveyor {
   /** Describes this node's holdings to a peer. */
   describe(): HoldingsReply {
     const partitions: HoldingsReply['partitions'] = [];
+    const horizons: [number, number][] = [];
     for (const partition of this.raft.node.partitions()) {
       const own = this.holdingsOf(partition);
-      if (own) partitions.push([partition, own.compactedThrough, own.expiredThrough, own.ranges]);
+      if (own === null) continue;
+      partitions.push([partition, own.compactedThrough, own.expiredThrough, own.ranges]);
+      if (own.horizon) horizons.push([partition, own.horizon]);
     }
     const retentionMs = this.retentionMs === Infinity ? null : this.retentionMs;
-    return { source: this.raft.source(), retentionMs, partitions };
+    return { source: this.raft.source(), retentionMs, partitions, horizons };
   }
 
   /** Asks every member what it holds. Throws NO_LEADER while the cluster's state is unknown. */
