@@ -9,7 +9,7 @@ import {
 import { delay, type Clock } from '@metad/foundation';
 import { decideKindCommand, type KindDeclarationCommand } from '@metad/state-machine';
 import type { CompiledInKinds } from '@metad/kinds/custom';
-import { diffKindDeclarations, type DynamicKind } from '@metad/kinds/rules';
+import { diffKindDeclarations, type DynamicKind, type RecordBlockingKindChange, type RejectedKindDeclarationChange } from '@metad/kinds/rules';
 import { CLOCK, COMPILED_RECORD_KINDS_TOKEN } from '../common/tokens.js';
 import { ConsensusService } from '../consensus/consensus.js';
 import { PeerAdminClient } from '../consensus/membership/peer-admin.js';
@@ -51,6 +51,10 @@ interface LeaderReply {
   readonly generation: number;
 }
 
+interface BlockingRecordsReply {
+  readonly records: readonly RecordBlockingKindChange[];
+}
+
 /** Lists the cluster's kinds, and creates, changes and removes dynamic kinds. */
 @Injectable()
 export class RecordKindAdminService {
@@ -67,19 +71,19 @@ export class RecordKindAdminService {
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
-  list(): object {
+  async list(): Promise<object> {
     const { generation } = this.kinds.now;
-    const items = this.kinds.declarations.map(({ kind, about, fields }) => ({
+    const items = this.kinds.declarations.map(async ({ kind, about, fields }) => ({
       kind,
       about,
       fields: Object.keys(fields).length,
-      ...statusOf(this.kinds.now.find(kind)),
+      ...(await this.statusOf(this.kinds.now.find(kind))),
     }));
-    return { generation, items };
+    return { generation, items: await Promise.all(items) };
   }
 
   /** Describes a kind, given its singular or plural name. Throws UNKNOWN_KIND. */
-  show(name: string): object {
+  async show(name: string): Promise<object> {
     const declaration = this.kinds.now.declarationsWithLocks.find(
       ({ kind, plural }) => kind === name || plural === name,
     );
@@ -93,7 +97,7 @@ export class RecordKindAdminService {
       kind,
       declaration,
       written: applied?.written ?? null,
-      ...statusOf(applied),
+      ...(await this.statusOf(applied)),
       ...(applied?.next !== undefined && { next: applied.next }),
     };
   }
@@ -195,11 +199,45 @@ export class RecordKindAdminService {
       return now.generation >= generation && now.find(kind)?.next === undefined;
     };
     if (!(await this.until(isDone, this.clock.monotonic() + settleMs))) return false;
-    const refused = this.kinds.now.find(kind)?.refused;
-    if (refused === undefined) return true;
+    const refused = await this.rejectionOf(this.kinds.now.find(kind));
+    if (refused === null) return true;
     const { reason, records, count } = refused;
     const message = `kind ${kind} was not changed: ${reason}`;
     throw new MetadError('RULE_VIOLATED', message, { rule: 'records-fit', kind, records, count });
+  }
+
+  private async statusOf(applied: DynamicKind | null): Promise<object> {
+    const refused = await this.rejectionOf(applied);
+    return {
+      applied: applied !== null,
+      state: applied?.next === undefined ? 'ready' : applied.next === null ? 'going' : 'changing',
+      generation: applied?.generation ?? 0,
+      ...(refused && { refused }),
+    };
+  }
+
+  /**
+   * Returns the reason why the last change to a kind was rejected, or null if it was not. Unless the
+   * log lists the records that prevented the change, they come from the node that rejected it.
+   */
+  private async rejectionOf(applied: DynamicKind | null): Promise<RejectedKindDeclarationChange | null> {
+    if (applied?.refused === undefined) return null;
+    const { kind, generation, refused } = applied;
+    if (refused.count === 0 || refused.records.length > 0) return refused;
+    const answers = await Promise.all(
+      this.directory.members().map(async (node) =>
+        node === this.consensus.node.self
+          ? this.blockingRecords(kind, generation)
+          : this.peers.askOrNull<BlockingRecordsReply>(node, 'kind', 'blockers', { kind, generation }, leaderMs),
+      ),
+    );
+    const records = answers.find((answer) => answer?.records.length)?.records ?? [];
+    return { ...refused, records };
+  }
+
+  /** Returns the records because of which this node rejected a change to a kind. */
+  async blockingRecords(kind: string, generation: number): Promise<BlockingRecordsReply> {
+    return { records: await this.changes.blockingRecords(kind, generation) };
   }
 
   /**
@@ -229,13 +267,6 @@ export class RecordKindAdminService {
     return true;
   }
 }
-
-const statusOf = (applied: DynamicKind | null): object => ({
-  applied: applied !== null,
-  state: applied?.next === undefined ? 'ready' : applied.next === null ? 'going' : 'changing',
-  generation: applied?.generation ?? 0,
-  ...(applied?.refused && { refused: applied.refused }),
-});
 
 /**
  * Makes the field paths in a kind declaration's validation errors relative to the request body. The

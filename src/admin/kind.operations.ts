@@ -19,6 +19,7 @@ const changeBody = z.discriminatedUnion('type', [
 ]);
 const generation = z.int().min(0);
 const knownBody = z.strictObject({ generation });
+const blockersBody = z.strictObject({ kind, generation });
 const checkBody = z.strictObject({
   kind,
   generation,
@@ -34,12 +35,12 @@ export class RecordKindAdminOperations {
   ) {}
 
   @ReadOnlyAdminOperation('kind.list', EMPTY_BODY_SCHEMA)
-  list(): object {
+  list(): Promise<object> {
     return this.kinds.list();
   }
 
   @ReadOnlyAdminOperation('kind.show', showBody)
-  show(body: z.infer<typeof showBody>): object {
+  show(body: z.infer<typeof showBody>): Promise<object> {
     return this.kinds.show(body.kind);
   }
 
@@ -69,6 +70,12 @@ export class RecordKindAdminOperations {
   @ReadOnlyAdminOperation('kind.known', knownBody)
   known(body: z.infer<typeof knownBody>): Promise<object> {
     return this.kinds.known(body.generation);
+  }
+
+  /** Tells a peer which records prevented a change to a kind, if this node rejected the change. */
+  @ReadOnlyAdminOperation('kind.blockers', blockersBody, { isPrivate: true })
+  blockers(body: z.infer<typeof blockersBody>): Promise<object> {
+    return this.kinds.blockingRecords(body.kind, body.generation);
   }
 
   /**

@@ -1,6 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { PeriodicTask, type Clock, type NodeName, type PartitionId } from '@metad/foundation';
-import { decideKindCommand, type KindDeclarationCommand } from '@metad/state-machine';
+import { decideKindCommand, RETENTION_FEATURE_LEVEL, type KindDeclarationCommand } from '@metad/state-machine';
 import {
   diffDynamicKinds,
   type DynamicKind,
@@ -34,6 +34,12 @@ interface Progress {
   readonly done: Set<PartitionId>;
 }
 
+/** The records that prevented a change to a kind, and the generation that recorded the rejection. */
+interface BlockingRecords {
+  readonly generation: number;
+  readonly records: readonly RecordBlockingKindChange[];
+}
+
 /**
  * Completes proposed changes to kinds (record types). The system partition's leader asks every
  * partition's leader whether the existing records satisfy the new declaration. The change takes
@@ -43,6 +49,11 @@ interface Progress {
 export class KindChangeCoordinator {
   readonly rounds: PeriodicTask;
   private readonly progress = new Map<string, Progress>();
+  /**
+   * The records that prevented the last change to each kind. From feature level 3 on they are kept
+   * only in memory, because the log of partition 0 is never trimmed and could not be erased.
+   */
+  private readonly blocking = new Map<string, Promise<BlockingRecords | null>>();
 
   constructor(
     private readonly consensus: ConsensusService,
@@ -80,6 +91,15 @@ export class KindChangeCoordinator {
     }
   }
 
+  /**
+   * Returns the records that prevented the change that was rejected in `generation`, or an empty
+   * list if this process did not reject that change.
+   */
+  async blockingRecords(kind: string, generation: number): Promise<readonly RecordBlockingKindChange[]> {
+    const known = await this.blocking.get(kind);
+    return known?.generation === generation ? known.records : [];
+  }
+
   private async round(): Promise<void> {
     if (!this.consensus.serves(SYSTEM_PARTITION)) {
       this.progress.clear();
@@ -114,9 +134,13 @@ export class KindChangeCoordinator {
     const isDone = waiting.every((partition) => progress.done.has(partition));
     if (count === 0 && !isDone) return;
     const reason = `${count} ${count === 1 ? 'record stands' : 'records stand'} in the way`;
-    const refused =
-      count === 0 ? null : { reason, records: records.slice(0, reportedRecordsMax), count };
-    await this.change({ type: 'SettleKind', kind, generation, refused });
+    const reported = records.slice(0, reportedRecordsMax);
+    const logged = this.directory.cluster().featureLevel < RETENTION_FEATURE_LEVEL ? reported : [];
+    const refused = count === 0 ? null : { reason, records: logged, count };
+    const settled = this.change({ type: 'SettleKind', kind, generation, refused });
+    if (refused === null) this.blocking.delete(kind);
+    else this.blocking.set(kind, settled.then((after) => ({ generation: after, records: reported }), () => null));
+    await settled;
     this.progress.delete(kind);
   }
 
