@@ -9,6 +9,7 @@ import {
   type ProjectionVersion,
 } from '@metad/projection';
 import { PositionCompacted } from '../events/event-source.js';
+import { HistoryRetention } from './history/history-retention.js';
 import { KindTableSynchronizer } from './kind-table-synchronizer.js';
 import { ProjectionJobRunner } from './jobs/projection-jobs.js';
 import type { ProjectionSet, ProjectionEngineDependencies } from './projection-ports.js';
@@ -38,6 +39,7 @@ class ReopenSignal {
 interface BackgroundTasks {
   readonly supervisor: ProjectionSupervisor;
   readonly freshness: PeriodicTask;
+  readonly retention: HistoryRetention;
   readonly register: SharedSchemaWriterCoordinator;
 }
 
@@ -131,6 +133,7 @@ export class ProjectionRuntime {
       partitions: () => ports.partitions(),
       committed: (partition: PartitionId) => ports.committed(partition),
       present: (partition: PartitionId, kind: string | null) => ports.present(partition, kind),
+      isCompacted: (error: unknown) => error instanceof PositionCompacted,
       onTrouble: (reason: string, error: unknown) => {
         ports.onTrouble(reason, error);
         if (error instanceof DatabaseWentBack || isMissingSchemaObjectError(error))
@@ -148,7 +151,6 @@ export class ProjectionRuntime {
         ...shared,
         ...(ports.onWritten && { onWritten: ports.onWritten }),
         inspect: (version, incarnations) => supervisor.inspect(version, incarnations),
-        isCompacted: (error) => error instanceof PositionCompacted,
       },
       versions,
     );
@@ -170,7 +172,9 @@ export class ProjectionRuntime {
     const kinds = new KindTableSynchronizer(followed, opened);
     supervisor.start(processor, jobs, definitions, (definition) => kinds.open(definition));
     const freshness = startProjectionLagReporting({ ...shared, processor });
-    const watchers = { supervisor, freshness, register };
+    const retention = new HistoryRetention({ ...shared, processor, jobs });
+    retention.start();
+    const watchers = { supervisor, freshness, register, retention };
     return new ProjectionRuntime(processor, jobs, letters, kinds, watchers, loss);
   }
 
@@ -183,7 +187,8 @@ export class ProjectionRuntime {
     // a processor that cannot load its checkpoints rejects only when it stops.
     const { jobs, processor, kinds, letters } = this;
     const { supervisor, freshness, register } = this.watchers;
-    const components = [supervisor, freshness, register, jobs, processor, kinds, letters];
+    const components: { stop(): Promise<void> }[] = [supervisor, freshness, register, jobs, processor, kinds, letters];
+    components.push(this.watchers.retention);
     await Promise.all(components.map((component) => component.stop()));
     // The supervisor's last check may have started a job in the meantime.
     await jobs.stop();

@@ -44,7 +44,10 @@ export { PendingTableSchemaChange } from './processor/pending-table-declaration.
 export type { ProjectionStopReason } from './processor/projection-version.js';
 export { sleepBeforeRetry, describeFailure } from './processor/delivery.js';
 export { startProjectionLagReporting } from './checkpoint/freshness.js';
-export { DatabaseWentBack } from './checkpoint/checkpoint.js';
+export { DatabaseWentBack, FencedError } from './checkpoint/checkpoint.js';
+export { NO_HORIZON, raiseTableHorizon, readTableHorizon } from './checkpoint/history-horizon.js';
+export type { HistoryHorizon, TableHorizon } from './checkpoint/history-horizon.js';
+export { HistoryTrimmer } from './trim/history-trimmer.js';
 export { classifyTableError } from './processor/batch-writer.js';
 export { classifySqlError, sqlStateOf } from './postgres/sql-database.js';
 export type { SqlDatabase, SqlSession, SqlResult, SqlStatement } from './postgres/sql-database.js';

@@ -1,12 +1,17 @@
 import type { StoredRecord } from '@metad/eventsourcing';
 import { asLogIndex, type PartitionId } from '@metad/foundation';
 import {
+  FencedError,
   readAppendedRows,
+  readTableHorizon,
+  sleepBeforeRetry,
+  type PartitionRecordsAtLogIndex,
   type InheritedRows,
   type ProjectionJobThrottle,
   type ProjectionTableDefinition,
   type Row,
 } from '@metad/projection';
+import { publishSnapshotHorizon } from '../history/snapshot-horizon.js';
 import { isMissingSchemaObjectError } from '../schema/read-model-schema.js';
 import type { ProjectionJobDependencies } from './jobs-ports.js';
 
@@ -51,7 +56,47 @@ export async function findInheritedHistory(
     throw error;
   }
   const { index, term, time } = snapshot;
-  return { index, term, time, table: table.shape, rows: rows() };
+  const horizon = await readTableHorizon(database, live, partition);
+  return { index, term, time, table: table.shape, rows: rows(), horizon };
+}
+
+/**
+ * Returns the rows of the live history table up to `state`, for a rebuild that can replay only the
+ * entries after it, for example because `METAD_ARCHIVE` has removed the earlier ones. Returns null if
+ * the live table has no earlier history, or cannot supply all of it.
+ */
+export async function keepLiveHistory(
+  ports: ProjectionJobDependencies,
+  partition: PartitionId,
+  { index, term, time }: PartitionRecordsAtLogIndex,
+  pace: ProjectionJobThrottle,
+): Promise<InheritedRows | null> {
+  const { database, processor, clock } = ports;
+  const live = processor.versions.find(({ name }) => name === 'history');
+  const [table] = live?.tables ?? [];
+  if (!live || !table || live.fault?.kind === 'missing') return null;
+  if (live.fault?.kind === 'foreign') return findInheritedHistory(ports, partition, pace);
+  await publishSnapshotHorizon(ports, live, partition);
+  const readHorizon = () => readTableHorizon(database, live, partition);
+  let horizon = await readHorizon();
+  const isBusy = (): boolean =>
+    (horizon !== null && horizon.trimmed < horizon.index) ||
+    (live.cursors.get(partition)?.index ?? 0) < index;
+  while (live.fault === null && processor.versions.includes(live) && isBusy()) {
+    await sleepBeforeRetry(clock, 0);
+    await pace.turn();
+    horizon = await readHorizon();
+  }
+  if ((horizon?.index ?? 0) >= index || (live.cursors.get(partition)?.index ?? 0) < index)
+    return null;
+  const chunks = readAppendedRows(database, table, partition, index);
+  const before = horizon?.index;
+  async function* rows(): AsyncIterable<readonly Row[]> {
+    yield* chunks;
+    if ((await readHorizon())?.index === before) return;
+    throw new FencedError(`the history of partition ${partition} was trimmed while it was copied`);
+  }
+  return { index, term, time, table: table.shape, rows: rows(), horizon };
 }
 
 const identityOf = ({ kind, namespace, key }: Pick<StoredRecord, 'kind' | 'namespace' | 'key'>) =>

@@ -1,3 +1,4 @@
+import type { PartitionId } from '@metad/foundation';
 import { HISTORY_START_EVENT_TYPE } from '@metad/kinds/queries';
 import {
   quoteIdentifier,
@@ -19,6 +20,7 @@ const UNDEFINED = new Set(['42P01', '42703']);
  *
  * A start row holds a record's state in a snapshot. It does not replace the row of a change that
  * has the same key, and it is not lost if the rebuild has replayed the changes that it stood for.
+ * Rows up to the replicated horizon are not counted, because retention gives them up.
  */
 export async function countLostHistoryRows(
   database: SqlDatabase,
@@ -26,6 +28,7 @@ export async function countLostHistoryRows(
   rebuilt: ProjectionVersion,
   source: ProjectionJobOptions['source'],
   pace: ProjectionJobThrottle,
+  horizonOf: (partition: PartitionId) => number,
 ): Promise<number | null> {
   const [before] = live.tables;
   const [after] = rebuilt.tables;
@@ -46,7 +49,7 @@ export async function countLostHistoryRows(
   let count = 0;
   try {
     for (const { partition, index } of rebuilt.cursors.values()) {
-      for (let from = 0; from < index; from += indexesPerStatement) {
+      for (let from = horizonOf(partition); from < index; from += indexesPerStatement) {
         await pace.turn();
         const to = Math.min(from + indexesPerStatement, index);
         const values = [partition, from, to, HISTORY_START_EVENT_TYPE];

@@ -6,6 +6,7 @@ import {
   describeFailure,
   createProjectionVersion,
   ProjectionJobThrottle,
+  type PartitionRecordsAtLogIndex,
   type ProjectionDefinition,
   ProjectionVersion,
   ProjectionRebuilder,
@@ -16,7 +17,7 @@ import {
   VerificationFailed,
 } from '@metad/projection';
 import { ProjectionVersionCleaner } from './version-cleaner.js';
-import { findInheritedHistory } from './inherited-history.js';
+import { findInheritedHistory, keepLiveHistory } from './inherited-history.js';
 import { RunningProjectionJob } from './job-run.js';
 import {
   acquireProjectionBuildLock,
@@ -302,6 +303,25 @@ export class ProjectionJobRunner {
     return cancelled;
   }
 
+  /**
+   * Drops the table versions that are not live and that the horizon of a partition has passed. A
+   * rebuild that waits for activation is cancelled, and a running one is left to start again.
+   */
+  async dropBehindHorizon(partition: PartitionId): Promise<void> {
+    const behind = await this.versions.findBehindHorizon(partition);
+    for (const { projection, version, state } of behind) {
+      const open = (await this.list()).find(
+        (job) =>
+          job.projection === projection &&
+          (isJobUnfinished(job) ? job.kind !== 'verify' : job.state === 'ready' && job.version === version),
+      );
+      if (open && open.state !== 'ready') continue;
+      if (open) await this.cancel(open.jobId);
+      else if (state === 'building') await this.versions.dropAbandoned(projection);
+      else await this.versions.dropPrevious(projection, null, async () => undefined);
+    }
+  }
+
   /** Cancels the running jobs of a projection whose declaration has changed or been removed. */
   async abandon(projection: string): Promise<void> {
     for (const run of this.runs.values()) {
@@ -385,7 +405,15 @@ export class ProjectionJobRunner {
     const { source, compareWithLive, isAutomatic = false } = job.options;
     const inherit = async (partition: PartitionId) =>
       job.projection === 'history' ? findInheritedHistory(this.ports, partition, pace) : null;
-    const options = { source, compareWithLive, inherit, prefersOldestSnapshot: isAutomatic };
+    const keepHistory = async (partition: PartitionId, state: PartitionRecordsAtLogIndex) =>
+      job.projection === 'history' ? keepLiveHistory(this.ports, partition, state, pace) : null;
+    const options = {
+      source,
+      compareWithLive,
+      inherit,
+      keepHistory,
+      prefersOldestSnapshot: isAutomatic,
+    };
     return new ProjectionRebuilder(this.ports, version, pace, options);
   }
 
@@ -438,9 +466,10 @@ export class ProjectionJobRunner {
     // the state machine's records.
     const verification = live ? await run.verify() : null;
     const { source, activate, isAutomatic = false } = job.options;
+    const horizonOf = (partition: PartitionId) => this.ports.source.horizon(partition).index;
     const lost = live
       ? await run.withRetry(() =>
-          countLostHistoryRows(this.ports.database, live, run.version, source, pace),
+          countLostHistoryRows(this.ports.database, live, run.version, source, pace, horizonOf),
         )
       : null;
     await run.checkForLostCommits();

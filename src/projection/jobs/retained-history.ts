@@ -1,5 +1,6 @@
+import { asPartitionId, type PartitionId } from '@metad/foundation';
 import { HISTORY_START_EVENT_TYPE } from '@metad/kinds/queries';
-import { quoteIdentifier, type SqlDatabase, type SqlSession } from '@metad/projection';
+import { quoteIdentifier, type RebuildRecordSource, type SqlDatabase, type SqlSession } from '@metad/projection';
 
 /**
  * The table that receives the history rows which would otherwise be dropped with a replaced table.
@@ -10,7 +11,22 @@ export const RETAINED_HISTORY_TABLE = 'history__retained';
 /** Number of log indexes that one statement examines, so that it ends within its timeout. */
 export const indexesPerStatement = 20_000;
 
+const rowsPerDelete = 10_000;
+
 const KEY = 'incarnation, partition, valid_from_index, step, kind, namespace, record_id, type';
+
+interface RetainedHistoryDependencies {
+  readonly database: SqlDatabase;
+  readonly source: Pick<RebuildRecordSource, 'horizon'>;
+  readonly incarnation: string;
+}
+
+/**
+ * Returns the SQL condition for rows that the horizon has passed, given SQL expressions for its
+ * parts. Another incarnation has its own log indexes, so its rows are compared by time.
+ */
+const isBehindHorizon = (isOwnLog: string, index: string, at: string): string =>
+  `CASE WHEN ${isOwnLog} THEN valid_from_index <= ${index} ELSE valid_from <= ${at} END`;
 
 const historyTableName = (version: number): string => quoteIdentifier(`history_v${version}`);
 
@@ -22,10 +38,10 @@ const historyTableName = (version: number): string => quoteIdentifier(`history_v
  *
  * Rows are compared by version and time as well as by key, because a restored cluster assigns the
  * same log indexes to other changes. A start row, which holds a record's state in a snapshot, is
- * also covered by the change that produced this state.
+ * also covered by the change that produced this state. Rows up to the horizon are not copied.
  */
 export async function retainHistoryRows(
-  database: SqlDatabase,
+  { database, source, incarnation }: RetainedHistoryDependencies,
   versions: { readonly replaced: number; readonly live: number },
   turn: () => Promise<void>,
 ): Promise<number> {
@@ -33,7 +49,10 @@ export async function retainHistoryRows(
   if (!(await exists(database, replaced))) return 0;
   const inRange = (table: string): string =>
     `${table}.partition = $1 AND ${table}.valid_from_index BETWEEN $2 AND $3`;
+  const builder = `(SELECT coalesce(min(incarnation), '') FROM projection_checkpoint
+    WHERE projection = 'history' AND version = $5)`;
   const lacking = `SELECT a.* FROM ${replaced} a WHERE ${inRange('a')}
+    AND NOT ${isBehindHorizon(`${builder} = $6`, '$7', '$8')}
     AND NOT EXISTS (SELECT FROM ${live} b WHERE ${inRange('b')}
       AND (b.valid_from_index, b.kind, b.namespace, b.record_id, b.version)
         = (a.valid_from_index, a.kind, a.namespace, a.record_id, a.version)
@@ -41,20 +60,35 @@ export async function retainHistoryRows(
   let count = 0;
   for await (const range of indexRangesOf(database, replaced)) {
     await turn();
-    const values = [...range, HISTORY_START_EVENT_TYPE];
+    const { index, at } = source.horizon(asPartitionId(range[0]));
+    const values = [...range, HISTORY_START_EVENT_TYPE, versions.replaced, incarnation, index, at];
     const copy = async (session: SqlSession): Promise<number> => {
       if ((await session.run({ text: `${lacking} LIMIT 1`, values })).rows.length === 0) return 0;
       if (!(await exists(session, RETAINED_HISTORY_TABLE))) await createTable(session, live);
       const columns = await sharedColumns(session, replaced, RETAINED_HISTORY_TABLE);
       const text = `INSERT INTO ${RETAINED_HISTORY_TABLE} (incarnation, ${columns})
-        SELECT (SELECT coalesce(min(incarnation), '') FROM projection_checkpoint
-          WHERE projection = 'history' AND version = $5), ${columns}
-        FROM (${lacking}) lacking ON CONFLICT DO NOTHING`;
-      return (await session.run({ text, values: [...values, versions.replaced] })).count;
+        SELECT ${builder}, ${columns} FROM (${lacking}) lacking ON CONFLICT DO NOTHING`;
+      return (await session.run({ text, values })).count;
     };
     count += await database.transaction(copy, { durable: true });
   }
   return count;
+}
+
+/** Deletes a partition's rows of `RETAINED_HISTORY_TABLE` that the horizon has passed. */
+export async function trimRetainedHistory(
+  { database, source, incarnation }: RetainedHistoryDependencies,
+  partition: PartitionId,
+): Promise<void> {
+  if (!(await exists(database, RETAINED_HISTORY_TABLE))) return;
+  const { index, at } = source.horizon(partition);
+  const text = `DELETE FROM ${RETAINED_HISTORY_TABLE} WHERE ctid = ANY(ARRAY(
+    SELECT ctid FROM ${RETAINED_HISTORY_TABLE}
+    WHERE partition = $1 AND ${isBehindHorizon('incarnation = $2', '$3', '$4')} LIMIT ${rowsPerDelete}))`;
+  const values = [partition, incarnation, index, at];
+  let deleted: number;
+  do deleted = (await database.run({ text, values })).count;
+  while (deleted === rowsPerDelete);
 }
 
 type IndexRange = readonly [partition: number, first: number, last: number];
@@ -85,7 +119,7 @@ async function createTable(session: SqlSession, like: string): Promise<void> {
   });
   await session.run({
     text: `COMMENT ON TABLE ${RETAINED_HISTORY_TABLE} IS
-      'Rows of replaced history tables that the rebuilt table lacked. metad never deletes them.'`,
+      'Rows of replaced history tables that the rebuilt table lacked. Only retention and erasure delete them.'`,
   });
 }
 

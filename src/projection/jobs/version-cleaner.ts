@@ -1,7 +1,9 @@
+import type { PartitionId } from '@metad/foundation';
 import {
   listProjectionVersions,
   dropProjectionVersion,
   typeOrmRepositoryForSession,
+  type RebuildRecordSource,
   type SqlDatabase,
   type SqlSession,
   ProjectionVersionEntity,
@@ -9,6 +11,7 @@ import {
 import { latestRebuildJobId, projectionVersionsWithOpenJobs, type Job } from './job-store.js';
 import { retainHistoryRows } from './retained-history.js';
 
+type RetiredVersion = Pick<ProjectionVersionEntity, 'projection' | 'version' | 'state'>;
 type JobVersion = Pick<Job, 'kind' | 'projection' | 'version'>;
 
 /** Drops projection versions that are no longer needed. Each version is a full copy of the rows. */
@@ -16,6 +19,8 @@ export class ProjectionVersionCleaner {
   constructor(
     private readonly ports: {
       readonly database: SqlDatabase;
+      readonly source: Pick<RebuildRecordSource, 'horizon'>;
+      readonly incarnation: string;
       onTrouble(reason: string, error: unknown): void;
     },
   ) {}
@@ -71,6 +76,21 @@ export class ProjectionVersionCleaner {
   }
 
   /**
+   * Returns the versions that are not live and hold data from before a partition's horizon: history
+   * tables with untrimmed rows, and other tables that have not been updated since.
+   */
+  async findBehindHorizon(partition: PartitionId): Promise<readonly RetiredVersion[]> {
+    const { rows } = await this.ports.database.run<RetiredVersion>({
+      text: `SELECT projection, version, v.state
+        FROM projection_version v JOIN projection_checkpoint c USING (projection, version)
+        WHERE v.state <> 'live' AND c.partition = $1 AND (c.incarnation <> $3 OR $2 >
+          CASE projection WHEN 'history' THEN coalesce(c.trimmed_index, 0) ELSE c.index END)`,
+      values: [partition, this.ports.source.horizon(partition).index, this.ports.incarnation],
+    });
+    return rows;
+  }
+
+  /**
    * Drops a projection's table versions that are in the state `previous` or `outdated`, except
    * version number `kept`. A history table is dropped only after the rows that the live table lacks
    * have been copied; see `retainHistoryRows`. Returns the number of those rows.
@@ -90,7 +110,7 @@ export class ProjectionVersionCleaner {
       if (state !== 'previous' && state !== 'outdated') continue;
       try {
         if (projection === 'history')
-          retained += await retainHistoryRows(database, { replaced: version, live }, turn);
+          retained += await retainHistoryRows(this.ports, { replaced: version, live }, turn);
       } catch (error) {
         const reason = `version ${version} of history is kept until the next rebuild, because the rows that only this version has could not be copied`;
         this.ports.onTrouble(reason, error);

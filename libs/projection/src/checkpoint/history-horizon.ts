@@ -54,3 +54,18 @@ export async function raiseTableHorizon(
     values: [name, version, partition, index, at, trimmed],
   });
 }
+
+/** Overwrites or removes the horizon of a table that is not live yet. */
+export async function replaceTableHorizon(
+  session: SqlSession,
+  { name, version }: TableVersion,
+  partition: PartitionId,
+  horizon: TableHorizon | null,
+): Promise<void> {
+  const { index = null, at = null, trimmed = null } = horizon ?? {};
+  await session.run({
+    text: `UPDATE projection_checkpoint
+      SET horizon_index = $4, horizon_time = $5, trimmed_index = $6 ${WHERE}`,
+    values: [name, version, partition, index, at, trimmed],
+  });
+}

@@ -1,6 +1,7 @@
 import { delay, type PartitionId } from '@metad/foundation';
 import { ProjectionWriteBatch } from './batch.js';
 import { prepareRowBatchForWrite, TableFailure } from './batch-writer.js';
+import { amendRows, type RowAmendment } from '../checkpoint/amend-rows.js';
 import { DatabaseWentBack, FencedError } from '../checkpoint/checkpoint.js';
 import { checkForLostCommits, loadProjectionCursors } from '../checkpoint/checkpoint-store.js';
 import { loadDeadLetterBlockedRecords } from '../dead-letter/parked.js';
@@ -71,6 +72,7 @@ export class LiveProjectionProcessor {
   private readonly written: CheckpointCache;
   private readonly dirty = new Set<PartitionId>();
   private readonly exclusives: ExclusiveTask[] = [];
+  private readonly amendments: ExclusiveTask[] = [];
   private readonly shared: MultiWriterCheckpointTracker;
   private readonly pause: InterruptibleSleep;
   /**
@@ -186,6 +188,40 @@ export class LiveProjectionProcessor {
   }
 
   /**
+   * Changes stored rows of a partition that this node writes, in one transaction between two
+   * batches. Unlike `exclusive`, it neither cuts a batch short nor causes a reload. Rejects with
+   * `FencedError` if the version is not live and running, or if another node writes the partition.
+   */
+  amend<T>(
+    version: ProjectionVersion,
+    partition: PartitionId,
+    amendment: RowAmendment<T>,
+  ): Promise<T> {
+    const work = async (): Promise<T> => {
+      const cursor = version.cursors.get(partition);
+      const isWritten = this.live.includes(version) && this.shared.isMine(partition);
+      if (!cursor || !isWritten || version.fault || this.ports.writes?.(partition) === false)
+        throw new FencedError(`this node does not write ${version.name} of partition ${partition}`);
+      try {
+        const result = await amendRows(this.ports, cursor, amendment);
+        this.written.moved(version.name, partition, cursor.checkpoint());
+        return result;
+      } catch (error) {
+        // The cursor may be out of date, also because a commit succeeded without a reply.
+        this.reload = true;
+        throw error;
+      }
+    };
+    return new Promise<T>((resolve, reject) => {
+      if (this.stopped) return reject(stopping());
+      this.amendments.push({ run: () => work().then(resolve, reject), reject });
+      // A node that has just become the writer takes over only partitions that are marked dirty.
+      this.dirty.add(partition);
+      this.hurry();
+    });
+  }
+
+  /**
    * Makes the processor write to the given version of a projection's tables, instead of the version
    * that it used before. Call this method only from a callback passed to `exclusive`.
    */
@@ -215,7 +251,8 @@ export class LiveProjectionProcessor {
         if (!this.stopped) await this.recover(error);
       }
     }
-    for (const { reject } of this.exclusives.splice(0)) reject(stopping());
+    for (const { reject } of [...this.exclusives.splice(0), ...this.amendments.splice(0)])
+      reject(stopping());
   }
 
   /**
@@ -294,6 +331,11 @@ export class LiveProjectionProcessor {
         await this.write(batch);
         await this.runExclusives();
         return;
+      }
+      if (this.amendments.length > 0) {
+        await this.write(batch);
+        await this.amendments.shift()?.run();
+        continue;
       }
       // The previous write succeeded and nothing is left to write, so reset the retry backoff.
       if (batch.isEmpty) {
@@ -441,13 +483,13 @@ export class LiveProjectionProcessor {
       await this.sleep(leftMs);
     }
     this.isGathering = false;
-    if (this.dirty.size > 0 || this.exclusives.length > 0) return;
+    if (this.dirty.size + this.exclusives.length + this.amendments.length > 0) return;
     await this.sleep(confirmMs);
   }
 
   private isHurried(): boolean {
     const isAwaited = this.written.isAwaited || this.shared.isHurried;
-    return this.stopped || this.exclusives.length > 0 || isAwaited;
+    return this.stopped || this.exclusives.length + this.amendments.length > 0 || isAwaited;
   }
 
   /**

@@ -6,6 +6,7 @@ import {
   type Checkpoint,
   type ProjectionCursor,
 } from '../checkpoint/checkpoint.js';
+import type { HistoryHorizon } from '../checkpoint/history-horizon.js';
 import { loadDeadLetterBlockedRecords } from '../dead-letter/parked.js';
 import type { ProjectionWriteBatch } from '../processor/batch.js';
 import { prepareRowBatchForWrite, writeBatch } from '../processor/batch-writer.js';
@@ -29,7 +30,7 @@ import type { RowDigest } from '../table/row-digest.js';
 import { analyzeTables } from '../table/table-statistics.js';
 import type { ProjectionJobThrottle } from './job-throttle.js';
 import { countDifferingRows, type TableSwitch } from './replaced-rows.js';
-import { loadRowsFromSnapshots, type InheritedRows } from './snapshot-load.js';
+import { loadPartitionRows, type InheritedRows, type RebuildStart } from './snapshot-load.js';
 import { activateProjectionVersion } from './version-catalog.js';
 import {
   digestRecords,
@@ -53,9 +54,13 @@ interface RebuildPorts {
   committed(partition: PartitionId): Promise<LogIndex | null>;
   /** Returns this node's current records of a kind, or of all kinds if `kind` is null. */
   present(partition: PartitionId, kind: string | null): PartitionRecordsAtLogIndex;
+  /** Returns true if a read failed because the log entries have been compacted. */
+  isCompacted?(error: unknown): boolean;
 }
 
 export interface RebuildRecordSource extends StateMachineRecordSource {
+  /** Returns the partition's replicated horizon, up to which history is given up. */
+  horizon(partition: PartitionId): HistoryHorizon;
   /** Returns the records in the partition's newest snapshot, or null if there is no snapshot. */
   atSnapshot(partition: PartitionId): Promise<PartitionRecordsAtLogIndex | null>;
   /**
@@ -67,8 +72,8 @@ export interface RebuildRecordSource extends StateMachineRecordSource {
 
 export interface RebuildOptions {
   /**
-   * Where the rebuild starts. `log` replays every entry from the beginning, including the archive.
-   * `snapshot` loads the newest state and then replays the log after it.
+   * Where the rebuild starts. `log` replays every entry that still exists, from the partition's base
+   * or from the beginning. `snapshot` loads the newest state and then replays the log after it.
    */
   readonly source: 'log' | 'snapshot';
   readonly changesMax?: number;
@@ -84,6 +89,14 @@ export interface RebuildOptions {
   readonly prefersOldestSnapshot?: boolean;
   /** Supplies existing rows that a rebuild from a snapshot uses in place of the snapshot's records. */
   readonly inherit?: (partition: PartitionId) => Promise<InheritedRows | null>;
+  /**
+   * Supplies the live history rows up to `state`, for a rebuild from the log that cannot replay all
+   * the entries after the horizon. Resolves to null if the live table needs to supply none.
+   */
+  readonly keepHistory?: (
+    partition: PartitionId,
+    state: PartitionRecordsAtLogIndex,
+  ) => Promise<InheritedRows | null>;
 }
 
 interface RebuildProgress {
@@ -138,6 +151,13 @@ const maxPolls = 500;
 const maxPollsWhileBlocking = 25;
 /** Maximum number of times that a rebuild reloads its checkpoints after a write conflict. */
 const fencedMax = 10;
+/**
+ * Number of times that the horizon may overtake a rebuild in one partition before the rebuild starts
+ * that partition from the newest snapshot instead of the base.
+ */
+const baseRestartsMax = 2;
+/** Maximum number of times that the horizon may overtake a rebuild in a row before it fails. */
+const overtakenMax = 10;
 
 /**
  * Rebuilds a projection into a new set of tables (a new version) while the live tables stay in use.
@@ -150,6 +170,7 @@ export class ProjectionRebuilder {
   private rows = 0;
   private waiting: string | null = null;
   private fenced = 0;
+  private compacted = 0;
   /**
    * The log index at which the rebuild must stop in the current partition, or null if the rebuild
    * simply catches up with the live tables.
@@ -199,15 +220,12 @@ export class ProjectionRebuilder {
   }
 
   private async applyEntries(): Promise<void> {
-    if (this.options.source === 'snapshot') {
-      await loadRowsFromSnapshots(this.ports.database, this.version, {
-        changesMax: this.options.changesMax ?? 2_000,
-        state: await this.states(),
-        inherit: this.options.inherit ?? (async () => null),
-        createBatch: () => this.ports.processor.createBatch(),
-        write: (batch) => this.write(batch),
-        turn: () => this.pace.turn(),
-      });
+    const state = await this.states();
+    // Each partition is replayed directly after its load, before the horizon can move on.
+    for (const partition of this.ports.partitions()) {
+      if (this.version.cursors.get(partition)?.index === 0)
+        await this.start(partition, () => state(partition));
+      await this.catchUp(partition);
     }
     // The log grows during the rebuild, so repeat until a pass applies only a few new entries.
     let before: number;
@@ -215,6 +233,34 @@ export class ProjectionRebuilder {
       before = this.appliedEntries();
       for (const partition of this.ports.partitions()) await this.catchUp(partition);
     } while (this.appliedEntries() - before > nearEntries);
+  }
+
+  /** Replaces a partition's rows in the new tables with the rows from which its replay starts. */
+  private async start(
+    partition: PartitionId,
+    findStart: () => Promise<RebuildStart | null>,
+  ): Promise<void> {
+    await loadPartitionRows(this.ports.database, this.version, partition, {
+      changesMax: this.options.changesMax ?? 2_000,
+      findStart,
+      horizon: () => this.ports.source.horizon(partition),
+      timeAfter: async (index) => {
+        const [next] = await this.ports.source.read(partition, index, 1, this.reader);
+        return (next ?? this.ports.present(partition, null)).time;
+      },
+      createBatch: () => this.ports.processor.createBatch(),
+      write: (batch) => this.write(batch),
+      turn: () => this.pace.turn(),
+    });
+  }
+
+  /** Returns the start of a rebuild from `state`, with the live history that cannot be replayed. */
+  private async withKeptHistory(
+    partition: PartitionId,
+    state: PartitionRecordsAtLogIndex | null,
+  ): Promise<RebuildStart | null> {
+    if (state === null || state.index <= this.ports.source.horizon(partition).index) return state;
+    return (await this.options.keepHistory?.(partition, state)) ?? state;
   }
 
   /**
@@ -315,7 +361,7 @@ export class ProjectionRebuilder {
     if (this.switched === null) return null;
     const { source, database, clock } = this.ports;
     const ports = { source, database, clock, turn: () => this.pace.turn() };
-    return countDifferingRows(ports, this.switched);
+    return countDifferingRows(ports, this.switched, (one) => source.horizon(one).index);
   }
 
   /**
@@ -390,12 +436,22 @@ export class ProjectionRebuilder {
   /**
    * Returns a function that supplies the records from which each partition's rebuild starts.
    *
-   * Normally these are the records in the newest snapshot. This node's current records are used
+   * A rebuild from the log starts at the base, or with empty tables if the whole log exists. Any
+   * other rebuild normally starts with the records in the newest snapshot. This node's current records are used
    * instead if the tables hold no history and will not be compared with the live tables. For a
    * comparison, the rebuilt tables must not get ahead of the live tables, and the current records
    * may already be ahead.
    */
-  private async states(): Promise<
+  private async states(): Promise<(partition: PartitionId) => Promise<RebuildStart | null>> {
+    if (this.options.source === 'log') {
+      return async (partition) =>
+        this.withKeptHistory(partition, await this.ports.source.atOldestSnapshot(partition));
+    }
+    const records = await this.snapshotRecords();
+    return async (partition) => (await this.options.inherit?.(partition)) ?? records(partition);
+  }
+
+  private async snapshotRecords(): Promise<
     (partition: PartitionId) => Promise<PartitionRecordsAtLogIndex | null>
   > {
     const { ports } = this;
@@ -446,9 +502,29 @@ export class ProjectionRebuilder {
   /**
    * Writes the rows of a partition's log entries to the new tables, up to the index that `limit`
    * returns. Pass `paced = false` to bypass the job's rate limit while writes to the live tables
-   * are blocked.
+   * are blocked. If the horizon has overtaken the new tables, the partition is loaded again.
    */
   private async catchUp(partition: PartitionId, paced = true): Promise<void> {
+    const { source } = this.ports;
+    for (let restarts = 0; ; restarts += 1) {
+      try {
+        if (restarts > 0) {
+          const from = restarts > baseRestartsMax ? 'atSnapshot' : 'atOldestSnapshot';
+          await this.start(partition, async () =>
+            this.withKeptHistory(partition, await source[from](partition)),
+          );
+        }
+        return await this.replay(partition, paced);
+      } catch (error) {
+        const isOvertaken = paced && this.ports.isCompacted?.(error) === true;
+        if (!isOvertaken || restarts === overtakenMax) throw error;
+        // The discarded batch has advanced the cursor beyond the stored checkpoint.
+        await this.load();
+      }
+    }
+  }
+
+  private async replay(partition: PartitionId, paced: boolean): Promise<void> {
     let writing: Promise<void> = Promise.resolve();
     // Another node may have written rows to the live tables for log entries that this node has not
     // applied yet. Wait until this node has applied them.
@@ -549,7 +625,8 @@ export class ProjectionRebuilder {
   /**
    * Runs `work`, and retries it while the database is unreachable or a lock is unavailable. After a
    * write conflict, which can also mean that the database has lost commits, the rebuild's
-   * checkpoints are reloaded before the retry. Pausing or cancelling the job interrupts the
+   * checkpoints are reloaded before the retry. The same holds if the horizon has passed an index
+   * that `work` needed. Pausing or cancelling the job interrupts the
    * retries.
    */
   async withRetry<T>(work: () => Promise<T>): Promise<T> {
@@ -560,15 +637,18 @@ export class ProjectionRebuilder {
         return result;
       } catch (error) {
         const isFenced = error instanceof FencedError && this.fenced < fencedMax;
-        if (!isFenced && (classifySqlError(error) !== 'unavailable' || !isRetryableError(error)))
-          throw error;
+        const isOvertaken =
+          this.ports.isCompacted?.(error) === true && this.compacted < overtakenMax;
+        const isTransient = classifySqlError(error) === 'unavailable' && isRetryableError(error);
+        if (!isFenced && !isOvertaken && !isTransient) throw error;
+        if (isOvertaken) this.compacted += 1;
         this.waiting = describeFailure(error);
         await sleepBeforeRetry(this.ports.clock, attempt);
         await this.pace.turn();
-        if (isFenced) {
-          this.fenced += 1;
+        if (isFenced) this.fenced += 1;
+        // A verification runs on the live version, whose cursors belong to the processor.
+        if (isFenced || (isOvertaken && !this.ports.processor.versions.includes(this.version)))
           await this.load();
-        }
       }
     }
   }

@@ -1,4 +1,5 @@
-import type { LogIndex } from '@metad/foundation';
+import type { LogIndex, PartitionId } from '@metad/foundation';
+import { readTableHorizon } from '../checkpoint/history-horizon.js';
 import type { ProjectionVersion, VersionedTable } from '../processor/projection-version.js';
 import { RowDigest } from '../table/row-digest.js';
 import { quoteIdentifier } from '../table/statements.js';
@@ -31,10 +32,12 @@ const indexesPerStatement = 20_000;
  * Counts the rows that were changed, missing or unexpected in the tables that a rebuild replaced.
  * Nothing writes to those tables after the switch, so the count blocks no writer. Every stored row
  * is read, because a change made with SQL leaves the digest in the checkpoint as it was.
+ * History up to the horizon is compared only if both tables are trimmed alike.
  */
 export function countDifferingRows(
   ports: VerificationDependencies,
   { replaced, rebuilt, digests }: TableSwitch,
+  horizonOf: (partition: PartitionId) => LogIndex,
 ): Promise<number> {
   const { database, source } = ports;
   const slices = new ThrottledTimeSlicer(ports);
@@ -58,8 +61,14 @@ export function countDifferingRows(
             count += (await findRowDifferences(scan, expected)).count;
             continue;
           }
+          const one = await readTableHorizon(session, replaced, partition);
+          const other = await readTableHorizon(session, rebuilt, partition);
+          const later = Math.max(one?.index ?? 0, other?.index ?? 0);
+          const isAlike = (one?.trimmed ?? 0) === later && (other?.trimmed ?? 0) === later;
+          const start = isAlike ? 0 : Math.min(later, horizonOf(partition));
           for (const table of replaced.tables) {
-            count += await countAppendedRows(scan, table, rebuilt.tableOf(table.shape), index);
+            const twin = rebuilt.tableOf(table.shape);
+            count += await countAppendedRows(scan, table, twin, start, index);
           }
         }
         // The remaining rows name a partition that does not exist.
@@ -72,13 +81,14 @@ export function countDifferingRows(
 }
 
 /**
- * Counts the rows in which an append-only table differs from the rows of its rebuilt version up to
- * log index `end`. The first column of such a table is the log index.
+ * Counts the rows in which an append-only table differs from the rows of its rebuilt version, after
+ * log index `start` and up to `end`. The first column of such a table is the log index.
  */
 async function countAppendedRows(
   { session, partition, slices }: PartitionRowScanParams,
   replaced: VersionedTable,
   rebuilt: VersionedTable,
+  start: number,
   end: LogIndex,
 ): Promise<number> {
   const { columns, keyColumns, writes } = replaced.shape;
@@ -91,7 +101,7 @@ async function countAppendedRows(
       ${from === null ? '' : `AND ${names[0]} > ${from}`}
       ${to === null ? '' : `AND ${names[0]} <= ${to}`}`;
   let count = 0;
-  for (let after = 0; after === 0 || after < end; after += indexesPerStatement) {
+  for (let after = start; after === start || after < end; after += indexesPerStatement) {
     // The first and last ranges are open, to include rows with an index that the log does not have.
     const from = after === 0 ? null : after;
     const to = Math.min(after + indexesPerStatement, end);

@@ -91,7 +91,7 @@ export async function* readAppendedRows(
  * Converts a column value returned by PostgreSQL back to the JavaScript value that the projection
  * wrote, such as a number for a `bigint` string.
  */
-function cellOf(column: Column, found: unknown): ColumnValue {
+export function cellOf(column: Column, found: unknown): ColumnValue {
   if (found === null || found === undefined) return null;
   switch (column.type) {
     case 'bigint':

@@ -1,5 +1,12 @@
-import type { PartitionId } from '@metad/foundation';
+import { asLogIndex, asRaftTerm, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { ProjectionCursor } from '../checkpoint/checkpoint.js';
+import {
+  NO_HORIZON,
+  replaceTableHorizon,
+  type HistoryHorizon,
+  type TableHorizon,
+} from '../checkpoint/history-horizon.js';
+import { loadDeadLetterBlockedRecords } from '../dead-letter/parked.js';
 import type { SqlDatabase } from '../postgres/sql-database.js';
 import type { ProjectionWriteBatch } from '../processor/batch.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
@@ -12,57 +19,83 @@ import type { PartitionRecordsAtLogIndex } from './verification.js';
 export interface InheritedRows extends Omit<PartitionRecordsAtLogIndex, 'records'> {
   readonly table: ProjectionTableDefinition;
   readonly rows: AsyncIterable<readonly Row[]>;
+  /** The horizon of the table from which the rows come, or null if none is stored. */
+  readonly horizon: TableHorizon | null;
 }
+
+/** What the new tables hold for a partition before the first log entry is replayed. */
+export type RebuildStart = PartitionRecordsAtLogIndex | InheritedRows;
 
 interface SnapshotLoadPorts {
   readonly changesMax: number;
-  /** Returns the records from which the partition's rebuild starts, or null if there are none. */
-  state(partition: PartitionId): Promise<PartitionRecordsAtLogIndex | null>;
-  /** Returns rows to use in place of the partition's records, or null if there are none. */
-  inherit(partition: PartitionId): Promise<InheritedRows | null>;
+  /** Returns the start of the partition's rebuild, or null if it starts with the first entry. */
+  findStart(): Promise<RebuildStart | null>;
+  /** Returns the partition's replicated horizon. */
+  horizon(): HistoryHorizon;
+  /** Returns a time that is not before the log entry at `index`. */
+  timeAfter(index: LogIndex): Promise<number>;
   createBatch(): ProjectionWriteBatch;
   write(batch: ProjectionWriteBatch): Promise<void>;
   turn(): Promise<void>;
 }
 
 /**
- * Fills new projection tables from a snapshot of each partition's records, instead of replaying the
- * log. A partition's checkpoint stays at 0 until its last row is written. If the load is
- * interrupted, the next attempt deletes that partition's rows and starts the partition again.
+ * Fills new projection tables with a partition's records from a snapshot, after deleting the rows
+ * that an earlier attempt has left. The partition's checkpoint stays at 0 until its last row is
+ * written. A history table also gets the horizon from which it is complete.
  */
-export async function loadRowsFromSnapshots(
+export async function loadPartitionRows(
   database: SqlDatabase,
   version: ProjectionVersion,
+  partition: PartitionId,
   ports: SnapshotLoadPorts,
 ): Promise<void> {
+  const cursor = version.cursors.get(partition);
+  if (!cursor) return;
+  const isHistory = version.definition.handler.rowsOf === undefined;
+  if (cursor.index > 0 || cursor.digest.rows > 0) await clear(database, version, cursor);
+  const replicated = ports.horizon();
+  const start = await ports.findStart();
+  if (isHistory) {
+    const horizon = await horizonOf(start, replicated, ports);
+    await replaceTableHorizon(database, version, partition, horizon);
+  }
+  if (start === null) return;
   let batch = ports.createBatch();
   const flush = async (): Promise<void> => {
     await ports.turn();
     await ports.write(batch);
     batch = ports.createBatch();
   };
-  for (const cursor of version.cursors.values()) {
-    if (cursor.index > 0) continue;
-    if (cursor.digest.rows > 0) await clear(database, version, cursor);
-    const state = (await ports.inherit(cursor.partition)) ?? (await ports.state(cursor.partition));
-    if (state === null) continue;
-    if ('rows' in state) {
-      for await (const rows of state.rows) {
-        for (const row of rows) batch.copy(version, cursor, state.table, row);
-        if (batch.changes >= ports.changesMax) await flush();
-      }
-    } else {
-      for (const record of state.records) {
-        batch.load(version, cursor, record);
-        if (batch.changes >= ports.changesMax) await flush();
-      }
+  if ('rows' in start) {
+    for await (const rows of start.rows) {
+      for (const row of rows) batch.copy(version, cursor, start.table, row);
+      if (batch.changes >= ports.changesMax) await flush();
     }
-    batch.touch(cursor);
-    cursor.index = state.index;
-    cursor.term = state.term;
-    cursor.time = state.time;
+  } else {
+    for (const record of start.records) {
+      batch.load(version, cursor, record);
+      if (batch.changes >= ports.changesMax) await flush();
+    }
   }
-  if (!batch.isEmpty) await ports.write(batch);
+  batch.touch(cursor);
+  cursor.index = start.index;
+  cursor.term = start.term;
+  cursor.time = start.time;
+  await ports.write(batch);
+}
+
+async function horizonOf(
+  start: RebuildStart | null,
+  replicated: HistoryHorizon,
+  ports: SnapshotLoadPorts,
+): Promise<TableHorizon | null> {
+  if (start === null) return { ...NO_HORIZON, trimmed: NO_HORIZON.index };
+  if ('rows' in start) return start.horizon;
+  const { index, time } = start;
+  const known = [replicated, ports.horizon()].find((horizon) => horizon.index === index);
+  const at = known?.at ?? Math.max(replicated.at, time > 0 ? time : await ports.timeAfter(index));
+  return { index, at, trimmed: index };
 }
 
 async function clear(
@@ -70,17 +103,21 @@ async function clear(
   version: ProjectionVersion,
   cursor: ProjectionCursor,
 ): Promise<void> {
+  const key = [version.name, version.version, cursor.partition];
+  const where = 'WHERE projection = $1 AND version = $2 AND partition = $3';
   await database.transaction(async (session) => {
+    await session.run({
+      text: `UPDATE projection_checkpoint SET index = 0, term = 0, digest = $4, row_count = 0 ${where}`,
+      values: [...key, new RowDigest().toString()],
+    });
     for (const { name } of version.tables) {
       const text = `DELETE FROM ${quoteIdentifier(name)} WHERE partition = $1`;
       await session.run({ text, values: [cursor.partition] });
     }
-    const empty = new RowDigest();
-    await session.run({
-      text: `UPDATE projection_checkpoint SET digest = $4, row_count = 0
-        WHERE projection = $1 AND version = $2 AND partition = $3 AND index = 0`,
-      values: [version.name, version.version, cursor.partition, empty.toString()],
-    });
-    cursor.digest.high = cursor.digest.low = cursor.digest.rows = 0;
+    await session.run({ text: `DELETE FROM projection_dead_letter ${where}`, values: key });
   });
+  cursor.index = asLogIndex(0);
+  cursor.term = asRaftTerm(0);
+  cursor.digest.high = cursor.digest.low = cursor.digest.rows = 0;
+  await loadDeadLetterBlockedRecords(database, version);
 }

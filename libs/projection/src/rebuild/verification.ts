@@ -35,8 +35,6 @@ export interface PartitionRecordsAtLogIndex {
    * between records.
    */
   readonly records: Iterable<StoredRecord>;
-  /** Returns false for a kind whose declaration at `index` turns history off. The default is true. */
-  readonly hasHistory?: (kind: string) => boolean;
 }
 
 /** Supplies the state machine's records, with which verification compares the tables. */

@@ -1,0 +1,233 @@
+import type { StoredRecord } from '@metad/eventsourcing';
+import { asLogIndex, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
+import { FencedError } from '../checkpoint/checkpoint.js';
+import {
+  raiseTableHorizon,
+  readTableHorizon,
+  type HistoryHorizon,
+} from '../checkpoint/history-horizon.js';
+import type { SqlDatabase } from '../postgres/sql-database.js';
+import type { LiveProjectionProcessor } from '../processor/processor.js';
+import type { ProjectionVersion } from '../processor/projection-version.js';
+import { EventLoopTimeSlicer } from '../processor/time-slicer.js';
+import { readAppendedRows } from '../rebuild/row-scan.js';
+import { RowDigest } from '../table/row-digest.js';
+import { quoteIdentifier } from '../table/statements.js';
+import { encodeCopyRow } from '../table/table-shape.js';
+import {
+  identityKey,
+  identityOfRow,
+  startRowOf,
+  type RecordIdentity,
+  type StartRowLookup,
+} from './base-rows.js';
+import { replaceWithStartRows, type RowReplacement } from './replace-rows.js';
+
+export interface HistoryTrimmerDependencies {
+  readonly database: SqlDatabase;
+  readonly processor: LiveProjectionProcessor;
+  readonly clock: Clock;
+  /** Returns a partition's records at a log index, or null if this node cannot reconstruct them. */
+  baseAt(partition: PartitionId, index: LogIndex): Promise<Iterable<StoredRecord> | null>;
+  /** Derives start rows from the stored rows, for a node that has no base. */
+  readonly deriveStartRow: StartRowLookup;
+}
+
+/** Number of log indexes whose records one statement lists. */
+const indexesPerStatement = 20_000;
+/** Maximum number of records that one transaction looks up. */
+const recordsMax = 1_000;
+
+/** The digest of a partition's rows up to `trimmed`, as this node left them. */
+interface TrimmedRows {
+  readonly trimmed: LogIndex;
+  readonly digest: RowDigest;
+}
+
+/** The state of one trim of one partition. */
+interface Trim extends RowReplacement {
+  readonly version: ProjectionVersion;
+  deleted: number;
+}
+
+type RecordName = Pick<StoredRecord, 'kind' | 'namespace' | 'key'>;
+
+/** The records at the horizon, by `identityKey`. */
+type Base = ReadonlyMap<string, StoredRecord>;
+
+/**
+ * Replaces the rows of a history table up to a horizon with one start row for each record of the
+ * base, which gives the same rows as a rebuild from the base.
+ *
+ * Invariants:
+ * - The horizon is published before the first row is deleted.
+ * - Every transaction moves the checkpoint's digest with the rows, and leaves each record's state at
+ *   the horizon readable. A trim can therefore stop anywhere, and any node can repeat it.
+ *
+ * The database work follows the number of records that changed since the previous horizon or have a
+ * lease. Other start rows are read only by the first trim of a writer, or if they are out of date.
+ */
+export class HistoryTrimmer {
+  private readonly previous = new WeakMap<ProjectionVersion, Map<PartitionId, TrimmedRows>>();
+
+  constructor(
+    private readonly ports: HistoryTrimmerDependencies,
+    private readonly rowsMax = 4_000,
+  ) {}
+
+  /**
+   * Trims a partition whose checkpoint has reached the horizon, and returns the number of rows
+   * deleted. Rejects with `FencedError` if this node stops being the partition's writer.
+   */
+  async trim(
+    version: ProjectionVersion,
+    partition: PartitionId,
+    horizon: HistoryHorizon,
+  ): Promise<number> {
+    const { database, processor } = this.ports;
+    const stored = await readTableHorizon(database, version, partition);
+    const trimmed = stored?.trimmed ?? asLogIndex(0);
+    if (trimmed >= horizon.index) return 0;
+    if (stored !== null && stored.index > horizon.index)
+      throw new FencedError(`another node has begun to trim partition ${partition} further`);
+    const record = (through: LogIndex): Promise<void> =>
+      processor.amend(version, partition, (session) =>
+        raiseTableHorizon(session, version, partition, { ...horizon, trimmed: through }),
+      );
+    await record(trimmed);
+    const deleted = await this.replace(version, partition, trimmed, horizon.index);
+    await record(horizon.index);
+    return deleted;
+  }
+
+  private async replace(
+    version: ProjectionVersion,
+    partition: PartitionId,
+    trimmed: LogIndex,
+    horizon: LogIndex,
+  ): Promise<number> {
+    const [table] = version.tables;
+    if (!table) throw new TypeError(`projection ${version.name} has no table`);
+    const slices = new EventLoopTimeSlicer(this.ports.clock);
+    const base = await this.loadBase(partition, horizon, slices);
+    const startRow: StartRowLookup = (row) => {
+      if (base === null) return this.ports.deriveStartRow(row);
+      const record = base.get(identityKey(identityOfRow(row)));
+      return record ? startRowOf(version, record) : null;
+    };
+    let remembered = this.previous.get(version);
+    if (!remembered) this.previous.set(version, (remembered = new Map<PartitionId, TrimmedRows>()));
+    const previous = remembered.get(partition);
+    remembered.delete(partition);
+    const isKnown = previous?.trimmed === trimmed;
+    const trim: Trim = {
+      version,
+      table,
+      partition,
+      horizon,
+      startRow,
+      slices,
+      rowsMax: this.rowsMax,
+      knownThrough: trimmed,
+      known: isKnown ? previous.digest : new RowDigest(),
+      deleted: 0,
+    };
+    await this.replaceChanged(trim, trimmed, base);
+    if (base === null) return trim.deleted;
+    if (trimmed > 0) {
+      // Renewing a lease changes the record's start row without adding a history row.
+      const leased = [...base.values()].filter(
+        ({ index, lease, ownership }) => index <= trimmed && (lease !== null || ownership !== null),
+      );
+      if (isKnown) await this.replaceRecords(trim, leased.map(identityOfRecord));
+      const isRight = isKnown && trim.known.equals(await digestOfBase(trim, base));
+      if (!isRight) await this.replaceOutdated(trim);
+    }
+    remembered.set(partition, { trimmed: horizon, digest: trim.known });
+    return trim.deleted;
+  }
+
+  private async loadBase(
+    partition: PartitionId,
+    horizon: LogIndex,
+    slices: EventLoopTimeSlicer,
+  ): Promise<Base | null> {
+    const records = await this.ports.baseAt(partition, horizon);
+    if (records === null) return null;
+    const base = new Map<string, StoredRecord>();
+    for (const record of records) {
+      base.set(identityKey(identityOfRecord(record)), record);
+      if (slices.isOver) await slices.next();
+    }
+    return base;
+  }
+
+  /** Replaces the rows of the records that changed between log index `after` and the horizon. */
+  private async replaceChanged(trim: Trim, after: LogIndex, base: Base | null): Promise<void> {
+    const { table, partition, horizon } = trim;
+    const [index, , kind, namespace, id] = table.shape.columns.map((c) => quoteIdentifier(c.name));
+    const text = `SELECT DISTINCT ${kind} AS kind, ${namespace} AS namespace, ${id} AS key
+      FROM ${quoteIdentifier(table.name)} WHERE partition = $1 AND ${index} > $2 AND ${index} <= $3`;
+    // A start row can appear in a later range of indexes than the rows that it has replaced.
+    const started = new Set<string>();
+    for (let from: number = after; from < horizon; from += indexesPerStatement) {
+      const values = [partition, from, Math.min(from + indexesPerStatement, horizon)];
+      const { rows } = await this.ports.database.run<RecordName>({ text, values });
+      const records = rows.map(identityOfRecord).filter((one) => !started.has(identityKey(one)));
+      await this.replaceRecords(trim, records);
+      for (const key of records.map(identityKey)) if (base?.has(key) === true) started.add(key);
+    }
+  }
+
+  /** Reads every row up to the horizon, and replaces those that are not the base's start rows. */
+  private async replaceOutdated(trim: Trim): Promise<void> {
+    const { table, partition, horizon, slices } = trim;
+    trim.knownThrough = horizon;
+    trim.known = new RowDigest();
+    for await (const rows of readAppendedRows(this.ports.database, table, partition, horizon)) {
+      const outdated = new Map<string, RecordIdentity>();
+      for (const row of rows) {
+        const [text, start] = [encodeCopyRow(row), trim.startRow(row)];
+        trim.known.addText(table.seed, text);
+        if (start === null || encodeCopyRow(start) !== text) {
+          const identity = identityOfRow(row);
+          outdated.set(identityKey(identity), identity);
+        }
+        if (slices.isOver) await slices.next();
+      }
+      await this.replaceRecords(trim, [...outdated.values()]);
+    }
+  }
+
+  /** Replaces the rows of the given records, in as many transactions as `rowsMax` requires. */
+  private async replaceRecords(trim: Trim, records: readonly RecordIdentity[]): Promise<void> {
+    let size = recordsMax;
+    for (let done = 0; done < records.length;) {
+      const some = records.slice(done, done + size);
+      const replaced = await this.ports.processor.amend(
+        trim.version,
+        trim.partition,
+        (session, digest) => replaceWithStartRows(session, trim, some, digest),
+      );
+      done += replaced.records;
+      trim.deleted += replaced.deleted;
+      size = Math.min(recordsMax, 2 * replaced.records + 1);
+    }
+  }
+}
+
+const identityOfRecord = ({ kind, namespace, key }: RecordName): RecordIdentity => [
+  kind,
+  namespace,
+  key,
+];
+
+async function digestOfBase({ version, table, slices }: Trim, base: Base): Promise<RowDigest> {
+  const digest = new RowDigest();
+  for (const record of base.values()) {
+    const row = startRowOf(version, record);
+    if (row) digest.add(table.seed, row);
+    if (slices.isOver) await slices.next();
+  }
+  return digest;
+}
