@@ -10,6 +10,7 @@
  * - Events of a partition are published in log order, each after its predecessor has been handled.
  * - An event is published only after the running projections have committed its rows.
  * - The cursor moves after the handlers have run. A crash may repeat events, but it skips none.
+ *   Events whose entries retention has removed are skipped, and the skipped range is logged.
  */
 import { Inject, Injectable, type OnApplicationBootstrap } from '@nestjs/common';
 import { EventBus } from '@nestjs/cqrs';
@@ -47,6 +48,7 @@ const readEntriesMax = 512;
 export class CommittedEventDeliveryService implements OnApplicationBootstrap {
   /** Identifies this service as a reader of the log. */
   readonly readerType = 'application';
+  readonly mayReadBeforeHorizon = true;
   private readonly passes: PeriodicTask;
   /**
    * For each partition, the index of the last entry in this node's log when the process started.
@@ -203,7 +205,9 @@ export class CommittedEventDeliveryService implements OnApplicationBootstrap {
         { partition, from: after + 1, to: lowest },
         'log entries were deleted before their events were delivered, so the event handlers of ' +
           'the application will never receive those events; ' +
-          'keep the archive longer with METAD_ARCHIVE',
+          (error.horizon
+            ? 'keep history longer with metactl retention set'
+            : 'keep the archive longer with METAD_ARCHIVE'),
       );
       return { after: Math.max(after, lowest), entries: [] };
     }

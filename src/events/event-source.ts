@@ -1,5 +1,6 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
+import type { RetentionHorizon } from './replay-ports.js';
 
 /**
  * Maximum number of log replays that are cached so that lagging readers can resume them. Each
@@ -30,6 +31,12 @@ export interface LogReader {
    * The default owner is the reader itself. Null exempts the reader from this limit.
    */
   readonly replayOwner?: string | null;
+  /**
+   * True for a reader that follows the end of the log on behalf of the node. Such a reader may read
+   * entries before the retention horizon while they exist, because a trim can move the horizon past
+   * entries that were applied a moment ago. The table writer always has this right.
+   */
+  readonly mayReadBeforeHorizon?: boolean;
 }
 
 /**
@@ -45,7 +52,10 @@ export interface AppliedLogEntrySource {
    * if there are none yet. Recent entries come from memory. Older entries are reconstructed by
    * replaying a snapshot and the log in a separate state machine. If a `reader` is given, the
    * entries after `after` are kept for it, as by `keepAfter`. Throws `PositionCompacted` if the
-   * entries can no longer be reconstructed.
+   * entries can no longer be reconstructed, or if `after` is before the retention horizon.
+   *
+   * A watch or an event reader whose position is before the horizon but has missed no event gets
+   * one entry without changes, at the index of the horizon.
    */
   read(
     partition: PartitionId,
@@ -56,7 +66,7 @@ export interface AppliedLogEntrySource {
   /**
    * Returns the oldest position from which a reader can start: all entries after the returned log
    * index are available. A reader whose next entries were compacted can restart there. The index
-   * grows as old entries are deleted.
+   * grows as old entries are deleted, and is never before the retention horizon.
    */
   lowestCursor(partition: PartitionId): Promise<LogIndex>;
   /**
@@ -92,6 +102,8 @@ export class PositionCompacted extends Error {
   constructor(
     readonly partition: PartitionId,
     readonly after: LogIndex,
+    /** The partition's retention horizon, if `after` is before it. */
+    readonly horizon?: RetentionHorizon,
   ) {
     super(`the entries of partition ${partition} after index ${after} have been compacted`);
   }

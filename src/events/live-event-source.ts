@@ -1,10 +1,12 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import { AppliedEntryRingBuffer, type AppliedEntryRingBufferLimits } from './entry-ring.js';
+import { HorizonTracker } from './horizon-tracker.js';
 import { LogReaderPositionTracker } from './reader-positions.js';
 import type { AppliedEntry } from '@metad/eventsourcing';
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import {
   LOG_READER_TYPES,
+  PositionCompacted,
   type AppliedLogEntrySource,
   type LogReader,
   type LogReaderType,
@@ -15,10 +17,18 @@ import {
   type ReplayedPartitionRecords,
 } from './replay.js';
 import { LaggingReaderLogReplayer } from './replayer.js';
-import { LOG_REPLAY_DEPENDENCIES, type LogReplayDependencies } from './replay-ports.js';
+import {
+  LOG_REPLAY_DEPENDENCIES,
+  NO_HORIZON,
+  type LogReplayDependencies,
+  type RetentionHorizon,
+} from './replay-ports.js';
 
 /** Assumed memory size of an applied entry whose real size is not known. */
 const ENTRY_BYTES = 1_024;
+
+/** The types of reader that use only the events of an entry, and can skip entries without events. */
+const EVENT_READER_TYPES: ReadonlySet<LogReaderType> = new Set(['watch', 'catchup', 'application']);
 
 /**
  * Supplies this node's applied log entries to readers such as projections and watches. State
@@ -32,6 +42,7 @@ export class BufferedLogEntrySource implements AppliedLogEntrySource {
   private readonly positions: LogReaderPositionTracker;
   private readonly ring: AppliedEntryRingBuffer;
   private readonly replayer: LaggingReaderLogReplayer;
+  private readonly horizons = new HorizonTracker((partition) => this.horizon(partition));
   private readonly listeners = new Set<(partition: PartitionId) => void>();
   private readonly appliedListeners = new Set<(entry: AppliedEntry) => void>();
   private readonly advanced = new Set<PartitionId>();
@@ -57,6 +68,7 @@ export class BufferedLogEntrySource implements AppliedLogEntrySource {
    */
   applied(entry: AppliedEntry, bytes = ENTRY_BYTES): void {
     this.ring.push(entry, bytes);
+    this.horizons.applied(entry);
     this.announce(entry.partition);
     for (const listener of this.appliedListeners) listener(entry);
   }
@@ -67,11 +79,17 @@ export class BufferedLogEntrySource implements AppliedLogEntrySource {
    */
   restored(partition: PartitionId, index: LogIndex): void {
     this.ring.jump(partition, index);
+    this.horizons.restored(partition, index);
     this.announce(partition);
   }
 
   head(partition: PartitionId): LogIndex {
     return this.ring.head(partition);
+  }
+
+  /** Returns the retention horizon that this node's replica of the partition has applied. */
+  horizon(partition: PartitionId): RetentionHorizon {
+    return this.ports.horizon?.(partition) ?? NO_HORIZON;
   }
 
   /**
@@ -88,13 +106,35 @@ export class BufferedLogEntrySource implements AppliedLogEntrySource {
     entriesMax: number,
     reader?: LogReader,
   ): Promise<readonly AppliedEntry[]> {
+    if (after < this.horizon(partition).index && !mayReadBeforeHorizon(reader)) {
+      return this.skipToHorizon(partition, after, reader);
+    }
     if (reader) this.keepAfter(partition, after, reader);
     const recent = this.ring.read(partition, after, entriesMax);
     if (recent) return recent;
     // Replay the log only up to the index that this node's replica has applied, so that no reader
     // gets ahead of the node's own state.
     const wanted = Math.min(entriesMax, this.head(partition) - after);
-    return this.replayer.read(partition, after, wanted, reader);
+    try {
+      return await this.replayer.read(partition, after, wanted, reader);
+    } catch (error) {
+      // Retention can remove the snapshot or the archive file that a replay is reading.
+      if (after < this.horizon(partition).index)
+        return this.skipToHorizon(partition, after, reader);
+      throw error;
+    }
+  }
+
+  /** Serves a reader whose position is before the horizon, or throws if it would miss events. */
+  private skipToHorizon(
+    partition: PartitionId,
+    after: LogIndex,
+    reader?: LogReader,
+  ): readonly AppliedEntry[] {
+    const maySkip = reader !== undefined && EVENT_READER_TYPES.has(reader.readerType);
+    const placeholder = maySkip ? this.horizons.skipToHorizon(partition, after) : null;
+    if (placeholder) return [placeholder];
+    throw new PositionCompacted(partition, after, this.horizon(partition));
   }
 
   keepAfter(partition: PartitionId, index: LogIndex, reader: LogReader): void {
@@ -108,16 +148,21 @@ export class BufferedLogEntrySource implements AppliedLogEntrySource {
     this.positions.delete(reader, partition);
   }
 
-  lowestCursor(partition: PartitionId): Promise<LogIndex> {
-    return lowestReplayableIndex(this.ports, partition, this.ring.lowestCursor(partition));
+  async lowestCursor(partition: PartitionId): Promise<LogIndex> {
+    const held = this.ring.lowestCursor(partition);
+    const lowest = await lowestReplayableIndex(this.ports, partition, held);
+    return asLogIndex(Math.max(lowest, this.horizon(partition).index));
   }
 
   /**
    * Returns the newest buffered entries that match `wanted`, newest first, for display to
-   * operators.
+   * operators. Entries up to the retention horizon are left out.
    */
   newest(entriesMax: number, wanted: (entry: AppliedEntry) => boolean): readonly AppliedEntry[] {
-    return this.ring.newest(entriesMax, wanted);
+    return this.ring.newest(
+      entriesMax,
+      (entry) => entry.index > this.horizon(entry.partition).index && wanted(entry),
+    );
   }
 
   /** Returns the records of a partition as they were at exactly `index`, by replaying the log. */
@@ -126,26 +171,36 @@ export class BufferedLogEntrySource implements AppliedLogEntrySource {
     return (await PartitionLogReplay.at(this.ports, partition, index)).state();
   }
 
-  /** Returns the records in the partition's newest snapshot, or null if it has no snapshot. */
+  /**
+   * Returns the records in the partition's newest snapshot, or at the retention horizon if that is
+   * later. Returns null if the partition has neither.
+   */
   async atSnapshot(partition: PartitionId): Promise<ReplayedPartitionRecords | null> {
     this.countReplay('rebuild');
-    const replay = await PartitionLogReplay.atSnapshot(this.ports, partition);
+    const replay = await PartitionLogReplay.atSnapshot(
+      this.ports,
+      partition,
+      asLogIndex(this.horizon(partition).index),
+    );
     return replay.index === 0 ? null : replay.state();
   }
 
   /**
-   * Returns the records in the oldest snapshot after which no log entry is missing, or null if the
-   * partition's whole log exists.
+   * Returns the records at the retention horizon, or in the oldest snapshot after which no log
+   * entry is missing if that is later. Returns null if the partition's whole log can be read.
    */
   async atOldestSnapshot(partition: PartitionId): Promise<ReplayedPartitionRecords | null> {
     const index = await this.lowestCursor(partition);
     if (index === 0) return null;
-    // The in-memory buffer can reach further back than any replay.
-    if ((await this.ports.snapshots.newest(partition, index))?.meta.index !== index) {
-      return this.atSnapshot(partition);
+    try {
+      const replay = await PartitionLogReplay.at(this.ports, partition, index);
+      this.countReplay('rebuild');
+      return replay.state();
+    } catch (error) {
+      // The in-memory buffer can reach further back than any replay.
+      if (error instanceof PositionCompacted) return this.atSnapshot(partition);
+      throw error;
     }
-    this.countReplay('rebuild');
-    return (await PartitionLogReplay.at(this.ports, partition, index)).state();
   }
 
   onAdvance(listener: (partition: PartitionId) => void): () => void {
@@ -175,3 +230,6 @@ export class BufferedLogEntrySource implements AppliedLogEntrySource {
     }
   }
 }
+
+const mayReadBeforeHorizon = (reader?: LogReader): boolean =>
+  reader?.readerType === 'tables' || reader?.mayReadBeforeHorizon === true;

@@ -43,10 +43,22 @@ type ReplayMachineFactory = (
   onApplied: (entry: AppliedEntry) => void,
 ) => LogReplayStateMachine;
 
+/** The end of the part of a partition's history that retention has removed. */
+export interface RetentionHorizon {
+  /** The index of the last removed entry, or 0 if no entry has been removed. */
+  readonly index: number;
+  /** A time in milliseconds since the epoch. No removed entry has a later timestamp. */
+  readonly at: number;
+}
+
+export const NO_HORIZON: RetentionHorizon = { index: 0, at: 0 };
+
 export interface LogReplayDependencies {
   readonly log: CommittedLog;
   readonly snapshots: StoredSnapshotFinder;
   readonly machine: ReplayMachineFactory;
+  /** Returns the retention horizon that this node's replica of the partition has applied. */
+  horizon?(partition: PartitionId): RetentionHorizon;
   /**
    * Returns monotonic time in milliseconds, which a replay uses to decide when to yield to the
    * event loop.

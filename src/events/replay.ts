@@ -72,13 +72,18 @@ export class PartitionLogReplay {
     return replay;
   }
 
-  /** Creates a replay at the newest snapshot, or at index 0 if there is no snapshot. */
+  /** Creates a replay at the newest snapshot, or at index `atLeast` if no snapshot is that new. */
   static async atSnapshot(
     ports: LogReplayDependencies,
     partition: PartitionId,
+    atLeast = asLogIndex(0),
   ): Promise<PartitionLogReplay> {
     const newest = await ports.snapshots.newest(partition, asLogIndex(Number.MAX_SAFE_INTEGER));
-    return PartitionLogReplay.at(ports, partition, newest?.meta.index ?? asLogIndex(0));
+    return PartitionLogReplay.at(
+      ports,
+      partition,
+      asLogIndex(Math.max(newest?.meta.index ?? 0, atLeast)),
+    );
   }
 
   get index(): LogIndex {

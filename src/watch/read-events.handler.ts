@@ -17,6 +17,7 @@ import {
   partitionsForFilter,
   type WatchFilter,
 } from '@metad/kinds/queries';
+import { horizonDetails } from '../events/horizon-details.js';
 import { BufferedLogEntrySource } from '../events/live-event-source.js';
 import { ReadEventsQuery } from '../query/queries.js';
 import { BrokerLimits } from '../transport/nats/broker-limits.js';
@@ -145,7 +146,8 @@ export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
       const message =
         `the events of partition ${partition} up to ${available} have been compacted: ` +
         'read the current records, or resume from that position and skip the compacted events';
-      throw new MetadError('POSITION_COMPACTED', message, { partition, available });
+      const horizon = error.horizon && { horizon: horizonDetails(error.horizon) };
+      throw new MetadError('POSITION_COMPACTED', message, { partition, available, ...horizon });
     }
   }
 }

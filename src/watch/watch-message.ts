@@ -3,6 +3,8 @@ import { formatLogPosition } from '@metad/contract';
 import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
+import type { PositionCompacted } from '../events/event-source.js';
+import { horizonDetails } from '../events/horizon-details.js';
 import { JsonEncodedRecordChange } from './encoded-change.js';
 import { LocalRecordReader } from './local-records.js';
 import {
@@ -105,10 +107,15 @@ export class WatchMessageEncoder {
 
   /**
    * Encodes a reset message. `available` is the position from which a new watch can resume without
-   * a gap, or null if this node cannot name one.
+   * a gap, or null if this node cannot name one. If the watch fell behind a retention horizon, the
+   * message also names the partition and its horizon.
    */
-  reset(reason: WatchResetReason, available: string | null): Uint8Array {
-    return encode({ event: 'reset', reason, available });
+  reset(reason: WatchResetReason, available: string | null, cause?: PositionCompacted): Uint8Array {
+    const details = cause?.horizon && {
+      partition: cause.partition,
+      horizon: horizonDetails(cause.horizon),
+    };
+    return encode({ event: 'reset', reason, available, ...details });
   }
 }
 

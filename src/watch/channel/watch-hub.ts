@@ -28,7 +28,11 @@ const entriesPerRead = 256;
 @Injectable()
 export class WatchEventDispatcher {
   /** The dispatcher reads all partitions concurrently, so it may need several cached replays. */
-  private readonly reader: LogReader = { readerType: 'watch', replayOwner: null };
+  private readonly reader: LogReader = {
+    readerType: 'watch',
+    replayOwner: null,
+    mayReadBeforeHorizon: true,
+  };
   private readonly cursors = new Map<PartitionId, number>();
   private readonly pumping = new Set<PartitionId>();
   private readonly channels = new Map<string, SameFilterWatcherGroup>();

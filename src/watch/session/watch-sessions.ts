@@ -154,21 +154,19 @@ export class WatchSessions {
   }
 
   private fail(watcher: Watcher, error: unknown): void {
-    if (!(error instanceof PositionCompacted)) {
-      this.logger.error({ err: error }, 'a watch failed unexpectedly');
-    }
-    const reason = error instanceof PositionCompacted ? 'POSITION_COMPACTED' : 'SLOW_CONSUMER';
-    this.reset(watcher, reason);
+    if (error instanceof PositionCompacted) return this.reset(watcher, 'POSITION_COMPACTED', error);
+    this.logger.error({ err: error }, 'a watch failed unexpectedly');
+    this.reset(watcher, 'SLOW_CONSUMER');
   }
 
   /** Ends a watch with a reset message that tells its consumer the reason. */
-  reset(watcher: Watcher, reason: WatchResetReason): void {
+  reset(watcher: Watcher, reason: WatchResetReason, cause?: PositionCompacted): void {
     this.resets.set(reason, (this.resets.get(reason) ?? 0) + 1);
     // Report a position to resume from only if the client has received all messages so far. After a
     // lost connection, for example, this node cannot know which messages arrived.
     const resumable = reason === 'SLOW_CONSUMER' || reason === 'NODE_STOPPING';
     const available = resumable ? this.positionOf(watcher) : null;
-    this.finish(watcher, this.messages.reset(reason, available));
+    this.finish(watcher, this.messages.reset(reason, available, cause));
   }
 
   private finish(watcher: Watcher, last: Uint8Array | null): void {
