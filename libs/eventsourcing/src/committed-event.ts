@@ -46,6 +46,8 @@ export class CommittedEvent<Data = JsonRecordData> {
   /** The authenticated caller, such as `token:billing`; null if there was none. */
   readonly provedBy: string | null;
   readonly reason: string | null;
+  /** Set if the record's kind had `history: false` when the event occurred. */
+  declare readonly hasNoHistory?: true;
 
   constructor(change: RecordChange, entry: AppliedEntry) {
     this.type = change.type;
@@ -65,6 +67,7 @@ export class CommittedEvent<Data = JsonRecordData> {
     this.actor = entry.actor;
     this.provedBy = entry.provedBy;
     this.reason = entry.reason;
+    if (change.hasNoHistory) this.hasNoHistory = true;
   }
 }
 

@@ -63,6 +63,8 @@ export interface StoredRecord<V extends JsonRecordData = JsonRecordData> {
   readonly updatedAt: LogTime;
   /** Log index of the entry that last changed the record. */
   readonly index: LogIndex;
+  /** Set on a record that is loaded into the SQL tables, if its kind has `history: false`. */
+  readonly hasNoHistory?: true;
 }
 
 /**
@@ -83,6 +85,8 @@ export interface RecordChange {
   readonly data: JsonRecordData;
   readonly before: StoredRecord | null;
   readonly after: StoredRecord | null;
+  /** Set if the record's kind had `history: false` when the change was applied. */
+  readonly hasNoHistory?: true;
 }
 
 /**

@@ -176,6 +176,8 @@ export interface KindDeclaration {
    * same partition key, and ignores records that lack one of its fields.
    */
   readonly unique?: readonly (readonly string[])[];
+  /** False if changes to records of this kind are left out of the SQL history. */
+  readonly history?: false;
   /** Names of single-record lookup queries that are implemented in code, such as `ResolveShard`. */
   readonly lookUps?: readonly string[];
 }

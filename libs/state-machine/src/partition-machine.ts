@@ -16,6 +16,7 @@ import type {
 import type { Entry, SnapshotMeta, StateSnapshot, StateMachine } from '@metad/raft';
 import {
   ActiveKinds,
+  markChangesWithoutHistory,
   mayLackFieldDefaults,
   withFieldDefaults,
   type KindRegistry,
@@ -512,7 +513,7 @@ export class UserPartitionStateMachine extends DigestCheckedStateMachine impleme
       actor,
       provedBy,
       reason,
-      changes,
+      changes: markChangesWithoutHistory(changes, this.state.kinds.registry),
       prolonged,
       rejected,
     });

@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
-import type { KindRegistry } from '@metad/kinds/rules';
+import { markRecordsWithoutHistory, type KindRegistry } from '@metad/kinds/rules';
 import { UserPartitionStateMachine } from '@metad/state-machine';
 import type {
   CommittedLog,
@@ -53,7 +53,7 @@ export class LogReplaySource implements LogReplayDependencies {
       apply: (entry, attachment) => machine.apply(entry, attachment),
       restore: (meta, chunks) => machine.restore(meta, chunks),
       appliedIndex: () => machine.appliedIndex(),
-      records: () => machine.records.records(),
+      records: () => markRecordsWithoutHistory(machine.records.records(), machine.kinds.registry),
     };
   }
 

@@ -167,7 +167,7 @@ const HISTORY_TABLE: ProjectionTableDefinition = {
 @EventsHandler(CommittedEvent)
 export class HistoryProjection implements ProjectionHandler {
   handle(event: CommittedEvent, rows: RowSink): void {
-    rows.append(HISTORY_TABLE, rowOf(event));
+    if (!event.hasNoHistory) rows.append(HISTORY_TABLE, rowOf(event));
   }
 
   /**
@@ -175,6 +175,7 @@ export class HistoryProjection implements ProjectionHandler {
    * rebuilt from a snapshot.
    */
   beginWith(record: StoredRecord, rows: RowSink): void {
+    if (record.hasNoHistory) return;
     const { kind, namespace, key: id, version, index, updatedAt: time } = record;
     const begins = {
       type: HISTORY_START_EVENT_TYPE,

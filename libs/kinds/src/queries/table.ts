@@ -118,7 +118,7 @@ export const tableDefinitionForKind = (kind: KindDeclaration): ProjectionTableDe
   ...(kind.indexes && { indexes: multiColumnIndexesForKind(kind) }),
   writes: 'upsert',
   columns: recordColumns(kind),
-  recordsOf: { kind: kind.kind },
+  recordsOf: { kind: kind.kind, ...(kind.history === false && { hasNoHistory: true }) },
 });
 
 /**

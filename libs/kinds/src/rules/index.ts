@@ -47,6 +47,7 @@ export {
 export {
   diffKindDeclarations,
   isStricterKindDeclaration,
+  HISTORY_RESUMED_ERROR,
   immutablePropertyErrors,
   needsFinalRewrite,
   replacesDefault,
@@ -68,3 +69,4 @@ export type {
 } from './dynamic/applied-kinds.js';
 export { expectsOwnershipTtl, normalizePreconditions } from './expectation.js';
 export { shardsMax } from './shard-map/shard-map.commands.js';
+export { markChangesWithoutHistory, markRecordsWithoutHistory } from './without-history.js';

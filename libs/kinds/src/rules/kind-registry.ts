@@ -20,9 +20,14 @@ export class KindRegistry {
 
   /** The kinds in `kinds`, followed by the `_lock` kind. */
   readonly kindsWithLocks: readonly KindDefinition[];
+  /** The names of the kinds that are declared with `history: false`. */
+  readonly kindsWithoutHistory: ReadonlySet<string>;
 
   constructor(readonly kinds: readonly KindDefinition[]) {
     this.kindsWithLocks = [...kinds, LOCK_KIND];
+    this.kindsWithoutHistory = new Set(
+      kinds.filter(({ declaration }) => declaration.history === false).map(({ kind }) => kind),
+    );
     const events = new Set<string>();
     for (const kind of this.kindsWithLocks) {
       invariant(!this.byKind.has(kind.kind), 'kind names must be unique');

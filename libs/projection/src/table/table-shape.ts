@@ -110,9 +110,14 @@ export interface ProjectionTableDefinition {
   /**
    * Enables point-in-time queries: if set, the table gets an SQL function `<table>_as_of` that
    * returns its rows as of a past time. `kind` is the record kind that the table holds. If one
-   * record has several rows, `join` is the SQL join that produces them.
+   * record has several rows, `join` is the SQL join that produces them. `hasNoHistory` is set if
+   * the kind has `history: false`, and makes the function raise an error.
    */
-  readonly recordsOf?: { readonly kind: string; readonly join?: string };
+  readonly recordsOf?: {
+    readonly kind: string;
+    readonly join?: string;
+    readonly hasNoHistory?: true;
+  };
 }
 
 /** Returns true if `held` has a column with the name and the type of `column`. */

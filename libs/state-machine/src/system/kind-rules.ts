@@ -8,6 +8,7 @@ import { isJsonEqual } from '@metad/eventsourcing';
 import type { KindDeclaration } from '@metad/kinds';
 import {
   isStricterKindDeclaration,
+  HISTORY_RESUMED_ERROR,
   immutablePropertyErrors,
   isInFinalRewrite,
   needsFinalRewrite,
@@ -24,6 +25,8 @@ import {
 import { FEATURE_LEVELS, featureLevelError } from '../feature-level.js';
 
 const kindsMax = 200;
+/** Number of removed kinds without history whose names are remembered. The oldest is forgotten. */
+const removedWithoutHistoryMax = 1_000;
 
 /**
  * A command that creates, changes or removes a dynamic kind (a record type declared at run time).
@@ -101,6 +104,9 @@ function applyKind(
       const message = `cannot add a kind: the cluster already has ${kindsMax} dynamic kinds (kindsMax)`;
       throw new MetadError('TOO_LARGE', message, { limit: 'kindsMax', max: kindsMax });
     }
+    if (after.history !== false && state.removedWithoutHistory?.includes(kind)) {
+      throw invalidArgumentError([HISTORY_RESUMED_ERROR]);
+    }
     return becomes(state, { kind, written, since: generation, generation });
   }
   if (isSame && known.refused === undefined) return state;
@@ -175,7 +181,14 @@ function settleKind(
     if (rewrites) return becomes(state, { kind, written: next, since, generation, next });
   }
   if (next !== null) return becomes(state, { kind, written: next, since, generation });
-  return { generation, applied: state.applied.filter((one) => one !== known) };
+  const applied = state.applied.filter((one) => one !== known);
+  if (written['history'] !== false) return { generation, applied };
+  const names = new Set([...(state.removedWithoutHistory ?? []), kind]);
+  return {
+    generation,
+    applied,
+    removedWithoutHistory: [...names].slice(-removedWithoutHistoryMax),
+  };
 }
 
 function assertNoPendingChange({ kind, next }: DynamicKind): void {

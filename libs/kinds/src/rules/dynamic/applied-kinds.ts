@@ -67,6 +67,8 @@ export interface DynamicKindsDiff {
   readonly generation: number;
   readonly changed: readonly DynamicKind[];
   readonly removed: readonly string[];
+  /** Replaces `DynamicKindSet.removedWithoutHistory`, if present. */
+  readonly removedWithoutHistory?: readonly string[];
 }
 
 /**
@@ -76,18 +78,24 @@ export interface DynamicKindsDiff {
 export interface DynamicKindSet {
   readonly generation: number;
   readonly applied: readonly DynamicKind[];
+  /**
+   * The names of removed kinds that had `history: false`. The history table may hold outdated rows
+   * under these names, so a new kind of such a name cannot keep history.
+   */
+  readonly removedWithoutHistory?: readonly string[] | undefined;
 }
 
 /** Returns the change that turns an earlier set of dynamic kinds into a later one. */
 export function diffDynamicKinds(
   before: DynamicKindSet,
-  { generation, applied }: DynamicKindSet,
+  { generation, applied, removedWithoutHistory }: DynamicKindSet,
 ): DynamicKindsDiff {
   const left = new Set(applied.map(({ kind }) => kind));
   return {
     generation,
     changed: applied.filter((one) => one.generation > before.generation),
     removed: before.applied.flatMap(({ kind }) => (left.has(kind) ? [] : [kind])),
+    ...(removedWithoutHistory && { removedWithoutHistory }),
   };
 }
 
@@ -106,7 +114,12 @@ export function applyDynamicKindsDiff(
   const known = new Set(kept.map(({ kind }) => kind));
   const added = step.changed.filter(({ kind }) => !known.has(kind));
   const applied = [...kept.map((one) => now.get(one.kind) ?? one), ...added];
-  return { generation: step.generation, applied };
+  const removedWithoutHistory = step.removedWithoutHistory ?? before.removedWithoutHistory;
+  return {
+    generation: step.generation,
+    applied,
+    ...(removedWithoutHistory && { removedWithoutHistory }),
+  };
 }
 
 /**
@@ -126,6 +139,7 @@ export class ActiveKinds implements DynamicKindSet {
     readonly builtIn: KindRegistry,
     readonly generation: number,
     readonly applied: readonly DynamicKind[],
+    readonly removedWithoutHistory?: readonly string[],
   ) {}
 
   /**
@@ -185,7 +199,7 @@ export class ActiveKinds implements DynamicKindSet {
   }
 
   private changed(step: DynamicKindsDiff): ActiveKinds {
-    const { generation, applied } = applyDynamicKindsDiff(this, step);
+    const { generation, applied, removedWithoutHistory } = applyDynamicKindsDiff(this, step);
     const isNew = new Set(step.changed.map(({ kind }) => kind));
     const written = new Set(this.applied.map(({ kind }) => kind));
     const definitions = this.registry.kinds.filter(({ kind }) => !written.has(kind));
@@ -194,7 +208,13 @@ export class ActiveKinds implements DynamicKindSet {
       const before = isNew.has(one.kind) ? null : this.registry.kind(one.kind);
       definitions.push(before ?? definitionOf(one, definitions));
     }
-    return new ActiveKinds(new KindRegistry(definitions), this.builtIn, generation, applied);
+    return new ActiveKinds(
+      new KindRegistry(definitions),
+      this.builtIn,
+      generation,
+      applied,
+      removedWithoutHistory,
+    );
   }
 }
 

@@ -2,7 +2,8 @@ import { kindDeclarationSchema, type SubmittedField } from './declaration-schema
 
 /**
  * First feature level at which a declaration may have nested fields, defaults, immutable fields,
- * constrained strings, or names with underscores. Older binaries cannot parse such a declaration.
+ * constrained strings, names with underscores, or the `history` option. Older binaries cannot parse
+ * such a declaration.
  */
 export const RICH_DECLARATIONS_FEATURE_LEVEL = 3;
 
@@ -14,7 +15,8 @@ const basicEnumValuesMax = 64;
  * binaries of every level can parse the declaration.
  */
 export function findRichDeclarationFeature(written: unknown): string | null {
-  const { key, fields } = kindDeclarationSchema.parse(written);
+  const { key, fields, history } = kindDeclarationSchema.parse(written);
+  if (history !== undefined) return 'history';
   const keyField = key.findIndex((name) => name.includes('_'));
   if (keyField >= 0) return `key.${keyField}`;
   for (const [name, field] of Object.entries(fields)) {

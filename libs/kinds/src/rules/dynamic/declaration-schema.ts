@@ -177,6 +177,7 @@ export const kindDeclarationSchema = z.strictObject({
     .default([]),
   owner: z.boolean().default(false),
   ttl: z.enum(['optional', 'required'], 'must be optional or required').optional(),
+  history: z.boolean().optional(),
   parent: z
     .strictObject({ kind: z.string(), by: fieldNames, required: z.boolean().default(false) })
     .optional(),

@@ -55,7 +55,8 @@ const someField = (
 
 /**
  * Compares two declarations of a kind and returns an error for each forbidden change. The key, the
- * parent, the partitioning and the type of an existing field can never change.
+ * parent, the partitioning and the type of an existing field can never change, and history
+ * cannot be switched on again.
  */
 export function immutablePropertyErrors(
   before: KindDeclaration,
@@ -79,8 +80,17 @@ export function immutablePropertyErrors(
   for (const { path, was, is } of pairFields(before.fields, after.fields)) {
     if (was !== undefined && is !== undefined) lasts(`${path}.type`, typeOf(was), typeOf(is));
   }
+  if (before.history === false && after.history !== false) faults.push(HISTORY_RESUMED_ERROR);
   return faults;
 }
+
+/** The error for a declaration that keeps history under a name whose history was switched off. */
+export const HISTORY_RESUMED_ERROR: FieldError = {
+  field: 'history',
+  reason:
+    'must stay false, because the history of this kind lacks the changes that were made while ' +
+    'it was switched off; create a kind with another name',
+};
 
 const placeOf = ({ parent }: KindDeclaration) => parent && { kind: parent.kind, by: parent.by };
 

@@ -187,6 +187,7 @@ function completed(
     ...(form.parent && { parent: parentOf(form.parent) }),
     ...(together.length > 0 && { indexes: together }),
     ...(unique.length > 0 && { unique }),
+    ...(form.history === false && { history: false }),
   };
 }
 
