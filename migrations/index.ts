@@ -2,6 +2,7 @@ import { Bookkeeping1790000000001 } from './1790000000001-bookkeeping.js';
 import { ProvedAudit1790000000023 } from './1790000000023-proved-audit.js';
 import { Erasure1790000000031 } from './1790000000031-erasure.js';
 import { HistoryHorizon1790000000100 } from './1790000000100-history-horizon.js';
+import { RequireHistory1790000000101 } from './1790000000101-require-history.js';
 
 /**
  * The schema migrations, oldest first. They only run forward, and a released one never changes.
@@ -17,4 +18,5 @@ export const MIGRATIONS = [
   ProvedAudit1790000000023,
   Erasure1790000000031,
   HistoryHorizon1790000000100,
+  RequireHistory1790000000101,
 ] as const;

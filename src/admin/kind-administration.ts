@@ -69,10 +69,11 @@ export class RecordKindAdminService {
 
   list(): object {
     const { generation } = this.kinds.now;
-    const items = this.kinds.declarations.map(({ kind, about, fields }) => ({
+    const items = this.kinds.declarations.map(({ kind, about, fields, history }) => ({
       kind,
       about,
       fields: Object.keys(fields).length,
+      ...(history === false && { history }),
       ...statusOf(this.kinds.now.find(kind)),
     }));
     return { generation, items };

@@ -1,5 +1,5 @@
 import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import type { LogIndex, LogTime, PartitionId } from '@metad/foundation';
 import type { Entry, SnapshotMeta, StateMachine } from '@metad/raft';
 
 /** Reads committed entries from the Raft log, or from the archive if they are older. */
@@ -35,6 +35,8 @@ export interface LogReplayStateMachine extends Pick<
    * next log entry is applied.
    */
   records(): Iterable<StoredRecord>;
+  /** Returns the timestamp of the last applied entry that has one. */
+  logTime?(): LogTime;
 }
 
 /** Creates a replay state machine that passes every applied entry to `onApplied`. */

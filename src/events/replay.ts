@@ -29,10 +29,7 @@ export class PartitionLogReplay {
   private out: AppliedEntry[] | null = null;
   private readonly machine: LogReplayStateMachine;
   private sliceStart: number;
-  /**
-   * The Raft term and timestamp of the last applied entry. The timestamp is 0 directly after a
-   * snapshot is restored, because snapshots do not store it.
-   */
+  /** The Raft term and timestamp of the last applied entry. */
   private last: { readonly term: Term; readonly time: LogTime } = {
     term: asRaftTerm(0),
     time: asLogTime(0),
@@ -62,7 +59,7 @@ export class PartitionLogReplay {
     const snapshot = index === 0 ? null : await ports.snapshots.newest(partition, index);
     if (snapshot) {
       await replay.machine.restore(snapshot.meta, snapshot.open());
-      replay.last = { term: snapshot.meta.term, time: asLogTime(0) };
+      replay.last = { term: snapshot.meta.term, time: replay.machine.logTime?.() ?? asLogTime(0) };
     }
     while (replay.index < index) {
       const before = replay.index;

@@ -23,6 +23,7 @@ import { NamespaceLimiters } from '../limits/namespace-limiters.js';
 import { defaultProjectionSettings } from '../projection/projection-ports.js';
 import { ProjectionTableReader } from '../projection/projection-table-reader.js';
 import { BrokerLimits } from '../transport/nats/broker-limits.js';
+import { HistoryReader, requireKindWithHistory } from './history-reader.js';
 import { InMemoryRecordLookup } from './local/machine-lookup.js';
 import { LocalReadBarrier } from './local/node-barrier.js';
 import {
@@ -81,8 +82,10 @@ export class QueryService {
 
   /**
    * Runs a query. Throws UNKNOWN_QUERY, INVALID_ARGUMENT (naming the fields), NOT_FOUND (for a
-   * lookup without a result), POSITION_NOT_REACHED, INCARNATION_CHANGED, NO_LEADER, RESTORING or
-   * OVERLOADED. If `at` is set, the request was addressed to the leader of partition `at`. Only
+   * lookup without a result), POSITION_NOT_REACHED, POSITION_COMPACTED, INCARNATION_CHANGED,
+   * RULE_VIOLATED (for a kind without history), NO_LEADER, RESTORING or OVERLOADED.
+   *
+   * If `at` is set, the request was addressed to the leader of partition `at`. Only
    * lookups are then allowed, and PARTITION_MOVED is thrown for a key that belongs to another
    * partition.
    */
@@ -186,9 +189,15 @@ export class QueryService {
   private async list(query: ListQuery, request: ValidatedQueryRequest): Promise<QueryReply> {
     const model = this.readModel();
     const demand = await this.demandOf(model, query, request);
+    const history = this.historyReader(model, query, demand);
     const { limit = DEFAULT_API_LIMITS.pageItemsMax, cursor } = request;
     const { page, at } = await this.connections.during(request.namespace, () =>
-      readPage(model, query, { ...request, limit, cursor, bytesMax: this.broker.pageBytesMax }),
+      readPage(
+        model,
+        query,
+        { ...request, limit, cursor, bytesMax: this.broker.pageBytesMax },
+        history,
+      ),
     );
     return { ...page, ...this.freshness.checkResult(model, demand, at) };
   }
@@ -198,14 +207,27 @@ export class QueryService {
     checkQueryNamespaceScope(request.namespace, query.name);
     const demand = await this.demandOf(model, query, request);
     const { text, values } = buildPageStatement(query, request, null, 1);
+    const reader = this.historyReader(model, query, demand) ?? model;
     const { rows, at } = await this.connections.during(request.namespace, () =>
-      model.select(demand.projection, text, values),
+      reader.select(demand.projection, text, values),
     );
     const positionAndLag = this.freshness.checkResult(model, demand, at);
     const [row] = rows;
     const item = row ? query.toItem(row, request.params as never) : null;
     if (!item) throw new MetadError('NOT_FOUND', `nothing was found in ${request.namespace}`, {});
     return { item, ...positionAndLag };
+  }
+
+  /** Returns the reader for a query of the history, or null for any other query. */
+  private historyReader(
+    model: ReadModel,
+    query: ListQuery | SingleRowSqlQuery,
+    { request, applied }: SqlReadConsistencyRequirements,
+  ): HistoryReader | null {
+    const scope = query.historyScope?.(request.params as never);
+    if (scope === undefined) return null;
+    requireKindWithHistory(scope);
+    return new HistoryReader(model, scope, [...applied.keys()], this.barrier.incarnation());
   }
 
   /**

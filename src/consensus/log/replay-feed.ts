@@ -7,10 +7,13 @@ import type {
   CommittedLog,
   LogReplayStateMachine,
   LogReplayDependencies,
+  RetentionHorizon,
   StoredSnapshotFinder,
 } from '../../events/replay-ports.js';
+import { NO_HORIZON } from '../../events/replay-ports.js';
 import { STATIC_KIND_REGISTRY_TOKEN } from '../known-kinds.js';
 import { RaftNodeResources } from '../opened-raft.js';
+import { PartitionStateMachines } from '../partition-machines.js';
 
 /**
  * Supplies what is needed to replay a partition's past log entries: the committed log, the stored
@@ -21,6 +24,7 @@ export class LogReplaySource implements LogReplayDependencies {
   constructor(
     private readonly raft: RaftNodeResources,
     @Inject(STATIC_KIND_REGISTRY_TOKEN) private readonly registry: KindRegistry,
+    private readonly machines: PartitionStateMachines,
   ) {}
 
   readonly log: CommittedLog = {
@@ -53,8 +57,13 @@ export class LogReplaySource implements LogReplayDependencies {
       apply: (entry, attachment) => machine.apply(entry, attachment),
       restore: (meta, chunks) => machine.restore(meta, chunks),
       appliedIndex: () => machine.appliedIndex(),
+      logTime: () => machine.logTime(),
       records: () => markRecordsWithoutHistory(machine.records.records(), machine.kinds.registry),
     };
+  }
+
+  horizon(partition: PartitionId): RetentionHorizon {
+    return this.machines.has(partition) ? this.machines.user(partition).horizon() : NO_HORIZON;
   }
 
   monotonic(): number {

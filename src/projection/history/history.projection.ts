@@ -58,11 +58,24 @@ const changeView = (table: string, schema: string): readonly string[] => [
     ([column, about]) => `COMMENT ON COLUMN change.${column} IS '${about}'`,
   ),
   `COMMENT ON VIEW change IS 'Every change as it was appended: who, when, what'`,
+  recordAsOfFunction(schema),
+];
+
+/** Returns the statement that creates `record_as_of`. `check` is appended to its WHERE clause. */
+const recordAsOfFunction = (schema: string, check = ''): string =>
   `CREATE OR REPLACE FUNCTION record_as_of(kind text, at timestamptz) RETURNS SETOF change
     LANGUAGE sql STABLE PARALLEL SAFE AS $as_of$
       SELECT DISTINCT ON (c.namespace, c.record_id) c.* FROM ${schema}.change c
-      WHERE c.kind = $1 AND c.changed_at <= $2
-      ORDER BY c.namespace DESC, c.record_id DESC, c.index DESC, c.step DESC $as_of$`,
+      WHERE c.kind = $1 AND c.changed_at <= $2${check}
+      ORDER BY c.namespace DESC, c.record_id DESC, c.index DESC, c.step DESC $as_of$`;
+
+/**
+ * Makes `record_as_of` raise an error for a time before the horizon and for a kind without history.
+ * The check refers to no column, so PostgreSQL runs it once per call and still inlines the function.
+ * `changeView` omits the check, because a change to its statements would force a rebuild.
+ */
+const checkedFunctions = (schema: string): readonly string[] => [
+  recordAsOfFunction(schema, ` AND ${schema}.require_history($1, $2)`),
 ];
 
 /**
@@ -157,6 +170,7 @@ const HISTORY_TABLE: ProjectionTableDefinition = {
     },
   },
   further: changeView,
+  functions: checkedFunctions,
 };
 
 /**

@@ -9,12 +9,14 @@ import type {
   SqlRow,
 } from '@metad/kinds/queries';
 import {
+  cursorHorizon,
   databaseTimeToIsoString,
   decodeCursor,
   encodeCursor,
   hashQueryForPageCursor,
   resolveListOrder,
 } from '@metad/kinds/queries';
+import type { HistoryReader } from '../history-reader.js';
 import type { ProjectionCheckpointsByPartition, ReadModel } from '../query-ports.js';
 
 interface PageRequest {
@@ -49,35 +51,39 @@ const chunkRows = 250;
  * the first matching item.
  *
  * The index of a sort field omits the rows that lack the field. A separate statement reads those rows
- * after all others.
+ * after all others. A query of the history passes `history`, which then runs the statements.
  */
 export async function readPage(
   model: ReadModel,
   query: ListQuery,
   request: PageRequest,
+  history: HistoryReader | null = null,
 ): Promise<PageReading> {
   const hash = hashQueryForPageCursor(query.name, request.namespace, request.params);
   const { cursor } = request;
   const order = resolveListOrder(query, request.params);
   let last = cursor === undefined ? null : decodeCursor(cursor, hash, order);
   let after = last;
+  let horizon = cursor === undefined ? 0 : cursorHorizon(cursor);
   const items: QueryResultItem[] = [];
   let bytes = 0;
   let at: ProjectionCheckpointsByPartition | null = null;
   for (;;) {
     const wanted = Math.min(chunkRows, request.limit + 1 - items.length);
     const { text, values } = buildPageStatement(query, request, after, wanted, order);
-    const read = await model.select(query.projection, text, values);
+    const read = await (history ?? model).select(query.projection, text, values);
+    if (last) history?.requireNoGapAfter(columnsOf(order, last), horizon);
     at = at ? lower(at, read.at) : read.at;
     for (const row of read.rows) {
       const item = query.toItem(row, request.params as never);
       bytes += Buffer.byteLength(JSON.stringify(item)) + 1;
       const isFull = items.length === request.limit || bytes > request.bytesMax;
       if (isFull && items.length > 0) {
-        return { page: { items, cursor: encodeCursor(hash, last ?? []) }, at };
+        return { page: { items, cursor: encodeCursor(hash, last ?? [], horizon) }, at };
       }
       items.push(item);
       after = last = keysOf(order, row);
+      horizon = history?.horizonOf(row) ?? 0;
     }
     if (read.rows.length === wanted) continue;
     if (!order.hasNulls || after?.[0] === null) return { page: { items }, at };
@@ -133,6 +139,10 @@ export function buildPageStatement(
   const text = `SELECT ${query.columns} FROM ${from} ${where} ORDER BY ${ordered} LIMIT ${rows}`;
   return { text, values };
 }
+
+/** Names the sort keys of a row by their columns. */
+const columnsOf = ({ columns }: ListOrder, keys: readonly CursorKey[]): SqlRow =>
+  Object.fromEntries(columns.map((column, at) => [column, keys[at]]));
 
 const keysOf = ({ columns, types }: ListOrder, row: SqlRow): CursorKey[] =>
   columns.map((column, at) => {

@@ -7,12 +7,17 @@ export { buildBrowseRecordsQuery } from './search/browse.js';
 export { queryCatalogOf } from './query-catalog.js';
 export type { QueryCatalog } from './query-catalog.js';
 export { catchupQueryParamsSchema } from './shared-queries.js';
-export { decodeCursor, encodeCursor, hashQueryForPageCursor } from './page-cursor.js';
+export {
+  cursorHorizon,
+  decodeCursor,
+  encodeCursor,
+  hashQueryForPageCursor,
+} from './page-cursor.js';
 export type { CursorKey } from './page-cursor.js';
 export { resolveListOrder } from './search/sorting.js';
 export type { ListOrder } from './search/sorting.js';
 export { dynamicKindTableDefinition, tableDefinitionForKind } from './table.js';
-export { HISTORY_START_EVENT_TYPE } from './search/changed-since.js';
+export { HISTORY_START_EVENT_TYPE } from './search/history-queries.js';
 export {
   changeMatchesFilter,
   parseWatchFilter,
@@ -25,6 +30,8 @@ export { databaseTimeToIsoString, toRecordMetadataColumn } from './record-column
 export type {
   BindSqlParameter,
   DelegatingListQuery,
+  HistoryMoment,
+  HistoryScope,
   QueryResultItem,
   ListQuery,
   CommandOutcomeQuery,

@@ -18,6 +18,8 @@ const cursorSchema = z.object({
   /** Hash of the query's name, namespace and parameters. A different query rejects the cursor. */
   q: z.string(),
   k: z.array(z.union([z.number(), cleanText, z.null()])).readonly(),
+  /** The index of the retention horizon under which a history row was read. Omitted if it is 0. */
+  h: z.int().optional(),
 });
 type PageCursor = z.infer<typeof cursorSchema>;
 
@@ -27,10 +29,13 @@ export const hashQueryForPageCursor = (name: string, namespace: string, params: 
     .digest('base64url')
     .slice(0, 16);
 
-export function encodeCursor(hash: string, keys: readonly CursorKey[]): string {
-  const cursor: PageCursor = { v: 1, q: hash, k: keys };
+export function encodeCursor(hash: string, keys: readonly CursorKey[], horizon = 0): string {
+  const cursor: PageCursor = { v: 1, q: hash, k: keys, ...(horizon > 0 && { h: horizon }) };
   return Buffer.from(JSON.stringify(cursor)).toString('base64url');
 }
+
+/** Returns the index of the retention horizon that was given to `encodeCursor`. */
+export const cursorHorizon = (text: string): number => parse(text)?.h ?? 0;
 
 /**
  * Describes the values that a page cursor may hold for one sort column. A number N allows integers

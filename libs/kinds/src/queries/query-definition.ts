@@ -44,6 +44,23 @@ export interface SortField {
   readonly mayBeMissing: boolean;
 }
 
+/**
+ * A point in a record's history. If `partition` is null, `at` is a time in milliseconds. Otherwise
+ * `at` is an index in that partition's log.
+ */
+export interface HistoryMoment {
+  readonly partition: number | null;
+  readonly at: number;
+}
+
+/** The part of the history that a request reads. */
+export interface HistoryScope {
+  /** The kind that the request names, if that kind keeps no history. */
+  readonly kindWithoutHistory: string | null;
+  /** The points that the request asks about. None may be before the retention horizon. */
+  readonly moments: readonly HistoryMoment[];
+}
+
 /** A query that returns the rows of an SQL view in pages. */
 export interface ListQuery<P = never> {
   readonly mode: 'list';
@@ -74,6 +91,8 @@ export interface ListQuery<P = never> {
    * belongs to the cluster's current incarnation, an id that changes at every restore.
    */
   readonly moments?: readonly (keyof P & string)[];
+  /** Describes what a request needs from the history. Only queries of the history define it. */
+  readonly historyScope?: (params: P) => HistoryScope;
   toItem(row: SqlRow, params: P): QueryResultItem;
 }
 

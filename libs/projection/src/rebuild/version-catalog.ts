@@ -12,7 +12,7 @@ import { ProjectionVersion, type ProjectionStopReason } from '../processor/proje
 import { quoteIdentifier } from '../table/statements.js';
 import { createTableStatements } from '../table/table-definition.js';
 import { statisticsTargetStatements } from '../table/table-statistics.js';
-import { viewHasAllColumns, createOrReplaceView } from '../table/table-view.js';
+import { viewHasAllColumns, createOrReplaceView, replaceFunctions } from '../table/table-view.js';
 import { tableName, type ProjectionTableDefinition } from '../table/table-shape.js';
 import { ProjectionJobEntity } from './job.entity.js';
 import { ProjectionVersionEntity, type ProjectionVersionState } from './version.entity.js';
@@ -46,7 +46,7 @@ export const serializeTableDefinitions = ({
   tables,
 }: Pick<ProjectionDefinition, 'tables'>): string =>
   JSON.stringify(tables, (name, value: unknown) => {
-    if (name === 'about' || name === 'missing') return undefined;
+    if (name === 'about' || name === 'missing' || name === 'functions') return undefined;
     if (name === 'further')
       return (value as NonNullable<ProjectionTableDefinition['further']>)('', '');
     return name === 'view'
@@ -136,6 +136,10 @@ async function openLive(
       ignoreInsufficientPrivilege,
     );
   }
+  for (const table of isSame ? definition.tables : []) {
+    // A missing view is reported by the next query, which also starts its repair.
+    await replaceFunctions(session, table).catch(ignoreAccessRuleViolation);
+  }
   return isSame ? new ProjectionVersion(definition, version) : faulty(definition, version, CHANGED);
 }
 
@@ -145,6 +149,11 @@ async function openLive(
  */
 function ignoreInsufficientPrivilege(error: unknown): void {
   if (sqlStateOf(error) !== '42501') throw error;
+}
+
+/** Ignores the errors of SQLSTATE class 42, such as a missing object or privilege. */
+function ignoreAccessRuleViolation(error: unknown): void {
+  if (sqlStateOf(error)?.startsWith('42') !== true) throw error;
 }
 
 function faulty(definition: ProjectionDefinition, version: number, fault: ProjectionStopReason) {

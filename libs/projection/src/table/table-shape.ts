@@ -108,6 +108,11 @@ export interface ProjectionTableDefinition {
   /** Returns statements that create further views and functions over the live table in `schema`. */
   readonly further?: (table: string, schema: string) => readonly string[];
   /**
+   * Returns statements that replace functions after `further` has run. Unlike `further`, these
+   * statements can change without a rebuild, because they also run whenever the table is opened.
+   */
+  readonly functions?: (schema: string) => readonly string[];
+  /**
    * Enables point-in-time queries: if set, the table gets an SQL function `<table>_as_of` that
    * returns its rows as of a past time. `kind` is the record kind that the table holds. If one
    * record has several rows, `join` is the SQL join that produces them. `hasNoHistory` is set if

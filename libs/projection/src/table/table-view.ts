@@ -64,6 +64,7 @@ async function createDependentObjects(
   const schema = rows[0]?.schema ?? '';
   const made = further?.(quoteIdentifier(tableName(shape, version)), quoteIdentifier(schema)) ?? [];
   for (const text of made) await session.run({ text });
+  await replaceFunctions(session, shape);
   if (!recordsOf) return;
   await dropFunctionWithWrongReturnType(session, shape);
   await session.run({ text: createPointInTimeFunctionSql(shape, recordsOf, columns, schema) });
@@ -71,6 +72,28 @@ async function createDependentObjects(
   await session.run({
     text: `COMMENT ON FUNCTION ${pointInTimeSqlFunctionName(shape)}(timestamptz) IS ${literal(about)}`,
   });
+}
+
+/**
+ * Runs the statements in a table's `functions`. If one fails, the error is thrown and the caller's
+ * transaction stays usable.
+ */
+export async function replaceFunctions(
+  session: SqlSession,
+  { functions }: ProjectionTableDefinition,
+): Promise<void> {
+  if (!functions) return;
+  const { rows } = await session.run<{ readonly schema: string }>({
+    text: 'SELECT current_schema() AS schema',
+  });
+  await session.run({ text: 'SAVEPOINT functions' });
+  try {
+    for (const text of functions(quoteIdentifier(rows[0]?.schema ?? '')))
+      await session.run({ text });
+  } catch (error) {
+    await session.run({ text: 'ROLLBACK TO SAVEPOINT functions' });
+    throw error;
+  }
 }
 
 /**

@@ -78,7 +78,11 @@ const headerOf = ({
 }: UserPartitionState): Header => ({
   clock: { ...clock },
   ...state,
-  kinds: { generation: kinds.generation, applied: kinds.applied },
+  kinds: {
+    generation: kinds.generation,
+    applied: kinds.applied,
+    ...(kinds.removedWithoutHistory && { removedWithoutHistory: kinds.removedWithoutHistory }),
+  },
   granted: records.leases.granted,
   ...(records.leases.grace !== null && { grace: records.leases.grace }),
   forgotten: remembered.forgotten.image(),
@@ -225,8 +229,11 @@ function readHeader(state: UserPartitionState, header: Header): void {
   state.level = header.level;
   state.version = header.version;
   state.settings = header.settings;
-  const { generation, applied } = header.kinds;
-  applyKindDeclarationsChange(state, JSON.stringify({ generation, changed: applied, removed: [] }));
+  const { generation, applied, removedWithoutHistory } = header.kinds;
+  applyKindDeclarationsChange(
+    state,
+    JSON.stringify({ generation, changed: applied, removed: [], removedWithoutHistory }),
+  );
   Object.assign(state.clock, header.clock);
   if (header.level >= RETENTION_FEATURE_LEVEL)
     state.latestTime = header.latestTime ?? header.clock.time;

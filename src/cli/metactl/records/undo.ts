@@ -19,6 +19,7 @@ import {
   type OutputTableColumn,
   type OutputTableRow,
 } from '../output/table.js';
+import { isPermissionDeniedError } from '../session/kinds.js';
 import type { MetactlSession } from '../session/session.js';
 import { fetchQueryPages } from './query-request.js';
 import { formatFieldsAsKeyValuePairs } from '../output/record-text.js';
@@ -66,6 +67,7 @@ export const undoChanges = subcommandWithRequestTimeout(
   async (session, { apply, yes, ...which }) => {
     const { printer } = session;
     const { since, records } = await fetchChangedRecords(session, which);
+    if (which.kind === undefined) await warnAboutKindsWithoutHistory(session);
     const names = records.map(({ kind }) => kind);
     const plan = planUndo(
       records,
@@ -93,6 +95,17 @@ export const undoChanges = subcommandWithRequestTimeout(
     if (apply && conflicts > 0) process.exitCode = EXIT_CODES.rejected;
   },
 );
+
+/** Names the kinds whose changes `undo` cannot see. Says nothing if the user may not list kinds. */
+async function warnAboutKindsWithoutHistory({ kinds, printer }: MetactlSession): Promise<void> {
+  const all = await kinds.list().catch((error: unknown) => {
+    if (isPermissionDeniedError(error)) return [];
+    throw error;
+  });
+  const names = all.filter(({ history }) => history === false).map(({ kind }) => String(kind));
+  if (names.length === 0) return;
+  printer.note(`these kinds keep no history, so their changes are not undone: ${names.join(', ')}`);
+}
 
 async function executeWithProgress(session: MetactlSession, plan: UndoPlan, reason: string) {
   const progress = new ProgressBar('undo', 'records');

@@ -15,14 +15,10 @@ import {
   recordKindSqlCondition,
   kindParamSchema,
   createRecordPartitionKeyGetter,
+  HISTORY_START_EVENT_TYPE,
   historyRowToRecord,
+  historyScopeOf,
 } from './history-queries.js';
-
-/**
- * Event type of a record's first row in the change history, if the history was built from a
- * snapshot instead of the complete log. The changes before that row are unknown.
- */
-export const HISTORY_START_EVENT_TYPE = 'HistoryBegins';
 
 interface ChangedParams {
   readonly since: string;
@@ -34,7 +30,8 @@ interface ChangedParams {
 /**
  * Builds the `ChangedSince` query, which finds the records that changed after a given time. For
  * each record, the query returns its state before the first of those changes and its current state.
- * The query omits locks, because `metactl undo` reverts the records that it returns.
+ * The query omits locks, because `metactl undo` reverts the records that it returns. It
+ * also omits the kinds without history, whose old rows are outdated.
  *
  * The `actor` parameter restricts the query to changes made by one user or service. The result
  * field `other` then reports the latest change that someone else made to the record afterwards.
@@ -59,7 +56,7 @@ export const buildChangedRecordsQuery = (kinds: readonly KindDeclaration[]): Que
         ? null
         : createRecordPartitionKeyGetter(kinds)(namespace, { kind, id }),
     projection: 'history',
-    from: changedRecords,
+    from: (params, bind) => changedRecords(kinds, params, bind),
     columns: 'namespace, kind, record_id, first, before, now, other',
     order: ['namespace', 'kind', 'record_id'],
     filters: {
@@ -68,6 +65,10 @@ export const buildChangedRecordsQuery = (kinds: readonly KindDeclaration[]): Que
       since: () => '',
       actor: () => '',
     },
+    historyScope: ({ kind, since }) => ({
+      ...historyScopeOf(kinds, kind, []),
+      moments: [{ partition: null, at: Date.parse(since) }],
+    }),
     toItem: (row) => changedItem(kinds, row),
   });
 
@@ -78,7 +79,12 @@ const CHANGE = `c.kind, c.namespace, c.record_id, c.index, c.step, c.type, c.ver
 const SAME = 'c.kind = r.kind AND c.namespace = r.namespace AND c.record_id = r.record_id';
 const FIRST = '(first.index, first.step)';
 
-function changedRecords({ since, actor }: ChangedParams, bind: BindSqlParameter): string {
+function changedRecords(
+  kinds: readonly KindDeclaration[],
+  { since, actor }: ChangedParams,
+  bind: BindSqlParameter,
+): string {
+  const omitted = [lockKindDeclaration, ...kinds.filter(({ history }) => history === false)];
   const by = actor === undefined ? null : bind(actor);
   const name = actor !== undefined && hasReservedIdentityPrefix(actor) ? 'c.proved_by' : 'c.actor';
   const isMeant = `c.changed_at > ${bind(new Date(since))}${by ? ` AND ${name} = ${by}` : ''}`;
@@ -93,7 +99,7 @@ function changedRecords({ since, actor }: ChangedParams, bind: BindSqlParameter)
   return `(SELECT r.namespace, r.kind, r.record_id, row_to_json(first) AS first,
       row_to_json(before) AS before, row_to_json(now) AS now, row_to_json(other) AS other
     FROM (SELECT DISTINCT c.namespace, c.kind, c.record_id FROM change c
-      WHERE ${isMeant} AND c.kind <> '${lockKindDeclaration.kind}') r
+      WHERE ${isMeant} AND c.kind <> ALL (${bind(omitted.map(({ kind }) => kind))}::text[])) r
     CROSS JOIN LATERAL (SELECT ${CHANGE} FROM change c WHERE ${SAME} AND ${isMeant}
       ORDER BY c.index, c.step LIMIT 1) first
     LEFT JOIN LATERAL (SELECT ${CHANGE} FROM change c

@@ -9,6 +9,8 @@ import {
   defineListQuery,
   defineSingleRowSqlQuery,
   type BindSqlParameter,
+  type HistoryMoment,
+  type HistoryScope,
   type QueryResultItem,
   type ListQuery,
   type PartitionKeyGetter,
@@ -21,25 +23,22 @@ import { partitionKeysMatchingFilter, requireMatchingKinds } from './record-sear
 
 type Kinds = readonly KindDeclaration[];
 
+/**
+ * Event type of a record's first row in the change history, if the history was trimmed or built
+ * from a snapshot. The changes before that row are unknown.
+ */
+export const HISTORY_START_EVENT_TYPE = 'HistoryBegins';
+
 export const kindParamSchema = (kinds: Kinds) => z.enum(kinds.map(({ kind }) => kind));
 
 /** Largest value that can be compared with a PostgreSQL `integer` column. */
 const integerMax = 2 ** 31 - 1;
 
 /**
- * A point in a record's history. If `partition` is null, `at` is a time in milliseconds. Otherwise
- * `at` is an index in that partition's log.
- */
-interface Moment {
-  readonly partition: number | null;
-  readonly at: number;
-}
-
-/**
  * Parses a point in history, given as an ISO 8601 time with a zone, a UTC date, or the log position
  * that a command returned. Returns null if the text is invalid.
  */
-function momentOf(given: string): Moment | null {
+function momentOf(given: string): HistoryMoment | null {
   if (!given.startsWith('m1.')) {
     const at = parseIsoTime(/^[\d-]+$/.test(given) ? `${given}T00:00Z` : given);
     return at === null ? null : { partition: null, at };
@@ -64,7 +63,7 @@ const momentParam = z
 const moment =
   (comparison: '<=' | '>=') =>
   (given: string, bind: BindSqlParameter): string => {
-    const { partition, at } = momentOf(given) as Moment;
+    const { partition, at } = momentOf(given) as HistoryMoment;
     if (partition === null) return `valid_from ${comparison} ${bind(new Date(at))}`;
     return `(partition = ${bind(partition)} AND valid_from_index ${comparison} ${bind(at)})`;
   };
@@ -83,6 +82,16 @@ function isInOrder({
   const [first, last] = [momentOf(from), momentOf(to)];
   return first === null || first.partition !== last?.partition || first.at <= last.at;
 }
+
+/** Describes a request for the history of `kind` at the given points, which must be valid. */
+export const historyScopeOf = (
+  kinds: Kinds,
+  kind: string | undefined,
+  moments: readonly (string | undefined)[],
+): HistoryScope => ({
+  kindWithoutHistory: kinds.find((one) => one.kind === kind && one.history === false)?.kind ?? null,
+  moments: moments.flatMap((given) => (given === undefined ? [] : (momentOf(given) ?? []))),
+});
 
 interface NamedRecord {
   readonly kind: string;
@@ -113,6 +122,26 @@ const HISTORY_ROWS = `(SELECT *, index AS valid_from_index, changed_at AS valid_
     lead(index) OVER changes AS valid_to_index, lead(changed_at) OVER changes AS valid_to
   FROM change
   WINDOW changes AS (PARTITION BY kind, namespace, record_id ORDER BY index, step)) history`;
+
+/** Replaces a column of a history row by `value` if the row is at or before the horizon. */
+const beforeHorizon = (column: string, value = 'NULL'): string =>
+  `CASE WHEN valid_from_index <= horizon THEN ${value} ELSE ${column} END AS ${column}`;
+
+/**
+ * The `FROM` item of `GetHistory`. A trim publishes the horizon and then rewrites the table in many
+ * transactions. This subquery shows the finished result meanwhile: of a record's rows up to the
+ * horizon only the last remains, as a `HistoryBegins` row, unless that row is a deletion.
+ */
+const TRIMMED_HISTORY_ROWS = `(SELECT kind, namespace, record_id, partition, valid_from_index,
+    valid_from, valid_to_index, valid_to, version, owner, fence, owned_until, expires_at,
+    created_at, record, ${beforeHorizon('step', '0')},
+    ${beforeHorizon('type', `'${HISTORY_START_EVENT_TYPE}'`)},
+    ${beforeHorizon('data', `CASE type WHEN '${HISTORY_START_EVENT_TYPE}' THEN data ELSE '{}' END`)},
+    ${['command', 'command_id', 'actor', 'proved_by', 'reason'].map((name) => beforeHorizon(name)).join(', ')}
+  FROM ${HISTORY_ROWS}
+    LEFT JOIN (SELECT partition, index AS horizon FROM history__horizon) h USING (partition)
+  WHERE horizon IS NULL OR valid_from_index > horizon
+    OR (record IS NOT NULL AND coalesce(valid_to_index > horizon, true))) history`;
 
 const historyColumns = `kind, namespace, record_id, partition, valid_from_index, step,
   valid_from, valid_to_index, valid_to, type, version, owner, fence, owned_until, expires_at,
@@ -181,7 +210,7 @@ export const buildRecordHistoryQuery = (kinds: Kinds): QueryDefinition => {
       params,
       partitionKey: createRecordPartitionKeyGetter(kinds),
       projection: 'history',
-      from: HISTORY_ROWS,
+      from: TRIMMED_HISTORY_ROWS,
       columns: historyColumns,
       order: ['namespace', 'record_id', 'partition', 'valid_from_index', 'step'],
       isReversed: newestFirst,
@@ -198,6 +227,7 @@ export const buildRecordHistoryQuery = (kinds: Kinds): QueryDefinition => {
         to: moment('<='),
       },
       moments: ['from', 'to'],
+      historyScope: ({ kind, from, to }) => historyScopeOf(kinds, kind, [from, to]),
       toItem: (row) => historyItem(kinds, row),
     });
   return defineDelegatingListQuery<HistoryParams>({ name: 'GetHistory', params, choose });
@@ -218,5 +248,6 @@ export const buildPointInTimeQuery = (kinds: Kinds): QueryDefinition =>
     order: ['valid_from_index DESC', 'step DESC'],
     filters: { kind: recordKindSqlCondition, id: equalsFilter('record_id'), at: moment('<=') },
     moments: ['at'],
+    historyScope: ({ kind, at }) => historyScopeOf(kinds, kind, [at]),
     toItem: (row) => historyRowToRecord(kinds, row) as QueryResultItem,
   });

@@ -1,0 +1,101 @@
+import { formatLogPosition, MetadError } from '@metad/contract';
+import type { PartitionId } from '@metad/foundation';
+import type { HistoryScope, SqlRow } from '@metad/kinds/queries';
+import { horizonDetails } from '../events/horizon-details.js';
+import type { RetentionHorizon } from '../events/replay-ports.js';
+import type { QueryRowsWithPartitionCheckpoints } from '../projection/projection-table-reader.js';
+import type { ReadModel } from './query-ports.js';
+
+interface PartitionHorizon extends RetentionHorizon {
+  readonly partition: PartitionId;
+}
+
+const HORIZONS = '@horizons';
+const FOUND = '@found';
+
+/** Wraps a query so that its first row also holds the horizons, even if the query finds no rows. */
+const withHorizons = (text: string): string =>
+  `SELECT CASE WHEN row_number() OVER () = 1 THEN h.horizons END AS "${HORIZONS}", found.*
+    FROM (SELECT json_agg(json_build_object('partition', partition, 'index', index,
+        'at', round(extract(epoch FROM at) * 1000)))::text AS horizons FROM history__horizon) h
+    LEFT JOIN (SELECT true AS "${FOUND}", rows.* FROM (${text}) rows) found ON true`;
+
+/** Throws RULE_VIOLATED if a request names a kind that keeps no history. */
+export function requireKindWithHistory({ kindWithoutHistory: kind }: HistoryScope): void {
+  if (kind === null) return;
+  const message = `kind ${kind} keeps no history, because it is declared with history: false`;
+  throw new MetadError('RULE_VIOLATED', message, { rule: 'kind-keeps-history', kind });
+}
+
+/**
+ * Runs the statements of one request for history, and rejects the request if it reaches behind a
+ * retention horizon. Each statement reads the horizons together with its rows, so no trim or switch
+ * of tables can come between the check and the read.
+ */
+export class HistoryReader implements Pick<ReadModel, 'select'> {
+  /** The horizons of the request's partitions at the last statement, the latest in time first. */
+  private horizons: readonly PartitionHorizon[] = [];
+
+  constructor(
+    private readonly model: Pick<ReadModel, 'select'>,
+    private readonly scope: HistoryScope,
+    private readonly partitions: readonly PartitionId[],
+    private readonly incarnation: string,
+  ) {}
+
+  async select(
+    projection: string,
+    text: string,
+    values: readonly unknown[],
+  ): Promise<QueryRowsWithPartitionCheckpoints> {
+    const { rows, at } = await this.model.select(projection, withHorizons(text), values);
+    const all = JSON.parse((rows[0]?.[HORIZONS] ?? '[]') as string) as PartitionHorizon[];
+    this.horizons = all
+      .filter(({ partition }) => this.partitions.includes(partition))
+      .sort((a, b) => b.at - a.at);
+    for (const moment of this.scope.moments) {
+      const passed = this.horizons.find(({ partition, index, at: time }) =>
+        moment.partition === null
+          ? moment.at < time
+          : moment.partition === partition && moment.at < index,
+      );
+      if (passed) throw this.compacted(passed, 'ask for that time or a later one');
+    }
+    return { rows: rows[0]?.[FOUND] === null ? [] : rows, at };
+  }
+
+  /**
+   * Returns the index of the horizon under which the last statement read a history row. The result
+   * is 0 if there is no horizon, or if the row is not a change of a record.
+   */
+  horizonOf(row: SqlRow): number {
+    return this.find(row)?.index ?? 0;
+  }
+
+  /**
+   * Throws POSITION_COMPACTED if a trim has passed the last row that a list has returned, because
+   * the next rows would leave a gap. `horizon` is the horizon under which that row was read.
+   */
+  requireNoGapAfter(row: SqlRow, horizon: number): void {
+    const now = this.find(row);
+    if (now === undefined || now.index <= horizon || Number(row['valid_from_index']) > now.index)
+      return;
+    throw this.compacted(now, 'start again from the first page');
+  }
+
+  private find(row: SqlRow): PartitionHorizon | undefined {
+    return this.horizons.find(({ partition }) => partition === Number(row['partition']));
+  }
+
+  private compacted(horizon: PartitionHorizon, advice: string): MetadError {
+    const { partition, index } = horizon;
+    const details = horizonDetails(horizon);
+    const available = formatLogPosition(this.incarnation, partition, index);
+    const message = `the history before ${details.at} (position ${available}) has been removed; ${advice}`;
+    return new MetadError('POSITION_COMPACTED', message, {
+      partition,
+      available,
+      horizon: details,
+    });
+  }
+}
