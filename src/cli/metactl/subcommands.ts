@@ -33,6 +33,7 @@ const check = () => import('./cluster/check.js');
 const kinds = () => import('./kinds/kinds.js');
 const applying = () => import('./kinds/apply.js');
 const backup = () => import('./cluster/backup.js');
+const retention = () => import('./retention/retention.js');
 const recover = () => import('./cluster/recover.js');
 
 /** Help text for the record id argument. */
@@ -59,6 +60,11 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
     'delete <kind> <id>',
     'delete a record without asking for confirmation',
     from(() => import('./declarative/delete.js'), 'deleteRecord'),
+  ],
+  [
+    'erase [kind] [id]',
+    'permanently erase the history of a deleted record, or of a namespace without records',
+    from(() => import('./retention/erase.js'), 'eraseHistory'),
   ],
   [
     'wait <kind> <id>',
@@ -202,6 +208,27 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
         'set <namespace>',
         "set the quota of a namespace, or of all namespaces with '*'",
         from(quotas, 'setQuota'),
+      ],
+    ],
+  ],
+  [
+    'retention',
+    'limit how much history the cluster keeps',
+    [
+      [
+        'set',
+        'replace the retention policy; history that exceeds it is removed permanently',
+        from(retention, 'setRetention'),
+      ],
+      [
+        'show',
+        'show the policy and the horizon of each partition',
+        from(retention, 'showRetention'),
+      ],
+      [
+        'trim',
+        'permanently remove the history before a time, without changing the policy',
+        from(retention, 'trimHistory'),
       ],
     ],
   ],

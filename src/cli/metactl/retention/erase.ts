@@ -1,0 +1,86 @@
+import { UsageError } from '../../errors.js';
+import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
+import { booleanFlag } from '../flags.js';
+import { formatTableCell } from '../output/table.js';
+import type { MetactlSession } from '../session/session.js';
+import {
+  describeHistoryRows,
+  describeTrimmedHistory,
+  printErasedHistory,
+  printTrimmedHistory,
+} from './history-tables.js';
+import { REMOVAL_FLAGS, removalTimeoutMs, runRemoval, type ReplyOf } from './removal.js';
+
+type Reply = ReplyOf<'record.erase'>;
+
+const FLAGS = {
+  namespace: NAMESPACE_FLAG,
+  now: booleanFlag(
+    "also remove the values from the nodes' files at once, which ends the earlier history of all records in the affected partitions",
+  ),
+  ...REMOVAL_FLAGS,
+};
+
+/** `metactl erase -n prod resource acme/db-1` erases the history of a deleted record. */
+export const eraseHistory = subcommandWithRequestTimeout(
+  FLAGS,
+  async (session, { now = false, ...flags }, word?: string, id?: string) => {
+    if (word === undefined && flags.namespace === undefined) {
+      throw new UsageError('name a record, or pass -n <name> to erase a whole namespace');
+    }
+    if (word !== undefined && id === undefined) {
+      throw new UsageError('name both a kind and an id, or neither to erase a whole namespace');
+    }
+    const { namespace } = session;
+    const kind = word === undefined ? undefined : await resolveKindName(session, word);
+    const subject = formatTableCell(
+      kind === undefined ? `namespace ${namespace}` : `${kind} ${namespace}/${id}`,
+    );
+    const request = { namespace, kind, id, now };
+    await runRemoval<Reply>(session, flags, {
+      send: async (dryRun) =>
+        (await session.admin('_any', 'record', 'erase', {
+          ...request,
+          dryRun,
+        })) as unknown as Reply,
+      print(printer, { items, trimmed }) {
+        printErasedHistory(printer, items);
+        if (!now) return;
+        printer.text('\n--now also removes this history of all records:');
+        printTrimmedHistory(printer, trimmed);
+      },
+      question({ items, trimmed }) {
+        const others = now ? `, and remove ${describeTrimmedHistory(trimmed)}` : '';
+        return `Permanently erase ${subject} (${describeHistoryRows(items)})${others}?`;
+      },
+      conclusion(_reply, isChecked) {
+        const places = now ? 'files and tables' : 'tables';
+        const outcome = isChecked
+          ? `Erased ${subject} from the ${places} of every node.`
+          : `The nodes are erasing ${subject} from their ${places} in the background.`;
+        const files =
+          "The values stay in the nodes' files until the horizon passes the erasure; see metactl retention show.";
+        const elsewhere = "Backups, the audit log and PostgreSQL's own files are not changed.";
+        return [outcome, ...(now ? [] : [files]), elsewhere].join('\n');
+      },
+    });
+  },
+  removalTimeoutMs,
+);
+
+/**
+ * Returns the name of the kind to erase from. An unknown name is accepted with a warning, because
+ * the history of a removed kind can be erased too.
+ */
+async function resolveKindName(session: MetactlSession, word: string): Promise<string> {
+  if ((await session.kinds.find(word)) !== null) return word;
+  const similar = await session.kinds.named(word).catch((error: unknown) => {
+    if (error instanceof UsageError) return null;
+    throw error;
+  });
+  if (similar !== null) {
+    throw new UsageError(`erase needs the exact name of a kind; did you mean ${similar.kind}?`);
+  }
+  session.printer.note(`warning: there is no kind ${word}; assuming that it was removed`);
+  return word;
+}
