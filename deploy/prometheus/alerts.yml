@@ -87,6 +87,22 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of the disk of {{ $labels.node }} is left'
           runbook: docs/operations/runbook.md#metaddisknearlyfull
+      - alert: MetadDiskFillingUp
+        expr: >-
+          predict_linear(metad_disk_available_bytes[1d], 7 * 86400) < 0
+          and metad_disk_available_bytes / metad_disk_size_bytes < 0.5
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: 'The disk of {{ $labels.node }} will be full within a week at its current growth'
+          runbook: docs/operations/runbook.md#metaddiskfillingup
+      - alert: MetadRetentionBehind
+        expr: metad_retention_lag_seconds > 3600
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $labels.node }} has kept expired history ({{ $labels.store }}) for {{ $value | humanizeDuration }}'
+          runbook: docs/operations/runbook.md#metadretentionbehind
       - alert: MetadDiskSlow
         expr: metad_raft_write_max_seconds > 0.5
         for: 5m

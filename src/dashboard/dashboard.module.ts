@@ -1,4 +1,5 @@
 import { Module } from '@nestjs/common';
+import { DiskUsageModule } from '../admin/disk-usage/disk-usage.module.js';
 import { CommandModule } from '../command/command.module.js';
 import { HttpModule } from '../http/http.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
@@ -13,7 +14,7 @@ import { DashboardStreamController } from './serving/dashboard-stream.controller
  * connected, and streams the result to the browser as server-sent events.
  */
 @Module({
-  imports: [CommandModule, HttpModule, ProjectionModule],
+  imports: [CommandModule, DiskUsageModule, HttpModule, ProjectionModule],
   controllers: [DashboardStreamController, DashboardPageController],
   providers: [NodeStatusReporter, NodeStatusReportOperations, ClusterStatusCollector],
 })

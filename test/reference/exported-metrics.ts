@@ -1,5 +1,6 @@
 import { memoryMetrics } from '../../src/limits/memory/memory-metrics.js';
 import { verificationMetrics } from '../../src/projection/jobs/verification-metrics.js';
+import { retentionMetrics } from '../../src/admin/disk-usage/retention-metrics.js';
 import { auditMetrics } from '../../src/audit/audit-metrics.js';
 import {
   droppedConnectionMetrics,
@@ -41,6 +42,7 @@ export function exportedMetrics(): ExportedMetric[] {
   metrics.expose(raftMetrics({ node, log: { stats: unread }, transport: { stats: unread } }));
   const part = {} as never;
   metrics.expose(historyMetrics(unread, unread));
+  metrics.expose(retentionMetrics(unread, unread));
   metrics.expose(memoryMetrics(part));
   metrics.expose(stateMachineMetrics(part, part, part, part));
   metrics.expose(new NamespaceLimiters({ of: unread }, systemClock).metrics);

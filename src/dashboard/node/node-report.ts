@@ -13,6 +13,7 @@ const why = text(240).nullable();
 const id = z.string().max(1_000);
 const names = z.array(name).max(64);
 const count = z.number().min(0);
+const storeUsage = z.object({ bytes: count.nullable(), bytesPerDay: z.number().nullable() });
 
 export const maxReplicasPerStatusReport = 8_192;
 
@@ -48,6 +49,13 @@ const figures = z.object({
   backedUpUntil: count.nullable().default(null),
   /** The number of nodes that have the least replicated log entry, or null if it is unknown. */
   history: z.object({ copies: count, wanted: count }).nullable().default(null),
+  /** The size and growth of the node's files and of the SQL history. Older releases send none. */
+  usage: z.object({ files: storeUsage, sqlHistory: storeUsage }).nullable().default(null),
+  /** The retention policy and the time of the latest horizon. Older releases send none. */
+  retention: z
+    .object({ keepMs: count.nullable(), maxEntries: count.nullable(), horizonAt: count.nullable() })
+    .nullable()
+    .default(null),
 });
 
 /** The status of one replica. It is a tuple to save space, because a report may hold thousands. */

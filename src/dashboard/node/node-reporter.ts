@@ -3,6 +3,8 @@ import { statfs } from 'node:fs/promises';
 import { Inject, Injectable } from '@nestjs/common';
 import { newestBackupTime } from '@metad/state-machine';
 import type { Clock } from '@metad/foundation';
+import { DiskUsageMonitor } from '../../admin/disk-usage/disk-usage-monitor.js';
+import { RetentionMonitor } from '../../admin/disk-usage/retention-monitor.js';
 import type { Configuration } from '../../config/configuration.js';
 import { NatsConnectionMonitor } from '../../transport/nats/nats-connection.js';
 import { LocalNodeIdentityAndState } from '../../common/local-node-info.js';
@@ -57,6 +59,8 @@ export class NodeStatusReporter {
     private readonly refused: RecentCommandRejections,
     private readonly kinds: NodeRecordKindCatalog,
     private readonly surveyor: HistorySurveyor,
+    private readonly diskUsage: DiskUsageMonitor,
+    private readonly retention: RetentionMonitor,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
@@ -77,6 +81,8 @@ export class NodeStatusReporter {
         memoryBytes,
         disk,
         history: this.surveyor.copies,
+        usage: this.diskUsage.usage(),
+        retention: this.retention.summary(),
       },
       ...this.replicas(),
       projections: (this.projections?.list() ?? []).map(summarizeProjection),

@@ -27,6 +27,8 @@ const figures: NodeReport['facts'] = {
   disk: null,
   backedUpUntil: null,
   history: null,
+  usage: null,
+  retention: null,
 };
 
 /** Creates a sample replica status. By default it is in partition 1 and has applied index 10. */

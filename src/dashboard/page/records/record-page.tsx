@@ -1,4 +1,5 @@
 import type { KindDeclaration, ShardMapData } from '@metad/kinds';
+import { HISTORY_START_EVENT_TYPE } from '@metad/kinds/queries';
 import { useState } from 'preact/hooks';
 import { formatDateTime } from '../parts/format.js';
 import { PageSection, EmptyState, StatusBadge } from '../parts/parts.js';
@@ -153,12 +154,19 @@ function HistoryEntry({ before, after }: HistoryEntryProps) {
           <h3>{type}</h3>
           <time class="muted small num">{formatDateTime(validFrom)}</time>
         </header>
-        <p class="muted small">
-          {command} at index {index} of partition {partition}
-          {actor && `, by ${actor}`}
-          {provedBy && `, authenticated as ${provedBy}`}
-          {reason && `, “${reason}”`}
-        </p>
+        {type === HISTORY_START_EVENT_TYPE ? (
+          <p class="muted small">
+            The stored history begins with this state, at index {index} of partition {partition}.
+            Earlier changes are not available.
+          </p>
+        ) : (
+          <p class="muted small">
+            {command} at index {index} of partition {partition}
+            {actor && `, by ${actor}`}
+            {provedBy && `, authenticated as ${provedBy}`}
+            {reason && `, “${reason}”`}
+          </p>
+        )}
         {record && <Differences before={before?.record} after={record} />}
       </div>
     </li>

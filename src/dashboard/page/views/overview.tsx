@@ -26,6 +26,7 @@ import {
 import { PageSection, Button, StatusDot, Heading, Sparkline } from '../parts/parts.js';
 import { createTableComponent } from '../parts/table.js';
 import { CommandTable } from './commands.js';
+import { diskUseTile, historyTile } from './retention-tiles.js';
 
 const recentMax = 6;
 const troublesMax = 8;
@@ -92,6 +93,7 @@ function Tiles({
   const tables = projections.flatMap((projection) => projection.tables);
   const late = formatMs(worst(tables.map(({ lagMs }) => lagMs)));
   const behind = worst(tables.map(({ lagEntries }) => lagEntries));
+  const reports = nodes.flatMap(({ figures }) => figures ?? []);
   const tiles: readonly Tile[] = [
     [
       'Nodes up',
@@ -112,6 +114,8 @@ function Tiles({
     tables.length === 0
       ? ['Table lag', UNKNOWN_VALUE_TEXT, 'no projection database']
       : ['Table lag', late, `${pluralize(behind, 'entry', 'entries')} behind`],
+    diskUseTile(reports),
+    historyTile(reports),
     backupTile(cluster, nodes, at),
   ];
   return (

@@ -1,0 +1,30 @@
+import { Module, type OnModuleInit } from '@nestjs/common';
+import { ConsensusModule } from '../../consensus/consensus.module.js';
+import { ProjectionModule } from '../../projection/projection.module.js';
+import { MetricsRegistry } from '../../telemetry/metrics.js';
+import { DiskUsageMonitor } from './disk-usage-monitor.js';
+import { retentionMetrics } from './retention-metrics.js';
+import { RetentionMonitor } from './retention-monitor.js';
+
+/** Observes disk use and retention, for the metrics and the dashboard. */
+@Module({
+  imports: [ConsensusModule, ProjectionModule],
+  providers: [DiskUsageMonitor, RetentionMonitor],
+  exports: [DiskUsageMonitor, RetentionMonitor],
+})
+export class DiskUsageModule implements OnModuleInit {
+  constructor(
+    private readonly metrics: MetricsRegistry,
+    private readonly disk: DiskUsageMonitor,
+    private readonly retention: RetentionMonitor,
+  ) {}
+
+  onModuleInit(): void {
+    this.metrics.expose(
+      retentionMetrics(
+        () => this.disk.usage(),
+        () => this.retention.summary(),
+      ),
+    );
+  }
+}
