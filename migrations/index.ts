@@ -1,5 +1,6 @@
 import { Bookkeeping1790000000001 } from './1790000000001-bookkeeping.js';
 import { ProvedAudit1790000000023 } from './1790000000023-proved-audit.js';
+import { Erasure1790000000031 } from './1790000000031-erasure.js';
 import { HistoryHorizon1790000000100 } from './1790000000100-history-horizon.js';
 
 /**
@@ -14,5 +15,6 @@ import { HistoryHorizon1790000000100 } from './1790000000100-history-horizon.js'
 export const MIGRATIONS = [
   Bookkeeping1790000000001,
   ProvedAudit1790000000023,
+  Erasure1790000000031,
   HistoryHorizon1790000000100,
 ] as const;
