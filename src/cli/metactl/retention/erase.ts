@@ -1,3 +1,4 @@
+import type { EraseReply } from '@metad/client';
 import { UsageError } from '../../errors.js';
 import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag } from '../flags.js';
@@ -9,9 +10,7 @@ import {
   printErasedHistory,
   printTrimmedHistory,
 } from './history-tables.js';
-import { REMOVAL_FLAGS, removalTimeoutMs, runRemoval, type ReplyOf } from './removal.js';
-
-type Reply = ReplyOf<'record.erase'>;
+import { REMOVAL_FLAGS, removalTimeoutMs, runRemoval } from './removal.js';
 
 const FLAGS = {
   namespace: NAMESPACE_FLAG,
@@ -37,12 +36,12 @@ export const eraseHistory = subcommandWithRequestTimeout(
       kind === undefined ? `namespace ${namespace}` : `${kind} ${namespace}/${id}`,
     );
     const request = { namespace, kind, id, now };
-    await runRemoval<Reply>(session, flags, {
+    await runRemoval<EraseReply>(session, flags, {
       send: async (dryRun) =>
         (await session.admin('_any', 'record', 'erase', {
           ...request,
           dryRun,
-        })) as unknown as Reply,
+        })) as unknown as EraseReply,
       print(printer, { items, trimmed }) {
         printErasedHistory(printer, items);
         if (!now) return;

@@ -1,9 +1,8 @@
+import type { EraseReply, TrimmedHistory } from '@metad/client';
 import type { CliOutputPrinter } from '../output/printer.js';
 import { fieldColumn, timeColumn, type OutputTableColumn } from '../output/table.js';
-import type { ReplyOf } from './removal.js';
 
-type TrimmedHistory = ReplyOf<'retention.trim'>['items'];
-type ErasedHistory = ReplyOf<'record.erase'>['items'];
+type ErasedHistory = EraseReply['items'];
 
 const HISTORY_COLUMNS: readonly OutputTableColumn[] = [
   { title: 'history rows', of: ({ historyRows }) => historyRows ?? 'unknown' },
@@ -23,17 +22,22 @@ export function describeHistoryRows(items: ErasedHistory): string {
   return formatCount(rows, 'history row');
 }
 
+export const removesHistory = ({ entries }: TrimmedHistory): boolean => entries > 0;
+
 /** Describes what a trim removes, such as `12 log entries and 9 history rows in 2 partitions`. */
-export function describeTrimmedHistory(items: TrimmedHistory): string {
-  const moved = items.filter(({ entries }) => entries > 0);
+export function describeTrimmedHistory(items: readonly TrimmedHistory[]): string {
+  const moved = items.filter(removesHistory);
   const entries = moved.reduce((sum, item) => sum + item.entries, 0);
   const counted = formatCount(entries, 'log entry', 'log entries');
   return `${counted} and ${describeHistoryRows(moved)} in ${formatCount(moved.length, 'partition')}`;
 }
 
 /** Prints a row for each partition whose horizon moves. */
-export function printTrimmedHistory(printer: CliOutputPrinter, items: TrimmedHistory): void {
-  const rows = items.filter(({ entries }) => entries > 0).map((item) => ({ ...item }));
+export function printTrimmedHistory(
+  printer: CliOutputPrinter,
+  items: readonly TrimmedHistory[],
+): void {
+  const rows = items.filter(removesHistory).map((item) => ({ ...item }));
   if (rows.length === 0) return printer.text('There is no history before that time.');
   printer.rows(rows, [
     fieldColumn('partition'),

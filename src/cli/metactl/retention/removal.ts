@@ -1,14 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { AdminOperations } from '@metad/client';
+import type { RetentionCheckReply, RetentionTarget } from '@metad/client';
 import { CheckFailedError, isTransientError, NoRespondersError, UsageError } from '../../errors.js';
 import { booleanFlag, integerFlag, type FlagValues } from '../flags.js';
 import { confirm } from '../input/confirm.js';
 import { CliOutputPrinter } from '../output/printer.js';
 import type { MetactlSession } from '../session/session.js';
-
-export type ReplyOf<Name extends keyof AdminOperations> = AdminOperations[Name]['reply'];
-type CheckReply = ReplyOf<'retention.check'>;
-type Targets = ReplyOf<'retention.trim'>['targets'];
 
 const defaultWaitMs = 300_000;
 const pollMs = 250;
@@ -34,17 +30,18 @@ export const REMOVAL_FLAGS = {
 
 /** An irreversible removal of history: a trim or an erasure. */
 interface Removal<Reply> {
-  send(dryRun: boolean): Promise<Reply>;
+  /** Sends the request. `confirmed` is the result of the dry run that the user has confirmed. */
+  send(dryRun: boolean, confirmed?: Reply): Promise<Reply>;
   /** Prints the history that the removal covers. */
   print(printer: CliOutputPrinter, reply: Reply): void;
-  /** Returns the confirmation question for the result of a dry run. */
-  question(preview: Reply): string;
+  /** Returns the confirmation question for a dry run, or null if nothing will be removed. */
+  question(preview: Reply): string | null;
   /** Returns the closing message. `isChecked` is true if every node has confirmed the removal. */
   conclusion(reply: Reply, isChecked: boolean): string;
 }
 
 /** Previews a removal, asks for confirmation, sends the removal and waits, as the flags demand. */
-export async function runRemoval<Reply extends { readonly targets: Targets }>(
+export async function runRemoval<Reply extends { readonly targets: readonly RetentionTarget[] }>(
   session: MetactlSession,
   { dryRun, yes, wait, waitMs }: FlagValues<typeof REMOVAL_FLAGS>,
   removal: Removal<Reply>,
@@ -59,13 +56,14 @@ export async function runRemoval<Reply extends { readonly targets: Targets }>(
     removal.print(printer, preview);
     return printer.note('This was a dry run; nothing was removed.');
   }
-  if (!yes) {
-    const preview = await removal.send(true);
+  const preview = yes ? undefined : await removal.send(true);
+  if (preview !== undefined) {
     // The preview belongs to the question, so it goes to stderr and is never part of JSON output.
     removal.print(new CliOutputPrinter('table', process.stderr), preview);
-    await confirm(removal.question(preview));
+    const question = removal.question(preview);
+    if (question !== null) await confirm(question);
   }
-  const reply = await removal.send(false);
+  const reply = await removal.send(false, preview);
   if (isTable && yes) removal.print(printer, reply);
   const check = wait ? await waitForNodes(session, reply.targets, waitMs ?? defaultWaitMs) : null;
   if (!isTable) printer.value({ ...reply, ...(check && { check }) });
@@ -82,20 +80,21 @@ export async function runRemoval<Reply extends { readonly targets: Targets }>(
 /** Polls until all nodes have reached the targets or the time is up, and returns the last reply. */
 async function waitForNodes(
   session: MetactlSession,
-  targets: Targets,
+  targets: readonly RetentionTarget[],
   waitMs: number,
-): Promise<CheckReply> {
+): Promise<RetentionCheckReply> {
   const endsAt = performance.now() + waitMs;
   let notedAt = performance.now();
   for (;;) {
     const isLastAttempt = performance.now() >= endsAt;
     try {
       const reply = await session.admin('_any', 'retention', 'check', { targets });
-      const check = reply as unknown as CheckReply;
+      const check = reply as unknown as RetentionCheckReply;
       if (check.done || isLastAttempt) return check;
       if (performance.now() - notedAt >= progressNoteMs) {
         notedAt = performance.now();
-        session.printer.note(`waiting: ${describeLaggingNodes(check).join('; ')}`);
+        const nodes = new Set([...check.unreachable, ...check.behind.map(({ node }) => node)]);
+        session.printer.note(`waiting for ${[...nodes].sort().join(', ')}`);
       }
     } catch (error) {
       if (isLastAttempt || !(isTransientError(error) || error instanceof NoRespondersError)) {
@@ -110,20 +109,20 @@ async function waitForNodes(
 /** Maximum number of partitions that a message lists for one node. */
 const listedPartitionsMax = 8;
 
-/** Returns one sentence for each unreachable node, and for each place where a node still has data. */
-export function describeLaggingNodes({ unreachable, behind }: CheckReply): string[] {
-  const partitionsByPlace = new Map<string, Set<number>>();
-  for (const { node, where, partition } of behind) {
-    const place = `${node} still has data in its ${where}`;
-    partitionsByPlace.set(
-      place,
-      (partitionsByPlace.get(place) ?? new Set<number>()).add(partition),
-    );
+/** Returns one line for each unreachable node, and for each reason why a node still has data. */
+function describeLaggingNodes({ unreachable, behind }: RetentionCheckReply): string[] {
+  const partitionsByCause = new Map<string, number[]>();
+  for (const { node, reason, partition } of behind) {
+    const cause = `${node}: ${reason}`;
+    const partitions = partitionsByCause.get(cause) ?? [];
+    partitions.push(partition);
+    partitionsByCause.set(cause, partitions);
   }
-  const places = [...partitionsByPlace].map(([place, { size }]) => {
-    const listed = [...(partitionsByPlace.get(place) ?? [])].slice(0, listedPartitionsMax);
-    const rest = size > listed.length ? ` and ${size - listed.length} more` : '';
-    return `${place} (${size === 1 ? 'partition' : 'partitions'} ${listed.join(', ')}${rest})`;
+  const causes = [...partitionsByCause].map(([cause, partitions]) => {
+    const listed = partitions.slice(0, listedPartitionsMax);
+    const unlisted = partitions.length - listed.length;
+    const noun = partitions.length === 1 ? 'partition' : 'partitions';
+    return `${cause} (${noun} ${listed.join(', ')}${unlisted > 0 ? ` and ${unlisted} more` : ''})`;
   });
-  return [...unreachable.map((node) => `${node} is unreachable`), ...places];
+  return [...unreachable.map((node) => `${node} is unreachable`), ...causes];
 }

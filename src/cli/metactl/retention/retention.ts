@@ -1,3 +1,4 @@
+import type { RetentionPolicyReply, RetentionReply, TrimReply } from '@metad/client';
 import { formatByteSize } from '@metad/foundation';
 import { RETENTION_MINIMUMS } from '@metad/state-machine';
 import { durationSchema } from '../../../config/configuration.js';
@@ -6,8 +7,13 @@ import { subcommandWithRequestTimeout } from '../action.js';
 import { integerFlag, type FlagDefinition } from '../flags.js';
 import { parsePastTime } from '../input/past-time.js';
 import { fieldColumn, timeColumn } from '../output/table.js';
-import { describeTrimmedHistory, formatCount, printTrimmedHistory } from './history-tables.js';
-import { REMOVAL_FLAGS, removalTimeoutMs, runRemoval, type ReplyOf } from './removal.js';
+import {
+  describeTrimmedHistory,
+  formatCount,
+  printTrimmedHistory,
+  removesHistory,
+} from './history-tables.js';
+import { REMOVAL_FLAGS, removalTimeoutMs, runRemoval } from './removal.js';
 
 const UNITS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 };
 
@@ -46,7 +52,7 @@ const BEFORE_FLAG: FlagDefinition<string> = {
   },
 };
 
-function describePolicy({ keepMs, maxEntries }: ReplyOf<'retention.set'>): string {
+function describePolicy({ keepMs, maxEntries }: RetentionPolicyReply): string {
   const period = keepMs === null ? null : `for ${formatPeriod(keepMs)}`;
   if (maxEntries === null) return `History is kept ${period ?? 'forever'}.`;
   const limit = `up to ${formatCount(maxEntries, 'log entry', 'log entries')} per partition`;
@@ -69,7 +75,7 @@ export const setRetention = subcommandWithRequestTimeout(
     const keepMs = keep === 'forever' ? null : keep;
     const reply = await session.admin('_any', 'retention', 'set', { keepMs, maxEntries });
     if (printer.format !== 'table') return printer.value(reply);
-    printer.text(describePolicy(reply as unknown as ReplyOf<'retention.set'>));
+    printer.text(describePolicy(reply as unknown as RetentionPolicyReply));
   },
 );
 
@@ -77,7 +83,7 @@ export const showRetention = subcommandWithRequestTimeout({}, async (session) =>
   const { printer } = session;
   const reply = await session.admin('_any', 'retention', 'show');
   if (printer.format !== 'table') return printer.value(reply);
-  const retention = reply as unknown as ReplyOf<'retention.show'>;
+  const retention = reply as unknown as RetentionReply;
   const rows = retention.items.map(({ partition, horizon, at, nodes }) => ({
     partition,
     horizon,
@@ -101,21 +107,33 @@ export const showRetention = subcommandWithRequestTimeout({}, async (session) =>
   }
 });
 
+function describeTrimOutcome(items: TrimReply['items'], isChecked: boolean): string {
+  if (!items.some(removesHistory)) {
+    return isChecked ? 'Every node has completed the earlier trims.' : 'No horizon was moved.';
+  }
+  const removed = describeTrimmedHistory(items);
+  return isChecked
+    ? `Removed ${removed} from the files and tables of every node.`
+    : `The nodes are removing ${removed} in the background.`;
+}
+
 /** `metactl retention trim --before 30d` moves the horizons of all partitions once. */
 export const trimHistory = subcommandWithRequestTimeout(
   { before: BEFORE_FLAG, ...REMOVAL_FLAGS },
   async (session, { before, ...flags }) => {
-    type Reply = ReplyOf<'retention.trim'>;
-    await runRemoval<Reply>(session, flags, {
-      send: async (dryRun) =>
-        (await session.admin('_any', 'retention', 'trim', { before, dryRun })) as unknown as Reply,
+    await runRemoval<TrimReply>(session, flags, {
+      async send(dryRun, confirmed) {
+        const upTo = confirmed?.items.map(({ partition, horizon }) => ({ partition, horizon }));
+        const reply = await session.admin('_any', 'retention', 'trim', { before, dryRun, upTo });
+        const result = reply as unknown as TrimReply;
+        // An incomplete preview limits the trim, so the trim is incomplete too.
+        return { ...result, complete: result.complete && confirmed?.complete !== false };
+      },
       print: (printer, { items }) => printTrimmedHistory(printer, items),
-      question: ({ items }) => `Permanently remove ${describeTrimmedHistory(items)}?`,
+      question: ({ items }) =>
+        items.some(removesHistory) ? `Permanently remove ${describeTrimmedHistory(items)}?` : null,
       conclusion({ items, complete }, isChecked) {
-        const removed = describeTrimmedHistory(items);
-        const outcome = isChecked
-          ? `Removed ${removed} from the files and tables of every node.`
-          : `The nodes are removing ${removed} in the background.`;
+        const outcome = describeTrimOutcome(items, isChecked);
         const rest = 'More history remains before that time; run the command again to remove it.';
         return complete ? outcome : `${outcome}\n${rest}`;
       },
