@@ -9,13 +9,19 @@ import {
 import { delay, type Clock } from '@metad/foundation';
 import { decideKindCommand, type KindDeclarationCommand } from '@metad/state-machine';
 import type { CompiledInKinds } from '@metad/kinds/custom';
-import { diffKindDeclarations, type DynamicKind, type RecordBlockingKindChange, type RejectedKindDeclarationChange } from '@metad/kinds/rules';
+import {
+  diffKindDeclarations,
+  type DynamicKind,
+  type RecordBlockingKindChange,
+  type RejectedKindDeclarationChange,
+} from '@metad/kinds/rules';
 import { CLOCK, COMPILED_RECORD_KINDS_TOKEN } from '../common/tokens.js';
 import { ConsensusService } from '../consensus/consensus.js';
 import { PeerAdminClient } from '../consensus/membership/peer-admin.js';
 import { KindChangeCoordinator } from '../consensus/kinds/kind-changes.js';
 import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
 import { ClusterTopologyCache } from '../consensus/partition-directory.js';
+import { PartitionStateMachines } from '../consensus/partition-machines.js';
 import { ProjectionService } from '../projection/projection.service.js';
 import { SystemPartitionLeaderRouter } from './system-leader.js';
 
@@ -69,6 +75,7 @@ export class RecordKindAdminService {
     private readonly leader: SystemPartitionLeaderRouter,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
     @Inject(CLOCK) private readonly clock: Clock,
+    private readonly machines: PartitionStateMachines,
   ) {}
 
   async list(): Promise<object> {
@@ -208,7 +215,13 @@ export class RecordKindAdminService {
   }
 
   private async statusOf(applied: DynamicKind | null): Promise<object> {
-    const refused = await this.rejectionOf(applied);
+    const rejection = await this.rejectionOf(applied);
+    // A record that has been deleted since the rejection may also have been erased.
+    const refused = applied &&
+      rejection && {
+        ...rejection,
+        records: rejection.records.filter((record) => this.exists(applied.kind, record)),
+      };
     return {
       applied: applied !== null,
       state: applied?.next === undefined ? 'ready' : applied.next === null ? 'going' : 'changing',
@@ -217,20 +230,37 @@ export class RecordKindAdminService {
     };
   }
 
+  private exists(kind: string, { namespace, id }: RecordBlockingKindChange): boolean {
+    const { machines } = this;
+    return machines
+      .partitions()
+      .some((partition) => machines.user(partition).records.get(kind, namespace, id) !== null);
+  }
+
   /**
    * Returns the reason why the last change to a kind was rejected, or null if it was not. Unless the
    * log lists the records that prevented the change, they come from the node that rejected it.
    */
-  private async rejectionOf(applied: DynamicKind | null): Promise<RejectedKindDeclarationChange | null> {
+  private async rejectionOf(
+    applied: DynamicKind | null,
+  ): Promise<RejectedKindDeclarationChange | null> {
     if (applied?.refused === undefined) return null;
     const { kind, generation, refused } = applied;
     if (refused.count === 0 || refused.records.length > 0) return refused;
     const answers = await Promise.all(
-      this.directory.members().map(async (node) =>
-        node === this.consensus.node.self
-          ? this.blockingRecords(kind, generation)
-          : this.peers.askOrNull<BlockingRecordsReply>(node, 'kind', 'blockers', { kind, generation }, leaderMs),
-      ),
+      this.directory
+        .members()
+        .map(async (node) =>
+          node === this.consensus.node.self
+            ? this.blockingRecords(kind, generation)
+            : this.peers.askOrNull<BlockingRecordsReply>(
+                node,
+                'kind',
+                'blockers',
+                { kind, generation },
+                leaderMs,
+              ),
+        ),
     );
     const records = answers.find((answer) => answer?.records.length)?.records ?? [];
     return { ...refused, records };

@@ -147,6 +147,7 @@ describe('a node that was stalled while a kind changed', () => {
       leader,
       null,
       clock,
+      machines,
     );
     changes.rounds.start();
   }

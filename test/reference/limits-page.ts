@@ -5,7 +5,11 @@ import {
   MAX_FILLED_DEFAULTS_BYTES,
   MAX_PATTERN_WORK,
 } from '@metad/kinds/rules';
-import { DEFAULT_NAMESPACE_QUOTA, maxRecordBytesPerCommand } from '@metad/state-machine';
+import {
+  DEFAULT_NAMESPACE_QUOTA,
+  maxRecordBytesPerCommand,
+  RETENTION_MINIMUMS,
+} from '@metad/state-machine';
 import { FILE_BYTES_MAX } from '../../src/files/text-file.js';
 import { HTTP_LIMITS } from '../../src/http/http-server.js';
 import { code, table } from './markdown.js';
@@ -394,6 +398,17 @@ function clusterRows(): Row[] {
       'Namespaces with a quota of their own',
       machine('system/quota-rules.ts', 'namespacesMax'),
       `${error('RULE_VIOLATED')}, rule \`few-quotas\``,
+    ],
+    ['Shortest retention period', seconds(RETENTION_MINIMUMS.keepMs), INVALID],
+    [
+      'Smallest `--max-entries` of a retention policy',
+      count(RETENTION_MINIMUMS.maxEntries),
+      INVALID,
+    ],
+    [
+      'Search of the log for the time of `retention trim`',
+      seconds(sourceConstant('src/admin/retention/history-trim.service.ts', 'searchMs')),
+      'Less is trimmed; repeat the command',
     ],
     [
       "Offset of a node's clock from the median",

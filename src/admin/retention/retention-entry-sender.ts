@@ -52,7 +52,8 @@ export class RetentionEntrySender {
     const message =
       `the operation may have taken effect in part, and can be repeated safely; ` +
       `it is not confirmed in partition ${partitions.join(', ')}: ${first.code}, ${first.message}`;
-    throw new MetadError('OUTCOME_UNKNOWN', message, { partitions });
+    const code = first.code === 'STORAGE_FULL' ? first.code : 'OUTCOME_UNKNOWN';
+    throw new MetadError(code, message, { partitions });
   }
 
   /** Proposes an entry on this node. Throws NOT_LEADER if another node leads the partition. */

@@ -42,7 +42,10 @@ export class RetentionStatusService {
   async show(): Promise<RetentionReply> {
     const { answers, unreachable } = await this.askMembers('files', {}, () => this.localFiles());
     const { keepMs, maxEntries } = retentionPolicyOf(this.directory.cluster());
-    const replicas = Map.groupBy(answers, ({ partition }) => partition);
+    const replicas = new Map<number, typeof answers>();
+    for (const answer of answers) {
+      replicas.set(answer.partition, [...(replicas.get(answer.partition) ?? []), answer]);
+    }
     const items = this.machines.partitions().map((partition) => {
       const horizon = this.machines.user(partition).horizon();
       const nodes = (replicas.get(partition) ?? []).map(
