@@ -1,0 +1,155 @@
+import { randomUUID } from 'node:crypto';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import type { EraseReply, RetentionCheckReply, RetentionReply, TrimReply } from '@metad/client';
+import { ADMIN_REPLY_SCHEMAS } from '../../src/admin/reply-schemas.js';
+import { eventually } from '../fixtures/eventually.js';
+import { WholeCluster } from '../fixtures/whole-cluster.js';
+
+let cluster: WholeCluster;
+beforeAll(async () => {
+  cluster = await WholeCluster.start(2);
+  await cluster.settled();
+});
+afterAll(() => cluster.stop());
+
+/** Runs an operation that must succeed, and checks its reply against the published schema. */
+async function admin<Reply>(name: keyof typeof ADMIN_REPLY_SCHEMAS, body: object = {}) {
+  const reply = await cluster.request(`admin.n1.${name}`, body);
+  expect(reply.error).toBeUndefined();
+  ADMIN_REPLY_SCHEMAS[name].parse(reply);
+  return reply as Reply;
+}
+const errorOf = async (name: string, body: object) =>
+  (await cluster.request(`admin.n1.${name}`, body)).error;
+
+async function command(namespace: string, name: string, data: object) {
+  const reply = await cluster.request(`cmd.${namespace}.${name}`, {
+    commandId: randomUUID(),
+    data,
+  });
+  expect(reply.error).toBeUndefined();
+}
+
+const completed = ({ targets }: TrimReply | EraseReply) =>
+  eventually('every node has complied', async () => {
+    const reply = await admin<RetentionCheckReply>('retention.check', { targets });
+    if (!reply.done) throw new Error(JSON.stringify(reply));
+    return true;
+  });
+
+const rowsIn = (items: readonly { historyRows: number | null }[]) =>
+  items.reduce((sum, { historyRows }) => sum + (historyRows ?? NaN), 0);
+const changes = async (namespace: string) => {
+  const sql = `SELECT record_id FROM change WHERE namespace = '${namespace}' AND type <> 'HistoryBegins'`;
+  return (await cluster.rows('n1', sql)).map((row) => row['record_id']);
+};
+
+describe('the operations for retention and erasure', () => {
+  it.each([
+    ['retention.set', { keepMs: 7_999 }],
+    ['retention.set', { keepMs: null, maxEntries: 1 }],
+    ['retention.trim', { before: 'yesterday' }],
+    ['retention.trim', { before: '2999-01-01T00:00:00Z' }],
+    ['retention.check', { targets: [{ partition: 9, horizon: 1 }] }],
+    ['record.erase', { namespace: 'prod', kind: 'tenant' }],
+    ['record.erase', { namespace: 'prod', kind: 'resource', id: 'one-part' }],
+  ])('reject %s with %j', async (name, body) => {
+    expect((await errorOf(name, body))?.code).toBe('INVALID_ARGUMENT');
+  });
+
+  it('erase a namespace only when no partition has a record of it', async () => {
+    const tenants = ['a', 'b', 'c', 'd', 'e', 'f'];
+    for (const tenantId of tenants) await command('shop', 'PlaceTenant', { tenantId, cell: 'x' });
+    for (const tenantId of tenants.slice(1)) await command('shop', 'EvictTenant', { tenantId });
+    const shop = { namespace: 'shop' };
+    expect((await errorOf('record.erase', shop))?.details).toEqual({
+      rule: 'erased-is-deleted',
+      count: 1,
+    });
+    await command('shop', 'EvictTenant', { tenantId: 'a' });
+    await cluster.settled();
+    const shown = await admin<EraseReply>('record.erase', { ...shop, dryRun: true });
+    expect(rowsIn(shown.items)).toBe(12);
+    expect(await changes('shop')).toHaveLength(12);
+    await completed(await admin<EraseReply>('record.erase', shop));
+    expect(await changes('shop')).toEqual([]);
+  });
+
+  it('erase a record of a removed kind, but not by a misspelled kind', async () => {
+    await admin('kind.apply', {
+      written: {
+        kind: 'memo',
+        about: 'A note',
+        key: ['name'],
+        fields: { body: { type: 'text', optional: true } },
+      },
+    });
+    await command('notes', 'PutMemo', { name: 'first' });
+    await command('notes', 'PutMemo', { name: 'second' });
+    const blocked = await errorOf('kind.remove', { kind: 'memo' });
+    expect(blocked?.details['records']).not.toEqual([]);
+    await admin('kind.remove', { kind: 'memo', withRecords: true });
+    await cluster.settled();
+    const record = { namespace: 'notes', kind: 'memo', id: 'first' };
+    expect((await errorOf('record.erase', { ...record, kind: 'mome', now: true }))?.code).toBe(
+      'UNKNOWN_KIND',
+    );
+    const erased = await admin<EraseReply>('record.erase', record);
+    expect(erased).toMatchObject({ unknownKind: true, items: [{ historyRows: 2 }] });
+    await completed(erased);
+    expect(await changes('notes')).toEqual(['second', 'second']);
+    const { entries } = await cluster.admin<{ entries: { data: string }[] }>('n1', 'log.entries', {
+      partition: 0,
+      from: 1,
+    });
+    const systemLog = entries.map(({ data }) => Buffer.from(data, 'base64').toString()).join();
+    expect(systemLog).toContain('in the way');
+    expect(systemLog).not.toMatch(/"(first|second)"/);
+  });
+
+  it('trim before a time, and no more than a dry run has shown', async () => {
+    const [newest] = await cluster.rows('n1', 'SELECT max(changed_at) AS at FROM change');
+    const before = new Date(new Date(newest!['at'] as string).getTime() + 1).toISOString();
+    await command('prod', 'PlaceTenant', { tenantId: 'early', cell: 'x' });
+    await completed(await admin<TrimReply>('retention.trim', { before }));
+    await cluster.settled();
+    expect(await changes('notes')).toEqual([]);
+    expect(await changes('prod')).toEqual(['early']);
+    const shown = await admin<TrimReply>('retention.trim', { before: 'now', dryRun: true });
+    expect(rowsIn(shown.items)).toBe(1);
+    await command('prod', 'PlaceTenant', { tenantId: 'late', cell: 'x' });
+    await completed(await admin<TrimReply>('retention.trim', { before: 'now', upTo: shown.items }));
+    await cluster.settled();
+    expect(await changes('prod')).toEqual(['late']);
+  });
+
+  it('move the horizons by the policy, and are audited', async () => {
+    const policy = { keepMs: null, maxEntries: 100 };
+    expect(await admin('retention.set', policy)).toEqual(policy);
+    const write = (_: unknown, at: number) =>
+      command('prod', 'PlaceTenant', { tenantId: 'busy', cell: `c${at}` });
+    await Promise.all(Array.from({ length: 200 }, write));
+    await eventually('a horizon has moved', async () => {
+      const { items } = await admin<RetentionReply>('retention.show');
+      return items.some(({ horizon, nodes }) => horizon > 100 && nodes.length === 3);
+    });
+    await eventually('the operations are in the audit', async () => {
+      const audit = JSON.stringify(await admin('audit.list'));
+      return ['retention.set', 'retention.trim', 'record.erase'].every((name) =>
+        new RegExp(name).test(audit),
+      );
+    });
+  });
+
+  it('name a node that cannot be asked', async () => {
+    const { pid } = await cluster.admin<{ pid: number }>('n3', 'node.describe');
+    process.kill(pid, 'SIGSTOP');
+    try {
+      const reply = await admin<RetentionCheckReply>('retention.check', { targets: [] });
+      expect(reply.done).toBe(false);
+      expect(reply.unreachable).toContain('n3');
+    } finally {
+      process.kill(pid, 'SIGCONT');
+    }
+  });
+});
