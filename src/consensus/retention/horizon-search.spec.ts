@@ -20,8 +20,13 @@ function search(stamps: readonly Stamp[], before: number, { missing = 0, endsAt 
   }
   const snapshot = { meta: { index: missing } };
   const finder = new HorizonSearch({
-    log: { read: async (_: number, from: number) => (from <= missing ? null : log.entries.slice(from - 1, from + 1)) },
-    snapshots: { newest: async (_: number, atMost: number) => (atMost >= missing ? snapshot : null) },
+    log: {
+      read: async (_: number, from: number) =>
+        from <= missing ? null : log.entries.slice(from - 1, from + 1),
+    },
+    snapshots: {
+      newest: async (_: number, atMost: number) => (atMost >= missing ? snapshot : null),
+    },
     monotonic: () => 0,
   } as never);
   const last = asLogIndex(stamps.length);
@@ -48,8 +53,25 @@ describe('the search for a horizon', () => {
   });
 
   it('keeps an entry that is recent by the monotonic clock', async () => {
-    const { horizon } = await search([[10, 0], [20, 1_000]], 50);
+    const { horizon } = await search(
+      [
+        [10, 0],
+        [20, 5_000],
+      ],
+      50,
+    );
     expect(horizon.index).toBe(1);
+  });
+
+  it('tolerates a monotonic clock that is slightly ahead', async () => {
+    const { horizon } = await search(
+      [
+        [10, 0],
+        [20, 11],
+      ],
+      21,
+    );
+    expect(horizon.index).toBe(2);
   });
 
   it('reports that it stopped at its time limit', async () => {
@@ -59,6 +81,8 @@ describe('the search for a horizon', () => {
 
   it('starts at the oldest available entry, and rejects a time before that entry', async () => {
     expect((await search(steady, 45, { missing: 2 })).horizon.index).toBe(4);
-    await expect(search(steady, 15, { missing: 2 })).rejects.toMatchObject({ code: 'POSITION_COMPACTED' });
+    await expect(search(steady, 15, { missing: 2 })).rejects.toMatchObject({
+      code: 'POSITION_COMPACTED',
+    });
   });
 });

@@ -8,6 +8,8 @@ import { LOG_REPLAY_DEPENDENCIES, type LogReplayDependencies } from '../../event
 import { lowestReplayableIndex } from '../../events/replay.js';
 
 const readBytesMax = 256 * 1024;
+/** A leader's two clocks may disagree by this much through rounding and small corrections. */
+const clockToleranceMs = 1_000;
 
 export interface HorizonQuery {
   readonly partition: PartitionId;
@@ -68,7 +70,8 @@ export class HorizonSearch {
         const { time, monotonic } = decodeStateMachineEntry(data, false);
         const elapsedMs = term === previous.term ? monotonic - previous.monotonic : 0;
         previous = { term, monotonic, time: Math.max(time, previous.time + elapsedMs) };
-        if (previous.time >= before) return { horizon, isComplete: true };
+        const isRecent = time >= before || previous.time - clockToleranceMs >= before;
+        if (isRecent) return { horizon, isComplete: true };
         if (time >= horizon.at) horizon = { index, at: time };
       }
       next += entries.length;
