@@ -68,7 +68,15 @@ describe('the operations for retention and erasure', () => {
     });
     await command('shop', 'EvictTenant', { tenantId: 'a' });
     await cluster.settled();
-    const shown = await admin<EraseReply>('record.erase', { ...shop, dryRun: true });
+    const shown = await eventually('a dry run over HTTP', async () => {
+      const response = await fetch(`${cluster.httpOf('n2')}/api/v1/admin/_any/record/erase`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify({ ...shop, dryRun: true }),
+      });
+      if (!response.ok) throw new Error(await response.text());
+      return (await response.json()) as EraseReply;
+    });
     expect(rowsIn(shown.items)).toBe(12);
     expect(await changes('shop')).toHaveLength(12);
     await completed(await admin<EraseReply>('record.erase', shop));
