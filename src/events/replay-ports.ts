@@ -1,5 +1,5 @@
 import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import type { LogIndex, LogTime, PartitionId } from '@metad/foundation';
 import type { Entry, SnapshotMeta, StateMachine } from '@metad/raft';
 
 /** Reads committed entries from the Raft log, or from the archive if they are older. */
@@ -35,6 +35,8 @@ export interface LogReplayStateMachine extends Pick<
    * next log entry is applied.
    */
   records(): Iterable<StoredRecord>;
+  /** Returns the timestamp of the last applied entry that has one. */
+  logTime?(): LogTime;
 }
 
 /** Creates a replay state machine that passes every applied entry to `onApplied`. */
@@ -43,10 +45,22 @@ type ReplayMachineFactory = (
   onApplied: (entry: AppliedEntry) => void,
 ) => LogReplayStateMachine;
 
+/** The end of the part of a partition's history that retention has removed. */
+export interface RetentionHorizon {
+  /** The index of the last removed entry, or 0 if no entry has been removed. */
+  readonly index: number;
+  /** A time in milliseconds since the epoch. No removed entry has a later timestamp. */
+  readonly at: number;
+}
+
+export const NO_HORIZON: RetentionHorizon = { index: 0, at: 0 };
+
 export interface LogReplayDependencies {
   readonly log: CommittedLog;
   readonly snapshots: StoredSnapshotFinder;
   readonly machine: ReplayMachineFactory;
+  /** Returns the retention horizon that this node's replica of the partition has applied. */
+  horizon?(partition: PartitionId): RetentionHorizon;
   /**
    * Returns monotonic time in milliseconds, which a replay uses to decide when to yield to the
    * event loop.
