@@ -36,6 +36,8 @@ const busyEntriesPerSecond = 100;
 const restFactor = 9;
 /** Maximum pause between two passes, and between two attempts on the same partition. */
 const pauseMsMax = 60_000;
+/** Pause after a failed purge of the log, as a multiple of `trimIntervalMs`. */
+const purgeRetryIntervals = 10;
 
 /** The parts of the Raft node that the base keeper uses. */
 interface KeeperHost {
@@ -51,8 +53,10 @@ interface KeeperHost {
 interface Progress {
   /** The horizon up to which the log's segment files have been purged. */
   purgedThrough: LogIndex;
-  /** The horizon of the purge that is in progress, or 0. */
+  /** The horizon of the latest purge that was started. */
   purgingThrough: LogIndex;
+  /** The time at which that purge may be repeated. Infinity while the purge is in progress. */
+  purgeAgainAt: number;
   /** The number of consecutive attempts that failed or ended without a base. */
   failures: number;
   retryAt: number;
@@ -111,15 +115,13 @@ export class BaseKeeper {
     if (!this.canWorkOn(partition)) return false;
     const horizon = horizonOf(partition);
     if (horizon === 0 && this.retention.archiveMs === undefined) return false;
-    const { retryAt, purgingThrough } = this.progressOf(partition);
+    const { retryAt, purgingThrough, purgeAgainAt } = this.progressOf(partition);
     if (now < retryAt && horizon <= partition.pendingBase) return false;
     if (this.expiredThrough(partition) > 0) return true;
     const { base, removedThrough } = this.status(partition);
-    const needsBase = partition.machine.horizonIndex !== undefined;
-    return (
-      Math.max(removedThrough, purgingThrough) < horizon ||
-      (needsBase && base < this.historyStart(partition))
-    );
+    const isAwaitingPurge = purgingThrough >= horizon && now < purgeAgainAt;
+    if (removedThrough < horizon && !isAwaitingPurge) return true;
+    return partition.machine.horizonIndex !== undefined && base < this.historyStart(partition);
   }
 
   private canWorkOn({ state }: Partition): boolean {
@@ -157,7 +159,8 @@ export class BaseKeeper {
       try {
         this.recordAttempt(partition, await this.trim(partition, horizonOf(partition)));
       } catch (error) {
-        this.recordFailure(partition, error);
+        this.recordAttempt(partition, false);
+        this.report(partition, error);
       }
     }
     const tookMs = clock.monotonic() - startedAt;
@@ -268,7 +271,8 @@ export class BaseKeeper {
     const { log, snapshots } = this.options;
     const { id, stored } = partition;
     // Without a base, the newest snapshot becomes the only source of the state, so it is verified.
-    if (!snapshots.indexes(id).includes(through)) {
+    const isRepeat = this.status(partition).removedThrough >= through;
+    if (!isRepeat && !snapshots.indexes(id).includes(through)) {
       await this.newestIntact(partition, partition.appliedIndex);
     }
     if (this.restartPoint(partition, through) === null) await this.host.snapshots.take(partition);
@@ -286,16 +290,22 @@ export class BaseKeeper {
   /** The log rewrites its files for many partitions at once, so a pass does not wait for a purge. */
   private startPurge(partition: Partition, horizon: LogIndex): void {
     const progress = this.progressOf(partition);
+    const { log, clock } = this.options;
+    const repeatAfter = (pauseMs: number): void => {
+      if (progress.purgingThrough === horizon) progress.purgeAgainAt = clock.monotonic() + pauseMs;
+    };
     progress.purgingThrough = horizon;
-    void this.options.log
-      .purge(partition.id, horizon)
-      .then(
-        () => (progress.purgedThrough = asLogIndex(Math.max(progress.purgedThrough, horizon))),
-        (error: unknown) => this.recordFailure(partition, error),
-      )
-      .finally(() => {
-        if (progress.purgingThrough === horizon) progress.purgingThrough = ZERO;
-      });
+    progress.purgeAgainAt = Infinity;
+    log.purge(partition.id, horizon).then(
+      () => {
+        progress.purgedThrough = asLogIndex(Math.max(progress.purgedThrough, horizon));
+        repeatAfter(0);
+      },
+      (error: unknown) => {
+        this.report(partition, error);
+        repeatAfter(purgeRetryIntervals * this.limits.trimIntervalMs);
+      },
+    );
   }
 
   /** Returns a durable snapshot at or after `index` from which the replica can restart, or null. */
@@ -334,8 +344,7 @@ export class BaseKeeper {
     if (this.isStopped) throw new Interrupted();
   }
 
-  private recordFailure(partition: Partition, error: unknown): void {
-    this.recordAttempt(partition, false);
+  private report(partition: Partition, error: unknown): void {
     if (error instanceof Interrupted || !this.canWorkOn(partition)) return;
     this.retention.onError?.(partition.id, error);
   }
@@ -354,6 +363,7 @@ export class BaseKeeper {
       progress = {
         purgedThrough: ZERO,
         purgingThrough: ZERO,
+        purgeAgainAt: 0,
         failures: 0,
         retryAt: 0,
         attemptedAt: 0,
