@@ -145,7 +145,7 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   METAD_ARCHIVE: {
     meaning:
-      'How long entries are archived after they leave the log: `keep`, `off`, or a duration such as `30d`. A node deletes older archive files when it starts; `off` deletes all of them.',
+      'How long entries are archived after they leave the log: `keep`, `off`, or a duration such as `30d`. A node deletes older archive files and keeps a snapshot in their place; `off` deletes all of them. It does not limit SQL history.',
   },
   METAD_EVENT_FEED: {
     meaning:

@@ -126,7 +126,7 @@ describe('the history', () => {
     await prints('check history', /^exit 0/);
   });
 
-  it('is deleted at startup if METAD_ARCHIVE no longer retains it', async () => {
+  it('is deleted after a restart if METAD_ARCHIVE no longer retains it', async () => {
     for (const [name, retention] of [
       ['n2', '1ms'],
       ['n3', 'off'],
@@ -136,7 +136,9 @@ describe('the history', () => {
       expect(before).not.toEqual([]);
       launch(name, { METAD_ARCHIVE: retention });
       await nodes.ready(name);
-      expect(archiveFiles(name).filter((file) => before.includes(file))).toEqual([]);
+      await eventually(`${name} has deleted its archive files`, () =>
+        archiveFiles(name).every((file) => !before.includes(file)),
+      );
     }
   });
 
