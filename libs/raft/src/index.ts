@@ -75,7 +75,7 @@ export { serveLogReplayRequests } from './replay/serve-replays.js';
 export { createRaftNode } from './node/raft-driver.js';
 export { NoLeaderError } from './node/raft-node-port.js';
 export { DEFAULT_NODE_LIMITS } from './node/node-options.js';
-export type { NodeLimits } from './node/node-options.js';
+export type { NodeLimits, RetentionOptions } from './node/node-options.js';
 export { setImmediateScheduler } from './node/turns.js';
 export type { EventLoopScheduler } from './node/turns.js';
 export { NatsTransport } from './transport/nats-transport.js';

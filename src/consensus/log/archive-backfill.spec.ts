@@ -110,6 +110,18 @@ describe('the backfill of the archive', () => {
     expect(warnings).toEqual([]);
   });
 
+  it('starts at the highest horizon of any member, and counts no gap before it', async () => {
+    const { n1, n2, n3 } = createCluster();
+    await n1.hold(1, 100);
+    await n2.hold(41, 100);
+    n2.state.horizon = 40;
+    expect(await n3.copies()).toBe(2);
+    expect(await n3.onlyOn('n1')).toEqual([]);
+    await n3.fill();
+    expect(n3.archive.ranges(p1)).toEqual([{ first: 41, last: 100 }]);
+    expect(await n3.copies()).toBe(3);
+  });
+
   it('continues with another peer if one fails in the middle of a file', async () => {
     const { n1, n2, n3, warnings } = createCluster();
     for (const node of [n1, n2]) await node.hold(1, 100);

@@ -12,6 +12,7 @@ import {
   type NodeWriteAheadLog,
   type RaftNode,
   type BackgroundLogReplayer,
+  type RetentionOptions,
   type SnapshotStore,
   type StateMachine,
   type Transport,
@@ -48,6 +49,7 @@ export interface ClusterOptions {
   /** Creates a node's log. The default is an in-memory log. */
   log?(self: NodeName, content: MemoryLogContent): NodeWriteAheadLog | Promise<NodeWriteAheadLog>;
   snapshots?(self: NodeName): SnapshotStore;
+  retention?(self: NodeName): RetentionOptions;
   replayer?(self: NodeName, log: NodeWriteAheadLog): BackgroundLogReplayer;
   onReplayed?(fault: unknown): void;
   /** Creates a replica's state machine. The default is a `ListMachine`. */
@@ -112,6 +114,7 @@ export class RaftCluster {
       members: () => this.running,
       coreUse: coreUse && (() => coreUse(name)),
       ...(this.options.replayer && { replayer: this.options.replayer(name, log) }),
+      ...(this.options.retention && { retention: this.options.retention(name) }),
       onReplayed: (_partition, fault) => this.options.onReplayed?.(fault),
       limits: { spreadMs: 1e9, ...this.options.limits },
     });
