@@ -63,6 +63,8 @@ export interface AppliedLogEntrySource {
     entriesMax: number,
     reader?: LogReader,
   ): Promise<readonly AppliedEntry[]>;
+  /** Throws `PositionCompacted` if the retention horizon forbids `reader` to read after `after`. */
+  checkHorizon?(partition: PartitionId, after: LogIndex, reader: LogReader): void;
   /**
    * Returns the oldest position from which a reader can start: all entries after the returned log
    * index are available. A reader whose next entries were compacted can restart there. The index

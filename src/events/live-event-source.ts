@@ -106,7 +106,7 @@ export class BufferedLogEntrySource implements AppliedLogEntrySource {
     entriesMax: number,
     reader?: LogReader,
   ): Promise<readonly AppliedEntry[]> {
-    if (after < this.horizon(partition).index && !mayReadBeforeHorizon(reader)) {
+    if (this.isBarred(partition, after, reader)) {
       return this.skipToHorizon(partition, after, reader);
     }
     if (reader) this.keepAfter(partition, after, reader);
@@ -123,6 +123,16 @@ export class BufferedLogEntrySource implements AppliedLogEntrySource {
         return this.skipToHorizon(partition, after, reader);
       throw error;
     }
+  }
+
+  checkHorizon(partition: PartitionId, after: LogIndex, reader: LogReader): void {
+    if (this.isBarred(partition, after, reader)) this.skipToHorizon(partition, after, reader);
+  }
+
+  /** Returns true if `after` is before the horizon and the reader may not read such entries. */
+  private isBarred(partition: PartitionId, after: LogIndex, reader?: LogReader): boolean {
+    const isExempt = reader?.readerType === 'tables' || reader?.mayReadBeforeHorizon === true;
+    return !isExempt && after < this.horizon(partition).index;
   }
 
   /** Serves a reader whose position is before the horizon, or throws if it would miss events. */
@@ -230,6 +240,3 @@ export class BufferedLogEntrySource implements AppliedLogEntrySource {
     }
   }
 }
-
-const mayReadBeforeHorizon = (reader?: LogReader): boolean =>
-  reader?.readerType === 'tables' || reader?.mayReadBeforeHorizon === true;

@@ -66,6 +66,11 @@ export class WatchCatchUpReader {
 
   private async run(watcher: Watcher): Promise<void> {
     try {
+      // Check all partitions before any event is sent. A client of an earlier release takes a
+      // snapshot only after several resets in a row, and each event restarts its count.
+      for (const [partition, { cursor }] of watcher.behind) {
+        this.source.checkHorizon?.(partition, asLogIndex(cursor), watcher);
+      }
       while (!watcher.ended && watcher.behind.size > 0) {
         await watcher.untilRoom();
         await this.untilReadable(watcher);

@@ -266,7 +266,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
         this.onProgress(wire, reply);
         break;
       case 'reset':
-        this.onReset(String(wire['reason']));
+        this.onReset(String(wire['reason']), wire['horizon'] !== undefined);
         break;
       default:
         // An unknown message type from a newer server is acknowledged and ignored.
@@ -301,7 +301,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
     } else this.push(message, reply, hidden);
   }
 
-  private onReset(reason: string): void {
+  /** Handles the end of a stream. No node serves a position that is behind a retention horizon. */
+  private onReset(reason: string, isBehindHorizon: boolean): void {
     if (reason === 'MESSAGE_TOO_LARGE') {
       this.blockedSince ??= this.ports.clock.monotonic();
       if (!this.retriesLargeMessages) {
@@ -312,7 +313,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     }
     this.endSession();
     this.reopened += 1;
-    if (this.isLost(reason)) this.restart(reason);
+    if (isBehindHorizon || this.isLost(reason)) this.restart(reason);
     // If messages are still buffered, the watch is reopened only after the consumer has read them.
     if (this.buffer.length === 0) this.start();
     else this.opening = false;
