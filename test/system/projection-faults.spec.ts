@@ -139,8 +139,11 @@ describe('tables too far behind', () => {
       `SELECT kind, record_id AS id FROM history WHERE type = 'HistoryBegins' LIMIT 1`,
     );
     const since = new Date(0).toISOString();
-    const { items } = await node.query('ChangedSince', { params: { ...begun, since } });
-    expect(items).toEqual([expect.objectContaining({ ...begun, before: null, isUnknown: true })]);
+    await expect(node.query('ChangedSince', { params: { ...begun, since } })).rejects.toMatchObject(
+      {
+        code: 'POSITION_COMPACTED',
+      },
+    );
   });
 });
 
