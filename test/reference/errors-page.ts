@@ -20,7 +20,7 @@ const MEANINGS: Readonly<Record<ErrorCode, string>> = {
   CROSS_PARTITION:
     'The commands of a batch belong to different partitions. `keys` lists their partition keys.',
   POSITION_COMPACTED:
-    'The events after this position are no longer stored. `available` is the first readable position.',
+    'The history after this position or time is no longer stored. `available` is the first readable position. Behind a retention horizon, `horizon` has its `index` and its time `at`.',
   INCARNATION_CHANGED:
     'The position belongs to another incarnation of the cluster. `available` is the start of the current one.',
   TOO_LARGE: 'A size or count exceeds a limit. `limit` names it and `max` is its value.',
