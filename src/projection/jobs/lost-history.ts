@@ -20,7 +20,8 @@ const UNDEFINED = new Set(['42P01', '42703']);
  *
  * A start row holds a record's state in a snapshot. It does not replace the row of a change that
  * has the same key, and it is not lost if the rebuild has replayed the changes that it stood for.
- * Rows up to the replicated horizon are not counted, because retention gives them up.
+ * Rows up to the replicated horizon are not counted, because retention gives them up. Neither
+ * are rows that an erasure has yet to delete from the live table.
  */
 export async function countLostHistoryRows(
   database: SqlDatabase,
@@ -40,6 +41,9 @@ export async function countLostHistoryRows(
     `${table}.partition = $1 AND ${table}.valid_from_index > $2 AND ${table}.valid_from_index <= $3`;
   const text = `SELECT count(*)::integer AS count FROM ${quoteIdentifier(before.name)} a
     WHERE ${inRange('a')} ${source === 'log' ? 'AND a.type <> $4' : ''}
+      AND NOT EXISTS (SELECT FROM erasure__log e
+        WHERE e.partition = $1 AND e.index >= a.valid_from_index AND e.namespace = a.namespace
+          AND coalesce(e.kind = a.kind, true) AND coalesce(e.record_key = a.record_id, true))
       AND NOT EXISTS (SELECT FROM ${quoteIdentifier(after.name)} b
         WHERE ${inRange('b')} AND ${sameKey.join(' AND ')} AND (b.type = $4) = (a.type = $4))
       AND NOT EXISTS (SELECT FROM ${quoteIdentifier(after.name)} b

@@ -1,5 +1,6 @@
 import { createEvent, type AppliedEntry } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
+import { findErasedRows } from '../erasure/erased-rows.js';
 import type { RowSink } from '../handler/projection-handler.js';
 import type { ProjectionVersion, VersionedTable } from '../processor/projection-version.js';
 import {
@@ -35,7 +36,7 @@ const entriesMax = 1_000;
  * Finds the rows of a history table that differ from the log, up to index `end`. Regenerates the
  * expected rows from the log and compares them with the stored rows, one range of indexes at a
  * time. Ignores log entries that are no longer available, and entries older than the snapshot from
- * which the table was built.
+ * which the table was built. A row that a later entry erases is not reported as missing.
  */
 export async function compareHistoryTableWithLog(
   { session, version, partition, slices }: PartitionRowScanParams,
@@ -48,6 +49,7 @@ export async function compareHistoryTableWithLog(
   /** The lowest log index at which a stored history row equals the row computed from the log. */
   let first = Number.POSITIVE_INFINITY;
   let after = await source.lowestCursor(partition);
+  let isErased: ((row: Row) => boolean) | undefined;
   while (after < end && !found.isFull) {
     const read = await source.read(partition, after, Math.min(entriesMax, end - after));
     const last = read.at(-1);
@@ -71,6 +73,8 @@ export async function compareHistoryTableWithLog(
         }
       }
       for (const [key, row] of missing) {
+        isErased ??= await findErasedRows(source, partition, { after, end });
+        if (isErased(row)) continue;
         (indexOf(row) < first ? early : found).add(table, key, 'missing');
       }
     }
