@@ -29,10 +29,7 @@ export class PartitionLogReplay {
   private out: AppliedEntry[] | null = null;
   private readonly machine: LogReplayStateMachine;
   private sliceStart: number;
-  /**
-   * The Raft term and timestamp of the last applied entry. The timestamp is 0 directly after a
-   * snapshot is restored, because snapshots do not store it.
-   */
+  /** The Raft term and timestamp of the last applied entry. */
   private last: { readonly term: Term; readonly time: LogTime } = {
     term: asRaftTerm(0),
     time: asLogTime(0),
@@ -62,7 +59,7 @@ export class PartitionLogReplay {
     const snapshot = index === 0 ? null : await ports.snapshots.newest(partition, index);
     if (snapshot) {
       await replay.machine.restore(snapshot.meta, snapshot.open());
-      replay.last = { term: snapshot.meta.term, time: asLogTime(0) };
+      replay.last = { term: snapshot.meta.term, time: replay.machine.logTime?.() ?? asLogTime(0) };
     }
     while (replay.index < index) {
       const before = replay.index;
@@ -72,13 +69,18 @@ export class PartitionLogReplay {
     return replay;
   }
 
-  /** Creates a replay at the newest snapshot, or at index 0 if there is no snapshot. */
+  /** Creates a replay at the newest snapshot, or at index `atLeast` if no snapshot is that new. */
   static async atSnapshot(
     ports: LogReplayDependencies,
     partition: PartitionId,
+    atLeast = asLogIndex(0),
   ): Promise<PartitionLogReplay> {
     const newest = await ports.snapshots.newest(partition, asLogIndex(Number.MAX_SAFE_INTEGER));
-    return PartitionLogReplay.at(ports, partition, newest?.meta.index ?? asLogIndex(0));
+    return PartitionLogReplay.at(
+      ports,
+      partition,
+      asLogIndex(Math.max(newest?.meta.index ?? 0, atLeast)),
+    );
   }
 
   get index(): LogIndex {
