@@ -35,11 +35,28 @@ export interface LogSessionHistory {
   readonly forgiven: WalBatchIdentity[];
 }
 
+/** The write batches [from, to], which the log session with the id `life` wrote. */
+interface SessionRange extends WalBatchIdentity {
+  readonly to: number;
+}
+
+/** The history of log sessions that is kept outside the log when segments are purged. */
+export interface PurgedSessions {
+  /** The batches that each session is known to have written, oldest first. */
+  readonly ranges: readonly SessionRange[];
+  /** The handled losses of fsynced data, as in `LogSessionHistory`. */
+  readonly forgiven: readonly WalBatchIdentity[];
+}
+
 /**
  * Returns a random id for a new log session. A session starts each time the write-ahead log is
  * opened.
  */
 export const newLogSessionId = (): number => randomInt(1, 0x1_0000_0000);
+
+/** Returns true if one of the handled `losses` includes the given write batch. */
+const covers = (losses: readonly WalBatchIdentity[], batch: WalBatchIdentity): boolean =>
+  losses.some(({ life, from }) => life === batch.life && from >= batch.from);
 
 /**
  * Creates and checks durability marks, which let a node detect that its disk was rolled back or has
@@ -62,7 +79,22 @@ export class DiskRollbackDetector {
     private readonly salt: number,
     private readonly life: number,
     private readonly past: LogSessionHistory,
+    private readonly purged: PurgedSessions = { ranges: [], forgiven: [] },
   ) {}
+
+  /** Returns the history of all known log sessions up to the fsynced batch `durableBatch`. */
+  sessionsThrough(durableBatch: number): PurgedSessions {
+    const { past, purged } = this;
+    const lives = [...past.lives, { life: this.life, from: past.lastBatch + 1 }];
+    const ranges = lives.map(({ life, from }, at) => ({
+      life,
+      from: purged.ranges.find((range) => range.life === life)?.from ?? from,
+      to: (lives[at + 1]?.from ?? durableBatch + 1) - 1,
+    }));
+    const older = purged.ranges.filter((range) => lives.every(({ life }) => life !== range.life));
+    const olderLosses = purged.forgiven.filter((loss) => !covers(past.forgiven, loss));
+    return { ranges: [...older, ...ranges], forgiven: [...olderLosses, ...past.forgiven] };
+  }
 
   /**
    * Returns a durability mark: a signed token which states that the log has been fsynced up to
@@ -98,11 +130,13 @@ export class DiskRollbackDetector {
 
   private isKnown(life: number, batch: number): boolean {
     const { lives, lastBatch, forgiven } = this.past;
-    if (forgiven.some((one) => one.life === life && one.from >= batch)) return true;
+    if (covers([...this.purged.forgiven, ...forgiven], { life, from: batch })) return true;
     if (batch > lastBatch) return false;
-    const writer = lives.findLast(({ from }) => from <= batch);
-    // A write batch that is older than every batch in the log was removed by compaction, so it does
-    // not count as lost.
+    const writer =
+      lives.findLast(({ from }) => from <= batch) ??
+      this.purged.ranges.findLast(({ from, to }) => from <= batch && batch <= to);
+    // An old write batch whose session is unknown was removed by compaction, so it does not count
+    // as lost.
     return writer === undefined || writer.life === life;
   }
 

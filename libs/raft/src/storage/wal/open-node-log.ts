@@ -34,6 +34,7 @@ import { PeerDurabilityMarkStore } from './peer-durability-mark-store.js';
 import { DiskRollbackDetector, newLogSessionId } from './log-marks.js';
 import { PartitionLog } from './partition/partition-log.js';
 import { RecordEncoder } from './write/record-encoder.js';
+import { readPurgedSessions, writePurgedSessions } from './purged-sessions-file.js';
 import { RecordReader } from './record-reader.js';
 import { replayLogSegments, type LogReplayResult } from './recovery/replay.js';
 import type { PartitionLogRebuilder } from './recovery/replayed-partition.js';
@@ -135,7 +136,13 @@ async function openLocked(
   const encoder = new RecordEncoder(writer);
   const lost = result.unattributed || result.past.forgiven.length > 0;
   const { logs, unattributed } = finishRecovery(found.values(), lost, encoder);
-  const cleaner = new SegmentCleaner(segments, use, writer, encoder, reader, logs, options.clock);
+  const purged = readPurgedSessions(fileSystem, options.directory);
+  const marks = new DiskRollbackDetector(stamp.salt, life, result.past, purged);
+  const cleaner = new SegmentCleaner(segments, use, writer, encoder, reader, logs, {
+    clock: options.clock,
+    saveSessions: () =>
+      writePurgedSessions(fileSystem, options.directory, marks.sessionsThrough(writer.durableBatch)),
+  });
   segments.neededFrom = result.neededFrom || durable.segment + 1;
   await segments.prepare(durable.segment + 1);
   if (isNew || repaired) await writeDirectoryIdentityFile(fileSystem, options.directory, stamp);
@@ -166,7 +173,7 @@ async function openLocked(
     pace,
     logs,
     report,
-    marks: new DiskRollbackDetector(stamp.salt, life, result.past),
+    marks,
     kept: new PeerDurabilityMarkStore(fileSystem, options.directory),
     disk,
     clock: options.clock,

@@ -21,6 +21,12 @@ const PURGE_PAUSE_MS_MAX = 10_000;
 /** The pause after a purge grows by one millisecond for each so many bytes that were copied. */
 const PURGE_BYTES_PER_PAUSE_MS = 512;
 
+interface PurgeServices {
+  readonly clock: Clock;
+  /** Durably records which log sessions wrote the batches that have been fsynced so far. */
+  saveSessions(): Promise<void>;
+}
+
 /** A caller's request that no log file hold a partition's entries up to `through`. */
 interface PurgeRequest {
   readonly log: PartitionLog;
@@ -64,7 +70,7 @@ export class SegmentCleaner {
     private readonly encoder: RecordEncoder,
     private readonly reader: RecordReader,
     private readonly partitions: ReadonlyMap<PartitionId, PartitionLog>,
-    private readonly clock: Clock,
+    private readonly services: PurgeServices,
   ) {}
 
   /** Resolves when no log file holds the entries up to `through`, which must be compacted. */
@@ -145,7 +151,8 @@ export class SegmentCleaner {
     let copiedBytes = 0;
     try {
       while (writer.currentSegment <= newest) await writer.endSegment();
-      await writer.flushed(false);
+      await writer.flushed(true);
+      await this.services.saveSessions();
       while (segments.oldestSequence() <= newest) {
         const bytes = use.liveBytesIn(segments.oldestSequence());
         // Running out of space while copying would stop the node, so the copy is not begun unless
@@ -162,7 +169,7 @@ export class SegmentCleaner {
   }
 
   private pauseRewrites(ms: number): void {
-    this.cancelPause = this.clock.after(Math.min(ms, PURGE_PAUSE_MS_MAX), () => {
+    this.cancelPause = this.services.clock.after(Math.min(ms, PURGE_PAUSE_MS_MAX), () => {
       this.cancelPause = null;
       if (this.requests.length > 0) this.wake();
     });
