@@ -16,6 +16,7 @@ export const SYSTEM_ONLY = [
   'src/backup/restore/restored-kinds.spec.ts',
   'src/cli/metactl/kinds/from-crd/convert.spec.ts',
   'test/contract/log-crash-matrix.spec.ts',
+  'test/contract/trimming.spec.ts',
   'test/integration/client-many-watchers.spec.ts',
   'test/integration/first-start.spec.ts',
   'test/integration/hostile-input.spec.ts',

@@ -38,20 +38,16 @@ describe('an archive with a retention period', () => {
     expect(archive.stats().files).toBe(0);
   });
 
-  it('is pruned before more entries are archived on a full disk', async () => {
-    const { time, archive, options, fillDisk } = createStorage();
+  it('is not pruned by compaction, because the node must write a base first', async () => {
+    const { time, archive, options } = createStorage();
     const log = await openNodeLog(options);
-    log.create(p1, snapshotAt(5_000, 1));
-    await archive.write(p1, runs(entriesFrom(1, 5_000)));
-    await log.append([write(p1, entriesFrom(5_001, 20))], true);
+    log.create(p1, snapshotAt(50, 1));
+    await archive.write(p1, runs(entriesFrom(1, 50)));
+    await log.append([write(p1, entriesFrom(51, 20))], true);
     time.now += 1_000;
-    fillDisk();
-    log.compact(p1, snapshotAt(5_020, 314), asLogIndex(5_010));
-    await eventually(
-      'the compaction ends',
-      () => log.partition(p1).firstIndex() > 5_001 || log.stats().cleaningFault,
-    );
-    expect(archive.ranges(p1)).toEqual([{ first: 5_001, last: 5_010 }]);
+    log.compact(p1, snapshotAt(70, 5), asLogIndex(60));
+    await eventually('the compaction ends', () => log.partition(p1).firstIndex() > 51);
+    expect(archive.ranges(p1)).toEqual([{ first: 1, last: 60 }]);
     await log.close();
   });
 

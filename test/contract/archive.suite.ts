@@ -57,6 +57,50 @@ export function describeArchive(name: string, start: () => Promise<ArchiveHarnes
       }
     });
 
+    it.each([1, 7, 30, 40, 41, 79])('removes exactly the entries up to index %i', async (index) => {
+      const archive = harness.open();
+      const p2 = asPartitionId(2);
+      for (const first of [1, 41]) await archive.write(p1, runs(entriesFrom(first, 40)));
+      await archive.write(p2, runs(entriesFrom(1, 40)));
+      await archive.removeThrough(p1, asLogIndex(index));
+      expect(archive.prunedThrough(p1)).toBe(index);
+      for (const opened of [archive, harness.open()]) {
+        expect(opened.ranges(p1)).toEqual([{ first: index + 1, last: 80 }]);
+        expect(opened.ranges(p2)).toEqual([{ first: 1, last: 40 }]);
+        expect((await readAll(opened, index)).fault).toMatchObject({ available: index + 1 });
+        expect((await readAll(opened, index + 1)).entries).toEqual(entriesFrom(index + 1, 80 - index));
+      }
+    });
+
+    it('does not let a running or later write bring removed entries back', async () => {
+      const archive = harness.open();
+      let removal;
+      async function* interrupted() {
+        yield entriesFrom(1, 10);
+        removal = archive.removeThrough(p1, asLogIndex(15));
+        yield entriesFrom(11, 10);
+      }
+      await archive.write(p1, interrupted());
+      await removal;
+      await archive.write(p1, runs(entriesFrom(1, 12)));
+      await archive.write(p1, runs(entriesFrom(10, 20)));
+      expect(harness.open().ranges(p1)).toEqual([{ first: 16, last: 29 }]);
+    });
+
+    it.each([60, 200])('never skips entries in a read during a removal up to %i', async (index) => {
+      const archive = harness.open();
+      for (const first of [1, 41, 81]) await archive.write(p1, runs(entriesFrom(first, 40)));
+      const entries = [];
+      const outcome = await (async () => {
+        for await (const run of archive.read(p1, asLogIndex(1))) {
+          entries.push(...run);
+          await archive.removeThrough(p1, asLogIndex(index));
+        }
+      })().catch((error) => error);
+      expect(entries).toEqual(entriesFrom(1, entries.length));
+      expect(entries.length === 120 || outcome instanceof ArchiveGap).toBe(true);
+    });
+
     it('is empty for an unknown partition', async () => {
       const archive = harness.open();
       expect(archive.lastIndex(p1)).toBe(0);

@@ -51,6 +51,20 @@ export function describeNodeLog(name: string, start: () => Promise<LogHarness>):
       await harness.dispose();
     });
 
+    it('purges entries of one partition and keeps all other entries', async () => {
+      const entries = Array.from({ length: 30 }, (_, at) => entry(at + 1, 1 + (at >> 3)));
+      for (const id of [p1, p2]) log.create(id, snapshotAt(0, 0));
+      await log.append([write(p1, entries), write(p2, entries)], true);
+      log.compact(p1, snapshotAt(20, 3), asLogIndex(0));
+      await log.purge(p1, asLogIndex(12));
+      for (let opening = 0; opening < 2; opening += 1) {
+        expect(everything(log.partition(p1)).entries).toEqual(entries.slice(12));
+        expect(log.partition(p1).termAt(asLogIndex(12))).toBe(2);
+        expect(everything(log.partition(p2)).entries).toEqual(entries);
+        await reopen();
+      }
+    });
+
     it('starts empty, and reports itself as fresh only the first time', async () => {
       expect(log.recovered()).toEqual([]);
       expect(log.report().fresh).toBe(true);

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
+import { SnapshotCorruption } from '../../libs/raft/src/storage/snapshot-port.js';
 import type { SnapshotStore, StoredSnapshot } from '../../libs/raft/src/storage/snapshot-port.js';
 import { snapshotAt } from './log-material.js';
 
@@ -128,6 +129,44 @@ export function describeSnapshotStore(name: string, start: () => Promise<Snapsho
       await expect(receipt.finish()).rejects.toThrow('did not arrive');
       expect(to.latest(p1)).toBe(null);
       expect((await to.receive(p1, stored)).held).toBe(0);
+    });
+
+    const storeWith = async (...indexes: number[]) => {
+      const store = harness.open();
+      for (const index of indexes) await store.write(p1, snapshotAt(index, 1), streamed(body(index)));
+      return store;
+    };
+
+    it('does not prune pinned snapshots', async () => {
+      const store = await storeWith(10, 20, 30, 40, 50);
+      const bytes = store.bytes();
+      await store.prune(p1, 2, [20, 50].map(asLogIndex));
+      for (const opened of [store, harness.open()]) {
+        expect(opened.indexes(p1)).toEqual([20, 40, 50]);
+        expect(opened.bytes()).toBe((bytes / 5) * 3);
+      }
+    });
+
+    it('removes older snapshots, including partly received and unfinished ones', async () => {
+      const store = await storeWith(10, 20, 30);
+      const peer = other.open();
+      const sent = await peer.write(p1, snapshotAt(15, 1), streamed(body(15)));
+      await transfer(peer, store, sent, 2);
+      const writing = store.write(p1, snapshotAt(12, 1), streamed(body(12)));
+      await store.removeBefore(p1, asLogIndex(20));
+      await writing;
+      expect(harness.open().indexes(p1)).toEqual([20, 30]);
+      const receipt = await store.receive(p1, sent);
+      expect(receipt.held).toBe(0);
+      await receipt.abandon();
+      await store.removeBefore(p1, asLogIndex(31));
+      expect([store.latest(p1), store.bytes()]).toEqual([null, 0]);
+    });
+
+    it('stops offering a snapshot that is marked as damaged', async () => {
+      const store = await storeWith(10, 20);
+      store.markDamaged(p1, asLogIndex(20), new SnapshotCorruption('chunk 0 is damaged'));
+      for (const opened of [store, harness.open()]) expect(opened.latest(p1)?.meta.index).toBe(10);
     });
 
     it('prunes all but the newest snapshots', async () => {
