@@ -1,4 +1,4 @@
-import { PeriodicTask, type LogIndex, type PartitionId } from '@metad/foundation';
+import { asLogIndex, PeriodicTask, type PartitionId } from '@metad/foundation';
 import { HISTORY_START_EVENT_TYPE } from '@metad/kinds/queries';
 import {
   describeFailure,
@@ -37,8 +37,8 @@ export class HistoryRetention {
   private readonly trimmer: HistoryTrimmer;
   private readonly vacuum: HistoryVacuum;
   /** For each live history table, the horizon to which this node has seen each partition trimmed. */
-  private readonly trimmed = new WeakMap<ProjectionVersion, Map<PartitionId, LogIndex>>();
-  private readonly swept = new Map<PartitionId, { readonly index: LogIndex; readonly at: number }>();
+  private readonly trimmed = new WeakMap<ProjectionVersion, Map<PartitionId, number>>();
+  private readonly swept = new Map<PartitionId, { readonly index: number; readonly at: number }>();
   private readonly failures = new Map<string, string>();
   private isStopped = false;
 
@@ -94,14 +94,14 @@ export class HistoryRetention {
     const live = this.live();
     if (!live || live.fault) return 0;
     let trimmed = this.trimmed.get(live);
-    if (!trimmed) this.trimmed.set(live, (trimmed = new Map<PartitionId, LogIndex>()));
+    if (!trimmed) this.trimmed.set(live, (trimmed = new Map<PartitionId, number>()));
     const horizon = ports.source.horizon(partition);
     if (trimmed.get(partition) === horizon.index) return 0;
     if (!trimmed.has(partition)) await publishSnapshotHorizon(ports, live, partition);
     let deleted = 0;
     if (horizon.index > 0) {
       const written = ports.processor.watermark(live.name);
-      if ((await written?.wait(partition, horizon.index, periodMs)) !== true) return 0;
+      if ((await written?.wait(partition, asLogIndex(horizon.index), periodMs)) !== true) return 0;
       await trimRetainedHistory(ports, partition);
       deleted = await this.trimmer.trim(live, partition, horizon);
     }

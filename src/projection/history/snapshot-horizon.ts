@@ -1,4 +1,4 @@
-import { asLogIndex, type PartitionId } from '@metad/foundation';
+import type { PartitionId } from '@metad/foundation';
 import { HISTORY_START_EVENT_TYPE } from '@metad/kinds/queries';
 import {
   NO_HORIZON,
@@ -55,7 +55,7 @@ export async function publishSnapshotHorizon(
     ? first.version === 1
     : (await database.run({ text: `SELECT ${rowsOfPartition} LIMIT 1`, values: [partition] })).rows
         .length === 0 && (await source.atSnapshot(partition)) === null;
-  const index = asLogIndex(first ? first.index - 1 : checkpoint.index);
+  const index = first ? first.index - 1 : checkpoint.index;
   const at = Math.min(first?.at ?? Infinity, checkpoint.activated);
   const horizon = isComplete ? NO_HORIZON : { index, at };
   await raiseTableHorizon(database, live, partition, { ...horizon, trimmed: horizon.index });

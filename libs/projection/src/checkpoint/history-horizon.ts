@@ -1,14 +1,14 @@
-import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
+import type { PartitionId } from '@metad/foundation';
 import type { SqlSession } from '../postgres/sql-database.js';
 
 /** The point in a partition's log up to which history is given up. Index 0 means none. */
 export interface HistoryHorizon {
-  readonly index: LogIndex;
+  readonly index: number;
   /** No log entry up to `index` has a later timestamp. In milliseconds since the epoch. */
   readonly at: number;
 }
 
-export const NO_HORIZON: HistoryHorizon = { index: asLogIndex(0), at: 0 };
+export const NO_HORIZON: HistoryHorizon = { index: 0, at: 0 };
 
 /** The horizon of one partition in one version of a history table. */
 export interface TableHorizon extends HistoryHorizon {
@@ -16,7 +16,7 @@ export interface TableHorizon extends HistoryHorizon {
    * Up to this log index the table holds only start rows, one for each record. The value is below
    * `index` while the table is being trimmed.
    */
-  readonly trimmed: LogIndex;
+  readonly trimmed: number;
 }
 
 interface TableVersion {

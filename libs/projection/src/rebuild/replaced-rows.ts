@@ -37,7 +37,7 @@ const indexesPerStatement = 20_000;
 export function countDifferingRows(
   ports: VerificationDependencies,
   { replaced, rebuilt, digests }: TableSwitch,
-  horizonOf: (partition: PartitionId) => LogIndex,
+  horizonOf: (partition: PartitionId) => number,
 ): Promise<number> {
   const { database, source } = ports;
   const slices = new ThrottledTimeSlicer(ports);

@@ -86,16 +86,18 @@ export class HistoryTrimmer {
   ): Promise<number> {
     const { database, processor } = this.ports;
     const stored = await readTableHorizon(database, version, partition);
-    const trimmed = stored?.trimmed ?? asLogIndex(0);
+    const trimmed = asLogIndex(stored?.trimmed ?? 0);
     if (trimmed >= horizon.index) return 0;
     if (stored !== null && stored.index > horizon.index)
       throw new FencedError(`another node has begun to trim partition ${partition} further`);
-    const record = (through: LogIndex): Promise<void> =>
-      processor.amend(version, partition, (session) =>
-        raiseTableHorizon(session, version, partition, { ...horizon, trimmed: through }),
-      );
+    const record = (through: number): Promise<void> =>
+      processor.amend(version, partition, async (session) => {
+        // Flushing this commit also flushes the deletions before it, which a crash could undo.
+        await session.run({ text: 'SET LOCAL synchronous_commit = on' });
+        await raiseTableHorizon(session, version, partition, { ...horizon, trimmed: through });
+      });
     await record(trimmed);
-    const deleted = await this.replace(version, partition, trimmed, horizon.index);
+    const deleted = await this.replace(version, partition, trimmed, asLogIndex(horizon.index));
     await record(horizon.index);
     return deleted;
   }
