@@ -4,15 +4,18 @@
  * invariants after every event, and the clients' history is checked for linearizability at the end.
  */
 import type { NodeName } from '@metad/foundation';
+import type { RetentionStatus } from '../../node/raft-node-port.js';
 import { FaultInjector } from './faults/fault-injector.js';
 import type { DiskFaults, SimulationPlan } from './faults/plan.js';
 import type { PlantedBug } from './faults/planted-bugs.js';
 import { SimulatedMemberRegistry } from './members/member-records.js';
 import { SimulatedOperator } from './members/operator.js';
 import { createRaftCoreOnlyNodes, createSimulatedProductionNodes } from './nodes/create-nodes.js';
+import type { SimulatedProductionNode } from './nodes/full-node.js';
 import type { SimulatedNode } from './nodes/sim-node.js';
 import { RaftInvariantChecker, type ObservedNodeState } from './oracle/oracle.js';
 import { Violation, assertInvariant } from './oracle/violation.js';
+import { proposeHorizons } from './retention/retention-workload.js';
 import { SimulatedClient, ClientHistory } from './workload/client.js';
 import { findLinearizabilityViolation, type RegisterOperation } from './workload/history.js';
 import { FAULT_FREE_LINKS, SimulatedNetwork } from './world/network.js';
@@ -21,9 +24,10 @@ import { SimulationScheduler } from './world/world.js';
 /**
  * Selects what a simulation runs. `core` runs only the Raft core and is much faster. `whole` runs
  * production nodes. `members` runs production nodes and a simulated operator who adds, removes and
- * replaces them.
+ * replaces them. `retention` runs production nodes whose history is trimmed, in some runs with the
+ * operator.
  */
-export type SimulationDetailLevel = 'core' | 'whole' | 'members';
+export type SimulationDetailLevel = 'core' | 'whole' | 'members' | 'retention';
 
 /** Statistics of a simulation run that found no violation. */
 export interface SimulationReport {
@@ -38,6 +42,8 @@ export interface SimulationReport {
 const FAULT_FREE_DISK: DiskFaults = { syncMs: 1, laggardFactor: 1, stalling: 0, stallMs: 0 };
 /** Number of simulation events between two checks that the logs of all nodes match. */
 const compareEvery = 500;
+/** Time within which trimming must finish. The base keeper pauses for up to a minute. */
+const TRIMMING_MS_MAX = 90_000;
 
 class Run {
   private readonly world: SimulationScheduler;
@@ -45,6 +51,8 @@ class Run {
   private readonly oracle = new RaftInvariantChecker();
   private readonly ledger = new ClientHistory();
   private readonly nodes: readonly SimulatedNode[];
+  /** All nodes if the run has horizons, and otherwise none. */
+  private readonly trimmingNodes: readonly SimulatedProductionNode[] = [];
   private readonly nemesis: FaultInjector;
   private readonly operator: SimulatedOperator | null = null;
   private readonly staggerMs: number;
@@ -58,16 +66,18 @@ class Run {
     this.staggerMs = level === 'core' ? 0 : plan.staggerMs;
     this.world = new SimulationScheduler(plan.seed, level !== 'core');
     this.network = new SimulatedNetwork(this.world);
+    const retention = level === 'retention' ? plan.retention : null;
     const records =
-      level === 'members'
+      level === 'members' || retention?.changesMembers === true
         ? new SimulatedMemberRegistry(this.world.random, sabotage?.admitsHastily === true)
         : null;
     const { world, network, oracle } = this;
-    const cast = { plan, world, network, oracle, sabotage, records };
+    const cast = { plan, world, network, oracle, sabotage, records, retention };
     if (level === 'core') this.nodes = createRaftCoreOnlyNodes(cast);
     else {
       const nodes = createSimulatedProductionNodes(cast);
       this.nodes = nodes;
+      if (retention !== null) this.trimmingNodes = nodes;
       if (records !== null)
         this.operator = new SimulatedOperator(world, nodes, records, plan.ordersEveryMs);
     }
@@ -93,13 +103,17 @@ class Run {
     });
     this.nemesis.start();
     this.operator?.start();
+    if (this.trimmingNodes.length > 0) proposeHorizons(world, nodes, plan.retention, () => this.over);
+    this.aimPowerFailures(true);
     await world.runUntil(world.now + plan.faultsMs);
+    this.aimPowerFailures(false);
     this.operator?.stop();
     this.nemesis.stop();
     network.faults = FAULT_FREE_LINKS;
     for (const node of nodes) node.diskFaults(FAULT_FREE_DISK);
     this.over = true;
     await this.recover();
+    await this.checkRetention();
     await this.tryOldDisk();
     this.judge();
     return this.report();
@@ -116,7 +130,38 @@ class Run {
     return this.nodes.map((node) => node.witness()).filter((witness) => witness !== null);
   }
 
+  private aimPowerFailures(isEnabled: boolean): void {
+    for (const { retention } of this.trimmingNodes) retention?.aimPowerFailures(isEnabled);
+  }
+
+  /**
+   * Checks that every member removes its history up to the horizon, and that it obtains the base if
+   * any member has the base. Then checks each member's files.
+   */
+  private async checkRetention(): Promise<void> {
+    if (this.trimmingNodes.length === 0) return;
+    const members = (): SimulatedProductionNode[] => {
+      const leader = this.nodes.findLast((node) => node.status()?.role === 'leader')?.status();
+      return this.trimmingNodes.filter((node) => node.status() && leader?.progress.has(node.name));
+    };
+    const statuses = (): RetentionStatus[] => members().flatMap((node) => node.retentionStatus() ?? []);
+    const isTrimmed = (): boolean => {
+      const { horizon } = this.oracle;
+      const all = statuses();
+      const bases = all.filter(({ base }) => base >= horizon).length;
+      const isBaseShared = bases === all.length || all.every(({ base }) => base !== horizon);
+      return this.isConverged() && isBaseShared && all.every((one) => one.removedThrough >= horizon);
+    };
+    await this.world.runUntil(this.world.now + TRIMMING_MS_MAX, isTrimmed);
+    assertInvariant(
+      isTrimmed(),
+      () => `liveness: trimming did not finish: ${JSON.stringify(statuses())}; ${this.describe()}`,
+    );
+    for (const node of members()) await node.checkRetention();
+  }
+
   private check(): void {
+    for (const node of this.trimmingNodes) node.stopIfPowerFailed();
     const witnesses = this.witnesses();
     for (const witness of witnesses) {
       if (this.oracle.observe(witness)) this.onMoment(witness.name);

@@ -7,11 +7,11 @@ import {
   shellCommandToReplaySeed,
 } from './arguments.js';
 
-// npm run sim:soak -- --minutes N [--from <seed>] [--level members|whole|core]
+// npm run sim:soak -- --minutes N [--from <seed>] [--level members|whole|core|retention]
 //
-// Runs consecutive seeds until the time is up, then prints totals. Of every four seeds, one runs at
-// level `core`, one at `whole` and two at `members`. Each failure prints the command that replays
-// it and sets the exit code to 1.
+// Runs consecutive seeds until the time is up, then prints totals. Of every five seeds, two run at
+// level `members` and one at each other level. Each failure prints the command that replays it and
+// sets the exit code to 1.
 
 interface Totals {
   seeds: Record<SimulationDetailLevel, number>;
@@ -35,11 +35,11 @@ function add(totals: Totals, level: SimulationDetailLevel, report: SimulationRep
 }
 
 const usage = `usage: npm run sim:soak -- [--minutes 30] [--from <seed>]
-                              [--level members|whole|core]
+                              [--level members|whole|core|retention]
   Runs consecutive seeds until the time is up. By default it starts at an arbitrary seed
   and uses all levels.`;
 
-const LEVELS: readonly SimulationDetailLevel[] = ['core', 'members', 'whole', 'members'];
+const LEVELS: readonly SimulationDetailLevel[] = ['core', 'members', 'whole', 'members', 'retention'];
 
 async function main(): Promise<void> {
   const { options } = parseArguments(process.argv.slice(2));
@@ -49,7 +49,7 @@ async function main(): Promise<void> {
   const only = options['level'] === undefined ? null : parseSimulationDetailLevel(options['level']);
   const until = Date.now() + minutes * 60_000;
   const totals: Totals = {
-    seeds: { core: 0, whole: 0, members: 0 },
+    seeds: { core: 0, whole: 0, members: 0, retention: 0 },
     virtualHours: 0,
     events: 0,
     applied: 0,

@@ -49,6 +49,21 @@ export interface EnabledFaults {
   readonly disksPutBack: boolean;
 }
 
+/** The parameters that only runs at level `retention` use. */
+export interface RetentionPlan {
+  /** If true, a simulated operator adds, removes and replaces nodes. */
+  readonly changesMembers: boolean;
+  /** Whether compacted entries are archived for ever, for a limited time, or not at all. */
+  readonly archive: 'keep' | 'expiring' | 'off';
+  /** Mean time between two `retain` commands, in milliseconds. */
+  readonly retainEveryMs: number;
+  /** Number of `retain` commands by which the horizon normally trails the log. */
+  readonly periods: number;
+  readonly trimIntervalMs: number;
+  /** Probability that the power fails during a step of trimming. */
+  readonly powerFailureRate: number;
+}
+
 /** The parameters of a simulation run, all derived from its seed before the run begins. */
 export interface SimulationPlan {
   readonly seed: number;
@@ -88,6 +103,7 @@ export interface SimulationPlan {
   readonly faultsMs: number;
   /** Time within which the cluster must recover after the faults stop, in milliseconds. */
   readonly recoveryMs: number;
+  readonly retention: RetentionPlan;
 }
 
 const withProbability = (random: Random, chance: number): boolean => random.fraction() < chance;
@@ -126,6 +142,15 @@ const drawEnabledFaults = (random: Random, ofDisks: Random): EnabledFaults => ({
   disksPutBack: withProbability(ofDisks, 0.2),
 });
 
+const drawRetention = (random: Random): RetentionPlan => ({
+  changesMembers: withProbability(random, 0.25),
+  archive: withProbability(random, 0.6) ? 'keep' : withProbability(random, 0.5) ? 'expiring' : 'off',
+  retainEveryMs: 50 * 2 ** (random.fraction() * 4),
+  periods: 1 + random.below(8),
+  trimIntervalMs: 20 + random.below(200),
+  powerFailureRate: withProbability(random, 0.8) ? random.fraction() * 0.15 : 0,
+});
+
 export function generateSimulationPlan(seed: number, faultsMs = 6_000): SimulationPlan {
   const random = seededRandom(seed ^ 0x5eed);
   const drift = withProbability(random, 0.3) ? random.fraction() * 0.3 : 0;
@@ -154,6 +179,7 @@ export function generateSimulationPlan(seed: number, faultsMs = 6_000): Simulati
     thinkMs: 2 ** (1 + random.below(6)),
     faultsMs,
     recoveryMs: 30_000,
+    retention: drawRetention(seededRandom(seed ^ 0x7e7a)),
   };
 }
 

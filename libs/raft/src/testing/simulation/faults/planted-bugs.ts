@@ -5,6 +5,7 @@ import type { DiskFile, FileSystem } from '../../../storage/file-system-port.js'
 import type { NodeWriteAheadLog } from '../../../storage/log-port.js';
 import type { SimulationPlanOverrides } from './plan.js';
 import { getInternalRaftState } from '../nodes/raft-internals.js';
+import type { NodeStores } from '../retention/history-checker.js';
 import type { SimulationDetailLevel } from '../simulate.js';
 import type { KvStateMachineBugs } from '../workload/kv-machine.js';
 
@@ -18,7 +19,7 @@ export interface PlantedBug {
   /** A one-sentence description of the bug. */
   readonly bug: string;
   /**
-   * The simulation modes (`core`, `whole` or `members`) in which the bug must be detected. The
+   * The simulation modes in which the bug must be detected. The
    * default is `core`.
    */
   readonly levels?: readonly SimulationDetailLevel[];
@@ -51,6 +52,10 @@ export interface PlantedBug {
   readonly spoil?: (log: NodeWriteAheadLog) => void;
   /** Injects the bug by wrapping the file system that a simulated node's write-ahead log uses. */
   readonly fileSystem?: (disk: FileSystem) => FileSystem;
+  /** Injects the bug by wrapping the file system that a simulated node's snapshot store uses. */
+  readonly snapshotFileSystem?: (disk: FileSystem) => FileSystem;
+  /** Injects the bug by patching a node's stores. `horizon` returns the cluster's current horizon. */
+  readonly spoilStores?: (stores: NodeStores, horizon: () => number) => void;
   readonly machine?: KvStateMachineBugs;
 }
 
@@ -377,12 +382,75 @@ const MEMBERS: readonly PlantedBug[] = [
   },
 ];
 
+const RETENTION_BUG_FOCUS: SimulationPlanOverrides = {
+  mischief: [],
+  settings: {
+    voters: 3,
+    spares: 0,
+    thinkMs: 32,
+    snapshotEntries: 30,
+    faultsMs: 3_000,
+    links: { loss: 0, duplication: 0, delayMs: 1, straggling: 0 },
+    disk: { syncMs: 1, laggardFactor: 1, stalling: 0, stallMs: 0 },
+    retention: {
+      changesMembers: false,
+      archive: 'keep',
+      retainEveryMs: 150,
+      periods: 3,
+      trimIntervalMs: 50,
+      powerFailureRate: 0.2,
+    },
+  },
+};
+
+const RETENTION: readonly PlantedBug[] = [
+  {
+    name: 'prune-before-base',
+    bug: 'older snapshots and archived entries are removed before the base is durable',
+    focus: RETENTION_BUG_FOCUS,
+    levels: ['retention'],
+    seedsMax: 30,
+    spoilStores({ snapshots, archive }, horizon) {
+      const write = snapshots.write.bind(snapshots);
+      const removeBefore = snapshots.removeBefore.bind(snapshots);
+      const removeThrough = archive?.removeThrough.bind(archive);
+      snapshots.write = async (partition, meta, chunks) => {
+        if (meta.index <= horizon() && meta.index < (snapshots.latest(partition)?.meta.index ?? 0)) {
+          await removeBefore(partition, meta.index);
+          await removeThrough?.(partition, meta.index);
+        }
+        return write(partition, meta, chunks);
+      };
+    },
+  },
+  {
+    name: 'base-not-synced',
+    bug: 'history is removed although the file of the base was not synced',
+    focus: RETENTION_BUG_FOCUS,
+    levels: ['retention'],
+    seedsMax: 5,
+    snapshotFileSystem: withoutSyncs,
+  },
+  {
+    name: 'purge-only-compacts',
+    bug: 'entries up to the horizon are compacted but stay in the segment files',
+    focus: RETENTION_BUG_FOCUS,
+    levels: ['retention'],
+    seedsMax: 5,
+    spoilStores({ log }) {
+      log.purge = async (partition, through) =>
+        log.compact(partition, log.partition(partition).snapshot(), through);
+    },
+  },
+];
+
 export const ALL_PLANTED_BUGS: readonly PlantedBug[] = [
   ...CONSENSUS,
   ...SERVICE,
   ...MEMBERSHIP,
   ...STORAGE,
   ...MEMBERS,
+  ...RETENTION,
 ];
 
 export function injectPlantedBug(sabotage: PlantedBug | null, replica: Replica): Replica {

@@ -8,7 +8,7 @@ import {
 import type { JoinHandshake } from '../../../node/joining/join.js';
 import { MemoryNetwork } from '../../memory/memory-transport.js';
 import { createConfState } from '../../replica-group.js';
-import type { SimulationPlan } from '../faults/plan.js';
+import type { RetentionPlan, SimulationPlan } from '../faults/plan.js';
 import { injectPlantedBug, type PlantedBug } from '../faults/planted-bugs.js';
 import type { SimulatedMemberRegistry, VersionedMemberList } from '../members/member-records.js';
 import type { SimulatedClusterMembership } from '../members/membership-tracker.js';
@@ -34,6 +34,8 @@ interface SimulationContext {
    * and removes nodes.
    */
   readonly records: SimulatedMemberRegistry | null;
+  /** The retention settings, or null if the run has no horizons. */
+  readonly retention: RetentionPlan | null;
 }
 
 const tickMs = 20;
@@ -104,7 +106,9 @@ export function createSimulatedProductionNodes(
     members: cast.records === null ? names : names.slice(0, plan.voters),
     changing: createSharedMembership(cast, nodes),
     ask,
+    retention: cast.retention,
     limits: {
+      trimIntervalMs: plan.retention.trimIntervalMs,
       heartbeatMs: 2 * tickMs,
       electionMs: electionTicks * tickMs,
       proposalTimeoutMs: 1_500,

@@ -9,7 +9,7 @@ import type { ConfChange, ConfState, ReplicaStatus } from '../../../core/index.j
 import type { NodeLimits } from '../../../node/node-options.js';
 import { NotAdmitted, type JoinHandshake } from '../../../node/joining/join.js';
 import { createRaftNode } from '../../../node/raft-driver.js';
-import type { PartitionStatus, RaftNode } from '../../../node/raft-node-port.js';
+import type { PartitionStatus, RaftNode, RetentionStatus } from '../../../node/raft-node-port.js';
 import { FileDiskIdentity } from '../../../storage/disk/file-identity.js';
 import type { NodeWriteAheadLog } from '../../../storage/log-port.js';
 import { openNodeLog } from '../../../storage/wal/open-node-log.js';
@@ -17,7 +17,7 @@ import { openSnapshotStore } from '../../../storage/snapshots/file-snapshot-stor
 import type { MemoryNetwork } from '../../memory/memory-transport.js';
 import type { Transport } from '../../../transport/transport-port.js';
 import type { SimulatedDisk } from '../../simulated-disk.js';
-import type { DiskFaults } from '../faults/plan.js';
+import type { DiskFaults, RetentionPlan } from '../faults/plan.js';
 import { injectPlantedBug, type PlantedBug } from '../faults/planted-bugs.js';
 import {
   SimulatedMembershipReconciler,
@@ -29,6 +29,7 @@ import type {
   ObservedNodeState,
 } from '../oracle/oracle.js';
 import { Violation } from '../oracle/violation.js';
+import { SimulatedRetention } from '../retention/node-retention.js';
 import { NO_STATE_MACHINE_BUGS, KvStateMachine } from '../workload/kv-machine.js';
 import type { SimulatedHost } from '../world/host.js';
 import { SIMULATED_DATA_DIRECTORY, SwappableDisks } from './swappable-disks.js';
@@ -58,6 +59,8 @@ interface FullNodeGroup {
    * operator who adds and removes nodes.
    */
   readonly changing: SimulatedClusterMembership | null;
+  /** The retention settings, or null if the run has no horizons. */
+  readonly retention: RetentionPlan | null;
 }
 
 /** The components of one running process of a simulated node. */
@@ -76,6 +79,7 @@ interface RunningProcess {
 export class SimulatedProductionNode implements SimulatedNode {
   readonly name: NodeName;
   readonly shelf: SwappableDisks;
+  readonly retention: SimulatedRetention | null;
   readonly counts: Record<string, number> = {};
   /**
    * The run number (`SimulatedHost.life`) of the simulated process at the time when the node's log
@@ -102,6 +106,27 @@ export class SimulatedProductionNode implements SimulatedNode {
     this.name = host.name;
     this.random = seededRandom(seed);
     this.shelf = new SwappableDisks(group.trueClock, this.random);
+    this.retention =
+      group.retention &&
+      new SimulatedRetention(host, PARTITION, group.retention, group.oracle, this.random, (kind) =>
+        this.count(kind),
+      );
+  }
+
+  /** Ends the process if the disk has lost power in the middle of an operation. */
+  stopIfPowerFailed(): void {
+    if (this.host.up && this.disk.cutDuring !== null) this.die('interruptedDiskOperations');
+  }
+
+  /** Returns how far the node has trimmed its history, or null if its replica is not running. */
+  retentionStatus(): RetentionStatus | null {
+    return this.partition() && (this.running?.node.retentionStatus(PARTITION) ?? null);
+  }
+
+  async checkRetention(): Promise<void> {
+    const { running } = this;
+    const applied = running?.machine()?.appliedIndex();
+    if (running && applied !== undefined) await this.retention?.checkAtEnd(running.node, applied);
   }
 
   private get disk(): SimulatedDisk {
@@ -289,6 +314,7 @@ export class SimulatedProductionNode implements SimulatedNode {
 
   fullDisk(full: boolean): void {
     if (full) this.count('fullDisks');
+    if (full) this.retention?.onFull(this.disk);
     this.disk.capacityBytes = full ? 0 : Infinity;
   }
 
@@ -301,6 +327,7 @@ export class SimulatedProductionNode implements SimulatedNode {
     const kinds = corruptLogSegment(this.disk, this.random, SEGMENT_BYTES);
     if (kinds.length > 0) this.damagedIn = this.host.life;
     for (const kind of kinds) this.count(kind);
+    this.retention?.onDamaged(this.disk);
   }
 
   private async boot(): Promise<RunningProcess> {
@@ -311,7 +338,13 @@ export class SimulatedProductionNode implements SimulatedNode {
     const fileSystem = group.sabotage?.fileSystem?.(mounted) ?? mounted;
     const found = FileDiskIdentity.read(SIMULATED_DATA_DIRECTORY, fileSystem);
     const options = { ...owner, directory: SIMULATED_DATA_DIRECTORY, clock, fileSystem };
-    const log = await openNodeLog({ ...options, segmentBytes: SEGMENT_BYTES, syncMode: 'pool' });
+    const archive = this.retention?.openArchive(mounted) ?? null;
+    const log = await openNodeLog({
+      ...options,
+      ...(archive && { archive }),
+      segmentBytes: SEGMENT_BYTES,
+      syncMode: 'pool',
+    });
     const hasLog = log.recovered().length > 0;
     const identity =
       found ?? (await FileDiskIdentity.create(SIMULATED_DATA_DIRECTORY, hasLog, fileSystem));
@@ -330,8 +363,11 @@ export class SimulatedProductionNode implements SimulatedNode {
     } else await watch.joinByName();
     const snapshots = openSnapshotStore({
       directory: SIMULATED_DATA_DIRECTORY,
-      fileSystem: mounted,
+      fileSystem: group.sabotage?.snapshotFileSystem?.(mounted) ?? mounted,
     });
+    const stores = { disk, log, snapshots, archive };
+    group.sabotage?.spoilStores?.(stores, () => group.oracle.horizon);
+    const retention = this.retention?.attach(stores, () => this.newMachine(life));
     const { isMember, names: members } = watch;
     const membership = trustsNames ? {} : { disk: identity.own, isMember };
     const transport = createSimulatedTransport(group.hub, host, membership);
@@ -349,6 +385,7 @@ export class SimulatedProductionNode implements SimulatedNode {
       turns: { next: (callback) => void host.later(0, callback) },
       onFatal: (fault) => this.onFatal(life, fault),
       onPartitionStopped: (_partition, fault) => this.onStopped(life, fault),
+      ...(retention && { retention }),
       limits: group.limits,
       members,
     });
@@ -369,10 +406,12 @@ export class SimulatedProductionNode implements SimulatedNode {
   private newMachine(life: number): KvStateMachine {
     const { host, name } = this;
     const { oracle, sabotage } = this.group;
-    return new KvStateMachine(
+    const machine: KvStateMachine = new KvStateMachine(
       {
         applied: (entry, effect, digest) => {
-          if (host.life === life) oracle.onApply(name, entry, effect, digest);
+          if (host.life !== life) return;
+          oracle.onApply(name, entry, effect, digest);
+          oracle.horizon = Math.max(oracle.horizon, machine.horizonIndex());
         },
         restored: (index, digest) => {
           if (host.life === life) oracle.onRestore(name, index, digest);
@@ -380,6 +419,7 @@ export class SimulatedProductionNode implements SimulatedNode {
       },
       sabotage?.machine ?? NO_STATE_MACHINE_BUGS,
     );
+    return machine;
   }
 
   private partition(): PartitionStatus | null {
@@ -422,7 +462,7 @@ export class SimulatedProductionNode implements SimulatedNode {
   }
 
   private onStopped(life: number, fault: Error): void {
-    if (this.host.life !== life) return;
+    if (this.host.life !== life || this.disk.cutDuring !== null) return;
     const { world } = this.host;
     world.fail(
       fault instanceof Violation ? fault : new Violation(`${this.name}: ${fault.message}`),

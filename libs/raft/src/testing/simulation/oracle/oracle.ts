@@ -54,6 +54,8 @@ const fingerprint = (entry: Entry): string =>
 export class RaftInvariantChecker {
   readonly applied = new Map<number, Applied>();
   appliedMax = 0;
+  /** The highest retention horizon that any node has applied. */
+  horizon = 0;
   /** Maps each command id to the log index at which the command took effect. */
   readonly effects = new Map<string, number>();
   /** For each log index, the term in which it was first observed to be committed. */

@@ -1,7 +1,7 @@
-/** A command sent by a simulated client: set a register, or increment a counter. */
+/** A command of the simulation: set a register, increment a counter, or move the horizon. */
 export interface KvCommand {
   readonly id: string;
-  readonly kind: 'set' | 'increment';
+  readonly kind: 'set' | 'increment' | 'retain';
   readonly key: string;
   /**
    * The value to set. It is unique within the run, so each read identifies the write that it saw.
@@ -17,5 +17,5 @@ export const encodeCommand = ({ id, kind, key, value }: KvCommand): Uint8Array =
 
 export function decodeCommand(data: Uint8Array): KvCommand {
   const [id = '', kind, key = '', value = ''] = decoder.decode(data).split(' ');
-  return { id, kind: kind === 'set' ? 'set' : 'increment', key, value };
+  return { id, kind: kind === 'set' || kind === 'retain' ? kind : 'increment', key, value };
 }

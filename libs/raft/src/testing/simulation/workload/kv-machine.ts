@@ -20,6 +20,10 @@ export interface KvStateMachineBugs {
 
 export const NO_STATE_MACHINE_BUGS: KvStateMachineBugs = { deduplicationNotInSnapshot: false };
 
+/** The horizons are stored as ordinary values, so that snapshots and the digest include them. */
+const HORIZON_KEY = 'horizon';
+const FUTURE_HORIZONS_KEY = 'futureHorizons';
+
 interface Image {
   readonly index: number;
   readonly values: readonly (readonly [string, string])[];
@@ -70,9 +74,29 @@ export class KvStateMachine implements StateMachine {
     const { id, kind, key, value } = decodeCommand(data);
     if (this.done.has(id)) return null;
     this.done.add(id);
-    const before = this.get(key);
-    this.put(key, kind === 'set' ? value : String(Number(before) + 1));
+    if (kind === 'retain') this.retain(key, Number(value));
+    else this.put(key, kind === 'set' ? value : String(Number(this.get(key)) + 1));
     return id;
+  }
+
+  /**
+   * Moves the horizon so that `count` periods or entries remain after it. A period is the time
+   * between two `retain` commands that count periods.
+   */
+  private retain(unit: string, count: number): void {
+    const noted = [...this.futureHorizons(), ...(unit === 'periods' ? [this.index] : [])];
+    const wanted = unit === 'periods' ? (noted.at(-count - 1) ?? 0) : this.index - count;
+    const horizon = Math.max(this.horizonIndex(), wanted);
+    this.put(HORIZON_KEY, String(horizon));
+    this.put(FUTURE_HORIZONS_KEY, noted.filter((index) => index > horizon).join());
+  }
+
+  horizonIndex(): LogIndex {
+    return asLogIndex(Number(this.get(HORIZON_KEY)));
+  }
+
+  futureHorizons(): readonly LogIndex[] {
+    return this.get(FUTURE_HORIZONS_KEY).split(',').filter(Boolean).map(Number).map(asLogIndex);
   }
 
   private put(key: string, value: string): void {
