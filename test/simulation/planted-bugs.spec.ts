@@ -36,11 +36,12 @@ describe.each([
   ['Raft cores', 'core'],
   ['whole nodes', 'whole'],
   ['membership changes', 'members'],
+  ['horizons', 'retention'],
 ] as const)('the simulation of %s finds', (_what, level) => {
   const bugs = PLANTED_BUGS.filter(({ levels = ['core'] }) => levels.includes(level));
 
   it.each(bugs.map((bug) => [bug.bug, bug] as const))('%s', async (_sentence, bug) => {
     const found = await find(bug, level);
-    expect(found?.violation).toMatch(/Violation/);
+    expect(found?.violation).toMatch(level === 'retention' ? /Violation: retention/ : /Violation/);
   });
 });

@@ -46,6 +46,15 @@ describe('seeds with membership changes', () => {
   );
 });
 
+describe('seeds with horizons', () => {
+  it.each(due(groups(1, 24, 3)))(
+    'keep all invariants in the group that starts at seed %d',
+    async (...seeds) => {
+      for (const seed of seeds) expect(await run('retention', seed)).toBe('held');
+    },
+  );
+});
+
 describe('seeds with Raft cores only', () => {
   it.each(due(groups(1, 180, 20)))(
     'keep all invariants in the group that starts at seed %d',
@@ -58,7 +67,7 @@ describe('seeds with Raft cores only', () => {
 describe('seeds that once failed', () => {
   const lines = readFileSync(join(import.meta.dirname, 'regressions.seeds'), 'utf8')
     .split('\n')
-    .filter((line) => /^(core|whole|members) \d+/.test(line));
+    .filter((line) => /^(core|whole|members|retention) \d+/.test(line));
 
   it.each(lines)('%s', async (line) => {
     const [level, seed] = line.split(' ');
@@ -67,7 +76,7 @@ describe('seeds that once failed', () => {
 });
 
 describe('a simulation run', () => {
-  it.each(['core', 'whole', 'members'] as const)(
+  it.each(['core', 'whole', 'members', 'retention'] as const)(
     'at level %s is determined by its seed',
     async (level) => {
       expect(await runSimulation(generateSimulationPlan(7), level)).toEqual(

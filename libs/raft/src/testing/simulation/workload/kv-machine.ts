@@ -128,6 +128,8 @@ export class KvStateMachine implements StateMachine {
     const bytes = this.serialize();
     return {
       index: this.index,
+      // A varying cost makes the node take some bases in advance and compute others by replay.
+      entriesWorth: this.values.has(HORIZON_KEY) ? this.index % 64 : 0,
       chunks: async function* () {
         for (let at = 0; at < bytes.length; at += 512) yield bytes.slice(at, at + 512);
       },
