@@ -1,7 +1,8 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { AppliedEntry } from '@metad/eventsourcing';
-import type { PartitionId } from '@metad/foundation';
+import type { LogIndex, PartitionId } from '@metad/foundation';
 import { markRecordsWithoutHistory, type KindRegistry } from '@metad/kinds/rules';
+import { SnapshotCorruption } from '@metad/raft';
 import { UserPartitionStateMachine } from '@metad/state-machine';
 import type {
   CommittedLog,
@@ -40,10 +41,9 @@ export class LogReplaySource implements LogReplayDependencies {
 
   readonly snapshots: StoredSnapshotFinder = {
     newest: async (partition, atMost) => {
-      const { snapshots } = this.raft;
-      const stored = snapshots.newestUpTo(partition, atMost);
+      const stored = this.raft.snapshots.newestUpTo(partition, atMost);
       if (stored === null) return null;
-      return { meta: stored.meta, open: () => snapshots.read(partition, stored.meta.index) };
+      return { meta: stored.meta, open: () => this.readSnapshot(partition, stored.meta.index) };
     },
   };
 
@@ -68,5 +68,18 @@ export class LogReplaySource implements LogReplayDependencies {
 
   monotonic(): number {
     return performance.now();
+  }
+
+  /** Reads a snapshot. A damaged base is set aside, so that the Raft node replaces the file. */
+  private async *readSnapshot(partition: PartitionId, index: LogIndex): AsyncGenerator<Uint8Array> {
+    const { node, snapshots } = this.raft;
+    try {
+      yield* snapshots.read(partition, index);
+    } catch (error) {
+      if (error instanceof SnapshotCorruption && index === node.retentionStatus(partition).base) {
+        snapshots.markDamaged(partition, index, error);
+      }
+      throw error;
+    }
   }
 }
