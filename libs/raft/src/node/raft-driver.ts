@@ -268,9 +268,12 @@ class RaftDriver implements RaftNode {
     const partition = this.engine.partitions.get(id);
     if (partition === undefined) throw new Error(`partition ${id} is not on this node`);
     const { appliedIndex } = partition;
-    await this.engine.snapshots.written(partition);
-    if ((this.options.snapshots.latest(id)?.meta.index ?? 0) >= appliedIndex) return;
-    await this.engine.snapshots.take(partition);
+    const { snapshots } = this.engine;
+    // Concurrent callers share a snapshot instead of each capturing the state.
+    while ((this.options.snapshots.latest(id)?.meta.index ?? 0) < appliedIndex) {
+      if (!partition.snapshotting) return snapshots.take(partition);
+      await snapshots.written(partition);
+    }
   }
 
   stats(): NodeStatsSnapshot {

@@ -3,9 +3,9 @@ import { asLogIndex, asNodeName, asPartitionId, type NodeName } from '@metad/fou
 import { openArchive, openNodeLog, openSnapshotStore, snapshotFileName } from '@metad/raft';
 import type { Entry, LogEntryArchive, NodeLimits, SnapshotStore } from '@metad/raft';
 import { MemoryNetwork, SimulatedDisk } from '@metad/raft/testing';
-import { ListMachine } from './raft/list-machine.js';
-import { RaftCluster } from './raft/raft-cluster.js';
-import { VirtualTime } from './raft/test-time.js';
+import { ListMachine } from '../integration/raft/list-machine.js';
+import { RaftCluster } from '../integration/raft/raft-cluster.js';
+import { VirtualTime } from '../integration/raft/test-time.js';
 
 const p1 = asPartitionId(1);
 const [n1, n2, n3] = [asNodeName('n1'), asNodeName('n2'), asNodeName('n3')];
@@ -33,11 +33,34 @@ class TrimmingMachine extends ListMachine {
   }
 }
 
-/** Virtual time that also lets the archive's compression finish, which runs in other threads. */
-class TimeWithThreads extends VirtualTime {
+/** Virtual time that stands still while an archive works, because it compresses in other threads. */
+class TimeWithArchives extends VirtualTime {
+  private working = 0;
+
   override async pass(ms: number) {
     await super.pass(ms);
-    await new Promise(setImmediate);
+    while (this.working > 0) {
+      await new Promise(setImmediate);
+      await super.pass(0);
+    }
+  }
+
+  follow(archive: LogEntryArchive): LogEntryArchive {
+    const track = <T>(work: Promise<T>) => {
+      this.working += 1;
+      return work.finally(() => (this.working -= 1));
+    };
+    const write = archive.write.bind(archive);
+    const removeThrough = archive.removeThrough.bind(archive);
+    const read = archive.read.bind(archive);
+    archive.write = (...given) => track(write(...given));
+    archive.removeThrough = (...given) => track(removeThrough(...given));
+    archive.read = (...given) => {
+      const runs = read(...given);
+      const next = runs.next.bind(runs);
+      return Object.assign(runs, { next: () => track(next()) });
+    };
+    return archive;
   }
 }
 
@@ -45,7 +68,7 @@ let running: RaftCluster | null = null;
 afterEach(() => running?.until(running.stopAll()));
 
 async function start(setting: 'keep' | 'off' | number = 'keep', limits: Partial<NodeLimits> = {}) {
-  const time = new TimeWithThreads();
+  const time = new TimeWithArchives();
   const { clock } = time;
   const hub = new MemoryNetwork(clock);
   const disks = new Map([n1, n2, n3].map((name) => [name, new SimulatedDisk({ clock, seed: 1 })]));
@@ -60,7 +83,7 @@ async function start(setting: 'keep' | 'off' | number = 'keep', limits: Partial<
     transport: async (self) => hub.transport(self),
     machine: () => new TrimmingMachine(),
     log: async (self) => {
-      const archive = openArchive({ ...where(self), retention: 'keep' });
+      const archive = time.follow(openArchive({ ...where(self), retention: 'keep' }));
       archives.set(self, archive);
       const log = await openNodeLog({
         ...where(self),
@@ -267,7 +290,7 @@ describe('a requested snapshot', () => {
     await writeMany(3);
     await cluster.pass(200);
     const { node } = cluster.member(n1);
-    await cluster.until(node.takeSnapshot(p1));
+    await cluster.until(Promise.all([node.takeSnapshot(p1), node.takeSnapshot(p1)]));
     await cluster.until(node.takeSnapshot(p1));
     expect(stores.get(n1)!.indexes(p1)).toEqual([node.appliedIndex(p1)]);
     expect(node.stats().snapshotsTaken).toBe(1);
