@@ -55,8 +55,16 @@ export function parseArchiveFileName(name: string): ArchivedRange | null {
   };
 }
 
-const deflate = promisify<Uint8Array, { level: number }, Buffer>(deflateRaw);
-const inflate = promisify<Uint8Array, { maxOutputLength: number }, Buffer>(inflateRaw);
+/** The raw deflate functions with which the blocks of archive files are written and read. */
+export interface ArchiveCodec {
+  deflate(bytes: Uint8Array, options: { level: number }): Promise<Uint8Array>;
+  inflate(bytes: Uint8Array, options: { maxOutputLength: number }): Promise<Uint8Array>;
+}
+
+const THREAD_POOL_CODEC: ArchiveCodec = {
+  deflate: promisify(deflateRaw),
+  inflate: promisify(inflateRaw),
+};
 
 export function encodeArchiveHeader(partition: PartitionId): Uint8Array {
   const writer = new ByteWriter(HEADER_BYTES);
@@ -73,10 +81,11 @@ export function encodeArchiveHeader(partition: PartitionId): Uint8Array {
 export async function compressArchiveBlock(
   entries: readonly Entry[],
   raw: ByteWriter,
+  codec = THREAD_POOL_CODEC,
 ): Promise<Uint8Array> {
   raw.reset();
   writeEntries(raw, entries);
-  const body = await deflate(raw.view(), { level: COMPRESSION_LEVEL });
+  const body = await codec.deflate(raw.view(), { level: COMPRESSION_LEVEL });
   const block = new ByteWriter(BLOCK_HEADER_BYTES + body.length);
   block.u32(body.length);
   block.u32(raw.length);
@@ -106,6 +115,7 @@ export interface ArchiveBlock {
 export async function* readArchiveFile(
   file: DiskFile,
   { path, partition, first, last }: ArchiveFileInfo,
+  codec = THREAD_POOL_CODEC,
 ): AsyncGenerator<ArchiveBlock> {
   const size = file.size();
   const header = readExactly(file, path, 0, HEADER_BYTES);
@@ -121,7 +131,7 @@ export async function* readArchiveFile(
     const body = readExactly(file, path, offset + BLOCK_HEADER_BYTES, packed);
     if (checksum(body, 0, packed, checksum(head, 0, 8)) !== sum)
       throw corruptionError(path, offset);
-    const run = await unpack(body, unpacked, path, offset);
+    const run = await unpack(codec, body, unpacked, path, offset);
     if (run[0]?.index !== next) throw corruptionError(path, offset);
     next += run.length;
     yield { entries: run, stored: [head, body] };
@@ -131,13 +141,14 @@ export async function* readArchiveFile(
 }
 
 async function unpack(
+  codec: ArchiveCodec,
   body: Uint8Array,
   bytes: number,
   path: string,
   offset: number,
 ): Promise<readonly Entry[]> {
   try {
-    const raw = await inflate(body, { maxOutputLength: Math.max(1, bytes) });
+    const raw = await codec.inflate(body, { maxOutputLength: Math.max(1, bytes) });
     return readEntries(new ByteReader(raw));
   } catch (fault) {
     const known = fault instanceof DecodeError || (fault as { code?: unknown }).code !== undefined;

@@ -19,6 +19,7 @@ import {
   compressArchiveBlock,
   readArchiveFile,
   type ArchiveBlock,
+  type ArchiveCodec,
 } from './archive-file.js';
 
 interface ArchiveOptions {
@@ -28,6 +29,8 @@ interface ArchiveOptions {
   /** How long entries stay in the archive: 'keep' for ever, or a time in milliseconds. */
   readonly retention: 'keep' | number;
   readonly fileSystem?: FileSystem;
+  /** By default, blocks are compressed and decompressed on the thread pool. */
+  readonly codec?: ArchiveCodec;
 }
 
 interface ArchivedFile extends ArchiveFileRange {
@@ -189,7 +192,8 @@ class FileArchive implements LogEntryArchive {
       first ??= head.index;
       last = asLogIndex(head.index + run.length - 1);
       const isUnchanged = stored !== undefined && run.length === entries.length;
-      for (const part of isUnchanged ? stored : [await compressArchiveBlock(run, scratch)]) {
+      const parts = isUnchanged ? stored : [await compressArchiveBlock(run, scratch, this.options.codec)];
+      for (const part of parts) {
         file.write(part, offset);
         offset += part.length;
       }
@@ -227,7 +231,7 @@ class FileArchive implements LogEntryArchive {
     const path = `${this.directory}/${archived.name}`;
     const file = this.fileSystem.open(path, 'read');
     try {
-      yield* readArchiveFile(file, { ...archived, path, partition });
+      yield* readArchiveFile(file, { ...archived, path, partition }, this.options.codec);
     } catch (error) {
       if (error instanceof ArchiveCorruption) archived.isDamaged = true;
       throw error;

@@ -9,8 +9,8 @@ import type { PurgedSessions } from './log-marks.js';
  * rollback before its peers could report the rollback. Format version 1:
  *
  *     u32 CRC32C of the rest, u16 version
- *     varint count, then per session: varint id, varint first batch, varint last batch
- *     varint count, then per handled loss: varint session id, varint last lost batch
+ *     varint count, then per session: u32 id, varint first batch, varint last batch
+ *     varint count, then per handled loss: u32 session id, varint last lost batch
  */
 const NAME = 'sessions';
 const VERSION = 1;
@@ -29,8 +29,8 @@ export function readPurgedSessions(fileSystem: FileSystem, directory: string): P
   const list = <Item>(read: () => Item): Item[] =>
     Array.from({ length: isUsable ? reader.varint() : 0 }, read);
   return {
-    ranges: list(() => ({ life: reader.varint(), from: reader.varint(), to: reader.varint() })),
-    forgiven: list(() => ({ life: reader.varint(), from: reader.varint() })),
+    ranges: list(() => ({ life: reader.u32(), from: reader.varint(), to: reader.varint() })),
+    forgiven: list(() => ({ life: reader.u32(), from: reader.varint() })),
   };
 }
 
@@ -47,7 +47,10 @@ export function writePurgedSessions(
   ];
   for (const list of lists.map((items) => items.slice(-ITEMS_MAX))) {
     body.varint(list.length);
-    for (const value of list.flat()) body.varint(value);
+    for (const [life = 0, ...batches] of list) {
+      body.u32(life);
+      for (const batch of batches) body.varint(batch);
+    }
   }
   const file = new ByteWriter();
   file.u32(checksum(body.view(), 0, body.length));

@@ -1,7 +1,9 @@
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { LogIndex, PartitionId, Random } from '@metad/foundation';
 import type { RetentionOptions } from '../../../node/node-options.js';
 import type { RaftNode } from '../../../node/raft-node-port.js';
 import type { LogEntryArchive } from '../../../storage/archive-port.js';
+import type { ArchiveCodec } from '../../../storage/archive/archive-file.js';
 import { openArchive } from '../../../storage/archive/file-archive.js';
 import type { FileSystem } from '../../../storage/file-system-port.js';
 import type { SimulatedDisk } from '../../simulated-disk.js';
@@ -15,6 +17,12 @@ import { HistoryChecker, type NodeStores } from './history-checker.js';
 
 /** Age in milliseconds at which archive files expire, in runs whose archive has a retention period. */
 const ARCHIVE_MS = 800;
+
+/** The thread pool finishes its work in real time, which would make a run nondeterministic. */
+const SYNCHRONOUS_CODEC: ArchiveCodec = {
+  deflate: async (bytes, options) => deflateRawSync(bytes, options),
+  inflate: async (bytes, options) => inflateRawSync(bytes, options),
+};
 
 /** For each step of trimming, the number of disk operations among which a power failure is aimed. */
 const STEP_OPERATIONS = { snapshot: 12, removeSnapshots: 4, cutArchive: 10, purge: 30 };
@@ -50,7 +58,7 @@ export class SimulatedRetention {
   openArchive(fileSystem: FileSystem): LogEntryArchive | null {
     if (this.plan.archive === 'off') return null;
     const { clock } = this.host;
-    return openArchive({ directory: SIMULATED_DATA_DIRECTORY, clock, retention: 'keep', fileSystem });
+    return openArchive({ directory: SIMULATED_DATA_DIRECTORY, clock, retention: 'keep', fileSystem, codec: SYNCHRONOUS_CODEC });
   }
 
   /** Observes the stores of a starting process, and returns the options of its base keeper. */
