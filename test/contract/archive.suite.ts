@@ -68,7 +68,9 @@ export function describeArchive(name: string, start: () => Promise<ArchiveHarnes
         expect(opened.ranges(p1)).toEqual([{ first: index + 1, last: 80 }]);
         expect(opened.ranges(p2)).toEqual([{ first: 1, last: 40 }]);
         expect((await readAll(opened, index)).fault).toMatchObject({ available: index + 1 });
-        expect((await readAll(opened, index + 1)).entries).toEqual(entriesFrom(index + 1, 80 - index));
+        expect((await readAll(opened, index + 1)).entries).toEqual(
+          entriesFrom(index + 1, 80 - index),
+        );
       }
     });
 

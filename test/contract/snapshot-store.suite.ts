@@ -133,7 +133,8 @@ export function describeSnapshotStore(name: string, start: () => Promise<Snapsho
 
     const storeWith = async (...indexes: number[]) => {
       const store = harness.open();
-      for (const index of indexes) await store.write(p1, snapshotAt(index, 1), streamed(body(index)));
+      for (const index of indexes)
+        await store.write(p1, snapshotAt(index, 1), streamed(body(index)));
       return store;
     };
 

@@ -69,7 +69,8 @@ describe('purging the log', () => {
       const id = random.below(2) === 0 ? p1 : p2;
       const stored = log.partition(id);
       const dice = random.below(40);
-      const index = stored.firstIndex() + random.below(stored.lastIndex() - stored.firstIndex() + 2) - 1;
+      const index =
+        stored.firstIndex() + random.below(stored.lastIndex() - stored.firstIndex() + 2) - 1;
       if (dice < 30) await append(log, id, 1 + random.below(20));
       else if (dice < 37) log.compact(id, snapshotAt(stored.lastIndex(), 1), asLogIndex(index));
       else if (dice < 38) {
@@ -136,7 +137,9 @@ describe('purging the log', () => {
     const seconds = 40;
     for (let second = 1; second <= seconds; second += 1) {
       for (const id of [p1, p2]) {
-        const entries = Array.from({ length: 30 }, (_, at) => entry(second * 30 - 29 + at, 1, text));
+        const entries = Array.from({ length: 30 }, (_, at) =>
+          entry(second * 30 - 29 + at, 1, text),
+        );
         await log.append([write(id, entries)], true);
         if (second > 8) purges.push(purge(log, id, (second - 8) * 30));
       }
@@ -300,26 +303,31 @@ describe('trimming a data directory', () => {
     const { log, archive, snapshots } = await open(disk);
     const base = snapshots.newestUpTo(p1, asLogIndex(100)).meta.index;
     const archived = (await readAll(archive, base + 1)).entries;
-    const later = everything(log.partition(p1)).entries.filter(({ index }) => index > base + archived.length);
+    const later = everything(log.partition(p1)).entries.filter(
+      ({ index }) => index > base + archived.length,
+    );
     expect([...archived, ...later]).toEqual(marked(p1, base + 1, LAST - base));
     expect(everything(log.partition(p2)).entries).toEqual(marked(p2, 1, LAST));
     await log.close();
   }
 
-  it.each([ENDS[0], ENDS[1], ENDS[5]])('loses nothing and can be completed if %s', async (_what, fate) => {
-    const filled = newDisk();
-    await fill(filled);
-    expect(lowestOnDisk(filled, p1)).toBe(1);
-    let step = 0;
-    for (let isCut = true; isCut; step += 1) {
-      const disk = filled.clone(step);
-      isCut = (await cutDuring(disk, step, fate, () => trim(disk, HORIZONS))) !== null;
-      await expectBaseAndLaterEntries(disk);
-      await trim(disk, HORIZONS.slice(-1));
-      disk.crash({ data: 'lost', names: 'lost' });
-      expect(lowestOnDisk(disk, p1)).toBe(71);
-      await expectBaseAndLaterEntries(disk);
-    }
-    expect(step).toBeGreaterThan(60);
-  });
+  it.each([ENDS[0], ENDS[1], ENDS[5]])(
+    'loses nothing and can be completed if %s',
+    async (_what, fate) => {
+      const filled = newDisk();
+      await fill(filled);
+      expect(lowestOnDisk(filled, p1)).toBe(1);
+      let step = 0;
+      for (let isCut = true; isCut; step += 1) {
+        const disk = filled.clone(step);
+        isCut = (await cutDuring(disk, step, fate, () => trim(disk, HORIZONS))) !== null;
+        await expectBaseAndLaterEntries(disk);
+        await trim(disk, HORIZONS.slice(-1));
+        disk.crash({ data: 'lost', names: 'lost' });
+        expect(lowestOnDisk(disk, p1)).toBe(71);
+        await expectBaseAndLaterEntries(disk);
+      }
+      expect(step).toBeGreaterThan(60);
+    },
+  );
 });

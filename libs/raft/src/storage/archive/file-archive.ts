@@ -107,7 +107,11 @@ class FileArchive implements LogEntryArchive {
     return ranges;
   }
 
-  write(partition: PartitionId, runs: AsyncIterable<readonly Entry[]>, time?: number): Promise<void> {
+  write(
+    partition: PartitionId,
+    runs: AsyncIterable<readonly Entry[]>,
+    time?: number,
+  ): Promise<void> {
     return this.writes.track(partition, this.writeFile(partition, toBlocks(runs), time));
   }
 
@@ -192,7 +196,9 @@ class FileArchive implements LogEntryArchive {
       first ??= head.index;
       last = asLogIndex(head.index + run.length - 1);
       const isUnchanged = stored !== undefined && run.length === entries.length;
-      const parts = isUnchanged ? stored : [await compressArchiveBlock(run, scratch, this.options.codec)];
+      const parts = isUnchanged
+        ? stored
+        : [await compressArchiveBlock(run, scratch, this.options.codec)];
       for (const part of parts) {
         file.write(part, offset);
         offset += part.length;

@@ -217,7 +217,11 @@ export class FileSnapshotStore implements SnapshotStore {
     return [...(this.byPartition.get(partition) ?? [])];
   }
 
-  async prune(partition: PartitionId, keep: number, pinned: readonly LogIndex[] = []): Promise<void> {
+  async prune(
+    partition: PartitionId,
+    keep: number,
+    pinned: readonly LogIndex[] = [],
+  ): Promise<void> {
     const indexes = this.indexes(partition);
     const older = indexes.slice(0, Math.max(0, indexes.length - keep));
     const dropped = older.filter((index) => !pinned.includes(index));

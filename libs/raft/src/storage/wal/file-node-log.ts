@@ -197,7 +197,10 @@ export class FileNodeLog implements NodeWriteAheadLog {
 
   purge(partition: PartitionId, through: LogIndex): Promise<void> {
     const log = this.log(partition);
-    invariant(through <= log.snapshotMeta.index, 'only entries that the snapshot covers are purged');
+    invariant(
+      through <= log.snapshotMeta.index,
+      'only entries that the snapshot covers are purged',
+    );
     if (this.closed) return Promise.reject(new Error('the write-ahead log is closed'));
     if (through >= log.firstIndex()) this.drop(log, log.snapshotMeta, through);
     return this.parts.cleaner.purge(log, through);

@@ -141,7 +141,11 @@ async function openLocked(
   const cleaner = new SegmentCleaner(segments, use, writer, encoder, reader, logs, {
     clock: options.clock,
     saveSessions: () =>
-      writePurgedSessions(fileSystem, options.directory, marks.sessionsThrough(writer.durableBatch)),
+      writePurgedSessions(
+        fileSystem,
+        options.directory,
+        marks.sessionsThrough(writer.durableBatch),
+      ),
   });
   segments.neededFrom = result.neededFrom || durable.segment + 1;
   await segments.prepare(durable.segment + 1);

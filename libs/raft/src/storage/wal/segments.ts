@@ -248,7 +248,9 @@ export class SegmentFileManager {
 
   /** Returns true if `bytes` more bytes can be appended without running out of disk space. */
   hasRoomFor(bytes: number): boolean {
-    const freeSegments = Math.floor(this.fileSystem.freeBytes(this.directory) / this.bytesPerSegment);
+    const freeSegments = Math.floor(
+      this.fileSystem.freeBytes(this.directory) / this.bytesPerSegment,
+    );
     return bytes <= this.unwrittenBytes + freeSegments * this.bytesPerSegment;
   }
 
@@ -261,7 +263,8 @@ export class SegmentFileManager {
     invariant(next.done !== true, 'the segment being written is never dropped');
     this.oldest = next.value;
     if (sparePath !== null && this.zeroesSpares) return this.keepZeroed(sparePath, segment);
-    if (sparePath !== null) this.spares.push({ path: sparePath, file: segment.file, isZeroed: false });
+    if (sparePath !== null)
+      this.spares.push({ path: sparePath, file: segment.file, isZeroed: false });
     await this.syncDirectory();
   }
 

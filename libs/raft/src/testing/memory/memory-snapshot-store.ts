@@ -120,7 +120,11 @@ export class MemorySnapshotStore implements SnapshotStore {
     return (this.held.get(partition) ?? []).map(({ stored }) => stored.meta.index);
   }
 
-  async prune(partition: PartitionId, keep: number, pinned: readonly LogIndex[] = []): Promise<void> {
+  async prune(
+    partition: PartitionId,
+    keep: number,
+    pinned: readonly LogIndex[] = [],
+  ): Promise<void> {
     const indexes = this.indexes(partition);
     const newest = indexes.slice(Math.max(0, indexes.length - keep));
     this.retain(partition, (index) => newest.includes(index) || pinned.includes(index));

@@ -103,7 +103,8 @@ class Run {
     });
     this.nemesis.start();
     this.operator?.start();
-    if (this.trimmingNodes.length > 0) proposeHorizons(world, nodes, plan.retention, () => this.over);
+    if (this.trimmingNodes.length > 0)
+      proposeHorizons(world, nodes, plan.retention, () => this.over);
     this.aimPowerFailures(true);
     await world.runUntil(world.now + plan.faultsMs);
     this.aimPowerFailures(false);
@@ -144,13 +145,16 @@ class Run {
       const leader = this.nodes.findLast((node) => node.status()?.role === 'leader')?.status();
       return this.trimmingNodes.filter((node) => node.status() && leader?.progress.has(node.name));
     };
-    const statuses = (): RetentionStatus[] => members().flatMap((node) => node.retentionStatus() ?? []);
+    const statuses = (): RetentionStatus[] =>
+      members().flatMap((node) => node.retentionStatus() ?? []);
     const isTrimmed = (): boolean => {
       const { horizon } = this.oracle;
       const all = statuses();
       const bases = all.filter(({ base }) => base >= horizon).length;
       const isBaseShared = bases === all.length || all.every(({ base }) => base !== horizon);
-      return this.isConverged() && isBaseShared && all.every((one) => one.removedThrough >= horizon);
+      return (
+        this.isConverged() && isBaseShared && all.every((one) => one.removedThrough >= horizon)
+      );
     };
     await this.world.runUntil(this.world.now + TRIMMING_MS_MAX, isTrimmed);
     assertInvariant(

@@ -39,7 +39,13 @@ const usage = `usage: npm run sim:soak -- [--minutes 30] [--from <seed>]
   Runs consecutive seeds until the time is up. By default it starts at an arbitrary seed
   and uses all levels.`;
 
-const LEVELS: readonly SimulationDetailLevel[] = ['core', 'members', 'whole', 'members', 'retention'];
+const LEVELS: readonly SimulationDetailLevel[] = [
+  'core',
+  'members',
+  'whole',
+  'members',
+  'retention',
+];
 
 async function main(): Promise<void> {
   const { options } = parseArguments(process.argv.slice(2));

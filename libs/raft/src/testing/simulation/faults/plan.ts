@@ -144,7 +144,11 @@ const drawEnabledFaults = (random: Random, ofDisks: Random): EnabledFaults => ({
 
 const drawRetention = (random: Random): RetentionPlan => ({
   changesMembers: withProbability(random, 0.25),
-  archive: withProbability(random, 0.6) ? 'keep' : withProbability(random, 0.5) ? 'expiring' : 'off',
+  archive: withProbability(random, 0.6)
+    ? 'keep'
+    : withProbability(random, 0.5)
+      ? 'expiring'
+      : 'off',
   retainEveryMs: 50 * 2 ** (random.fraction() * 4),
   periods: 1 + random.below(8),
   trimIntervalMs: 20 + random.below(200),

@@ -415,7 +415,10 @@ const RETENTION: readonly PlantedBug[] = [
       const removeBefore = snapshots.removeBefore.bind(snapshots);
       const removeThrough = archive?.removeThrough.bind(archive);
       snapshots.write = async (partition, meta, chunks) => {
-        if (meta.index <= horizon() && meta.index < (snapshots.latest(partition)?.meta.index ?? 0)) {
+        if (
+          meta.index <= horizon() &&
+          meta.index < (snapshots.latest(partition)?.meta.index ?? 0)
+        ) {
           await removeBefore(partition, meta.index);
           await removeThrough?.(partition, meta.index);
         }

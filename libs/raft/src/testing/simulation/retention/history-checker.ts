@@ -129,7 +129,8 @@ export class HistoryChecker {
     const compacted = log.partition(this.partition).firstIndex() - 1;
     const ranges = archive?.ranges(this.partition) ?? [];
     return (
-      index >= compacted || ranges.some(({ first, last }) => first <= index + 1 && last >= compacted)
+      index >= compacted ||
+      ranges.some(({ first, last }) => first <= index + 1 && last >= compacted)
     );
   }
 

@@ -58,7 +58,13 @@ export class SimulatedRetention {
   openArchive(fileSystem: FileSystem): LogEntryArchive | null {
     if (this.plan.archive === 'off') return null;
     const { clock } = this.host;
-    return openArchive({ directory: SIMULATED_DATA_DIRECTORY, clock, retention: 'keep', fileSystem, codec: SYNCHRONOUS_CODEC });
+    return openArchive({
+      directory: SIMULATED_DATA_DIRECTORY,
+      clock,
+      retention: 'keep',
+      fileSystem,
+      codec: SYNCHRONOUS_CODEC,
+    });
   }
 
   /** Observes the stores of a starting process, and returns the options of its base keeper. */
