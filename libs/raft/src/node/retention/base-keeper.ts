@@ -283,12 +283,17 @@ export class BaseKeeper {
       log.compact(id, restartPoint, asLogIndex(stored.firstIndex() - 1));
       partition.snapshotIndex = restartPoint.index;
     }
-    if (horizon > 0) this.startPurge(partition, horizon);
-    await this.retention.archive?.removeThrough(id, through);
+    const archiveRemoval = this.retention.archive?.removeThrough(id, through);
+    if (horizon > 0) this.startPurge(partition, horizon, archiveRemoval);
+    await archiveRemoval;
   }
 
   /** The log rewrites its files for many partitions at once, so a pass does not wait for a purge. */
-  private startPurge(partition: Partition, horizon: LogIndex): void {
+  private startPurge(
+    partition: Partition,
+    horizon: LogIndex,
+    archiveRemoval: Promise<void> | undefined,
+  ): void {
     const progress = this.progressOf(partition);
     const { log, clock } = this.options;
     const repeatAfter = (pauseMs: number): void => {
@@ -296,7 +301,8 @@ export class BaseKeeper {
     };
     progress.purgingThrough = horizon;
     progress.purgeAgainAt = Infinity;
-    log.purge(partition.id, horizon).then(
+    // The horizon counts as purged only when the removal from the archive is durable too.
+    Promise.all([log.purge(partition.id, horizon), archiveRemoval]).then(
       () => {
         progress.purgedThrough = asLogIndex(Math.max(progress.purgedThrough, horizon));
         repeatAfter(0);
