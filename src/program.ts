@@ -25,7 +25,7 @@ const USAGE = `metad — run one node of a metad cluster
   metad restore <backup> [--at <time>] --node n1 [--members …] [--data-dir …]
   metad migrate <old directory>… --node n1 [--members …] --data-dir <new directory>
   metad config print [--output table|json] [flags of serve]
-  metad schema print [--schema metad] [--role metad_node]
+  metad schema print [--schema metad] [--role metad_node] [--upgrade]
   metad token create --role reader|writer|operator [--namespace prod] …
   metad --version
 

@@ -73,6 +73,25 @@ describe('a schema that its owner created from the output of `metad schema print
     expect(text.replaceAll(byHand.schema, byItself.schema)).toBe(wanted);
   });
 
+  it('is migrated by the upgrade script if the role may not migrate it', async () => {
+    const schema = await printed();
+    await execute(
+      postgres.url,
+      `SET search_path = ${schema}; DROP VIEW history__horizon CASCADE;
+        ALTER TABLE projection_checkpoint DROP horizon_index, DROP horizon_time, DROP trimmed_index;
+        DROP TABLE erasure__log; DROP FUNCTION require_history;
+        DELETE FROM schema_migration WHERE timestamp BETWEEN 1790000000024 AND 1790000000101`,
+    );
+    const node = begin(ofRole(), schema);
+    node.work(1, 100);
+    await eventually('the reason', () => node.projections.schema().reason?.includes('--upgrade'));
+    const options = { schema, role: 'metad_node', upgrade: true };
+    const script = await generateSchemaSetupScript(allDefinitions(), options);
+    await execute(postgres.url, script + script);
+    await node.proven();
+    expect(await node.sql('SELECT * FROM history_horizon')).toEqual([]);
+  });
+
   it('can be rebuilt by a role that is a member of the owner role', async () => {
     const node = begin(ofRole(), await printed());
     node.work(1, 100);

@@ -50,7 +50,11 @@ type ReadModelOptions = Omit<PgDatabaseOptions, 'applicationName' | 'connections
  * Key of the PostgreSQL advisory lock that lets only one node at a time run migrations in a
  * database.
  */
-const MIGRATION_LOCK = 0x6d65_7461;
+export const MIGRATION_LOCK = 0x6d65_7461;
+
+const INSUFFICIENT_PRIVILEGE = '42501';
+const UPGRADE_HINT =
+  "this release must migrate the schema; run the output of `metad schema print --upgrade` as the schema's owner";
 
 /** The table in which TypeORM records the migrations that have run. */
 export const MIGRATIONS_TABLE = 'schema_migration';
@@ -77,6 +81,8 @@ export async function migrateReadModel(
     migrations: [...MIGRATIONS],
     migrationsTableName: MIGRATIONS_TABLE,
     synchronize: false,
+    // The default logger prints a failed migration to standard output, outside the node's log.
+    logger: 'debug',
     applicationName,
     poolErrorHandler: () => undefined,
     extra: { ...pgClientTimeoutOptions(options), ...server.config },
@@ -99,7 +105,13 @@ export async function migrateReadModel(
     await openSchema(runner, options.schema);
     await rejectNewerSchema(runner, options.schema);
     const runMigrations = async (): Promise<void> => {
-      await new MigrationExecutor(source, runner).executePendingMigrations();
+      const executor = new MigrationExecutor(source, runner);
+      const isUpgrade = (await executor.getPendingMigrations()).length < MIGRATIONS.length;
+      await executor.executePendingMigrations().catch((error: unknown) => {
+        if (isUpgrade && sqlStateOf(error) === INSUFFICIENT_PRIVILEGE)
+          (error as Error).message += `: ${UPGRADE_HINT}`;
+        throw error;
+      });
     };
     const onCommit = await (adapter?.migrate(sessionOf(runner), options.schema, runMigrations) ??
       runMigrations());

@@ -11,29 +11,40 @@ import {
 import type { QueryRunner } from 'typeorm';
 import { UnknownFlagError } from '../../config/command-line.js';
 import { MIGRATIONS } from '../../../migrations/index.js';
-import { MIGRATIONS_TABLE } from './read-model-schema.js';
+import { MIGRATION_LOCK, MIGRATIONS_TABLE } from './read-model-schema.js';
 
 interface SchemaScriptOptions {
   readonly schema: string;
   /** The database role that the nodes connect as, or null if they connect as the schema's owner. */
   readonly role: string | null;
+  /** If true, the script migrates an existing schema instead of creating one. */
+  readonly upgrade?: boolean;
 }
 
 /**
- * Parses the `--schema` and `--role` flags. Throws UnknownFlagError if the arguments are invalid.
+ * Parses the `--schema`, `--role` and `--upgrade` flags. Throws UnknownFlagError if the arguments
+ * are invalid.
  */
 export function parseSchemaFlags(
   args: readonly string[],
   environment: NodeJS.ProcessEnv,
 ): SchemaScriptOptions {
-  const options = { schema: { type: 'string' }, role: { type: 'string' } } as const;
+  const options = {
+    schema: { type: 'string' },
+    role: { type: 'string' },
+    upgrade: { type: 'boolean' },
+  } as const;
   try {
-    const { schema = environment['DATABASE_SCHEMA'], role = null } = parseArgs({
+    const {
+      schema = environment['DATABASE_SCHEMA'],
+      role = null,
+      upgrade,
+    } = parseArgs({
       args: [...args],
       options,
     }).values;
     if (schema === undefined) throw new Error('--schema or DATABASE_SCHEMA is needed');
-    return { schema, role };
+    return { schema, role, ...(upgrade === true && { upgrade }) };
   } catch (error) {
     throw new UnknownFlagError((error as Error).message);
   }
@@ -42,32 +53,75 @@ export function parseSchemaFlags(
 /**
  * Returns an SQL script with which a database administrator can create all of metad's tables, views
  * and functions in advance. The script contains the statements that a node would run on an empty
- * schema, so a node that starts afterwards has nothing to create.
+ * schema, so a node that starts afterwards has nothing to create. With `upgrade`, the script
+ * runs the migrations that an existing schema lacks.
  */
 export async function generateSchemaSetupScript(
   definitions: readonly ProjectionDefinition[],
-  { schema, role }: SchemaScriptOptions,
+  { schema, role, upgrade = false }: SchemaScriptOptions,
 ): Promise<string> {
-  const empty = new EmptySchema(schema);
-  const runner = { query: async (text: string) => empty.run({ text }) };
-  for (const migration of MIGRATIONS) {
-    await new migration().up(runner as unknown as QueryRunner);
-  }
-  await openLiveProjectionVersions(empty, definitions, true);
   const name = quoteIdentifier(schema);
   const statements = [
     'BEGIN',
-    `CREATE SCHEMA IF NOT EXISTS ${name}`,
+    ...(upgrade ? [] : [`CREATE SCHEMA IF NOT EXISTS ${name}`]),
     `SET LOCAL search_path = ${name}`,
     // Turn off the validation of function bodies, because they may refer to views that the script
     // creates later.
     'SET LOCAL check_function_bodies = off',
-    ...migrated(),
-    ...empty.statements,
+    ...(await (upgrade ? upgradeStatements : creationStatements)(definitions, schema)),
     ...(role === null ? [] : granted(name, quoteIdentifier(role))),
     'COMMIT',
   ];
   return statements.map((one) => `${one.trim()};`).join('\n');
+}
+
+async function creationStatements(
+  definitions: readonly ProjectionDefinition[],
+  schema: string,
+): Promise<readonly string[]> {
+  const statements = [
+    `CREATE TABLE ${MIGRATIONS_TABLE}
+    (id serial PRIMARY KEY, timestamp bigint NOT NULL, name varchar NOT NULL)`,
+  ];
+  for (const migration of MIGRATIONS) statements.push(...(await statementsOf(new migration())));
+  const empty = new EmptySchema(schema);
+  await openLiveProjectionVersions(empty, definitions, true);
+  return [...statements, ...empty.statements];
+}
+
+/** Returns statements that run each migration unless the schema has recorded it. */
+async function upgradeStatements(
+  definitions: readonly ProjectionDefinition[],
+  schema: string,
+): Promise<readonly string[]> {
+  const statements = [`SELECT pg_advisory_xact_lock(${MIGRATION_LOCK})`];
+  for (const migration of MIGRATIONS.map((Migration) => new Migration())) {
+    const steps = (await statementsOf(migration)).map((one) => `EXECUTE $step$${one}$step$;`);
+    statements.push(`DO $migration$ BEGIN
+IF NOT EXISTS (SELECT FROM ${MIGRATIONS_TABLE} WHERE name = '${migration.name}') THEN
+${steps.join('\n')}
+END IF;
+END $migration$`);
+  }
+  const tables = definitions.flatMap((definition) => definition.tables);
+  return [
+    ...statements,
+    ...tables.flatMap((one) => one.functions?.(quoteIdentifier(schema)) ?? []),
+  ];
+}
+
+/**
+ * Returns a migration's statements, and one that records the migration as TypeORM would. The
+ * timestamp is taken from the end of the migration's name.
+ */
+async function statementsOf(
+  migration: InstanceType<(typeof MIGRATIONS)[number]>,
+): Promise<readonly string[]> {
+  const statements: string[] = [];
+  const runner = { query: async (text: string) => statements.push(text) };
+  await migration.up(runner as unknown as QueryRunner);
+  const row = `${migration.name.slice(-13)}, '${migration.name}'`;
+  return [...statements, `INSERT INTO ${MIGRATIONS_TABLE} (timestamp, name) VALUES (${row})`];
 }
 
 /** Answers queries like an empty schema, and records the statements that would change it. */
@@ -99,20 +153,6 @@ const withValues = (text: string, values: readonly unknown[]): string =>
     const value = (values[Number(at) - 1] ?? null) as string | number | null;
     return value === null ? 'NULL' : `'${String(value).replaceAll("'", "''")}'`;
   });
-
-/**
- * Returns SQL that creates TypeORM's migrations table and records every migration as already run.
- * Each row's timestamp is taken from the end of the migration's name.
- */
-const migrated = (): readonly string[] => [
-  `CREATE TABLE ${MIGRATIONS_TABLE}
-    (id serial PRIMARY KEY, timestamp bigint NOT NULL, name varchar NOT NULL)`,
-  ...MIGRATIONS.map((migration) => {
-    const { name } = new migration();
-    const row = `${name.slice(-13)}, '${name}'`;
-    return `INSERT INTO ${MIGRATIONS_TABLE} (timestamp, name) VALUES (${row})`;
-  }),
-];
 
 const granted = (schema: string, role: string): readonly string[] => [
   `GRANT USAGE ON SCHEMA ${schema} TO ${role}`,
