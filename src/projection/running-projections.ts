@@ -187,7 +187,15 @@ export class ProjectionRuntime {
     // a processor that cannot load its checkpoints rejects only when it stops.
     const { jobs, processor, kinds, letters } = this;
     const { supervisor, freshness, register } = this.watchers;
-    const components: { stop(): Promise<void> }[] = [supervisor, freshness, register, jobs, processor, kinds, letters];
+    const components: { stop(): Promise<void> }[] = [
+      supervisor,
+      freshness,
+      register,
+      jobs,
+      processor,
+      kinds,
+      letters,
+    ];
     components.push(this.watchers.retention);
     await Promise.all(components.map((component) => component.stop()));
     // The supervisor's last check may have started a job in the meantime.

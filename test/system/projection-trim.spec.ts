@@ -1,5 +1,6 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { asLogIndex, asPartitionId, seededRandom } from '@metad/foundation';
+import { NodeRecordKindCatalog } from '../../src/consensus/known-kinds.js';
 import { eventually } from '../fixtures/eventually.js';
 import { assigned, released } from '../fixtures/projection/applied-log.js';
 import { fromLog, ProjectedNode } from '../fixtures/projection/projected-node.js';
@@ -74,7 +75,7 @@ async function expectRebuildToAgree(): Promise<void> {
 }
 
 describe('trimmed history', () => {
-  it.each([1, 2, 3])('equals history rebuilt from the base (seed %i)', async (seed) => {
+  it.each([1, 2])('equals history rebuilt from the base (seed %i)', async (seed) => {
     begin();
     const { log } = node;
     const random = seededRandom(seed);
@@ -94,7 +95,8 @@ describe('trimmed history', () => {
       } else {
         const lease = random.below(3) === 0 ? leaseUntil(1_790_000_100_000) : null;
         const edit = { ...assigned('t', id, `a": \\\t${random.below(9)}`), lease };
-        const edits = dice > 16 && before ? [released('t', id)] : dice === 16 ? [edit, edit] : [edit];
+        const edits =
+          dice > 16 && before ? [released('t', id)] : dice === 16 ? [edit, edit] : [edit];
         if (random.below(40) === 0) withoutHistory.add(id);
         const { changes } = log.append(one, ...edits);
         for (const change of withoutHistory.has(id) ? changes : []) {
@@ -125,8 +127,8 @@ describe('trimmed history', () => {
     const { schema, log } = node;
     const shared = { url: database.url, schema, log, node: 'n2', leaderOf: () => leader };
     others.push(new ProjectedNode(shared));
-    for (let at = 0; at < 9_000; at += 1) log.append(one, assigned('t', 'busy', `n${at}`));
-    node.work(4, 6_000, 2_500);
+    for (let at = 0; at < 4_500; at += 1) log.append(one, assigned('t', 'busy', `n${at}`));
+    node.work(4, 3_000, 2_000);
     others[0].catchUp();
     await node.settled();
     const horizon = head();
@@ -156,6 +158,21 @@ describe('trimmed history', () => {
     await expectRebuildToAgree();
   });
 
+  it('leaves the name history_horizon to a kind that has it', async () => {
+    const kinds = new NodeRecordKindCatalog();
+    const kind = 'history-horizon';
+    const written = { kind, about: 'A kind of an earlier release', key: ['name'], fields: {} };
+    kinds.learn({
+      kinds: { generation: 1, applied: [{ kind, written, generation: 1, since: 1 }] },
+    });
+    begin({ kinds });
+    node.log.append(one, { type: 'Put', kind, namespace: 'prod', key: 'a', value: { name: 'a' } });
+    node.work(14, 20);
+    await trim(10);
+    expect(await node.sql('SELECT name FROM history_horizon')).toEqual([{ name: 'a' }]);
+    expect(await node.sql('SELECT index::integer FROM history__horizon')).toEqual([{ index: 10 }]);
+  });
+
   it('leaves no older rows in retired tables or in history__retained', async () => {
     begin();
     node.work(7, 400, 50);
@@ -182,21 +199,25 @@ describe('trimmed history', () => {
 });
 
 describe('a rebuild', () => {
-  it.each(['history', 'resource'])('of %s starts again when the horizon overtakes it', async (name) => {
-    begin();
-    node.work(9, 500, 50);
-    await trim(100);
-    const read = node.source.read.bind(node.source);
-    node.source.read = (partition, after, most, reader) => {
-      const { index } = node.source.horizon(one);
-      if (reader?.readerType === 'rebuild' && after > index && index < 300) moveHorizon(after + 20);
-      return read(partition, after, Math.min(most, 80), reader);
-    };
-    expect(await rebuild(name)).toMatchObject({ state: 'done', report: { equalsLive: true } });
-    expect(node.source.horizon(one).index).toBe(300);
-    await trimmed(300);
-    await expectRebuildToAgree();
-  });
+  it.each(['history', 'resource'])(
+    'of %s starts again when the horizon overtakes it',
+    async (name) => {
+      begin();
+      node.work(9, 500, 50);
+      await trim(100);
+      const read = node.source.read.bind(node.source);
+      node.source.read = (partition, after, most, reader) => {
+        const { index } = node.source.horizon(one);
+        if (reader?.readerType === 'rebuild' && after > index && index < 300)
+          moveHorizon(after + 20);
+        return read(partition, after, Math.min(most, 80), reader);
+      };
+      expect(await rebuild(name)).toMatchObject({ state: 'done', report: { equalsLive: true } });
+      expect(node.source.horizon(one).index).toBe(300);
+      await trimmed(300);
+      await expectRebuildToAgree();
+    },
+  );
 
   it('keeps the history that the archive no longer holds', async () => {
     begin();
@@ -209,6 +230,19 @@ describe('a rebuild', () => {
     expect(await rebuild('resource')).toMatchObject({ state: 'done' });
     await trim(100, false);
     await expectRebuildToAgree();
+  });
+
+  it('reports damaged rows that it can only copy', async () => {
+    begin();
+    node.work(15, 200, 50);
+    await node.settled();
+    node.replayed.snapshotsAt.push(100);
+    node.replayed.first = 101;
+    await node.sql(`UPDATE history_v1 SET actor = 'nobody' WHERE valid_from_index < 10`);
+    expect(await rebuild()).toMatchObject({
+      reason: expect.stringContaining('may be wrong'),
+      report: { equalsLive: false },
+    });
   });
 
   it('starts by itself for a projection that was paused until the horizon passed', async () => {

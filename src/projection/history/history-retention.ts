@@ -81,7 +81,9 @@ export class HistoryRetention {
       await this.attempt(`trim the history of partition ${partition}`, async () => {
         deleted += await this.trim(partition);
       });
-      await this.attempt(`drop retired tables of partition ${partition}`, () => this.sweep(partition));
+      await this.attempt(`drop retired tables of partition ${partition}`, () =>
+        this.sweep(partition),
+      );
     }
     const live = this.live();
     if (live && deleted > 0)
@@ -148,7 +150,8 @@ export class HistoryRetention {
       await work();
       this.failures.delete(step);
     } catch (error) {
-      if (this.isStopped || error instanceof FencedError || error instanceof PositionCompacted) return;
+      if (this.isStopped || error instanceof FencedError || error instanceof PositionCompacted)
+        return;
       const reason = describeFailure(error);
       if (this.failures.get(step) !== reason)
         this.ports.onTrouble(`failed to ${step}: ${reason}`, null);

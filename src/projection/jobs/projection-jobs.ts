@@ -44,6 +44,8 @@ const historyMax = 200;
 const measureMs = 1_000;
 /** Interval at which the metrics pick up the verifications that other nodes have run. */
 const verificationRefreshMs = 15_000;
+const COPIED_DAMAGE =
+  'the new table does not match the checkpoint of the old one; rows older than the log were copied, and may be wrong';
 const fromLog = { source: 'log', throttle: null, compareWithLive: true } as const;
 
 /**
@@ -313,7 +315,9 @@ export class ProjectionJobRunner {
       const open = (await this.list()).find(
         (job) =>
           job.projection === projection &&
-          (isJobUnfinished(job) ? job.kind !== 'verify' : job.state === 'ready' && job.version === version),
+          (isJobUnfinished(job)
+            ? job.kind !== 'verify'
+            : job.state === 'ready' && job.version === version),
       );
       if (open && open.state !== 'ready') continue;
       if (open) await this.cancel(open.jobId);
@@ -494,9 +498,11 @@ export class ProjectionJobRunner {
     // If the differing rows were not counted, different checkpoints still prove that the old and
     // new tables differed. Equal checkpoints do not prove that the tables were equal.
     const uncounted = areCheckpointsEqual === false ? false : null;
-    const equalsLive = differingRows === null ? uncounted : differingRows === 0;
+    // Damaged rows that the rebuild has copied are equal in both tables, but change the checkpoint.
+    const hasCopiedDamage = run.hasCopiedRows && areCheckpointsEqual === false;
+    const equalsLive = differingRows === null ? uncounted : differingRows === 0 && !hasCopiedDamage;
     const report = { ...found, equalsLive, differingRows, activated: true, replaced };
-    return { state: 'done', reason, report };
+    return { state: 'done', reason: hasCopiedDamage ? COPIED_DAMAGE : reason, report };
   }
 
   /**

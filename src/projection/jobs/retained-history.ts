@@ -1,6 +1,11 @@
 import { asPartitionId, type PartitionId } from '@metad/foundation';
 import { HISTORY_START_EVENT_TYPE } from '@metad/kinds/queries';
-import { quoteIdentifier, type RebuildRecordSource, type SqlDatabase, type SqlSession } from '@metad/projection';
+import {
+  quoteIdentifier,
+  type RebuildRecordSource,
+  type SqlDatabase,
+  type SqlSession,
+} from '@metad/projection';
 
 /**
  * The table that receives the history rows which would otherwise be dropped with a replaced table.

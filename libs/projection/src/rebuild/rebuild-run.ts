@@ -166,6 +166,8 @@ const overtakenMax = 10;
  * are processed one at a time to limit memory use.
  */
 export class ProjectionRebuilder {
+  /** True if the rebuild has copied rows from the live table, because it could not replay them. */
+  hasCopiedRows = false;
   private readonly reader = { readerType: 'rebuild', replayOwner: null } as const;
   private rows = 0;
   private waiting: string | null = null;
@@ -260,7 +262,9 @@ export class ProjectionRebuilder {
     state: PartitionRecordsAtLogIndex | null,
   ): Promise<RebuildStart | null> {
     if (state === null || state.index <= this.ports.source.horizon(partition).index) return state;
-    return (await this.options.keepHistory?.(partition, state)) ?? state;
+    const kept = (await this.options.keepHistory?.(partition, state)) ?? null;
+    this.hasCopiedRows ||= kept !== null;
+    return kept ?? state;
   }
 
   /**
@@ -617,10 +621,15 @@ export class ProjectionRebuilder {
 
   private equalsLive(held: ReadonlyMap<PartitionId, Checkpoint>): boolean | null {
     if (this.options.compareWithLive === false || held.size === 0) return null;
-    return [...this.version.cursors.values()].every((cursor: ProjectionCursor) => {
+    const different = [...this.version.cursors.values()].filter((cursor: ProjectionCursor) => {
       const other = held.get(cursor.partition);
-      return other?.index === cursor.index && other.digest.equals(cursor.digest);
+      return other?.index !== cursor.index || !other.digest.equals(cursor.digest);
     });
+    if (different.length === 0) return true;
+    // Two correct history tables have different digests while they are trimmed differently.
+    const isHistory = this.version.definition.handler.rowsOf === undefined;
+    const isTrimmed = different.every((one) => this.ports.source.horizon(one.partition).index > 0);
+    return isHistory && isTrimmed ? null : false;
   }
 
   /**
