@@ -20,13 +20,6 @@ const withHorizons = (text: string): string =>
         'at', round(extract(epoch FROM at) * 1000)))::text AS horizons FROM history__horizon) h
     LEFT JOIN (SELECT true AS "${FOUND}", rows.* FROM (${text}) rows) found ON true`;
 
-/** Throws RULE_VIOLATED if a request names a kind that keeps no history. */
-export function requireKindWithHistory({ kindWithoutHistory: kind }: HistoryScope): void {
-  if (kind === null) return;
-  const message = `kind ${kind} keeps no history, because it is declared with history: false`;
-  throw new MetadError('RULE_VIOLATED', message, { rule: 'kind-keeps-history', kind });
-}
-
 /**
  * Runs the statements of one request for history, and rejects the request if it reaches behind a
  * retention horizon. Each statement reads the horizons together with its rows, so no trim or switch

@@ -23,7 +23,7 @@ import { NamespaceLimiters } from '../limits/namespace-limiters.js';
 import { defaultProjectionSettings } from '../projection/projection-ports.js';
 import { ProjectionTableReader } from '../projection/projection-table-reader.js';
 import { BrokerLimits } from '../transport/nats/broker-limits.js';
-import { HistoryReader, requireKindWithHistory } from './history-reader.js';
+import { HistoryReader } from './history-reader.js';
 import { InMemoryRecordLookup } from './local/machine-lookup.js';
 import { LocalReadBarrier } from './local/node-barrier.js';
 import {
@@ -33,6 +33,7 @@ import {
 import { buildPageStatement, readPage } from './page/page-reader.js';
 import {
   queryCatalogOf,
+  requireKindWithHistory,
   type ListQuery,
   type CommandOutcomeQuery,
   type QueryCatalog,

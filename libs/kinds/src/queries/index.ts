@@ -17,7 +17,7 @@ export type { CursorKey } from './page-cursor.js';
 export { resolveListOrder } from './search/sorting.js';
 export type { ListOrder } from './search/sorting.js';
 export { dynamicKindTableDefinition, tableDefinitionForKind } from './table.js';
-export { HISTORY_START_EVENT_TYPE } from './search/history-queries.js';
+export { HISTORY_START_EVENT_TYPE, requireKindWithHistory } from './search/history-queries.js';
 export {
   changeMatchesFilter,
   parseWatchFilter,

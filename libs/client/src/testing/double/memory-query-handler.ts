@@ -24,6 +24,7 @@ import {
   decodeCursor,
   encodeCursor,
   hashQueryForPageCursor,
+  requireKindWithHistory,
   resolveListOrder,
   type ListQuery,
   type RecordByKeyQuery,
@@ -110,6 +111,7 @@ export class MemoryQueryHandler {
     const list = this.lists.get(query.name);
     const isPast = params['from'] !== undefined || params['to'] !== undefined;
     if (list === undefined || isPast) throw notAnswered(isPast ? 'from and to' : query.name);
+    if (query.historyScope) requireKindWithHistory(query.historyScope(params as never));
     const hash = hashQueryForPageCursor(query.name, namespace, params);
     const order = resolveListOrder(query, params);
     const after = cursor === undefined ? null : decodeCursor(cursor, hash, order);

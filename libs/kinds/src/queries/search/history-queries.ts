@@ -1,4 +1,4 @@
-import { parseLogPosition } from '@metad/contract';
+import { MetadError, parseLogPosition } from '@metad/contract';
 import { parseIsoTime, type JsonRecordData } from '@metad/eventsourcing';
 import { z } from 'zod';
 import type { KindDeclaration } from '../../index.js';
@@ -92,6 +92,13 @@ export const historyScopeOf = (
   kindWithoutHistory: kinds.find((one) => one.kind === kind && one.history === false)?.kind ?? null,
   moments: moments.flatMap((given) => (given === undefined ? [] : (momentOf(given) ?? []))),
 });
+
+/** Throws RULE_VIOLATED if a request names a kind that keeps no history. */
+export function requireKindWithHistory({ kindWithoutHistory: kind }: HistoryScope): void {
+  if (kind === null) return;
+  const message = `kind ${kind} keeps no history, because it is declared with history: false`;
+  throw new MetadError('RULE_VIOLATED', message, { rule: 'kind-keeps-history', kind });
+}
 
 interface NamedRecord {
   readonly kind: string;
