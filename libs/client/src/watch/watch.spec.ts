@@ -198,6 +198,16 @@ describe('a watch', () => {
     expect(ids(messages)).toEqual(['r12', 'restart', 'snapshot', 'snapshot-end', 'r41']);
   });
 
+  it('takes a snapshot at once if its position is behind the retention horizon', async () => {
+    const messages = collect(client.watch());
+    await clock.advance(1);
+    const horizon = { index: 30, at: '2030-01-01T00:00:00.000Z' };
+    node.say({ event: 'reset', reason: 'POSITION_COMPACTED', available: null, horizon });
+    await clock.advance(1);
+    expect(node.lastFrom).toBe('snapshot');
+    expect(ids(messages)).toEqual(['restart']);
+  });
+
   it('repeats a snapshot that was interrupted', async () => {
     const messages = collect(client.watch({}, { from: 'snapshot' }));
     await clock.advance(1);
