@@ -1,6 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asPartitionId } from '@metad/foundation';
+import { queryCatalogOf, type DelegatingListQuery } from '@metad/kinds/queries';
+import { NodeRecordKindCatalog } from '../../src/consensus/known-kinds.js';
+import { buildPageStatement } from '../../src/query/page/page-reader.js';
 import { assigned, released } from '../fixtures/projection/applied-log.js';
 import { ProjectedNode } from '../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
@@ -74,6 +77,23 @@ describe('history behind a horizon', () => {
     expect(items[0]).not.toHaveProperty('commandId');
     const gone = await node.query('GetHistory', { params: { ...record, id: 'acme/gone' } });
     expect(gone.items).toEqual([]);
+  });
+
+  it('finds the rows of a record through the index', async () => {
+    const found = queryCatalogOf(new NodeRecordKindCatalog().now).find('GetHistory');
+    const query = (found as DelegatingListQuery).choose(record as never, 'prod');
+    const { text, values } = buildPageStatement(
+      query,
+      { namespace: 'prod', params: record },
+      null,
+      10,
+    );
+    const select = text.replace(
+      /\$(\d)/g,
+      (_, at: string) => `'${values[Number(at) - 1] as string}'`,
+    );
+    const plan = JSON.stringify(await node.sql(`EXPLAIN ${select}`, '-c enable_seqscan=off'));
+    expect(plan).toMatch(/Index Cond: [^"]*record_id = 'acme\/db'/);
   });
 
   it('rejects the next page only if a trim has passed the previous page', async () => {
