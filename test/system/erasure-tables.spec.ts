@@ -80,7 +80,7 @@ describe('an erase entry', () => {
     }
     for (const [id, stored] of node.log.records) {
       const removal = { ...stored, type: 'ResourceReleased', value: null };
-      const edit = stored.kind === 'tenant' ? { ...removal, type: 'TenantRemoved' } : removal;
+      const edit = stored.kind === 'tenant' ? { ...removal, type: 'TenantEvicted' } : removal;
       node.log.append(id.endsWith('b') ? two : one, edit);
     }
     const { index } = node.log.erase(one, { namespace: MARK });
@@ -176,7 +176,6 @@ describe('an erase entry', () => {
   it('does not make a rebuild of stopped history count the erased rows as lost', async () => {
     begin();
     await write(marked(), deletion);
-    await eventually('the job ends', () => !node.projections.jobs.isBusy('history'));
     for (const { name } of node.projections.list()) await node.projections.pause(name);
     erase();
     const job = await rebuild('history', { compareWithLive: false });
