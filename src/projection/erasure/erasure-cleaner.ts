@@ -44,6 +44,11 @@ interface LogRow {
 const periodMs = 1_000;
 /** Maximum number of pending erasures that one round handles. Later rounds handle the rest. */
 const erasuresPerRoundMax = 500;
+/**
+ * A completed erasure stays in `erasure__log` until it is this many log entries behind the horizon,
+ * so that a caller who is still waiting for the erasure finds it.
+ */
+const rememberedEntries = 100_000;
 
 /**
  * Completes erasures in the tables that do not follow the log, and checks the result.
@@ -193,6 +198,12 @@ export class ErasureCleaner {
         text: `UPDATE erasure__log SET namespace = NULL, record_key = NULL
           WHERE incarnation = $1 AND partition = $2 AND index = $3`,
         values: [incarnation, erasure.partition, erasure.index],
+      });
+      await session.run({
+        text: `DELETE FROM erasure__log WHERE incarnation = $1 AND partition = $2
+          AND namespace IS NULL
+          AND index < (SELECT index FROM history__horizon WHERE partition = $2) - $3`,
+        values: [incarnation, erasure.partition, rememberedEntries],
       });
     };
     await database.transaction(finish, { durable: true });
