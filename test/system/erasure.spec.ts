@@ -15,7 +15,7 @@ const record = { tenantId: 'acme', resourceId: `${MARK}-id` };
 
 let nodes: NamedNodes;
 let database: TestDatabase;
-let targets: unknown;
+let targets: unknown = [];
 
 const launch = (name: string) =>
   nodes.launch(name, founders, {
@@ -59,7 +59,7 @@ async function runJob(node: string, verb: string, name: string) {
     const found = await admin(node, 'job.show', { jobId });
     return found['state'] !== 'running' && found;
   });
-  expect(job).toMatchObject({ state: 'done', reason: null });
+  expect([job['state'], job['reason']]).toEqual(['done', undefined]);
   return job['report'];
 }
 

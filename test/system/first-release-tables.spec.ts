@@ -261,4 +261,25 @@ describeWith(missingHistory(FIRST_RELEASE), 'the SQL views of the first release'
     }
     await expectEqualViews();
   });
+
+  it("erases a record from the first release's tables too", async () => {
+    const count = async () => {
+      const [counts] = await sql(`SELECT
+        (SELECT count(*) FROM ${OLD}.history WHERE record_key = 'api/i1')::integer AS history,
+        (SELECT count(*) FROM ${OLD}.service_instance)::integer AS instances,
+        (SELECT count(*) FROM ${OLD}.resource)::integer AS resources`);
+      return counts;
+    };
+    expect(await count()).toEqual({ history: 1, instances: 1, resources: 2 });
+    const data = { service: 'api', instanceId: 'i1' };
+    await request('cmd.prod.DeregisterInstance', { commandId: randomUUID(), data });
+    const erased = { namespace: 'prod', kind: 'instance', id: 'api/i1' };
+    const { targets } = await nodes.admin('n1', 'record.erase', erased);
+    await eventually('the erasure is complete', async () => {
+      const reply = await nodes.admin('n1', 'retention.check', { targets });
+      expect(reply).toMatchObject({ done: true });
+      return true;
+    });
+    expect(await count()).toEqual({ history: 0, instances: 0, resources: 2 });
+  });
 });
