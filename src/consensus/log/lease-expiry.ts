@@ -69,6 +69,14 @@ export class LeaseExpiryProposer {
     consensus.node.onLeaderChange((change) => this.onLeaderChange(change));
   }
 
+  /**
+   * Returns the age of a user partition, including the time that this node has measured since the
+   * partition's last entry. The result is never too high.
+   */
+  ageNow(partition: PartitionId): number {
+    return this.machines.user(partition).ageAfter(this.elapsed.of(partition)).age;
+  }
+
   private onLeaderChange({ partition, term, leader }: LeaderChange): void {
     if (!this.machines.has(partition)) return;
     this.elapsed.setHasLeader(partition, leader !== null);
