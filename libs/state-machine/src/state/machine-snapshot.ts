@@ -203,6 +203,19 @@ export async function restorePartitionSnapshot(
   state.term = meta.term;
 }
 
+/** Reads the partition's clocks from the header of a snapshot, without loading its records. */
+export async function readSnapshotClock(
+  chunks: AsyncIterable<Uint8Array>,
+): Promise<Pick<LogDerivedClock, 'time' | 'age'>> {
+  const iterator = chunks[Symbol.asyncIterator]();
+  try {
+    const reader = new SnapshotReader({ [Symbol.asyncIterator]: () => iterator });
+    return (JSON.parse(await reader.line()) as Header).clock;
+  } finally {
+    await iterator.return?.();
+  }
+}
+
 function readHeader(state: UserPartitionState, header: Header): void {
   state.index = header.index;
   state.term = header.term;
