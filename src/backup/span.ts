@@ -25,7 +25,8 @@ export interface ContiguousLogSpan {
 
 /**
  * Returns the longest gap-free range of log entries after index `after` that the archive files
- * cover, using as few files as possible.
+ * cover, using as few files as possible. Of two files that end at the same entry, the shorter one is
+ * used, so that a file without expired entries replaces the file from which it was cut.
  */
 export function longestContiguousLogSpanAfter(
   files: readonly BackupArchiveFile[],
@@ -36,11 +37,8 @@ export function longestContiguousLogSpanAfter(
   for (;;) {
     const next = files
       .filter((file) => file.first <= last + 1 && file.last > last)
-      .reduce<BackupArchiveFile | null>(
-        (best, file) => (file.last > (best?.last ?? 0) ? file : best),
-        null,
-      );
-    if (next === null) return { after, last, files: taken };
+      .sort((a, b) => b.last - a.last || b.first - a.first)[0];
+    if (next === undefined) return { after, last, files: taken };
     taken.push(next);
     last = next.last;
   }

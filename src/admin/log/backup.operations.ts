@@ -1,10 +1,12 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { asLogIndex, asPartitionId, type Clock } from '@metad/foundation';
+import { asLogIndex, asPartitionId, type Clock, type PartitionId } from '@metad/foundation';
 import { diskIdsOfMembers, newestBackupTime } from '@metad/state-machine';
 import { PartitionMap } from '@metad/contract';
+import type { StoredSnapshot } from '@metad/raft';
 import { ConsensusService } from '../../consensus/consensus.js';
 import { createLogEntryHeaderFields } from '../../consensus/entry-stamp.js';
+import { LeaseExpiryProposer } from '../../consensus/log/lease-expiry.js';
 import { FeatureLevelRaiser } from '../../consensus/membership/feature-level-raiser.js';
 import { RaftNodeResources } from '../../consensus/opened-raft.js';
 import { ClusterTopologyCache, type ClusterState } from '../../consensus/partition-directory.js';
@@ -33,6 +35,7 @@ const markBody = z.strictObject({
   partition: partitionNumberSchema.transform(asPartitionId),
   unconfirmed,
 });
+const snapshotBody = z.strictObject({ partition: partitionNumberSchema.transform(asPartitionId) });
 const chunksBody = z.strictObject({
   partition: partitionNumberSchema.transform(asPartitionId),
   index: count.transform(asLogIndex),
@@ -68,6 +71,7 @@ export class BackupOperations {
     private readonly directory: ClusterTopologyCache,
     private readonly machines: PartitionStateMachines,
     private readonly levels: FeatureLevelRaiser,
+    private readonly leases: LeaseExpiryProposer,
     private readonly leader: SystemPartitionLeaderRouter,
     private readonly facts: LocalNodeIdentityAndState,
     @Inject(CLOCK) private readonly clock: Clock,
@@ -116,16 +120,42 @@ export class BackupOperations {
   }
 
   /**
-   * Returns the log index up to which a backup must copy a partition, and the partition's latest
-   * snapshot on this node.
+   * Returns the log index up to which a backup must copy a partition, and the snapshots on this node
+   * at which a backup can begin. See `PartitionBackupPosition`.
    */
   @ReadOnlyAdminOperation('backup.mark', markBody, { isPrivate: true })
   async mark({ partition: id, unconfirmed }: z.infer<typeof markBody>): Promise<object> {
     const time = Math.floor(this.clock.now());
     const snapshot = this.raft.snapshots.latest(id);
+    const retention = this.machines.has(id) ? this.retentionOf(id) : {};
     const last = this.raft.node.status(id)?.lastIndex ?? 0;
     const index = unconfirmed ? last : await this.consensus.linearize(id, confirmMs);
-    return { index, time, snapshot };
+    return { index, time, snapshot, ...retention };
+  }
+
+  private retentionOf(partition: PartitionId): object {
+    const horizon = asLogIndex(this.machines.user(partition).horizon().index);
+    const base =
+      this.raft.snapshots.newestUpTo(partition, horizon) ?? this.oldestSnapshot(partition);
+    return { base, horizon, age: this.leases.ageNow(partition) };
+  }
+
+  private oldestSnapshot(partition: PartitionId): StoredSnapshot | null {
+    const { snapshots } = this.raft;
+    let oldest = snapshots.latest(partition);
+    while (oldest !== null) {
+      const older = snapshots.newestUpTo(partition, asLogIndex(Math.max(0, oldest.meta.index - 1)));
+      if (older === null || older.meta.index === oldest.meta.index) break;
+      oldest = older;
+    }
+    return oldest;
+  }
+
+  /** Takes a snapshot of a partition on this node, so that a backup can drop the earlier entries. */
+  @ReadOnlyAdminOperation('backup.snapshot', snapshotBody, { isPrivate: true })
+  async snapshot({ partition }: z.infer<typeof snapshotBody>): Promise<object> {
+    await this.raft.node.takeSnapshot(partition);
+    return {};
   }
 
   /** Returns consecutive chunks of a snapshot, as many as fit into one reply. */

@@ -46,7 +46,14 @@ const snapshot = z.object({
   chunks: count,
   checksum: count,
 });
-const markReply = z.object({ index, time: count, snapshot: snapshot.nullable() });
+const markReply = z.object({
+  index,
+  time: count,
+  snapshot: snapshot.nullable(),
+  base: snapshot.nullish(),
+  horizon: count.optional(),
+  age: z.number().optional(),
+});
 const chunksReply = z.object({ chunks: z.array(z.string()) });
 const entry = z.object({
   index: count,
@@ -105,6 +112,15 @@ export class AdminApiBackupSource implements BackupSource {
     );
   }
 
+  async requestSnapshot(partition: PartitionId): Promise<boolean> {
+    try {
+      return (await this.options.ask(this.nodeOf(partition), 'backup.snapshot', { partition })) !== null;
+    } catch (error) {
+      if (error instanceof MetadError) return false;
+      throw error;
+    }
+  }
+
   async chunks(partition: PartitionId, at: LogIndex, first: number): Promise<Uint8Array[]> {
     const body = { partition, index: at, first };
     const { chunks } = await this.askWithRetry(chunksReply, 'backup.chunks', body, partition);
@@ -114,7 +130,8 @@ export class AdminApiBackupSource implements BackupSource {
   /**
    * Reads log entries from any node that has them. A node that installed a snapshot lacks the
    * earlier entries, so the other nodes are asked too. An unresponsive node may have the only copy,
-   * so entries count as lost only after every node has replied.
+   * so entries count as lost only after every node has replied, or if the retention horizon has
+   * passed them.
    *
    * When recovering from the loss of a majority, only the node chosen for the partition must reply,
    * and only that node supplies uncommitted entries.
@@ -132,10 +149,17 @@ export class AdminApiBackupSource implements BackupSource {
         if (reply === null) isSilent ||= node === first || survivors === undefined;
         else if (reply.entries.length > 0) return reply.entries;
       }
-      if (!isSilent) return [];
+      if (!isSilent || from <= (await this.horizonOf(partition))) return [];
       this.lastFailure += `, and no other node has the log entries of partition ${partition} starting at index ${from}`;
       return null;
     });
+  }
+
+  /** Returns the index of a partition's retention horizon, or 0 if the node does not report one. */
+  private async horizonOf(partition: PartitionId): Promise<number> {
+    const body = { partition, ...this.uncommittedOption };
+    const mark = await this.ask(markReply, this.nodeOf(partition), 'backup.mark', body);
+    return mark?.horizon ?? 0;
   }
 
   async note(until: number): Promise<void> {

@@ -1,4 +1,5 @@
-import type { Clock, PartitionId } from '@metad/foundation';
+import { asLogIndex, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
+import { readSnapshotClock } from '@metad/state-machine';
 import {
   parseArchiveFileName,
   openArchive,
@@ -8,6 +9,8 @@ import {
   snapshotFileName,
   parseSnapshotFileName,
   writeFileAtomically,
+  SnapshotCorruption,
+  type Entry,
   type LogEntryArchive,
   type FileSystem,
   type SnapshotStore,
@@ -135,6 +138,43 @@ export class WritableBackupDirectory {
       .flatMap((found) => (found?.partition === partition ? [found.index] : []));
   }
 
+  /** Returns the log time and the age at which a snapshot of a user partition was taken. */
+  clockOfSnapshot(partition: PartitionId, index: number): ReturnType<typeof readSnapshotClock> {
+    return this.readSnapshot(partition, index, readSnapshotClock);
+  }
+
+  /** Reads a whole snapshot to verify its checksums. Throws `BackupFault` if it is damaged. */
+  verifySnapshot(partition: PartitionId, index: number): Promise<void> {
+    return this.readSnapshot(partition, index, async (chunks) => {
+      for await (const _chunk of chunks);
+    });
+  }
+
+  /**
+   * Passes the chunks of a snapshot to `reader`. A damaged snapshot is deleted, so that the next run
+   * downloads it from S3 again or continues without it.
+   */
+  private async readSnapshot<Result>(
+    partition: PartitionId,
+    index: number,
+    reader: (chunks: AsyncIterable<Uint8Array>) => Promise<Result>,
+  ): Promise<Result> {
+    try {
+      return await reader(this.snapshots.read(partition, asLogIndex(index)));
+    } catch (cause) {
+      if (!(cause instanceof SnapshotCorruption)) throw cause;
+      const path = `${this.directory}/${backupSnapshotPath(partition, index)}`;
+      this.fileSystem.remove(path);
+      const message = `the snapshot ${path} was damaged and has been deleted: run the backup again`;
+      throw new BackupFault(message, { code: 'BACKUP_INCOMPLETE', cause });
+    }
+  }
+
+  /** Copies the backed-up entries from `first` to `last` into one new archive file. */
+  async rewriteEntries(partition: PartitionId, first: LogIndex, last: number): Promise<void> {
+    await this.archive.write(partition, upTo(this.archive.read(partition, first), last));
+  }
+
   /**
    * Completes a backup run. Writes a manifest that lists the files in `paths`, and then deletes all
    * other log archive and snapshot files from the backup directory.
@@ -201,4 +241,15 @@ function mustBeOf(
 function textOf(fileSystem: FileSystem, path: string): string | null {
   const bytes = readWholeFile(fileSystem, path);
   return bytes === null ? null : Buffer.from(bytes).toString('utf8');
+}
+
+async function* upTo(
+  runs: AsyncIterable<readonly Entry[]>,
+  last: number,
+): AsyncGenerator<readonly Entry[]> {
+  for await (const run of runs) {
+    const wanted = run.filter(({ index }) => index <= last);
+    if (wanted.length > 0) yield wanted;
+    if (wanted.length < run.length || wanted.at(-1)?.index === last) return;
+  }
 }

@@ -26,6 +26,15 @@ export interface PartitionBackupPosition {
   readonly time: number;
   /** The node's latest snapshot of the partition, or null if it has none. */
   readonly snapshot: StoredSnapshot | null;
+  /**
+   * The snapshot at which the node's retained history begins, or null if it has none. Nodes of older
+   * releases omit this field and the next two.
+   */
+  readonly base?: StoredSnapshot | null | undefined;
+  /** Index of the partition's retention horizon, or 0 if the partition has never been trimmed. */
+  readonly horizon?: number | undefined;
+  /** The partition's age in milliseconds; see `LogDerivedClock`. Partition 0 has no age. */
+  readonly age?: number | undefined;
 }
 
 /**
@@ -35,6 +44,8 @@ export interface PartitionBackupPosition {
 export interface BackupSource {
   cluster(): Promise<BackupSourceClusterStatus>;
   mark(partition: PartitionId): Promise<PartitionBackupPosition>;
+  /** Asks the node to take a snapshot of a partition. Returns false if the node did not. */
+  requestSnapshot(partition: PartitionId): Promise<boolean>;
   /**
    * Returns the next batch of a snapshot's chunks, starting at chunk number `first`. Returns an
    * empty list if the node has deleted the snapshot.

@@ -55,7 +55,7 @@ describe('a backup', () => {
     cluster.write(20);
     cluster.firstHeld.set(1, 61);
     const made = await make();
-    expect(made.partitions[1]).toMatchObject({ last: 100, from: iso(cluster.log.now - 19_000) });
+    expect(made.partitions[1]).toMatchObject({ last: 100, from: iso(cluster.log.now - 20_000) });
     cluster.firstHeld.clear();
     const short = await make({ directory: '/backups/short', withHistory: false });
     expect(short.partitions[1]).toEqual(made.partitions[1]);
@@ -72,7 +72,7 @@ describe('a backup', () => {
     cluster.firstHeld.set(1, 41);
     cluster.write(5);
     const { partitions } = await make();
-    expect(partitions[1]).toMatchObject({ last: 65, from: iso(cluster.log.now - 4_000) });
+    expect(partitions[1]).toMatchObject({ last: 65, from: iso(cluster.log.now - 5_000) });
     await verify();
   });
 

@@ -1,3 +1,4 @@
+import type { PartitionId } from '@metad/foundation';
 import {
   BackupFault,
   restorableTimeRange,
@@ -5,7 +6,8 @@ import {
   type BackupManifest,
 } from '../manifest.js';
 import type { S3BackupLocation } from '../s3/s3-backup-location.js';
-import type { PartitionBackupPosition } from './backup-source.js';
+import { BackupExpiry } from './backup-expiry.js';
+import type { BackupSource, PartitionBackupPosition } from './backup-source.js';
 import { WritableBackupDirectory, type WritableBackupDirectoryOptions } from './backup-folder.js';
 import {
   PartitionBackupCopier,
@@ -14,7 +16,11 @@ import {
 } from './partition-copier.js';
 
 export interface MakeBackupOptions
-  extends WritableBackupDirectoryOptions, Omit<PartitionCopyOptions, 'onEntries'> {
+  extends WritableBackupDirectoryOptions, Omit<PartitionCopyOptions, 'onEntries' | 'expiry'> {
+  /** Retention period of the backup in milliseconds. By default, the backup keeps everything. */
+  readonly keepMs?: number | undefined;
+  /** Receives warnings for the operator about problems that do not fail the run. */
+  readonly onWarning?: (message: string) => void;
   /** S3 destination of the backup. If it is set, the local directory is only used for staging. */
   readonly remote?: S3BackupLocation | null;
   /**
@@ -22,6 +28,12 @@ export interface MakeBackupOptions
    */
   readonly onProgress?: (done: number, total: number) => void;
 }
+
+/**
+ * Maximum number of passes over all partitions in one run. A partition that begins again at a new
+ * snapshot can start later than the others end, and a further pass extends the others to that time.
+ */
+const passesMax = 3;
 
 /**
  * Creates a backup in a directory, or updates an existing one. A backup consists of the log entries
@@ -32,7 +44,7 @@ export interface MakeBackupOptions
  * the disk and the source.
  */
 export async function makeBackup(options: MakeBackupOptions): Promise<BackupManifest> {
-  const { source, clock, remote, onProgress } = options;
+  const { source, clock, remote, keepMs, onProgress, onWarning } = options;
   const cluster = await source.cluster();
   const folder = await WritableBackupDirectory.open(options, cluster);
   try {
@@ -41,14 +53,17 @@ export async function makeBackup(options: MakeBackupOptions): Promise<BackupMani
     const total = missing.reduce((sum, count) => sum + Math.max(0, count), 0);
     let done = 0;
     const onEntries = (count: number): void => onProgress?.((done += count), Math.max(done, total));
-    const pull = new PartitionBackupCopier(folder, { ...options, onEntries });
-    // Read the current end position of every partition's log before copying any partition.
-    // Otherwise the partitions that are copied last would end at a later time than the first ones.
-    const marks: PartitionBackupPosition[] = [];
-    for (const { partition } of cluster.partitions) marks.push(await source.mark(partition));
-    const pulled: CopiedPartition[] = [];
-    for (const [at, { partition }] of cluster.partitions.entries())
-      pulled.push(await pull.run(partition, marks[at] as PartitionBackupPosition));
+    const expiry = keepMs === undefined ? null : new BackupExpiry(folder, keepMs);
+    const copier = new PartitionBackupCopier(folder, { ...options, expiry, onEntries });
+    const ids = cluster.partitions.map(({ partition }) => partition);
+    let marks = await markAll(source, ids);
+    if (expiry !== null && (await requestDueSnapshots(options, expiry, marks))) {
+      marks = await markAll(source, ids);
+    }
+    let pulled = await copyAll(copier, marks);
+    for (let pass = 2; pass <= passesMax && !haveCommonTime(pulled); pass += 1) {
+      pulled = await copyAll(copier, await markAll(source, ids));
+    }
     const { partitions: _all, ...facts } = await source.cluster();
     if (facts.incarnation !== cluster.incarnation) {
       const message = `cluster ${facts.cluster} was restored while this backup was being created`;
@@ -60,10 +75,59 @@ export async function makeBackup(options: MakeBackupOptions): Promise<BackupMani
     const made = await folder.publish({ format: 1, ...facts, madeAt, partitions }, files);
     await remote?.send(options.directory);
     await source.note(Date.parse(restorableTimeRange(made).until));
+    const restarted = pulled.filter((one) => one.hasRestarted).map(({ about }) => about.partition);
+    if (restarted.length > 0) {
+      onWarning?.(
+        `the cluster deleted log entries of partitions ${restarted.join(', ')} before they were backed up, ` +
+          `so the backup no longer covers times before ${restorableTimeRange(made).from}: back up more often`,
+      );
+    }
+    if (expiry !== null && [...marks.values()].every(({ age }) => age === undefined)) {
+      onWarning?.('nothing has expired from the backup, because the node runs an older release');
+    }
     return made;
   } finally {
     folder.close();
   }
+}
+
+type Marks = ReadonlyMap<PartitionId, PartitionBackupPosition>;
+
+/**
+ * Reads the current end position of every partition's log. All positions are read before any
+ * partition is copied, so that the partitions end at nearly the same time.
+ */
+async function markAll(source: BackupSource, partitions: readonly PartitionId[]): Promise<Marks> {
+  const marks = new Map<PartitionId, PartitionBackupPosition>();
+  for (const partition of partitions) marks.set(partition, await source.mark(partition));
+  return marks;
+}
+
+/** Asks the node for the snapshots that the backup needs. Returns true if the node took any. */
+async function requestDueSnapshots(
+  { source, onWarning }: MakeBackupOptions,
+  expiry: BackupExpiry,
+  marks: Marks,
+): Promise<boolean> {
+  let hasTaken = false;
+  for (const [partition, mark] of marks) {
+    if (!(await expiry.isSnapshotDue(partition, mark))) continue;
+    if (await source.requestSnapshot(partition)) hasTaken = true;
+    else onWarning?.(`the node took no snapshot of partition ${partition}, so its entries may expire late`);
+  }
+  return hasTaken;
+}
+
+async function copyAll(copier: PartitionBackupCopier, marks: Marks): Promise<CopiedPartition[]> {
+  const copied: CopiedPartition[] = [];
+  for (const [partition, mark] of marks) copied.push(await copier.run(partition, mark));
+  return copied;
+}
+
+/** Returns true if there is a time to which all partitions can be restored. */
+function haveCommonTime(copied: readonly CopiedPartition[]): boolean {
+  const { from, until } = restorableTimeRange({ partitions: partitionsOf(copied) });
+  return from <= until;
 }
 
 /**

@@ -2,6 +2,7 @@ import { delay, asLogIndex, type Clock, type LogIndex, type PartitionId } from '
 import { decodeStateMachineEntry } from '@metad/state-machine';
 import { SnapshotCorruption, type Entry, type StoredSnapshot } from '@metad/raft';
 import { BackupFault, type BackedUpPartition } from '../manifest.js';
+import type { BackupExpiry } from './backup-expiry.js';
 import { backupSnapshotPath, type WritableBackupDirectory } from './backup-folder.js';
 import type { BackupSource, PartitionBackupPosition } from './backup-source.js';
 import { selectSnapshotsToKeep } from './kept-snapshots.js';
@@ -9,7 +10,6 @@ import {
   archiveFileBytesMax,
   selectArchiveFilesToMerge,
   longestContiguousLogSpanAfter,
-  findRestorableLogSpans,
   type ContiguousLogSpan,
 } from '../span.js';
 
@@ -17,6 +17,11 @@ export interface CopiedPartition {
   readonly about: BackedUpPartition;
   /** True if the backup contains the partition's log from the very first entry. */
   readonly isWhole: boolean;
+  /**
+   * True if the cluster had deleted entries that the backup lacked, so that the backup of the
+   * partition begins again at a snapshot.
+   */
+  readonly hasRestarted: boolean;
   /** Paths of all backup files that belong to the partition. */
   readonly files: readonly string[];
 }
@@ -35,6 +40,8 @@ export interface PartitionCopyOptions {
    * snapshots, the required distance grows with the snapshot's size.
    */
   readonly snapshotEntries?: number;
+  /** Limits the backup to a retention period. Without it, the backup keeps everything. */
+  readonly expiry: BackupExpiry | null;
   readonly onEntries: (count: number) => void;
 }
 
@@ -43,6 +50,11 @@ export interface PartitionCopyOptions {
  * node deletes a snapshot or compacts its log while the backup is reading it.
  */
 const attemptsMax = 5;
+/**
+ * Number of attempts that may begin at the node's base. The entries after the base are the first to
+ * be trimmed, so later attempts begin at the latest snapshot.
+ */
+const attemptsFromBaseMax = 2;
 /**
  * Ratio of pause time to read time during a backup. The backup pauses between reads so that the
  * node has time to serve commands. A busy node answers more slowly and therefore gets longer
@@ -98,8 +110,12 @@ export class PartitionBackupCopier {
     for (let attempt = 1; attempt <= attemptsMax; attempt += 1) {
       try {
         const mark = attempt === 1 ? first : await this.options.source.mark(partition);
-        const span = await this.join(partition, await this.reach(partition, mark));
-        return await this.describe(partition, mark, span);
+        const usesBase = this.options.withHistory !== false && attempt <= attemptsFromBaseMax;
+        const copied = await this.reach(partition, usesBase ? mark : { ...mark, base: null });
+        const kept = (await this.options.expiry?.unexpiredPart(partition, mark, copied)) ?? copied;
+        const described = await this.describe(partition, mark, await this.join(partition, kept));
+        const previousLast = this.previous(partition)?.last ?? Infinity;
+        return { ...described, hasRestarted: copied.after > previousLast };
       } catch (fault) {
         rethrowUnlessDeleted(fault);
       }
@@ -116,48 +132,66 @@ export class PartitionBackupCopier {
     partition: PartitionId,
     mark: PartitionBackupPosition,
   ): Promise<ContiguousLogSpan> {
-    const { snapshot } = mark;
-    const isHeld = (): boolean =>
-      snapshot === null || this.folder.snapshotsOf(partition).includes(snapshot.meta.index);
-    if (snapshot !== null && !isHeld() && this.isWorthIt(partition, snapshot)) {
+    const { folder } = this;
+    const { snapshot, index: to } = mark;
+    const isHeld = (index: number): boolean => folder.snapshotsOf(partition).includes(index);
+    if (snapshot !== null && !isHeld(snapshot.meta.index)) {
       // It is not an error if the node deletes this snapshot during the copy. The backup needs the
       // snapshot only if the earlier log entries are no longer available.
-      await this.takeSnapshot(partition, snapshot).catch(rethrowUnlessDeleted);
+      const isWanted = await this.isWorthCopying(partition, mark, snapshot);
+      if (isWanted) await this.takeSnapshot(partition, snapshot).catch(rethrowUnlessDeleted);
     }
-    const span = await this.extendHistory(partition, mark.index);
-    if (span !== null) return span;
-    // No node still has the log entries that come directly after the last backed-up entry. Skip the
-    // gap by copying a snapshot and continuing from there.
-    if (snapshot !== null && !isHeld()) await this.takeSnapshot(partition, snapshot);
-    const anew = await this.extendHistory(partition, mark.index);
-    if (anew === null) throw new SourceDataDeleted();
-    return anew;
-  }
-
-  private isWorthIt(partition: PartitionId, { meta, bytes }: StoredSnapshot): boolean {
-    const newest = this.folder.snapshotsOf(partition).at(-1);
-    if (newest === undefined) return true;
-    const { snapshotEntries = snapshotEntriesUsual } = this.options;
-    return meta.index - newest >= Math.max(snapshotEntries, bytes / snapshotBytesPerEntry);
-  }
-
-  private async extendHistory(
-    partition: PartitionId,
-    to: number,
-  ): Promise<ContiguousLogSpan | null> {
-    const { folder, options } = this;
-    const isNew = !(folder.last?.partitions ?? []).some((known) => known.partition === partition);
-    const spans = findRestorableLogSpans(
-      folder.entriesOf(partition),
-      folder.snapshotsOf(partition),
-    );
-    for (const { after, last } of spans) {
-      const isBegun = after > 0 || last > 0 || spans.length === 1;
-      if (!isBegun && !(isNew && options.withHistory !== false)) continue;
+    for (const after of this.startingPoints(partition, mark)) {
+      const { last } = longestContiguousLogSpanAfter(folder.entriesOf(partition), after);
+      const start = [mark.base, snapshot].find((one) => one?.meta.index === after);
+      if (start && !isHeld(after)) {
+        if (last < to && (await this.read(partition, last + 1, to)).length === 0) continue;
+        await this.takeSnapshot(partition, start);
+      }
       if (last < to && !(await this.takeEntries(partition, last + 1, to))) continue;
       return longestContiguousLogSpanAfter(folder.entriesOf(partition), after);
     }
-    return null;
+    throw new SourceDataDeleted();
+  }
+
+  /**
+   * Returns the log indexes after which the backup of a partition may begin, in ascending order. Each
+   * is 0, or the index of a snapshot in the backup or on the node.
+   */
+  private startingPoints(
+    partition: PartitionId,
+    { snapshot, base, horizon = 0 }: PartitionBackupPosition,
+  ): readonly number[] {
+    const { folder, options } = this;
+    const previousLast = this.previous(partition)?.last ?? 0;
+    const points = new Set(folder.snapshotsOf(partition));
+    if (snapshot !== null) points.add(snapshot.meta.index);
+    if (base && base.meta.index > previousLast) points.add(base.meta.index);
+    // A slow node may still have entries that precede the horizon, including erased values. A new
+    // backup does not copy them.
+    const isTrimmed = base ? base.meta.index <= horizon : false;
+    const wantsWholeLog = previousLast === 0 && options.withHistory !== false && !isTrimmed;
+    const hasFirstEntry = folder.entriesOf(partition).some(({ first }) => first === 1);
+    if (wantsWholeLog || hasFirstEntry || points.size === 0) points.add(0);
+    return [...points].sort((a, b) => a - b);
+  }
+
+  private previous(partition: PartitionId): BackedUpPartition | undefined {
+    return this.folder.last?.partitions.find((known) => known.partition === partition);
+  }
+
+  private async isWorthCopying(
+    partition: PartitionId,
+    mark: PartitionBackupPosition,
+    { meta, bytes }: StoredSnapshot,
+  ): Promise<boolean> {
+    const newest = this.folder.snapshotsOf(partition).at(-1);
+    if (newest === undefined) return true;
+    const { expiry, snapshotEntries = snapshotEntriesUsual } = this.options;
+    if (expiry !== null && mark.age !== undefined) {
+      return meta.index > newest && expiry.isSnapshotDue(partition, mark);
+    }
+    return meta.index - newest >= Math.max(snapshotEntries, bytes / snapshotBytesPerEntry);
   }
 
   /**
@@ -213,26 +247,27 @@ export class PartitionBackupCopier {
   }
 
   private async join(partition: PartitionId, span: ContiguousLogSpan): Promise<ContiguousLogSpan> {
-    const { archive } = this.folder;
     const files = selectArchiveFilesToMerge(span);
     const [first, last] = [files[0], files.at(-1)];
     if (first === undefined || last === undefined) return span;
-    await archive.write(
-      partition,
-      upTo(archive.read(partition, asLogIndex(first.first)), last.last),
-    );
+    await this.folder.rewriteEntries(partition, asLogIndex(first.first), last.last);
     return longestContiguousLogSpanAfter(this.folder.entriesOf(partition), span.after);
   }
 
   private async describe(
     partition: PartitionId,
-    { time }: PartitionBackupPosition,
-    { after, last, files }: ContiguousLogSpan,
-  ): Promise<CopiedPartition> {
-    const began =
-      files.length === 0 ? null : await this.firstStamp(partition, asLogIndex(after + 1));
+    { time, age }: PartitionBackupPosition,
+    span: ContiguousLogSpan,
+  ): Promise<Omit<CopiedPartition, 'hasRestarted'>> {
+    const { after, last, files } = span;
+    const began = await this.earliestRestorableTime(partition, span);
     const from = new Date(Math.min(began ?? time, time)).toISOString();
-    const snapshots = selectSnapshotsToKeep(this.folder.snapshotsOf(partition), after);
+    const held = this.folder.snapshotsOf(partition);
+    // Snapshots that expire are spaced by time, and each one is needed as a later starting point.
+    const snapshots =
+      this.options.expiry !== null && age !== undefined
+        ? held.filter((index) => index >= after)
+        : selectSnapshotsToKeep(held, after);
     return {
       isWhole: after === 0,
       about: { partition, last, from, until: new Date(time).toISOString() },
@@ -241,6 +276,21 @@ export class PartitionBackupCopier {
         ...snapshots.map((index) => backupSnapshotPath(partition, index)),
       ],
     };
+  }
+
+  /** Returns the earliest time to which a span can be restored, or null if it has no timestamp. */
+  private async earliestRestorableTime(
+    partition: PartitionId,
+    { after, files }: ContiguousLogSpan,
+  ): Promise<number | null> {
+    if (after === 0 || partition === 0) {
+      return files.length === 0 ? null : this.firstStamp(partition, asLogIndex(after + 1));
+    }
+    // A leader's clock may have been behind when the snapshot's last entry was written. The time
+    // range must not grow backward for that reason.
+    const { time } = await this.folder.clockOfSnapshot(partition, after);
+    const previous = this.previous(partition);
+    return Math.max(time, previous === undefined ? 0 : Date.parse(previous.from));
   }
 
   private async firstStamp(partition: PartitionId, from: LogIndex): Promise<number | null> {
@@ -261,16 +311,5 @@ export class PartitionBackupCopier {
     this.owedMs = 0;
     await delay(clock, pauseMs);
     return piece;
-  }
-}
-
-async function* upTo(
-  runs: AsyncIterable<readonly Entry[]>,
-  last: number,
-): AsyncGenerator<readonly Entry[]> {
-  for await (const run of runs) {
-    const wanted = run.filter(({ index }) => index <= last);
-    if (wanted.length > 0) yield wanted;
-    if (wanted.length < run.length || wanted.at(-1)?.index === last) return;
   }
 }

@@ -1,4 +1,4 @@
-import { asPartitionId, type LogTime, type PartitionId } from '@metad/foundation';
+import { asLogIndex, asPartitionId, type LogTime, type PartitionId } from '@metad/foundation';
 import { hasSameJsonContent } from '@metad/eventsourcing';
 import {
   UserPartitionStateMachine,
@@ -117,9 +117,22 @@ export class ClusterStateRestorer {
     const { registry } = this.options.program;
     const machine = new UserPartitionStateMachine({ partition, registry, sink: () => undefined });
     const end = await this.replay(machine, partition);
+    await this.copyBase(partition, machine.horizon().index);
     await this.begin(machine, partition, end, this.first.ofUsers(this.options.isLossless));
     this.records += machine.records.size;
     return machine;
+  }
+
+  /**
+   * Copies the snapshot from which the restored node can replay a partition's retained history: the
+   * newest one at or before the horizon, or the first one if the backup begins after the horizon.
+   */
+  private async copyBase(partition: PartitionId, horizon: number): Promise<void> {
+    const { from, to } = this.stores;
+    const { after } = this.histories.get(partition) ?? NO_HISTORY;
+    const meta = from.snapshots.newestUpTo(partition, asLogIndex(Math.max(horizon, after)))?.meta;
+    if (meta === undefined) return;
+    await to.snapshots.write(partition, meta, from.snapshots.read(partition, meta.index));
   }
 
   private async replay(

@@ -6,7 +6,7 @@ import {
   type Clock,
   type PartitionId,
 } from '@metad/foundation';
-import { encodeJsonLogEntry, SystemPartitionStateMachine } from '@metad/state-machine';
+import { decodeStateMachineEntry, encodeJsonLogEntry, SystemPartitionStateMachine } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { MemorySnapshotStore } from '@metad/raft/testing';
@@ -41,12 +41,14 @@ export class InMemoryBackupSource implements BackupSource {
   private readonly systemMachine = new SystemPartitionStateMachine(() => undefined);
   /** Index of the first entry that has not been compacted, per partition. */
   readonly firstHeld = new Map<number, number>();
+  /** Index of the user partition's retention horizon, as the node reports it. */
+  horizon = 0;
   /** Called before each reply, so that a test can change the cluster during a backup. */
   onAsked: (what: 'mark' | 'chunks' | 'entries', partition: number) => void | Promise<void> = () =>
     undefined;
   /** Clock that follows the simulated log time. Its timers fire immediately. */
   readonly clock: Clock = {
-    now: () => this.log.now,
+    now: () => this.log.now + this.log.wallOffset,
     monotonic: () => this.log.now,
     after: (_delayMs, callback) => {
       queueMicrotask(callback);
@@ -115,7 +117,23 @@ export class InMemoryBackupSource implements BackupSource {
     await this.onAsked('mark', partition);
     const snapshot = this.snapshots.latest(partition);
     const index = asLogIndex(this.entriesOf(partition).length);
-    return { index, time: this.log.now, snapshot };
+    const time = this.clock.now();
+    if (partition === 0) return { index, time, snapshot };
+    const { horizon, log } = this;
+    const base = this.snapshots.newestUpTo(partition, asLogIndex(horizon));
+    const age = log.machine.age() + log.now - this.lastMonotonic();
+    return { index, time, snapshot, base, horizon, age };
+  }
+
+  /** Returns the leader's monotonic clock reading in the user partition's last command. */
+  private lastMonotonic(): number {
+    const last = this.log.entries.findLast(({ kind }) => kind === 'command');
+    return last === undefined ? this.log.now : decodeStateMachineEntry(last.data, false).monotonic;
+  }
+
+  async requestSnapshot(partition: PartitionId): Promise<boolean> {
+    await this.take(partition, this.log.machine);
+    return true;
   }
 
   async chunks(partition: PartitionId, index: number, first: number): Promise<Uint8Array[]> {

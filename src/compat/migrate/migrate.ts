@@ -2,7 +2,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { loadKeyHashFunction, PartitionMap } from '@metad/contract';
 import { hasSameJsonContent } from '@metad/eventsourcing';
-import { asLogIndex, asPartitionId, type Clock } from '@metad/foundation';
+import type { Clock } from '@metad/foundation';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import { openArchive, openSnapshotStore } from '@metad/raft';
 import { createDataDirectory } from '../../backup/restore/new-directory.js';
@@ -99,27 +99,8 @@ async function convertAndRestore(
       onReplayed: (done, total) => options.onProgress('restored', done, total),
     },
   );
-  await copyStartingSnapshots(source, directory, staging);
   await rm(directory, { recursive: true });
   return restored;
-}
-
-/**
- * Copies the snapshots at which incomplete logs begin. A restore leaves them out, but the entries
- * that follow cannot be replayed without them.
- */
-async function copyStartingSnapshots(
-  source: FirstReleaseSource,
-  backup: string,
-  staging: string,
-): Promise<void> {
-  const from = openSnapshotStore({ directory: backup });
-  const to = openSnapshotStore({ directory: staging });
-  for (const { partition: number, snapshotIndex } of source.partitions) {
-    const partition = asPartitionId(number);
-    const meta = from.newestUpTo(partition, asLogIndex(snapshotIndex))?.meta;
-    if (meta) await to.write(partition, meta, from.read(partition, meta.index));
-  }
 }
 
 /** Returns a function that adds up processed entries and reports the progress of a stage. */

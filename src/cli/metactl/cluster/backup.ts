@@ -26,10 +26,24 @@ import type { OutputTableRow } from '../output/table.js';
 import type { MetactlSession } from '../session/session.js';
 import { resolveBackupLocation } from './backup-location.js';
 
+const durationFlag = (about: string, examples: string): FlagDefinition<number> => ({
+  value: '<time>',
+  about,
+  read(given, flag) {
+    const read = durationSchema.safeParse(given);
+    if (read.success && read.data > 0) return read.data;
+    throw new UsageError(`${flag} must be a duration such as ${examples}, not "${given}"`);
+  },
+});
+
 const CREATE_FLAGS = {
   node: NODE_FLAG,
   withoutHistory: booleanFlag(
     'start from the latest snapshots: the backup is smaller but cannot restore earlier times',
+  ),
+  keep: durationFlag(
+    'delete what is not needed to restore this period (default: keep everything)',
+    '12h or 30d',
   ),
 };
 const followEveryMs = 10_000;
@@ -40,13 +54,14 @@ const readBackupSecret = () => ({ secret: process.env['METAD_BACKUP_SECRET'] ?? 
 interface BackupSettings {
   readonly node?: string;
   readonly withoutHistory?: true;
+  readonly keep?: number;
   readonly survivors?: ReadonlyMap<number, string>;
 }
 
 function buildBackupOptions(
   session: MetactlSession,
   place: string,
-  { node, withoutHistory, survivors }: BackupSettings,
+  { node, withoutHistory, keep, survivors }: BackupSettings,
   signal?: AbortSignal,
 ) {
   const ask = (to: string, act: string, body: object): Promise<OutputTableRow | null> => {
@@ -69,6 +84,8 @@ function buildBackupOptions(
     source,
     clock: systemClock,
     withHistory,
+    keepMs: keep,
+    onWarning: (message: string) => session.printer.note(message),
   };
 }
 
@@ -100,15 +117,7 @@ export const createBackup = subcommandWithClusterConnection(
     ),
 );
 
-const every: FlagDefinition<number> = {
-  value: '<time>',
-  about: 'interval between backups (default: 10s)',
-  read(given, flag) {
-    const read = durationSchema.safeParse(given);
-    if (read.success && read.data > 0) return read.data;
-    throw new UsageError(`${flag} must be a duration such as 10s or 5m, not "${given}"`);
-  },
-};
+const every = durationFlag('interval between backups (default: 10s)', '10s or 5m');
 
 /** `metactl backup follow /backups/prod --every 10s` keeps a backup up to date until Ctrl-C. */
 export const runContinuousBackup = subcommandWithClusterConnection(
@@ -174,7 +183,8 @@ function printManifest(
   const { from, until } = restorableTimeRange(made);
   if (printer.format !== 'table')
     return printer.value({ place, ...facts, from, until, partitions });
-  printer.text(`${place} can restore cluster ${facts.cluster} from ${from} to ${until}`);
+  const range = from <= until ? `from ${from} to ${until}` : `only to its latest state, of ${until}`;
+  printer.text(`${place} can restore cluster ${facts.cluster} ${range}`);
   if (isVerbose) printer.rows(partitions);
 }
 
