@@ -15,6 +15,7 @@ import { ownKind } from './measures/own-kind.js';
 import { profile } from './measures/profile.js';
 import { projection } from './measures/projection.js';
 import { rebuild } from './measures/rebuild.js';
+import { retention } from './measures/retention/retention.js';
 import { backup } from './measures/lifecycle/backup.js';
 import { recovery } from './measures/lifecycle/recovery.js';
 import { members } from './measures/lifecycle/members.js';
@@ -41,6 +42,7 @@ const usage = `usage: npm run bench -- <what> [options]
   selectors               label selectors, ranges and sorting, compared with an equality filter
   own-kind                a dynamic kind compared with a built-in kind
   backup                  throughput during a backup of a million records, and the restore time
+  retention               disk use over ten retention periods, and throughput while trimming
   members                 latency while growing to five nodes, shrinking to three and killing nodes
   tenants                 one tenant's commands while another floods the same nodes
   coordination            handover of locks and shards, and lock throughput compared with etcd
@@ -60,7 +62,7 @@ options
   --quick                 one load (commands@256), within 100 s; nothing is saved
   --no-projections        metad without SQL
   --partitions N          user partitions of metad (8)
-  --rounds N              rounds in versus and coordination (3),
+  --rounds N              rounds in versus, coordination and retention (3),
                           kills in failover and take-over (20)
   --node PATH             the \`node\` binary that runs metad (24 or newer, if available)`;
 
@@ -82,6 +84,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   growth,
   'own-kind': ownKind,
   backup,
+  retention,
   recovery,
   members,
   tenants,

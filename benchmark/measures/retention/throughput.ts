@@ -1,0 +1,40 @@
+import type { LoadResult } from '../../load/load-plan.js';
+import { formatLoadResult, medians, medianThroughputRatio } from '../../load/rounds.js';
+import type { Figure } from '../../report/report.js';
+import type { VersusOptions } from '../versus.js';
+import { periodSeconds, RetentionCluster } from './cluster.js';
+
+const arrival = { kind: 'closed', outstanding: 256 } as const;
+const defaultRounds = 3;
+/** Trimming begins after one period, so a round with trimming warms up for longer than that. */
+const warmupSeconds = { trimmed: periodSeconds + 1, untrimmed: 2 };
+
+/**
+ * Compares peak throughput with and without trimming, in paired rounds of alternating order. One
+ * cluster runs both halves of a pair, because a second cluster would trim during the first one's turn.
+ */
+export function measureThroughput(options: VersusOptions): Promise<Figure[]> {
+  return RetentionCluster.use('throughput', options, async (cluster) => {
+    const results = { trimmed: [] as LoadResult[], untrimmed: [] as LoadResult[] };
+    const order: (keyof typeof results)[] = ['untrimmed', 'trimmed'];
+    const rounds = options.rounds ?? (options.quick ? 1 : defaultRounds);
+    for (let round = 1; round <= rounds; round += 1) {
+      for (const mode of order) {
+        await cluster.setTrimming(mode === 'trimmed');
+        await cluster.removeHistory();
+        const result = await cluster.update(arrival, periodSeconds, warmupSeconds[mode]);
+        results[mode].push(result);
+        console.log(`  ${mode} round ${round}: ${formatLoadResult(result)}`);
+      }
+      order.reverse();
+    }
+    const [trimmed, untrimmed] = [medians(results.trimmed), medians(results.untrimmed)];
+    const ratio = medianThroughputRatio(trimmed, untrimmed);
+    return [
+      { name: 'commands without trimming', unit: 'commands/s', value: untrimmed.perSecond },
+      { name: 'commands with trimming', unit: 'commands/s', value: trimmed.perSecond },
+      { name: 'relative throughput with trimming', unit: 'ratio', value: ratio },
+      { name: 'failed commands', unit: 'commands', value: trimmed.failed + untrimmed.failed },
+    ];
+  });
+}
