@@ -47,8 +47,8 @@ function stagingOf(machine: string) {
   return resolveStagingDirectory(place(), secret);
 }
 
-const make = (machine = 'one') =>
-  makeBackup({ ...stagingOf(machine), secret, source: cluster, clock: cluster.clock });
+const make = (machine = 'one', keepMs?: number) =>
+  makeBackup({ ...stagingOf(machine), secret, source: cluster, clock: cluster.clock, keepMs });
 const verify = () => verifyBackup(place(), { secret, clock: cluster.clock, withReplay: true });
 
 const keyOf = (name: string) => ({ Bucket, Key: prefix + name });
@@ -95,6 +95,25 @@ describeWith(missingS3Server(), 'a backup in S3', () => {
     process.env = original;
     await store.stop();
     await rm(folder, { recursive: true });
+  });
+
+  it('deletes expired objects, but only after the new manifest is stored', async () => {
+    const keepMs = 20_000;
+    const first = await make('one', keepMs);
+    cluster.write(25);
+    answer(403, ({ method, url = '' }) => method === 'PUT' && url.includes('backup.json'));
+    await expect(make('one', keepMs)).rejects.toThrow();
+    await expect(verify()).resolves.toEqual(first);
+    answer(403, ({ method }) => method === 'DELETE');
+    await expect(make('two', keepMs)).rejects.toThrow();
+    expect((await verify()).partitions[1]?.last).toBe(35);
+    expect(await storedNames()).toContain(archiveOf(first));
+    store.intercept = () => false;
+    cluster.write(1);
+    const made = await make('one', keepMs);
+    expect(await storedNames()).toEqual(namesOf(made));
+    expect(await storedNames()).not.toContain(archiveOf(first));
+    await expect(verify()).resolves.toEqual(made);
   });
 
   it('can be uploaded, verified and updated, also from another machine', async () => {

@@ -1,0 +1,93 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import { asLogIndex, asLogTime, asPartitionId } from '@metad/foundation';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { openSnapshotStore } from '@metad/raft';
+import { encodeJsonLogEntry } from '@metad/state-machine';
+import { dueRuns } from '../../../test/fixtures/share.js';
+import { makeBackup } from '../create/make-backup.js';
+import { restorableTimeRange } from '../manifest.js';
+import { InMemoryBackupSource } from '../testing/memory-cluster.js';
+import { loadRestoredNode } from '../testing/restored-node.js';
+import { restoreDataDirectoryFromBackup } from './restore.js';
+
+const partition = asPartitionId(1);
+let folder: string;
+
+beforeAll(() => {
+  folder = mkdtempSync(join(tmpdir(), 'metad-restore-trimmed-'));
+});
+afterAll(() => rmSync(folder, { recursive: true }));
+
+/** Moves the horizon to the end of the log, and removes the entries and snapshots before it. */
+async function trim(cluster: InMemoryBackupSource) {
+  const { log } = cluster;
+  log.commit(encodeJsonLogEntry('retain', log.stamp(), { through: 'now' }));
+  await cluster.snapshot();
+  cluster.horizon = log.entries.length;
+  cluster.firstHeld.set(1, cluster.horizon + 1);
+}
+
+const restore = (cluster: InMemoryBackupSource, backup: string, moment: number) =>
+  restoreDataDirectoryFromBackup({
+    backup,
+    secret: '',
+    moment: asLogTime(moment),
+    directory: `${backup}-restored`,
+    node: 'n1',
+    clock: cluster.clock,
+    expected: [],
+    cluster: null,
+    program: { registry: BUILT_IN_KINDS, fingerprint: {} },
+    onChecked: () => undefined,
+    onReplayed: () => undefined,
+  });
+
+describe('a restore of a trimmed cluster', () => {
+  it('has the records and horizon of any time that the backup claims, and can be replayed', async () => {
+    const steps = fc.array(fc.constantFrom('write', 'write', 'idle', 'trim', 'back up'), {
+      minLength: 4,
+      maxLength: 16,
+    });
+    const keep = fc.constantFrom(undefined, 4_000, 10_000);
+    const percent = fc.oneof(fc.constantFrom(0, 100), fc.nat(100));
+    const property = fc.asyncProperty(steps, keep, percent, async (all, keepMs, position) => {
+      const cluster = new InMemoryBackupSource();
+      const { log, clock } = cluster;
+      log.level = 3;
+      const backup = mkdtempSync(join(folder, 'backup-'));
+      const backUp = () => makeBackup({ directory: backup, source: cluster, clock, keepMs });
+      for (const step of all) {
+        log.now += step === 'idle' ? 5_000 : 100;
+        if (step === 'write') cluster.write(3);
+        if (step === 'trim') await trim(cluster);
+        if (step === 'back up') await backUp();
+      }
+      const range = restorableTimeRange(await backUp());
+      const [from, until] = [Date.parse(range.from), Date.parse(range.until)];
+      await expect(restore(cluster, backup, from - 1)).rejects.toThrow(/outside the time range/);
+      const moment = from + Math.floor(((until - from) * position) / 100);
+      await restore(cluster, backup, moment);
+
+      const directory = `${backup}-restored`;
+      const { user, archived } = await loadRestoredNode(directory, clock);
+      const model = log.replay(asLogIndex(log.applied.filter(({ time }) => time <= moment).length));
+      expect(user.digest()).toBe(model.digest());
+      expect(user.horizon()).toEqual(model.horizon());
+
+      const snapshots = openSnapshotStore({ directory });
+      const start = Math.max(model.horizon().index, archived[0]!.index - 1);
+      const base = snapshots.newestUpTo(partition, asLogIndex(start));
+      const replayed = log.newMachine(() => undefined);
+      if (base !== null) await replayed.restore(base.meta, snapshots.read(partition, base.meta.index));
+      for (const entry of archived) {
+        if (entry.index > replayed.appliedIndex()) replayed.apply(entry, undefined);
+      }
+      expect(replayed.digest()).toBe(user.digest());
+    });
+    await fc.assert(property, { numRuns: dueRuns(40).numRuns });
+  });
+});
