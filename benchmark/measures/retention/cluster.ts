@@ -76,16 +76,12 @@ export class RetentionCluster {
     }
   }
 
-  /** Runs a retention operation, and repeats it after a retryable error. */
+  /** Runs a retention operation, and repeats it after an error, such as a change of leader. */
   private admin<Reply extends object>(verb: string, body: object): Promise<Reply> {
-    const attempt = async (): Promise<Reply | null> => {
-      const reply = (await this.servers.admin('_any', 'retention', verb, body)) as Reply & {
-        readonly error?: { readonly message: string; readonly retryable?: boolean };
-      };
-      if (reply.error === undefined) return reply;
-      if (reply.error.retryable === true) return null;
-      throw new Error(`retention ${verb} failed: ${reply.error.message}`);
-    };
-    return eventually(`retention ${verb} to succeed`, attempt, trimMsMax);
+    return eventually(`retention ${verb} to succeed`, async () => {
+      const reply = (await this.servers.admin('_any', 'retention', verb, body)) as Reply;
+      if ('error' in reply) throw new Error(JSON.stringify(reply.error));
+      return reply;
+    });
   }
 }

@@ -67,6 +67,14 @@ describe('reading a cluster through the admin API', () => {
     await expect(cluster.entries(one, asLogIndex(5))).resolves.toEqual([]);
   });
 
+  it('does not wait for an unresponsive node if the horizon has passed the entries', async () => {
+    const trimmed = { index: 7, time: 1, snapshot: null, horizon: 5 };
+    nodes['n1'] = (act) => (act === 'backup.mark' ? trimmed : { entries: [] });
+    nodes['n2'] = () => null;
+    await expect(cluster.entries(one, asLogIndex(5))).resolves.toEqual([]);
+    await expect(cluster.entries(one, asLogIndex(6))).rejects.toThrow(/n2 does not respond/);
+  });
+
   it('does not treat entries as lost while an unresponsive node may have them', async () => {
     nodes['n2'] = () => null;
     await expect(cluster.entries(one, asLogIndex(5))).rejects.toMatchObject({

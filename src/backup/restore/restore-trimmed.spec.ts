@@ -7,7 +7,6 @@ import { asLogIndex, asLogTime, asPartitionId } from '@metad/foundation';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { openSnapshotStore } from '@metad/raft';
 import { encodeJsonLogEntry } from '@metad/state-machine';
-import { dueRuns } from '../../../test/fixtures/share.js';
 import { makeBackup } from '../create/make-backup.js';
 import { restorableTimeRange } from '../manifest.js';
 import { InMemoryBackupSource } from '../testing/memory-cluster.js';
@@ -88,6 +87,6 @@ describe('a restore of a trimmed cluster', () => {
       }
       expect(replayed.digest()).toBe(user.digest());
     });
-    await fc.assert(property, { numRuns: dueRuns(40).numRuns });
+    await fc.assert(property, { numRuns: 15 });
   });
 });

@@ -125,8 +125,8 @@ export const applyRecoveryPlan = subcommandWithClusterConnection(
     );
     if (partial.length > 0) {
       printer.note(
-        `No remaining node has the complete log of partitions ${partial.join(', ')}. Their earlier history ` +
-          'exists only in PostgreSQL and in older backups, so keep both. The restored cluster preserves those rows.',
+        `No remaining node has the complete log of partitions ${partial.join(', ')}. Unless the retention ` +
+          'policy has removed it, their earlier history exists only in PostgreSQL and in older backups, so keep both. The restored cluster preserves those rows.',
       );
     }
     const [first = ''] = [...new Set(survivors.values())].sort();
