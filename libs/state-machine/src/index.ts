@@ -85,3 +85,4 @@ export type { Horizon, RetainEntryPayload } from './retention/partition-retentio
 export { RETENTION_FEATURE_LEVEL, RETENTION_MINIMUMS } from './retention/retention-policy.js';
 export type { RetentionPolicy, RevisedRetentionPolicy } from './retention/retention-policy.js';
 export { retentionPolicyOf } from './system/retention-rules.js';
+export { DEFAULT_STATE_MACHINE_SETTINGS } from './machine-settings.js';
