@@ -76,7 +76,7 @@ async function expectHistory(...cells: string[]): Promise<void> {
   };
   await eventually('the history table is complete', hasCells);
   await eventually('the history table is rebuilt', async () => {
-    expect(await metactl('projection', 'rebuild', 'history', '--wait')).toMatchObject({ code: 0 });
+    expect(await metactl('projection', 'rebuild', 'history')).toMatchObject({ code: 0 });
     return true;
   });
   await eventually('the rebuilt history table is complete', hasCells);
