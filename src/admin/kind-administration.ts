@@ -73,10 +73,11 @@ export class RecordKindAdminService {
 
   async list(): Promise<object> {
     const { generation } = this.kinds.now;
-    const items = this.kinds.declarations.map(async ({ kind, about, fields }) => ({
+    const items = this.kinds.declarations.map(async ({ kind, about, fields, history }) => ({
       kind,
       about,
       fields: Object.keys(fields).length,
+      ...(history === false && { history }),
       ...(await this.statusOf(this.kinds.now.find(kind))),
     }));
     return { generation, items: await Promise.all(items) };
