@@ -37,6 +37,7 @@ export type {
 export { replyOutcomeName, rejectionToError, toApiRecordBody } from './outcome.js';
 export { dryRunReply, recordToJson, replyToJson, toCommandReply } from './record-text.js';
 export type { AcceptedCommandOutcome, ApplyResult, PartitionAndIncarnation } from './outcome.js';
+export { readSnapshotClock } from './state/machine-snapshot.js';
 export { DEFAULT_NAMESPACE_QUOTA } from './checks/namespace-quota.js';
 export type { NamespaceQuota } from './checks/namespace-quota.js';
 export { checkNamespaceRecordQuota } from './checks/quota.js';
@@ -84,3 +85,4 @@ export type { Horizon, RetainEntryPayload } from './retention/partition-retentio
 export { RETENTION_FEATURE_LEVEL, RETENTION_MINIMUMS } from './retention/retention-policy.js';
 export type { RetentionPolicy, RevisedRetentionPolicy } from './retention/retention-policy.js';
 export { retentionPolicyOf } from './system/retention-rules.js';
+export { DEFAULT_STATE_MACHINE_SETTINGS } from './machine-settings.js';
