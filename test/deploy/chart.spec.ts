@@ -79,6 +79,12 @@ describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'h
     expect(job.containers[0].env).toContainEqual({ name: 'AWS_REGION', value: 'eu-1' });
   });
 
+  it('passes backup.keep to the backup job', () => {
+    const manifests = manifestsIn(template(...everything, 'backup.keep=30d'));
+    const job = oneOf(manifests, 'CronJob').spec.jobTemplate.spec.template.spec;
+    expect(JSON.stringify(job)).toContain('metactl backup create --keep 30d && ');
+  });
+
   it('gives a backup to S3 its service account and writable directories', () => {
     const s3 = ['backup.place=s3://backups/prod', 'backup.serviceAccount=backup'];
     const jobOf = (...values: string[]) =>

@@ -67,6 +67,8 @@ backup:
   schedule: '15 2 * * *'
   # A folder below /backup, or s3://bucket/prefix.
   place: /backup/prod
+  # How far back the backup must be able to restore, such as 30d. If empty, nothing expires.
+  keep: ''
   # Size of the volume that is mounted at /backup.
   size: 50Gi
   # A Secret with the key operator.creds.

@@ -41,7 +41,7 @@ spec:
             - name: backup
               image: {{ include "metad.image" . }}
               imagePullPolicy: {{ .Values.image.pullPolicy }}
-              command: [sh, -c, 'metactl backup create && metactl backup verify']
+              command: [sh, -c, 'metactl backup create{{ with .Values.backup.keep }} --keep {{ . }}{{ end }} && metactl backup verify']
               env:
                 - { name: METAD_BACKUP, value: {{ .Values.backup.place | quote }} }
                 - { name: NATS_URL, value: {{ .Values.nats.url | quote }} }
