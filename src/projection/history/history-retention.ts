@@ -94,7 +94,7 @@ export class HistoryRetention {
   private async trim(partition: PartitionId): Promise<number> {
     const { ports } = this;
     const live = this.live();
-    if (!live || live.fault) return 0;
+    if (!live || (live.fault && live.fault.kind !== 'paused')) return 0;
     let trimmed = this.trimmed.get(live);
     if (!trimmed) this.trimmed.set(live, (trimmed = new Map<PartitionId, number>()));
     const horizon = ports.source.horizon(partition);
@@ -102,6 +102,7 @@ export class HistoryRetention {
     if (!trimmed.has(partition)) await publishSnapshotHorizon(ports, live, partition);
     let deleted = 0;
     if (horizon.index > 0) {
+      if (live.fault) return 0;
       const written = ports.processor.watermark(live.name);
       if ((await written?.wait(partition, asLogIndex(horizon.index), periodMs)) !== true) return 0;
       await trimRetainedHistory(ports, partition);

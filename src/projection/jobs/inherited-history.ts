@@ -56,6 +56,7 @@ export async function findInheritedHistory(
     throw error;
   }
   const { index, term, time } = snapshot;
+  await publishSnapshotHorizon(ports, live, partition);
   const horizon = await readTableHorizon(database, live, partition);
   return { index, term, time, table: table.shape, rows: rows(), horizon };
 }
