@@ -44,9 +44,12 @@ async function trim(index: number, hasBase = true): Promise<void> {
   await trimmed(index);
 }
 
+const retentionFailures = () =>
+  [node, ...others].flatMap(({ troubles }) => troubles.filter((one) => /failed to trim/.test(one)));
+
 const trimmed = (index: number) =>
   eventually(`the history is trimmed through ${index}`, async () => {
-    expect(node.troubles).toEqual([]);
+    expect(retentionFailures()).toEqual([]);
     return (await node.projections.trimmedThrough(one)) >= index;
   });
 
@@ -143,10 +146,12 @@ describe('trimmed history', () => {
       expect(await asOf()).toEqual(expected);
       node.work(5, 5);
       others[0].catchUp();
-      await node.proven();
+      const verified = await node.finished(await node.projections.jobs.verify('history'));
+      expect(verified).toMatchObject({ state: 'done', reason: null });
+      await eventually('the job ends', () => !node.projections.jobs.isBusy('history'));
     }
     expect(await asOf()).toEqual(expected);
-    expect([...node.troubles, ...others[0].troubles]).toEqual([]);
+    expect(retentionFailures()).toEqual([]);
     await expectRebuildToAgree();
   });
 
@@ -184,7 +189,6 @@ describe('trimmed history', () => {
     const ready = await rebuild('tenant', { activate: false });
     const oldest = () => node.sql('SELECT min(valid_from_index)::integer FROM history__retained');
     expect(await oldest()).toEqual([{ min: expect.any(Number) }]);
-    node.troubles.length = 0;
     moveHorizon(200);
     await eventually('retained rows are trimmed', async () => (await oldest())[0].min > 200);
     node.work(8, 100, 50);

@@ -4,6 +4,7 @@ import {
   describeFailure,
   FencedError,
   HistoryTrimmer,
+  sqlStateOf,
   type ProjectionVersion,
   type Row,
 } from '@metad/projection';
@@ -22,6 +23,15 @@ interface HistoryRetentionDependencies extends Pick<
   /** Returns true if this node writes the partition's rows. */
   writes(partition: PartitionId): boolean;
 }
+
+/** The SQLSTATE code for a lock timeout. */
+const LOCK_NOT_AVAILABLE = '55P03';
+
+/** Returns true if a step has only collided with another writer or with a newer horizon. */
+const isConflict = (error: unknown): boolean =>
+  error instanceof FencedError ||
+  error instanceof PositionCompacted ||
+  sqlStateOf(error) === LOCK_NOT_AVAILABLE;
 
 const periodMs = 500;
 /** Interval between searches for retired tables while no horizon moves. */
@@ -151,8 +161,7 @@ export class HistoryRetention {
       await work();
       this.failures.delete(step);
     } catch (error) {
-      if (this.isStopped || error instanceof FencedError || error instanceof PositionCompacted)
-        return;
+      if (this.isStopped || isConflict(error)) return;
       const reason = describeFailure(error);
       if (this.failures.get(step) !== reason)
         this.ports.onTrouble(`failed to ${step}: ${reason}`, null);

@@ -392,7 +392,8 @@ export class ProjectionRebuilder {
     this.joined = session.isExclusive ? wrapTransactionAsDatabase(session) : null;
     try {
       for (const partition of partitions) await this.catchUp(partition, false);
-      const equal = this.equalsLive(this.held);
+      const isCompared = this.options.compareWithLive !== false && this.held.size > 0;
+      const equal = isCompared ? this.equalsLive(this.held) : null;
       const digests = new Map(
         [...this.version.cursors].map(([partition, { index, digest }]) => [
           partition,
@@ -400,7 +401,7 @@ export class ProjectionRebuilder {
         ]),
       );
       this.switched =
-        live && equal !== null
+        live && isCompared
           ? {
               replaced: new ProjectionVersion(this.version.definition, live.version),
               rebuilt: this.version,
@@ -620,7 +621,6 @@ export class ProjectionRebuilder {
   }
 
   private equalsLive(held: ReadonlyMap<PartitionId, Checkpoint>): boolean | null {
-    if (this.options.compareWithLive === false || held.size === 0) return null;
     const different = [...this.version.cursors.values()].filter((cursor: ProjectionCursor) => {
       const other = held.get(cursor.partition);
       return other?.index !== cursor.index || !other.digest.equals(cursor.digest);
