@@ -19,6 +19,8 @@ import {
   ProjectionVersion,
   ProjectionRebuilder,
   createProjectionVersion,
+  NO_HORIZON,
+  type HistoryHorizon,
   type ProjectionLogEntrySource,
   type RebuildRecordSource,
 } from '@metad/projection';
@@ -108,6 +110,10 @@ class AssignmentLog implements ProjectionLogEntrySource, RebuildRecordSource {
   onAdvance(listener: (partition: PartitionId) => void): () => void {
     this.listener = listener;
     return () => undefined;
+  }
+
+  horizon(): HistoryHorizon {
+    return NO_HORIZON;
   }
 
   async lowestCursor(): Promise<LogIndex> {
