@@ -11,7 +11,7 @@ import {
   type SqlDatabase,
   type SqlSession,
 } from '@metad/projection';
-import { eraseFromJobResults } from './job-reports.js';
+import { eraseFromJobResults, mayJobResultsQuoteRecords } from './job-reports.js';
 import { findRunningBuild, listVersionsBehind, type VersionBehind } from './stored-versions.js';
 import {
   eraseFromCopy,
@@ -111,13 +111,16 @@ export class ErasureCleaner {
     }
     if (logged !== undefined || obstacles.length > 0) return obstacles;
     // All tables were built from snapshots after the entry, so the erased record is not known.
+    const unchecked = (await mayJobResultsQuoteRecords(database, partition))
+      ? ['projection_job']
+      : [];
     for (const copy of await this.findCopies()) {
-      if (!(await hasRowsBefore(database, copy, position))) continue;
-      obstacles.push(
-        `${copy.table} has rows from before the erasure, which the tables skipped when they were rebuilt from a snapshot; run the erasure again`,
-      );
+      if (await hasRowsBefore(database, copy, position)) unchecked.push(copy.table);
     }
-    return obstacles;
+    return unchecked.map(
+      (table) =>
+        `${table} may still hold erased values, because a rebuild from a snapshot skipped the erasure; run the erasure again`,
+    );
   }
 
   private describe({ projection, version, state, job }: VersionBehind): string {
@@ -265,7 +268,9 @@ const toErasure = ({ partition, index, namespace, kind, key }: LogRow): Erasure 
 
 /** Returns true for a history table that gets no further rows unless an operator activates it. */
 const isIdleHistory = ({ history, state, job }: VersionBehind): boolean =>
-  history !== null && state !== 'live' && (job === null ? state !== 'building' : job.state === 'ready');
+  history !== null &&
+  state !== 'live' &&
+  (job === null ? state !== 'building' : job.state === 'ready');
 
 /** Returns true if a version can be dropped. A replaced history table may hold the only copy of rows. */
 const isDisposable = ({ history, state, job }: VersionBehind): boolean =>

@@ -1,3 +1,4 @@
+import type { PartitionId } from '@metad/foundation';
 import type { Erasure, SqlSession } from '@metad/projection';
 
 /** Matches the messages of a failed handler and of a rejected row, which can quote any value. */
@@ -32,4 +33,17 @@ export async function eraseFromJobResults(
       WHERE report #> '{verification,differences}' @> jsonb_build_array($1::jsonb)`,
     values: [JSON.stringify({ partition })],
   });
+}
+
+/** Returns true if a job result has a part that `eraseFromJobResults` could remove. */
+export async function mayJobResultsQuoteRecords(
+  session: SqlSession,
+  partition: PartitionId,
+): Promise<boolean> {
+  const { rows } = await session.run({
+    text: `SELECT FROM projection_job WHERE reason ~ $1 OR report ->> 'nodes' ~ $1
+      OR report #> '{verification,differences}' @> jsonb_build_array($2::jsonb) LIMIT 1`,
+    values: [RECORD_FAILURE, JSON.stringify({ partition })],
+  });
+  return rows.length > 0;
 }

@@ -25,7 +25,10 @@ export async function findErasedRows(
   }
   return (row) => {
     const [index, , kind = '', namespace = '', key = ''] = row.slice(0, 5).map(String);
-    const scopes = [recordKey({ kind, namespace, key }), recordKey({ kind: '', namespace, key: '' })];
+    const scopes = [
+      recordKey({ kind, namespace, key }),
+      recordKey({ kind: '', namespace, key: '' }),
+    ];
     return scopes.some((scope) => Number(index) <= (erasedAt.get(scope) ?? -1));
   };
 }
