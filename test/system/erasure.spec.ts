@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
@@ -67,7 +68,10 @@ let fillers = 0;
 const fill = () =>
   Promise.all(
     Array.from({ length: 25 }, () =>
-      nodes.client.command('PlaceTenant', { tenantId: `t${(fillers += 1) % 50}`, cell: `c${fillers}` }),
+      nodes.client.command('PlaceTenant', {
+        tenantId: `t${(fillers += 1) % 50}`,
+        cell: `c${fillers}`,
+      }),
     ),
   );
 
@@ -98,7 +102,9 @@ describe('a marked value', () => {
     ]);
     await until('the founders have archived the value', async () => {
       await fill();
-      for (const name of founders) expect((await filesOf(name)).join()).toContain('.arc');
+      for (const name of founders) {
+        expect(await filesHolding(join(nodes.disk(name), 'archive'), MARK)).not.toEqual([]);
+      }
     });
     for (const name of ['history', 'resource']) await runJob('n1', 'rebuild', name);
     await admin('n1', 'member.add', { node: 'n4' });
@@ -110,8 +116,10 @@ describe('a marked value', () => {
       expect(await tablesOf('n1')).toEqual(['history_v1', 'history_v2', 'resource_v1']);
       for (const name of members) {
         expect((await tablesOf(name)).join()).toContain('history_v');
-        const folders = (await filesOf(name)).map((file) => file.split('/')[0]);
-        expect(folders).toEqual(expect.arrayContaining(['archive', 'snapshots', 'wal']));
+        for (const folder of ['archive', 'snapshots', 'log']) {
+          const files = await filesHolding(join(nodes.disk(name), folder), MARK);
+          expect(`${name}/${folder}: ${files.length > 0}`).toBe(`${name}/${folder}: true`);
+        }
       }
     });
   });
