@@ -1,6 +1,6 @@
 import type { MigrationInterface, QueryRunner } from 'typeorm';
 
-/** Adds the function with which the `_as_of` functions reject a question that history cannot answer. */
+/** Adds the check with which the `_as_of` functions reject a time or a kind without history. */
 export class RequireHistory1790000000101 implements MigrationInterface {
   readonly name = 'RequireHistory1790000000101';
 

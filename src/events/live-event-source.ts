@@ -27,7 +27,7 @@ import {
 /** Assumed memory size of an applied entry whose real size is not known. */
 const ENTRY_BYTES = 1_024;
 
-/** The types of reader that use only the events of an entry, and can skip entries without events. */
+/** The types of reader that need only events, and can therefore skip entries without events. */
 const EVENT_READER_TYPES: ReadonlySet<LogReaderType> = new Set(['watch', 'catchup', 'application']);
 
 /**

@@ -86,9 +86,8 @@ export class QueryService {
    * lookup without a result), POSITION_NOT_REACHED, POSITION_COMPACTED, INCARNATION_CHANGED,
    * RULE_VIOLATED (for a kind without history), NO_LEADER, RESTORING or OVERLOADED.
    *
-   * If `at` is set, the request was addressed to the leader of partition `at`. Only
-   * lookups are then allowed, and PARTITION_MOVED is thrown for a key that belongs to another
-   * partition.
+   * If `at` is set, the request was addressed to the leader of partition `at`. Only lookups are
+   * then allowed, and PARTITION_MOVED is thrown for a key that belongs to another partition.
    */
   async execute(
     namespace: string,

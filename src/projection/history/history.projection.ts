@@ -71,7 +71,7 @@ const recordAsOfFunction = (schema: string, check = ''): string =>
 
 /**
  * Makes `record_as_of` raise an error for a time before the horizon and for a kind without history.
- * The check refers to no column, so PostgreSQL runs it once per call and still inlines the function.
+ * The check refers to no column, so PostgreSQL runs it once and still inlines the function.
  * `changeView` omits the check, because a change to its statements would force a rebuild.
  */
 const checkedFunctions = (schema: string): readonly string[] => [
