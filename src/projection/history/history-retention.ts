@@ -4,6 +4,7 @@ import {
   describeFailure,
   FencedError,
   HistoryTrimmer,
+  sqlStateOf,
   type ProjectionVersion,
   type Row,
 } from '@metad/projection';
@@ -22,6 +23,15 @@ interface HistoryRetentionDependencies extends Pick<
   /** Returns true if this node writes the partition's rows. */
   writes(partition: PartitionId): boolean;
 }
+
+/** The SQLSTATE code for a lock timeout. */
+const LOCK_NOT_AVAILABLE = '55P03';
+
+/** Returns true if a step has only collided with another writer or with a newer horizon. */
+const isConflict = (error: unknown): boolean =>
+  error instanceof FencedError ||
+  error instanceof PositionCompacted ||
+  sqlStateOf(error) === LOCK_NOT_AVAILABLE;
 
 const periodMs = 500;
 /** Interval between searches for retired tables while no horizon moves. */
@@ -81,7 +91,9 @@ export class HistoryRetention {
       await this.attempt(`trim the history of partition ${partition}`, async () => {
         deleted += await this.trim(partition);
       });
-      await this.attempt(`drop retired tables of partition ${partition}`, () => this.sweep(partition));
+      await this.attempt(`drop retired tables of partition ${partition}`, () =>
+        this.sweep(partition),
+      );
     }
     const live = this.live();
     if (live && deleted > 0)
@@ -92,7 +104,7 @@ export class HistoryRetention {
   private async trim(partition: PartitionId): Promise<number> {
     const { ports } = this;
     const live = this.live();
-    if (!live || live.fault) return 0;
+    if (!live || (live.fault && live.fault.kind !== 'paused')) return 0;
     let trimmed = this.trimmed.get(live);
     if (!trimmed) this.trimmed.set(live, (trimmed = new Map<PartitionId, number>()));
     const horizon = ports.source.horizon(partition);
@@ -100,6 +112,7 @@ export class HistoryRetention {
     if (!trimmed.has(partition)) await publishSnapshotHorizon(ports, live, partition);
     let deleted = 0;
     if (horizon.index > 0) {
+      if (live.fault) return 0;
       const written = ports.processor.watermark(live.name);
       if ((await written?.wait(partition, asLogIndex(horizon.index), periodMs)) !== true) return 0;
       await trimRetainedHistory(ports, partition);
@@ -148,7 +161,7 @@ export class HistoryRetention {
       await work();
       this.failures.delete(step);
     } catch (error) {
-      if (this.isStopped || error instanceof FencedError || error instanceof PositionCompacted) return;
+      if (this.isStopped || isConflict(error)) return;
       const reason = describeFailure(error);
       if (this.failures.get(step) !== reason)
         this.ports.onTrouble(`failed to ${step}: ${reason}`, null);
