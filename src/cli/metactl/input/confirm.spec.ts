@@ -19,6 +19,14 @@ describe('the confirmation of an irreversible action', () => {
     expect(asked(typed)).rejects.toThrow('nothing was changed'),
   );
 
+  it('stops reading the terminal after the answer, so that the process can exit', async () => {
+    const stdin = Object.assign(new PassThrough(), { isTTY: true });
+    stdin.write('y\n');
+    const terminal = { stdin, stderr: new PassThrough() };
+    await confirm('Remove it?', terminal as unknown as Pick<NodeJS.Process, 'stdin' | 'stderr'>);
+    expect(stdin.isPaused()).toBe(true);
+  });
+
   it('fails without prompting if stdin is not a terminal', () =>
     expect(asked('y\n', false)).rejects.toThrow('Remove it? Pass --yes to confirm'));
 });

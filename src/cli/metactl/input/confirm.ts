@@ -17,9 +17,14 @@ export async function confirm(
     prompt: `${escapeControlCharacters(question)} [y/N] `,
   });
   asking.prompt();
-  for await (const answer of asking) {
-    if (/^y(es)?$/i.test(answer.trim())) return;
-    break;
+  try {
+    for await (const answer of asking) {
+      if (/^y(es)?$/i.test(answer.trim())) return;
+      break;
+    }
+  } finally {
+    // An open readline interface keeps the process alive and the terminal in raw mode.
+    asking.close();
   }
   throw new UsageError('cancelled; nothing was changed');
 }
