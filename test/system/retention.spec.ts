@@ -90,7 +90,7 @@ describe('retention and erasure through metactl', () => {
   it('removes nothing by default, in a dry run or without confirmation', async () => {
     expect(await outputOf('retention show')).toMatch(/^exit 0: History is kept forever\./);
     expect(await outputOf('retention trim --before now --dry-run')).toMatch(
-      /^exit 0: .*HISTORY ROWS.*nothing was removed/s,
+      /^exit 0: .*ENTRIES +ROWS.*nothing was removed/s,
     );
     await previews(
       'retention trim --before now',

@@ -5,7 +5,7 @@ import { fieldColumn, timeColumn, type OutputTableColumn } from '../output/table
 type ErasedHistory = EraseReply['items'];
 
 const HISTORY_COLUMNS: readonly OutputTableColumn[] = [
-  { title: 'history rows', of: ({ historyRows }) => historyRows ?? 'unknown' },
+  { title: 'rows', of: ({ historyRows }) => historyRows ?? 'unknown' },
   timeColumn('from'),
   timeColumn('to'),
 ];
@@ -41,7 +41,7 @@ export function printTrimmedHistory(
   if (rows.length === 0) return printer.text('There is no history before that time.');
   printer.rows(rows, [
     fieldColumn('partition'),
-    fieldColumn('new horizon', 'horizon'),
+    fieldColumn('horizon'),
     fieldColumn('entries'),
     ...HISTORY_COLUMNS,
   ]);
