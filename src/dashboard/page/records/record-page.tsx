@@ -1,5 +1,5 @@
 import type { KindDeclaration, ShardMapData } from '@metad/kinds';
-import { HISTORY_START_EVENT_TYPE } from '@metad/kinds/queries';
+import type * as queries from '@metad/kinds/queries';
 import { useState } from 'preact/hooks';
 import { formatDateTime } from '../parts/format.js';
 import { PageSection, EmptyState, StatusBadge } from '../parts/parts.js';
@@ -10,6 +10,9 @@ import { recordSearchToUrlFragment, serviceUrlFragment } from './record-address.
 import { Differences, RecordContent } from './record-fields.js';
 import { RelatedRecords } from './related-records.js';
 import { ShardMap } from './shard-map.js';
+
+/** Browsers cannot load the module that defines this name, so only its type is imported. */
+const HISTORY_START_EVENT_TYPE: typeof queries.HISTORY_START_EVENT_TYPE = 'HistoryBegins';
 
 type RecordPageParts = Omit<RecordLookupResult, 'items'> & {
   readonly kind: KindDeclaration;
