@@ -165,7 +165,7 @@ describe('a marked value', () => {
       ['PlaceTenant', { tenantId: `${mark}-id`, cell: `${mark}-cell` }],
       ['EvictTenant', { tenantId: `${mark}-id` }],
     ] as const) {
-      await nodes.client.in('leaving').command(command, data as never);
+      await nodes.client.in('leaving').command(command, data);
     }
     await until('the value is stored', async () => {
       expect(await tablesOf('n1', mark)).not.toEqual([]);
