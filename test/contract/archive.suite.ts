@@ -76,7 +76,7 @@ export function describeArchive(name: string, start: () => Promise<ArchiveHarnes
 
     it('does not let a running or later write bring removed entries back', async () => {
       const archive = harness.open();
-      let removal;
+      let removal = Promise.resolve();
       async function* interrupted() {
         yield entriesFrom(1, 10);
         removal = archive.removeThrough(p1, asLogIndex(15));
