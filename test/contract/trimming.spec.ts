@@ -115,6 +115,19 @@ describe('purging the log', () => {
     await log.close();
   });
 
+  it('skips a record whose entries are all compacted or truncated', async () => {
+    const disk = newDisk();
+    const { log } = await open(disk);
+    await append(log, p1, 10);
+    log.compact(p1, snapshotAt(5, 1), asLogIndex(0));
+    const purged = log.purge(p1, asLogIndex(5));
+    await log.append([write(p1, [entry(6, 2)])], true);
+    await purged;
+    expect(lowestOnDisk(disk, p1)).toBe(Infinity);
+    expect(everything(log.partition(p1)).entries).toEqual([entry(6, 2)]);
+    await log.close();
+  });
+
   it('writes nothing if no file holds a purged entry', async () => {
     const disk = newDisk();
     const { log } = await open(disk, { clock: new ManualClock() });

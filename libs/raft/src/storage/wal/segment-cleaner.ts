@@ -209,6 +209,9 @@ export class SegmentCleaner {
       this.writer.start();
     }
     for (let from = 0; ; from = this.slot.first) {
+      // A truncation, or the recovery of an interrupted copy, can leave the location of a record
+      // whose remaining entries are all compacted. Such a record has nothing to copy.
+      log.slots.dropBefore(log.firstIndex());
       const position = log.slots.firstInSegment(segment, from);
       if (position < 0) return;
       log.slots.get(position, this.slot);
