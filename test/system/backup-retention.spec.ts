@@ -47,13 +47,17 @@ async function trim(): Promise<number> {
   return (await retention()).horizon;
 }
 
-/** Replaces the cluster with a restore of the backup, and starts n1. */
+/**
+ * Replaces the cluster with a restore of the backup, and starts n1. The tables are dropped, so that
+ * the restored history can come only from the backup.
+ */
 async function restore(place: string, ...flags: string[]): Promise<void> {
   restores += 1;
   for (const name of members) {
     await nodes.kill(name);
     await rename(nodes.disk(name), `${nodes.disk(name)}-${restores}`);
   }
+  await execute(database.url, 'DROP SCHEMA metad CASCADE');
   const restoring = new ProcessUnderTest(metad, ['restore', place, ...flags], {
     METAD_NODE: 'n1',
     METAD_MEMBERS: members.join(','),
