@@ -156,7 +156,11 @@ describe('a trimmed cluster', () => {
     const short = join(nodes.folder, 'short');
     await moveTo('cell-e');
     const flags = ['--every', '200ms', '--keep', '1s'];
-    const following = startMetactl(nodes.broker.url, ['backup', 'follow', short, ...flags], environment());
+    const following = startMetactl(
+      nodes.broker.url,
+      ['backup', 'follow', short, ...flags],
+      environment(),
+    );
     await eventually('all entries have expired', async () => {
       const { after, last } = await backedUpRange(short);
       return after === last;

@@ -30,7 +30,7 @@ export function measureDiskUse(options: VersusOptions): Promise<Figure[]> {
     const arrival = { kind: 'open', perSecond, outstandingMax: 1_024 } as const;
     await cluster.setTrimming(true);
     const warmupCommands = options.quick ? 1 : DEFAULT_STATE_MACHINE_SETTINGS.commandsRememberedMax;
-    for (let sent = 0; sent < warmupCommands; ) {
+    for (let sent = 0; sent < warmupCommands;) {
       const result = await cluster.update(arrival, periodSeconds);
       if (result.completed === 0) throw new Error(`no update succeeded: ${result.firstError}`);
       sent += result.completed;

@@ -114,7 +114,9 @@ export class AdminApiBackupSource implements BackupSource {
 
   async requestSnapshot(partition: PartitionId): Promise<boolean> {
     try {
-      return (await this.options.ask(this.nodeOf(partition), 'backup.snapshot', { partition })) !== null;
+      return (
+        (await this.options.ask(this.nodeOf(partition), 'backup.snapshot', { partition })) !== null
+      );
     } catch (error) {
       if (error instanceof MetadError) return false;
       throw error;

@@ -81,15 +81,30 @@ describe('a backup with a retention period', () => {
     expect(earliestTime(made)).toBe(lastWrite);
   });
 
-  it.each([yearMs, -900_000])('expires nothing when all wall clocks jump by %d ms', async (jump) => {
-    for (let round = 0; round < 6; round += 1) {
-      cluster.write(6);
-      if (round === 3) cluster.log.wallOffset = jump;
-      expect(rangeOf(await make({ keepMs })).after).toBe(0);
-    }
-    cluster.log.wallOffset = 0;
-    cluster.write(20);
-    expect(rangeOf(await make({ keepMs })).after).toBe(12);
+  it.each([yearMs, -900_000])(
+    'expires nothing when all wall clocks jump by %d ms',
+    async (jump) => {
+      for (let round = 0; round < 6; round += 1) {
+        cluster.write(6);
+        if (round === 3) cluster.log.wallOffset = jump;
+        expect(rangeOf(await make({ keepMs })).after).toBe(0);
+      }
+      cluster.log.wallOffset = 0;
+      cluster.write(20);
+      expect(rangeOf(await make({ keepMs })).after).toBe(12);
+    },
+  );
+
+  it('does not copy expired entries again from a node whose snapshot is older', async () => {
+    cluster.write(5);
+    await make({ keepMs });
+    cluster.log.now += keepMs;
+    expect(rangeOf(await make({ keepMs })).after).toBe(5);
+    cluster = new InMemoryBackupSource();
+    cluster.write(2);
+    await cluster.snapshot();
+    cluster.write(60);
+    expect(rangeOf(await make())).toEqual({ after: 5, last: 62, snapshots: [5] });
   });
 
   it('keeps the entries before a damaged snapshot', async () => {

@@ -113,7 +113,10 @@ async function requestDueSnapshots(
   for (const [partition, mark] of marks) {
     if (!(await expiry.isSnapshotDue(partition, mark))) continue;
     if (await source.requestSnapshot(partition)) hasTaken = true;
-    else onWarning?.(`the node took no snapshot of partition ${partition}, so its entries may expire late`);
+    else
+      onWarning?.(
+        `the node took no snapshot of partition ${partition}, so its entries may expire late`,
+      );
   }
   return hasTaken;
 }

@@ -155,7 +155,7 @@ export class PartitionBackupCopier {
   }
 
   /**
-   * Returns the log indexes after which the backup of a partition may begin, in ascending order. Each
+   * Returns the log indexes after which the backup of a partition may begin, best first. Each
    * is 0, or the index of a snapshot in the backup or on the node.
    */
   private startingPoints(
@@ -165,15 +165,17 @@ export class PartitionBackupCopier {
     const { folder, options } = this;
     const previousLast = this.previous(partition)?.last ?? 0;
     const points = new Set(folder.snapshotsOf(partition));
-    if (snapshot !== null) points.add(snapshot.meta.index);
-    if (base && base.meta.index > previousLast) points.add(base.meta.index);
+    const offered = [base, snapshot].flatMap((one) => (one ? [one.meta.index] : []));
+    for (const index of offered) if (index > previousLast) points.add(index);
     // A slow node may still have entries that precede the horizon, including erased values. A new
     // backup does not copy them.
     const isTrimmed = base ? base.meta.index <= horizon : false;
     const wantsWholeLog = previousLast === 0 && options.withHistory !== false && !isTrimmed;
     const hasFirstEntry = folder.entriesOf(partition).some(({ first }) => first === 1);
-    if (wantsWholeLog || hasFirstEntry || points.size === 0) points.add(0);
-    return [...points].sort((a, b) => a - b);
+    if (wantsWholeLog || hasFirstEntry || points.size + offered.length === 0) points.add(0);
+    // An earlier snapshot of the node would bring expired entries back into the backup. It is the
+    // last resort, for a backup that has lost files.
+    return [...new Set([...[...points].sort((a, b) => a - b), ...offered])];
   }
 
   private previous(partition: PartitionId): BackedUpPartition | undefined {

@@ -81,7 +81,8 @@ describe('a restore of a trimmed cluster', () => {
       const start = Math.max(model.horizon().index, archived[0]!.index - 1);
       const base = snapshots.newestUpTo(partition, asLogIndex(start));
       const replayed = log.newMachine(() => undefined);
-      if (base !== null) await replayed.restore(base.meta, snapshots.read(partition, base.meta.index));
+      if (base !== null)
+        await replayed.restore(base.meta, snapshots.read(partition, base.meta.index));
       for (const entry of archived) {
         if (entry.index > replayed.appliedIndex()) replayed.apply(entry, undefined);
       }

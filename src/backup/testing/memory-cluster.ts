@@ -6,7 +6,11 @@ import {
   type Clock,
   type PartitionId,
 } from '@metad/foundation';
-import { decodeStateMachineEntry, encodeJsonLogEntry, SystemPartitionStateMachine } from '@metad/state-machine';
+import {
+  decodeStateMachineEntry,
+  encodeJsonLogEntry,
+  SystemPartitionStateMachine,
+} from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { MemorySnapshotStore } from '@metad/raft/testing';

@@ -183,7 +183,8 @@ function printManifest(
   const { from, until } = restorableTimeRange(made);
   if (printer.format !== 'table')
     return printer.value({ place, ...facts, from, until, partitions });
-  const range = from <= until ? `from ${from} to ${until}` : `only to its latest state, of ${until}`;
+  const range =
+    from <= until ? `from ${from} to ${until}` : `only to its latest state, of ${until}`;
   printer.text(`${place} can restore cluster ${facts.cluster} ${range}`);
   if (isVerbose) printer.rows(partitions);
 }
