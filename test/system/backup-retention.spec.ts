@@ -47,13 +47,17 @@ async function trim(): Promise<number> {
   return (await retention()).horizon;
 }
 
-/** Replaces the cluster with a restore of the backup, and starts n1. */
+/**
+ * Replaces the cluster with a restore of the backup, and starts n1. The tables are dropped, so that
+ * the restored history can come only from the backup.
+ */
 async function restore(place: string, ...flags: string[]): Promise<void> {
   restores += 1;
   for (const name of members) {
     await nodes.kill(name);
     await rename(nodes.disk(name), `${nodes.disk(name)}-${restores}`);
   }
+  await execute(database.url, 'DROP SCHEMA metad CASCADE');
   const restoring = new ProcessUnderTest(metad, ['restore', place, ...flags], {
     METAD_NODE: 'n1',
     METAD_MEMBERS: members.join(','),
@@ -152,7 +156,11 @@ describe('a trimmed cluster', () => {
     const short = join(nodes.folder, 'short');
     await moveTo('cell-e');
     const flags = ['--every', '200ms', '--keep', '1s'];
-    const following = startMetactl(nodes.broker.url, ['backup', 'follow', short, ...flags], environment());
+    const following = startMetactl(
+      nodes.broker.url,
+      ['backup', 'follow', short, ...flags],
+      environment(),
+    );
     await eventually('all entries have expired', async () => {
       const { after, last } = await backedUpRange(short);
       return after === last;
