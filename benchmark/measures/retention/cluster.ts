@@ -58,6 +58,11 @@ export class RetentionCluster {
     await this.query('VACUUM');
   }
 
+  /** Releases the free space inside the tables, which would hide their growth for a while. */
+  async compactDatabase(): Promise<void> {
+    await this.query('VACUUM FULL');
+  }
+
   /** Returns the size of the database without its write-ahead log, or 0 if there is none. */
   async databaseBytes(): Promise<number> {
     const [row] = await this.query('SELECT pg_database_size(current_database()) AS bytes');

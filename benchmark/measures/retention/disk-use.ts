@@ -51,6 +51,7 @@ export function measureDiskUse(options: VersusOptions): Promise<Figure[]> {
     };
     const trimmed = await measurePeriods('trimmed period', trimmedPeriods);
     await cluster.setTrimming(false);
+    await cluster.compactDatabase();
     const untrimmed = await measurePeriods('untrimmed period', untrimmedPeriods);
     const places = options.projections ? (['node', 'PostgreSQL'] as const) : (['node'] as const);
     return [
