@@ -49,4 +49,8 @@ export const noSnapshots: SnapshotStore = {
   readChunk: () => Promise.resolve(null),
   receive: refuse,
   prune: () => Promise.resolve(),
+  indexes: () => [],
+  removeBefore: () => Promise.resolve(),
+  markDamaged: refuse,
+  bytes: () => 0,
 };
