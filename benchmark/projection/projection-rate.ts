@@ -120,10 +120,6 @@ class AssignmentLog implements ProjectionLogEntrySource, RebuildRecordSource {
     return asLogIndex(0);
   }
 
-  horizon(): { index: number; at: number } {
-    return { index: 0, at: 0 };
-  }
-
   async atSnapshot(): Promise<null> {
     return null;
   }

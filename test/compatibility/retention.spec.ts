@@ -17,7 +17,8 @@ function writeLog(): string[] {
   const retain = (payload: RetainEntryPayload) =>
     log.commit(encodeJsonLogEntry('retain', log.stamp(), payload));
   const scope = { namespace: 'prod', kind: 'tenant', key: 'acme' };
-  const erase = (now: boolean) => log.commit(encodeJsonLogEntry('erase', log.stamp(), { scope, now }));
+  const erase = (now: boolean) =>
+    log.commit(encodeJsonLogEntry('erase', log.stamp(), { scope, now }));
   for (const cell of ['a', 'b', 'c']) {
     place(cell);
     retain({ policy: { keepMs: 8_000, maxEntries: null, revision: 2 } });

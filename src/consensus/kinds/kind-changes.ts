@@ -1,6 +1,10 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { PeriodicTask, type Clock, type NodeName, type PartitionId } from '@metad/foundation';
-import { decideKindCommand, RETENTION_FEATURE_LEVEL, type KindDeclarationCommand } from '@metad/state-machine';
+import {
+  decideKindCommand,
+  RETENTION_FEATURE_LEVEL,
+  type KindDeclarationCommand,
+} from '@metad/state-machine';
 import {
   diffDynamicKinds,
   type DynamicKind,
@@ -95,7 +99,10 @@ export class KindChangeCoordinator {
    * Returns the records that prevented the change that was rejected in `generation`, or an empty
    * list if this process did not reject that change.
    */
-  async blockingRecords(kind: string, generation: number): Promise<readonly RecordBlockingKindChange[]> {
+  async blockingRecords(
+    kind: string,
+    generation: number,
+  ): Promise<readonly RecordBlockingKindChange[]> {
     const known = await this.blocking.get(kind);
     return known?.generation === generation ? known.records : [];
   }
@@ -139,7 +146,14 @@ export class KindChangeCoordinator {
     const refused = count === 0 ? null : { reason, records: logged, count };
     const settled = this.change({ type: 'SettleKind', kind, generation, refused });
     if (refused === null) this.blocking.delete(kind);
-    else this.blocking.set(kind, settled.then((after) => ({ generation: after, records: reported }), () => null));
+    else
+      this.blocking.set(
+        kind,
+        settled.then(
+          (after) => ({ generation: after, records: reported }),
+          () => null,
+        ),
+      );
     await settled;
     this.progress.delete(kind);
   }

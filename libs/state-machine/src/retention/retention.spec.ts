@@ -138,13 +138,16 @@ describe('an erasure', () => {
   const secret = { tenantId: 'secret-id', cell: 'secret-value' };
   const record = { namespace: 'prod', kind: 'tenant', key: 'secret-id' };
 
-  it.each([[record], [{ namespace: 'prod' }]])('of %j is rejected while the record exists', (scope) => {
-    const { log, machine, erase } = partition();
-    log.send('PlaceTenant', secret);
-    expect(erase(scope, true).existingRecords).toBe(1);
-    expect(log.applied.at(-1)?.erased).toBeUndefined();
-    expect(machine.horizon().index).toBe(0);
-  });
+  it.each([[record], [{ namespace: 'prod' }]])(
+    'of %j is rejected while the record exists',
+    (scope) => {
+      const { log, machine, erase } = partition();
+      log.send('PlaceTenant', secret);
+      expect(erase(scope, true).existingRecords).toBe(1);
+      expect(log.applied.at(-1)?.erased).toBeUndefined();
+      expect(machine.horizon().index).toBe(0);
+    },
+  );
 
   it.each([1, 3])('leaves nothing of a record written at level %i in a snapshot', async (level) => {
     const { log, machine, write, erase, snapshot } = partition();
@@ -177,7 +180,13 @@ describe('the retention policy', () => {
   const set = { type: 'SetRetention', keepMs: 8_000, maxEntries: null } as const;
   const began = { disks: { n1: 'd1' }, partitions: 1 } as never;
   const cluster = (featureLevel: number) =>
-    decideSystemCommand(null, { type: 'InitCluster', clusterId: 'c', incarnation: 'a', began, featureLevel }).state;
+    decideSystemCommand(null, {
+      type: 'InitCluster',
+      clusterId: 'c',
+      incarnation: 'a',
+      began,
+      featureLevel,
+    }).state;
 
   it('requires feature level 3', () => {
     expect(decideSystemCommand(cluster(2), set).refusal?.rule).toBe('feature-level');
