@@ -85,6 +85,7 @@ export class ProjectionEngineDependencyProvider {
         hintSchema,
       ),
       hold: (partition, index) => consensus.node.holdLog(partition, LOG_HOLDER, asLogIndex(index)),
+      trimPoint: (partition) => this.trimPoint(partition),
       peers: {
         names: () => directory.members(),
         ask: (peer, noun, verb, body) => this.peerAdmin.ask(peer, noun, verb, body),
@@ -99,6 +100,15 @@ export class ProjectionEngineDependencyProvider {
   /** Asks a partition's leader for the commit index. Returns null if no leader answers. */
   private commitIndex(partition: PartitionId): Promise<LogIndex | null> {
     return this.consensus.readIndex(partition, readIndexMs).catch(() => null);
+  }
+
+  /**
+   * Returns the index of the newest snapshot up to the horizon, because trimming to any other index
+   * would need a replay. A node that could not obtain a base trims to the horizon without one.
+   */
+  private trimPoint(partition: PartitionId): LogIndex {
+    const { horizon, base, removedThrough } = this.consensus.node.retentionStatus(partition);
+    return removedThrough >= horizon ? horizon : asLogIndex(Math.min(base, horizon));
   }
 
   private currentRecords(partition: PartitionId, kind: string | null): PartitionRecordsAtLogIndex {

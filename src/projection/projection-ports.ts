@@ -45,6 +45,11 @@ export interface ProjectionEngineDependencies {
   readonly hints?: SharedTableHintBroadcaster;
   /** Asks the log not to compact the entries after `index`, which the tables still need. */
   hold?(partition: PartitionId, index: number): void;
+  /**
+   * Returns the log index up to which the history table should be trimmed now. The index never
+   * exceeds the horizon, and eventually equals it. Defaults to the horizon.
+   */
+  readonly trimPoint?: (partition: PartitionId) => LogIndex;
   /** The bus through which committed events reach the projections. */
   readonly eventBus: ProjectionEventBus;
   /** Sends admin requests to any node, including this one, for jobs that run on all nodes. */

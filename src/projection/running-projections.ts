@@ -172,7 +172,12 @@ export class ProjectionRuntime {
     const kinds = new KindTableSynchronizer(followed, opened);
     supervisor.start(processor, jobs, definitions, (definition) => kinds.open(definition));
     const freshness = startProjectionLagReporting({ ...shared, processor });
-    const retention = new HistoryRetention({ ...shared, processor, jobs });
+    const retention = new HistoryRetention({
+      ...shared,
+      processor,
+      jobs,
+      ...(ports.trimPoint && { trimPoint: ports.trimPoint }),
+    });
     retention.start();
     const watchers = { supervisor, freshness, register, retention };
     return new ProjectionRuntime(processor, jobs, letters, kinds, watchers, loss);

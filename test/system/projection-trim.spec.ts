@@ -124,6 +124,22 @@ describe('trimmed history', () => {
     await expectRebuildToAgree();
   });
 
+  it('equals rebuilt history if large records do not fit in one transaction', async () => {
+    begin();
+    const random = seededRandom(3);
+    // PostgreSQL cannot compress random text, so the 200 rows take 6 MB.
+    const text = () =>
+      Array.from({ length: 6_000 }, () => random.below(36 ** 5).toString(36)).join('');
+    for (let at = 0; at < 200; at += 1)
+      node.log.append(one, assigned('t', `r${at % 3}`, 'n', { note: text() }));
+    node.catchUp();
+    await trim(head());
+    expect(await node.sql('SELECT type FROM change')).toEqual(
+      Array(3).fill({ type: 'HistoryBegins' }),
+    );
+    await expectRebuildToAgree();
+  });
+
   it('stays readable and verifiable during a trim whose writer changes', async () => {
     let leader = 'n1';
     begin({ leaderOf: () => leader });

@@ -7,7 +7,8 @@ import type { Figure } from '../../report/report.js';
 import type { VersusOptions } from '../versus.js';
 import { periodSeconds, RetentionCluster } from './cluster.js';
 
-const updatesPerSecond = 5_000;
+/** About half of the peak rate with tables, so that the load is steady. */
+const updatesPerSecond = 2_500;
 const updatesPerSecondQuick = 500;
 const trimmedPeriods = 10;
 const untrimmedPeriods = 3;

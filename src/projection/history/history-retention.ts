@@ -22,6 +22,7 @@ interface HistoryRetentionDependencies extends Pick<
   readonly jobs: ProjectionJobRunner;
   /** Returns true if this node writes the partition's rows. */
   writes(partition: PartitionId): boolean;
+  trimPoint?(partition: PartitionId): number;
 }
 
 /** The SQLSTATE code for a lock timeout. */
@@ -107,7 +108,8 @@ export class HistoryRetention {
     if (!live || (live.fault && live.fault.kind !== 'paused')) return 0;
     let trimmed = this.trimmed.get(live);
     if (!trimmed) this.trimmed.set(live, (trimmed = new Map<PartitionId, number>()));
-    const horizon = ports.source.horizon(partition);
+    const { index, at } = ports.source.horizon(partition);
+    const horizon = { index: ports.trimPoint?.(partition) ?? index, at };
     if (trimmed.get(partition) === horizon.index) return 0;
     if (!trimmed.has(partition)) await publishSnapshotHorizon(ports, live, partition);
     let deleted = 0;

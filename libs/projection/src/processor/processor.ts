@@ -41,6 +41,11 @@ interface ExclusiveTask {
 const changesMin = 16;
 /** Delay before a batch is started again after a conflict with another node. */
 const fencedMs = 50;
+/**
+ * Maximum number of amendments between two batches. A trim keeps up with a busy writer only if it
+ * can remove more rows than a full batch adds.
+ */
+const amendmentsPerBatch = 4;
 /** Interval between checks that the database still holds what this node wrote. */
 const confirmMs = 1_000;
 
@@ -334,7 +339,7 @@ export class LiveProjectionProcessor {
       }
       if (this.amendments.length > 0) {
         await this.write(batch);
-        await this.amendments.shift()?.run();
+        await this.runAmendments();
         continue;
       }
       // The previous write succeeded and nothing is left to write, so reset the retry backoff.
@@ -355,6 +360,16 @@ export class LiveProjectionProcessor {
   /** Checks that the database has not lost committed rows, at most once every `confirmMs`. */
   private async confirmIfDue(): Promise<void> {
     if (this.heartbeat - this.confirmedAt >= confirmMs) await this.confirm();
+  }
+
+  private async runAmendments(): Promise<void> {
+    for (let count = 0; count < amendmentsPerBatch && !this.reload; count += 1) {
+      const amendment = this.amendments.shift();
+      if (amendment === undefined) return;
+      await amendment.run();
+      // The caller needs a turn of the event loop to queue its next amendment.
+      await new Promise(setImmediate);
+    }
   }
 
   private async runExclusives(): Promise<void> {

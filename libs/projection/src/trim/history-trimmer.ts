@@ -36,7 +36,7 @@ export interface HistoryTrimmerDependencies {
 /** Number of log indexes whose records one statement lists. */
 const indexesPerStatement = 20_000;
 /** Maximum number of records that one transaction looks up. */
-const recordsMax = 1_000;
+const recordsMax = 2_000;
 
 /** The digest of a partition's rows up to `trimmed`, as this node left them. */
 interface TrimmedRows {

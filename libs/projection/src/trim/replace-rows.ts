@@ -8,6 +8,12 @@ import { copyRowsStatement, quoteIdentifier, selectColumnValueSql } from '../tab
 import { encodeCopyRow, type Column, type ColumnValue, type Row } from '../table/table-shape.js';
 import type { RecordIdentity, StartRowLookup } from './base-rows.js';
 
+/**
+ * Limit on the stored size of the JSON documents that one transaction reads. PostgreSQL stores
+ * large documents compressed, so they take several times as much memory in the node.
+ */
+const storedBytesMax = 4 * 1024 * 1024;
+
 export interface RowReplacement {
   readonly table: VersionedTable;
   readonly partition: PartitionId;
@@ -33,6 +39,8 @@ interface ReplacedRows {
 type SelectedRow = Readonly<Record<string, unknown>> & {
   readonly 'metad place': number;
   readonly 'metad address': string;
+  /** The stored size of the JSON documents in this row and in all rows before it. */
+  readonly 'metad bytes': number;
 };
 
 /**
@@ -51,11 +59,14 @@ export async function replaceWithStartRows(
 ): Promise<ReplacedRows> {
   const { table, partition, rowsMax, slices, known, knownThrough } = replacement;
   const { shape, seed } = table;
-  // One row more than the limit is selected, to find out whether the last record is complete.
   const selected = await selectRows(session, replacement, records, rowsMax + 1);
+  // A row beyond the limits is not replaced. It only shows which record is incomplete.
+  const isCut =
+    selected.length > rowsMax || (selected.at(-1)?.['metad bytes'] ?? 0) > storedBytesMax;
+  const count = isCut ? selected.length - 1 : selected.length;
   const addresses: string[] = [];
   let lines = '';
-  for (const [at, found] of selected.slice(0, rowsMax).entries()) {
+  for (const [at, found] of selected.slice(0, count).entries()) {
     const row: Row = shape.columns.map((column) => storedCell(column, found[column.name]));
     const isLast = selected[at + 1]?.['metad place'] !== found['metad place'];
     const start = isLast ? replacement.startRow(row) : null;
@@ -73,17 +84,20 @@ export async function replaceWithStartRows(
   }
   if (addresses.length > 0) {
     const text = `DELETE FROM ${quoteIdentifier(table.name)} WHERE ctid = ANY($1::tid[])`;
-    const { count } = await session.run({ text, values: [addresses] });
-    if (count !== addresses.length)
+    const deleted = await session.run({ text, values: [addresses] });
+    if (deleted.count !== addresses.length)
       throw new Error(`another session changed rows of ${table.name} while they were trimmed`);
   }
   if (lines !== '') await session.run(copyRowsStatement(table, lines));
-  const unfinished = selected[rowsMax]?.['metad place'];
+  const unfinished = selected[count]?.['metad place'];
   const finished = unfinished === undefined ? records.length : unfinished - 1;
   return { records: finished, deleted: addresses.length };
 }
 
-/** Selects the first `limit` rows of the records up to the horizon, by record and in log order. */
+/**
+ * Selects the records' rows up to the horizon, by record and in log order. The result ends after
+ * `limit` rows, or with the first row that exceeds `storedBytesMax`.
+ */
 async function selectRows(
   session: SqlSession,
   { table, partition, horizon }: RowReplacement,
@@ -92,17 +106,29 @@ async function selectRows(
 ): Promise<readonly SelectedRow[]> {
   const { columns } = table.shape;
   const [index, step, kind, namespace, id] = columns.map(({ name }) => quoteIdentifier(name));
+  const size = columns
+    .filter(({ type }) => type === 'json')
+    .reduce(
+      (sum, { name }) => `${sum} + coalesce(pg_column_size(${quoteIdentifier(name)}), 0)`,
+      '0',
+    );
+  const order = `ORDER BY "metad place", t.${index}, t.${step}`;
   // The comparison with `partition + 0` keeps the planner from choosing the primary key, which would
   // scan the partition once for every record.
+  const candidates = `SELECT n.place AS "metad place", t.*
+    FROM unnest($1::text[], $2::text[], $3::text[]) WITH ORDINALITY AS n(a, b, c, place)
+    CROSS JOIN LATERAL (SELECT ctid AS "metad address", * FROM ${quoteIdentifier(table.name)}
+      WHERE ${kind} = n.a AND ${namespace} = n.b AND ${id} = n.c
+        AND ${index} <= $4 AND partition + 0 = $5
+      ORDER BY ${index}, ${step} LIMIT ${limit}) t
+    ${order} LIMIT ${limit}`;
   const { rows } = await session.run<SelectedRow>({
     text: `SELECT ${columns.map(selectColumnValueSql).join(', ')},
-        n.place::integer AS "metad place", t.address::text AS "metad address"
-      FROM unnest($1::text[], $2::text[], $3::text[]) WITH ORDINALITY AS n(a, b, c, place)
-      CROSS JOIN LATERAL (SELECT ctid AS address, * FROM ${quoteIdentifier(table.name)}
-        WHERE ${kind} = n.a AND ${namespace} = n.b AND ${id} = n.c
-          AND ${index} <= $4 AND partition + 0 = $5
-        ORDER BY ${index}, ${step} LIMIT ${limit}) t
-      ORDER BY n.place, t.${index}, t.${step} LIMIT ${limit}`,
+        "metad place"::integer, "metad address"::text, "metad bytes"::float8
+      FROM (SELECT *, sum(${size}) OVER (${order} ROWS UNBOUNDED PRECEDING) AS "metad bytes"
+        FROM (${candidates}) t) t
+      WHERE "metad bytes" - (${size}) <= ${storedBytesMax}
+      ORDER BY t."metad place", t.${index}, t.${step}`,
     values: [...[0, 1, 2].map((part) => records.map((record) => record[part])), horizon, partition],
   });
   return rows;
