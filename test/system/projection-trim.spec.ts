@@ -270,12 +270,14 @@ describe('a rebuild', () => {
     node.work(11, 100, 50);
     await node.settled();
     for (const name of ['history', 'resource']) await node.projections.pause(name);
-    node.work(12, 400, 50);
+    // The entries must outnumber those that a cached replay keeps in memory.
+    node.work(12, 2_000, 50);
     await node.becomes('tenant', { lagEntries: 0 });
-    moveHorizon(400);
+    moveHorizon(2_000);
     for (const name of ['history', 'resource']) await node.projections.resume(name);
+    for (const name of ['history', 'resource']) await node.becomes(name, { version: 2 });
     await node.proven();
-    expect(await horizons()).toMatchObject([{ index: 400 }]);
+    expect(await horizons()).toMatchObject([{ index: 2_000 }]);
     await expectRebuildToAgree();
   });
 
