@@ -411,6 +411,11 @@ function clusterRows(): Row[] {
       'Less is trimmed; repeat the command',
     ],
     [
+      'History rows that one transaction of an erasure examines',
+      count(sourceConstant('libs/projection/src/erasure/history-rows.ts', 'examinedRowsMax')),
+      'Further transactions follow',
+    ],
+    [
       "Offset of a node's clock from the median",
       seconds(offsetMs),
       'The node uses the median, gives up its leaderships and is not ready',

@@ -135,4 +135,31 @@ describe('a trim', () => {
       items: [{ type: 'HistoryBegins', record: { data: { node: 'e' } } }],
     });
   });
+
+  it('leaves locks, shard workers and caches working', async () => {
+    const client = cluster.client.in('prod');
+    const shards = [{ shardId: 'all', start: 0, end: 2 ** 32, node: 'unassigned' }];
+    await client.command('CreateShardMap', { map: 'jobs', keyspace: 'hash', shards });
+    const startWorker = (instance: string) =>
+      client.shards({ map: 'jobs', service: 'workers', instance }, () => undefined);
+    const cache = client.cache('resource');
+    const lock = await client.lock('nightly');
+    const first = startWorker('a');
+    const served = await eventually('the first worker has the shard', () => first.shards()[0]);
+    const second = startWorker('b');
+    await cache.ready();
+
+    await trim();
+    expect(await client.leader('nightly')).toMatchObject({ fence: lock.fence });
+    await lock.release();
+    await first.close();
+    await move('f');
+
+    const next = await client.lock('nightly');
+    expect(next.fence).toBeGreaterThan(lock.fence);
+    const taken = await eventually('the second worker has the shard', () => second.shards()[0]);
+    expect(taken.fence).toBeGreaterThan(served.fence);
+    await eventually('the cache has the move', () => cache.get('acme/db')?.data.node === 'f');
+    await Promise.all([next.release(), second.close(), cache.close()]);
+  });
 });
