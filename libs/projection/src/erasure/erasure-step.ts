@@ -24,7 +24,7 @@ import {
   type HistoryScanPosition,
 } from './history-rows.js';
 
-/** An erasure, and the projections whose next log entry it is. */
+/** An erasure, and the projections that have reached its log entry. */
 export interface ErasureStep extends Erasure {
   readonly cursors: readonly (readonly [ProjectionVersion, ProjectionCursor])[];
 }

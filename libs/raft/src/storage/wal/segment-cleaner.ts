@@ -18,7 +18,7 @@ const MOVE_BYTES = 1024 * 1024;
 const PURGE_PAUSE_MS_MIN = 500;
 /** Longest pause in milliseconds between two rewrites of the log for a purge. */
 const PURGE_PAUSE_MS_MAX = 10_000;
-/** The pause after a purge grows by one millisecond for each so many bytes that were copied. */
+/** The pause after a purge grows by one millisecond each time this number of bytes is copied. */
 const PURGE_BYTES_PER_PAUSE_MS = 512;
 
 interface PurgeServices {
