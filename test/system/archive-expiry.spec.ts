@@ -4,7 +4,6 @@ import { eventually } from '../fixtures/eventually.js';
 import { NamedNodes } from '../fixtures/secured/named-nodes.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
-const tenants = 250;
 let nodes: NamedNodes;
 let database: TestDatabase;
 
@@ -49,12 +48,13 @@ afterAll(async () => {
 
 describe('a node whose archive has a retention period', () => {
   it('rebuilds its tables after archived entries have expired, and loses no SQL history', async () => {
-    for (let first = 0; first < tenants; first += 25) {
-      const place = (_: unknown, at: number) =>
-        nodes.client.command('PlaceTenant', { tenantId: `t${first + at}`, cell: 'c' });
-      await Promise.all(Array.from({ length: 25 }, place));
-    }
+    // The log is compacted only after a snapshot and only as far as the tables have read it, so the
+    // test keeps writing until that has happened.
+    let tenants = 0;
     await eventually('the first 20 entries have expired', async () => {
+      const place = () =>
+        nodes.client.command('PlaceTenant', { tenantId: `t${tenants++}`, cell: 'c' });
+      await Promise.all(Array.from({ length: 25 }, place));
       const { items } = await nodes.admin('n1', 'partition.describe', { partition: 1 });
       const { entries } = await nodes.admin('n1', 'log.entries', { partition: 1, from: 20 });
       const isCompacted = (items as { firstIndex: number }[])[0]!.firstIndex > 20;
