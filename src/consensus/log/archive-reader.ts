@@ -34,9 +34,7 @@ export class LogArchiveReader {
    * entry.
    */
   async read(partition: PartitionId, from: LogIndex): Promise<readonly Entry[] | null> {
-    // A reader keeps its last batch in memory, and must not return entries that have been removed.
-    const isRemoved = from <= this.archive.prunedThrough(partition);
-    const own = isRemoved ? [] : this.idle.filter((reader) => reader.partition === partition);
+    const own = this.idle.filter((reader) => reader.partition === partition);
     for (const { run, next } of own) {
       if (next - run.length <= from && from < next) return run.slice(from - next);
     }
