@@ -656,7 +656,8 @@ export class ProjectionRebuilder {
         await sleepBeforeRetry(this.ports.clock, attempt);
         await this.pace.turn();
         if (isFenced) this.fenced += 1;
-        // A verification runs on the live version, whose cursors belong to the processor.
+        // The horizon does not cause a reload of the live tables, on which a verification job runs,
+        // because only the processor may change their cursors.
         if (isFenced || (isOvertaken && !this.ports.processor.versions.includes(this.version)))
           await this.load();
       }

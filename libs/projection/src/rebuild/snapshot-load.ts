@@ -32,7 +32,7 @@ interface SnapshotLoadPorts {
   findStart(): Promise<RebuildStart | null>;
   /** Returns the partition's replicated horizon. */
   horizon(): HistoryHorizon;
-  /** Returns a time that is not before the log entry at `index`. */
+  /** Returns an upper bound on the timestamp of the log entry at `index`, in milliseconds. */
   timeAfter(index: LogIndex): Promise<number>;
   createBatch(): ProjectionWriteBatch;
   write(batch: ProjectionWriteBatch): Promise<void>;

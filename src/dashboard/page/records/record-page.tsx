@@ -11,7 +11,10 @@ import { Differences, RecordContent } from './record-fields.js';
 import { RelatedRecords } from './related-records.js';
 import { ShardMap } from './shard-map.js';
 
-/** Browsers cannot load the module that defines this name, so only its type is imported. */
+/**
+ * The event type of the first history row after a horizon. The value is repeated here because
+ * browsers cannot load the server's definition; the imported type keeps the two equal.
+ */
 const HISTORY_START_EVENT_TYPE: typeof queries.HISTORY_START_EVENT_TYPE = 'HistoryBegins';
 
 type RecordPageParts = Omit<RecordLookupResult, 'items'> & {

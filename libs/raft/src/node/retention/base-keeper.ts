@@ -30,7 +30,7 @@ import { oldestEntry } from './snapshot-pins.js';
 
 /** Maximum number of partitions that one pass trims. */
 const partitionsPerPassMax = 64;
-/** A node that applies at least this many entries per second rests between passes. */
+/** Rate of applied entries from which a node is busy and pauses between trimming passes. */
 const busyEntriesPerSecond = 100;
 /** A busy node rests this many times as long as the pass took, up to `pauseMsMax`. */
 const restFactor = 9;

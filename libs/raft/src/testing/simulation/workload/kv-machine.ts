@@ -128,7 +128,8 @@ export class KvStateMachine implements StateMachine {
     const bytes = this.serialize();
     return {
       index: this.index,
-      // A varying cost makes the node take some bases in advance and compute others by replay.
+      // The snapshot cost varies, so that the simulation covers both ways of making a base
+      // snapshot: capturing the state in advance, and replaying the log.
       entriesWorth: this.values.has(HORIZON_KEY) ? this.index % 64 : 0,
       chunks: async function* () {
         for (let at = 0; at < bytes.length; at += 512) yield bytes.slice(at, at + 512);
