@@ -10,8 +10,7 @@ import { periodSeconds, RetentionCluster } from './cluster.js';
 /** About half of the peak rate with tables, so that the load is steady. */
 const updatesPerSecond = 2_500;
 const updatesPerSecondQuick = 500;
-const trimmedPeriods = 10;
-const untrimmedPeriods = 3;
+const measuredPeriods = 10;
 /** Number of periods that are averaged at each end of the measurement. */
 const comparedPeriods = 3;
 const sampleEveryMs = 500;
@@ -37,9 +36,9 @@ export function measureDiskUse(options: VersusOptions): Promise<Figure[]> {
       sent += result.completed;
     }
     const rates: number[] = [];
-    const measurePeriods = async (label: string, count: number): Promise<DiskUse[]> => {
+    const measurePeriods = async (label: string): Promise<DiskUse[]> => {
       const periods: DiskUse[] = [];
-      while (periods.length < count) {
+      while (periods.length < measuredPeriods) {
         const load = cluster.update(arrival, periodSeconds);
         const use = await meanDiskUseDuring(cluster, load);
         const result = await load;
@@ -50,10 +49,10 @@ export function measureDiskUse(options: VersusOptions): Promise<Figure[]> {
       }
       return periods;
     };
-    const trimmed = await measurePeriods('trimmed period', trimmedPeriods);
+    const trimmed = await measurePeriods('trimmed period');
     await cluster.setTrimming(false);
     await cluster.compactDatabase();
-    const untrimmed = await measurePeriods('untrimmed period', untrimmedPeriods);
+    const untrimmed = await measurePeriods('untrimmed period');
     const places = options.projections ? (['node', 'PostgreSQL'] as const) : (['node'] as const);
     return [
       { name: 'steady updates', unit: 'commands/s', value: Math.round(mean(rates)) },
@@ -69,20 +68,20 @@ export function measureDiskUse(options: VersusOptions): Promise<Figure[]> {
 }
 
 function figuresOf(place: string, trimmed: number[], untrimmed: number[]): Figure[] {
-  const first = mean(trimmed.slice(0, comparedPeriods));
-  const last = mean(trimmed.slice(-comparedPeriods));
-  const growth = (last - first) / (trimmed.length - comparedPeriods);
-  const untrimmedGrowth = ((untrimmed.at(-1) ?? 0) - (untrimmed[0] ?? 0)) / (untrimmed.length - 1);
+  const first = (sizes: number[]): number => mean(sizes.slice(0, comparedPeriods));
+  const last = (sizes: number[]): number => mean(sizes.slice(-comparedPeriods));
+  const growth = (sizes: number[]): number =>
+    (last(sizes) - first(sizes)) / (sizes.length - comparedPeriods);
   const figure = (name: string, unit: string, value: number): Figure => ({
     name: `${place}, ${name}`,
     unit,
     value: Math.round(value * 10) / 10,
   });
   return [
-    figure('first periods', 'MiB', first),
-    figure('last periods', 'MiB', last),
-    figure('growth with trimming', 'MiB per period', growth),
-    figure('growth without trimming', 'MiB per period', untrimmedGrowth),
+    figure('first periods', 'MiB', first(trimmed)),
+    figure('last periods', 'MiB', last(trimmed)),
+    figure('growth with trimming', 'MiB per period', growth(trimmed)),
+    figure('growth without trimming', 'MiB per period', growth(untrimmed)),
   ];
 }
 

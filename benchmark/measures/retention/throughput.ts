@@ -5,7 +5,7 @@ import type { VersusOptions } from '../versus.js';
 import { periodSeconds, RetentionCluster } from './cluster.js';
 
 const arrival = { kind: 'closed', outstanding: 256 } as const;
-const defaultRounds = 3;
+const defaultRounds = 6;
 /** Trimming begins after one period, so a round with trimming warms up for longer than that. */
 const warmupSeconds = { trimmed: periodSeconds + 1, untrimmed: 2 };
 
