@@ -233,7 +233,7 @@ export class RecordKindAdminService {
   private exists(kind: string, { namespace, id }: RecordBlockingKindChange): boolean {
     const { machines } = this;
     return machines
-      .partitions()
+      .localPartitions()
       .some((partition) => machines.user(partition).records.get(kind, namespace, id) !== null);
   }
 

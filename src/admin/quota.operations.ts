@@ -61,7 +61,7 @@ export class QuotaOperations {
   async list(): Promise<object> {
     const { machines, quotas } = this;
     await this.leader.caughtUp();
-    const stores = machines.partitions().map((id) => machines.user(id).records);
+    const stores = machines.localPartitions().map((id) => machines.user(id).records);
     const uses = [{ namespace: WILDCARD_NAMESPACE }, ...sumNamespaceUsage(stores, quotas.named())];
     const left = uses.splice(listedMax).length;
     return { items: uses.map((use) => ({ ...use, quota: quotas.of(use.namespace) })), left };

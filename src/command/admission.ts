@@ -67,6 +67,6 @@ export class CommandAdmissionControl {
   }
 
   private readonly room = new NamespaceMemoryLimiter(() =>
-    this.machines.partitions().map((id) => this.machines.user(id).records),
+    this.machines.localPartitions().map((id) => this.machines.user(id).records),
   );
 }

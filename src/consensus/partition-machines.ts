@@ -145,7 +145,7 @@ export class PartitionStateMachines {
   }
 
   /** Returns the user partitions that are open on this node, in ascending order. */
-  partitions(): PartitionId[] {
+  localPartitions(): PartitionId[] {
     return [...this.users.keys()].sort((a, b) => a - b);
   }
 

@@ -21,7 +21,7 @@ export function stateMachineMetrics(
   clocks: Pick<ClockSkewMonitor, 'offsetMs'>,
   leases: Pick<LeaseExpiryProposer, 'expired'>,
 ): MetricDefinitions {
-  const users = () => machines.partitions().map((id) => machines.user(id));
+  const users = () => machines.localPartitions().map((id) => machines.user(id));
   const sum = (of: (machine: ReturnType<PartitionStateMachines['user']>) => number) => () =>
     users().reduce((total, machine) => total + of(machine), 0);
   const byNamespace = (of: keyof NamespaceRecordUsage) => () =>

@@ -45,7 +45,7 @@ export class LocalRecordReader {
    * partition.
    */
   partitions(): readonly PartitionId[] {
-    return this.machines.partitions();
+    return this.machines.localPartitions();
   }
 
   /**

@@ -43,7 +43,7 @@ export class RetentionMonitor {
     const files: TrimProgress[] = [];
     let horizonAt: number | null = null;
     let retainedEntries = 0;
-    for (const partition of machines.partitions()) {
+    for (const partition of machines.localPartitions()) {
       const { index: horizon, at } = machines.user(partition).horizon();
       retainedEntries += Math.max(0, (raft.node.status(partition)?.applied ?? 0) - horizon);
       if (horizon === 0) continue;

@@ -46,7 +46,7 @@ export class RetentionStatusService {
     for (const answer of answers) {
       replicas.set(answer.partition, [...(replicas.get(answer.partition) ?? []), answer]);
     }
-    const items = this.machines.partitions().map((partition) => {
+    const items = this.machines.localPartitions().map((partition) => {
       const horizon = this.machines.user(partition).horizon();
       const nodes = (replicas.get(partition) ?? []).map(
         ({ node, base, removedThrough, archiveBytes }) => ({
@@ -78,7 +78,7 @@ export class RetentionStatusService {
 
   localFiles(): NodeRetention {
     const { node, archive } = this.raft;
-    const items = this.machines.partitions().map((partition) => {
+    const items = this.machines.localPartitions().map((partition) => {
       const { base, removedThrough } = node.retentionStatus(partition);
       return { partition, base, removedThrough, archiveBytes: archive.stats(partition).bytes };
     });
