@@ -21,6 +21,8 @@ export interface JoinHandshake {
   readonly cluster: string;
   readonly members: readonly string[];
   readonly partitions: number;
+  /** The replication factor for a new cluster. Absent if every member is to hold all partitions. */
+  readonly replicas?: number;
   /**
    * The random id of the node's data directory. A new id is generated if the directory is wiped.
    */
@@ -314,12 +316,15 @@ function checkSameCluster(self: JoinHandshake, peer: JoinHandshake, hasBegun: bo
     throw new NotAdmitted(`${peer.node} is configured for another cluster: ${about}`);
   };
   if (peer.cluster !== self.cluster) differs('METAD_CLUSTER', self.cluster, peer.cluster);
-  // METAD_MEMBERS and METAD_PARTITIONS must match only while the cluster is being created.
-  // Afterwards, nodes read both values from the system partition.
+  // METAD_MEMBERS, METAD_PARTITIONS and METAD_REPLICAS must match only while the cluster is being
+  // created. Afterwards, nodes read these values from the system partition.
   if (peer.hasLog || hasBegun) return;
   const [here, there] = [membersOf(self), membersOf(peer)];
   if (here !== there) differs('METAD_MEMBERS', here, there);
   if (peer.partitions !== self.partitions) {
     differs('METAD_PARTITIONS', self.partitions, peer.partitions);
+  }
+  if (peer.replicas !== self.replicas) {
+    differs('METAD_REPLICAS', self.replicas ?? 'all', peer.replicas ?? 'all');
   }
 }
