@@ -83,6 +83,29 @@ const retentionTargets = z
   .array(z.object({ partition: count, horizon: count.optional(), erasure: count.optional() }))
   .describe('The argument for `retention.check`');
 
+const partitionReplicas = z
+  .object({
+    partition: count,
+    replicas: z.array(text).describe('The nodes with a complete replica'),
+    target: z.array(text).describe('The nodes that hold the partition after all planned moves'),
+    leader: text.optional(),
+    moving: z.boolean().describe('True if a move is running or planned'),
+    step: z
+      .enum([
+        'planned',
+        'no-leader',
+        'catching-up',
+        'changing-voters',
+        'copying-history',
+        'settling',
+        'awaiting-replacement',
+      ])
+      .optional(),
+    waitingFor: z.array(text).optional(),
+    progress: z.object({ done: count, total: count }).optional().describe('In log entries'),
+  })
+  .meta({ title: 'Admin_PartitionReplicas' });
+
 const started = z.object({ jobId: text });
 const paused = z.object({ name: text, changed: z.boolean() });
 const anyObject = z.looseObject({});
@@ -117,6 +140,11 @@ export const ADMIN_REPLY_SCHEMAS: {
   'schema.adopt': anyObject,
   'cluster.map': anyObject,
   'cluster.raise': anyObject,
+  'cluster.replicas': z.object({
+    factor: z.union([z.literal('all'), z.literal(3), z.literal(5)]),
+    settled: z.boolean().describe('True if no partition is moving'),
+    items: z.array(partitionReplicas),
+  }),
   'node.describe': anyObject,
   'node.report': anyObject,
   'node.drain': anyObject,

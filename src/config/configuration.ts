@@ -59,6 +59,10 @@ export const environmentSchema = z.object({
   METAD_ZONE: token.optional(),
   METAD_DATA_DIR: optional,
   METAD_PARTITIONS: integer(1, PARTITIONS_MAX).default(8),
+  METAD_REPLICAS: z
+    .enum(['all', '3', '5'], { error: 'must be all, 3 or 5' })
+    .transform((text) => (text === 'all' ? text : (Number(text) as 3 | 5)))
+    .default('all'),
   NATS_URL: z
     .string()
     .transform(splitBrokerUrls)
@@ -237,6 +241,12 @@ function* findConflicts(env: Partial<Environment>): Generator<ConfigurationProbl
     const reason = `must be at least three heartbeats (METAD_HEARTBEAT_MS is ${heartbeat})`;
     yield problemOf('METAD_ELECTION_MS', reason);
   }
+  if (typeof env.METAD_REPLICAS === 'number' && tableSharing(env) === 'own') {
+    const reason =
+      "needs METAD_TABLES=shared, because a node's own tables would lack the partitions that " +
+      'the node does not hold (replicas-need-shared-tables)';
+    yield problemOf('METAD_REPLICAS', reason);
+  }
   for (const prefix of ['NATS_TLS', 'METAD_HTTP_TLS'] as const) {
     if ((env[`${prefix}_CERT`] === undefined) === (env[`${prefix}_KEY`] === undefined)) continue;
     yield problemOf(`${prefix}_CERT`, `must be given together with ${prefix}_KEY`);
@@ -311,6 +321,9 @@ function toConfiguration(env: Environment) {
     ...place,
     zone: env.METAD_ZONE ?? null,
     partitions: env.METAD_PARTITIONS,
+    /** The replication factor of a new cluster. An existing cluster stores its own factor. */
+    replicas: env.METAD_REPLICAS,
+    tables: tableSharing(env),
     nats: {
       servers: env.NATS_URL,
       /**

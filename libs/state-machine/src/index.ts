@@ -71,7 +71,26 @@ export { WILDCARD_NAMESPACE, effectiveQuotas } from './system/quota-rules.js';
 export type { KindDeclarationCommand } from './system/kind-rules.js';
 export { SystemPartitionStateMachine } from './system/system-machine.js';
 export { describeMember, lacksLiveVoterMajority, replicaRolesOf } from './system/member-status.js';
-export { diskIdsOfMembers, initialPartitionReplicas, desiredReplicas } from './system/placement.js';
+export { isActiveMember } from './system/member-rules.js';
+export {
+  desiredReplicas,
+  diskIdsOfMembers,
+  initialPartitionReplicas,
+  isMoving,
+  placementOf,
+  replicaHolders,
+  replicationFactor,
+  requestedReplicationFactor,
+  settledReplicas,
+} from './system/placement.js';
+export type { ClusterBootstrapConfig } from './system/initial-placement.js';
+export { PLACEMENT_FEATURE_LEVEL } from './system/placement-rules.js';
+export { holdsPlacedReplicas } from './system/placement-state.js';
+export type {
+  PartitionPlacement,
+  ReplicaMove,
+  ReplicationFactor,
+} from './system/placement-state.js';
 export type {
   ClusterMember,
   SystemCommand,

@@ -4,13 +4,18 @@ import { PeriodicTask, type Clock } from '@metad/foundation';
 import { NEW_CLUSTER_PARTITIONS_MAX, type Configuration } from '../../config/configuration.js';
 import { FatalErrorReporter } from '../../common/fatal-errors.js';
 import type { Logger } from '../../common/logger.js';
-import { FEATURE_LEVELS, type SystemCommand } from '@metad/state-machine';
+import {
+  FEATURE_LEVELS,
+  type ClusterBootstrapConfig,
+  type SystemCommand,
+} from '@metad/state-machine';
 import { ConsensusService } from '../consensus.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { PartitionStateMachines } from '../partition-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN, LOGGER } from '../../common/tokens.js';
 import { RaftNodeResources } from '../opened-raft.js';
+import { PeerHandshake } from './peer-handshake.js';
 
 const roundMs = 200;
 
@@ -36,6 +41,7 @@ export class ClusterBootstrapper {
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
     private readonly fatalErrors: FatalErrorReporter,
+    @Inject(PeerHandshake) private readonly handshake: Pick<PeerHandshake, 'hello' | 'greetAll'>,
   ) {
     this.rounds = new PeriodicTask(clock, roundMs, () => this.round());
   }
@@ -58,7 +64,8 @@ export class ClusterBootstrapper {
       const { cluster: clusterId, partitions } = this.configuration;
       this.logger.info({ members: Object.keys(disks), partitions }, 'bootstrapping a new cluster');
       const incarnation = randomBytes(6).toString('hex');
-      const about = { clusterId, incarnation, began: { disks, partitions } };
+      const began = { disks, partitions, ...(await this.placementSettings()) };
+      const about = { clusterId, incarnation, began };
       const command: SystemCommand = {
         type: 'InitCluster',
         ...about,
@@ -72,5 +79,17 @@ export class ClusterBootstrapper {
     } finally {
       this.isProposing = false;
     }
+  }
+
+  /**
+   * Returns the replication factor and the zones of the initial members. A member that does not
+   * answer reports its zone later, and replicas then move if necessary.
+   */
+  private async placementSettings(): Promise<Pick<ClusterBootstrapConfig, 'replicas' | 'zones'>> {
+    const { replicas } = this.configuration;
+    if (typeof replicas !== 'number') return {};
+    const heard = [this.handshake.hello(), ...(await this.handshake.greetAll())];
+    const zones = heard.flatMap(({ node, zone }) => (zone ? [[node, zone] as const] : []));
+    return { replicas, zones: Object.fromEntries(zones) };
   }
 }

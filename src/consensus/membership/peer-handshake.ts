@@ -36,6 +36,12 @@ const announcementSchema = z.object({
 /** Says that a node belongs to a restored incarnation of the cluster. */
 export type IncarnationAnnouncement = z.infer<typeof announcementSchema>;
 
+/** A handshake with the settings that replica placement needs. Older releases omit them. */
+export interface NodeHandshake extends JoinHandshake {
+  readonly zone?: string;
+  readonly tables?: Configuration['tables'];
+}
+
 /**
  * Exchanges `node.hello` handshakes with peers. From the replies, a node learns whether the cluster
  * has been bootstrapped and who its members are.
@@ -70,8 +76,8 @@ export class PeerHandshake {
    * Builds this node's handshake message, which contains its identity and the member list that it
    * knows.
    */
-  hello(): JoinHandshake {
-    const { node, cluster, members, partitions } = this.configuration;
+  hello(): NodeHandshake {
+    const { node, cluster, members, partitions, replicas, zone, tables } = this.configuration;
     const { machines } = this;
     const { disk, log, node: raft } = this.raft;
     const found = log.recovered();
@@ -85,6 +91,9 @@ export class PeerHandshake {
       cluster,
       members,
       partitions,
+      ...(replicas !== 'all' && { replicas }),
+      ...(zone !== null && { zone }),
+      tables,
       ...this.reportedMembers(),
       identity: disk.own,
       hasLog: found.length > 0 || raft.partitions().length > 0,
@@ -121,9 +130,9 @@ export class PeerHandshake {
    * Sends a `node.hello` handshake to one peer and records the member list in the reply. Returns
    * null if the peer does not reply.
    */
-  async greet(peer: NodeName): Promise<JoinHandshake | null> {
+  async greet(peer: NodeName): Promise<NodeHandshake | null> {
     const own = this.hello();
-    const reply = await this.peers.askOrNull<JoinHandshake>(
+    const reply = await this.peers.askOrNull<NodeHandshake>(
       peer,
       'node',
       'hello',
@@ -143,7 +152,7 @@ export class PeerHandshake {
    * Sends a `node.hello` handshake to every other known node: current members, nodes that are
    * waiting to join, removed members and `further` ones. Returns the replies that arrive in time.
    */
-  async greetAll(further: readonly string[] = []): Promise<readonly JoinHandshake[]> {
+  async greetAll(further: readonly string[] = []): Promise<readonly NodeHandshake[]> {
     const { system, members } = this.machines;
     const { members: expected = [], forgotten } = system.state() ?? {};
     const known = [...expected.map(({ node }) => node), ...Object.keys(forgotten ?? {})];
@@ -154,6 +163,6 @@ export class PeerHandshake {
       ...further,
     ]);
     const replies = await Promise.all([...others].map((peer) => this.greet(asNodeName(peer))));
-    return replies.filter((reply): reply is JoinHandshake => reply !== null);
+    return replies.filter((reply): reply is NodeHandshake => reply !== null);
   }
 }

@@ -5,6 +5,7 @@ import {
   type SystemCommandDecision,
 } from './decision.js';
 import { initialBusinessRulesFingerprints } from './active-rules.js';
+import { initialPlacement } from './placement-rules.js';
 import type { ClusterMember, SystemState } from './system-state.js';
 
 /**
@@ -42,17 +43,23 @@ export function beginClusterIncarnation(
   // copy therefore gets no earlier ids, which keeps it from taking over the original's tables.
   const isCopy = clusterId !== state.clusterId;
   const former = [...(state.former ?? []), from].slice(-formerMax);
+  // The restored nodes hold every partition, whatever the replication factor at bootstrap was.
+  const { replicas: _replicas, zones: _zones, ...formerBegan } = state.began;
+  const began = { ...formerBegan, disks };
+  const { placement, placementGeneration } = state;
   return acceptSystemCommand({
     clusterId,
     incarnation,
     featureLevel,
     ...(!isCopy && { former }),
-    began: { ...state.began, disks },
+    began,
     members: names.map((node): ClusterMember => ({ node, disk: disks[node] ?? null })),
     forgotten: forgottenBy(state, Object.values(disks)),
     kinds: kinds ?? state.kinds,
     ...(state.quotas && { quotas: state.quotas }),
     ...(state.retention && { retention: state.retention }),
+    ...(placement && { placement: initialPlacement(began, placement.factor) }),
+    ...(placementGeneration !== undefined && { placementGeneration }),
     ...initialBusinessRulesFingerprints(command.rules),
   });
 }

@@ -5,6 +5,7 @@ import {
   type SystemCommandOfType,
   type SystemCommandDecision,
 } from './decision.js';
+import { holdsPlacedReplicas } from './placement-state.js';
 import type { ClusterMember, SystemState } from './system-state.js';
 
 // Nodes join and leave the cluster in several steps. Each step is idempotent, because a new leader
@@ -36,7 +37,7 @@ export function allowMemberToJoin(
 
 export function admitJoiningNode(
   state: SystemState,
-  { node, disk }: SystemCommandOfType<'AdmitDisk'>,
+  { node, disk, zone }: SystemCommandOfType<'AdmitDisk'>,
 ): SystemCommandDecision {
   const known = find(state, node);
   if (known?.disk === disk) return acceptSystemCommand(state);
@@ -51,7 +52,13 @@ export function admitJoiningNode(
       `disk ${disk} of node ${node} was removed from the cluster and cannot join again`,
     );
   }
-  return acceptSystemCommand(withMember(state, { ...known, disk }));
+  if (state.placement === undefined) {
+    return acceptSystemCommand(withMember(state, { ...known, disk }));
+  }
+  // Replicas start to move to a new member at once, so its zone must be known from the start.
+  return acceptSystemCommand(
+    withMember(state, { node, disk, ...(zone !== undefined && { zone }) }),
+  );
 }
 
 export function startMemberRemoval(
@@ -78,9 +85,19 @@ export function finishMemberRemoval(
 ): SystemCommandDecision {
   const known = find(state, node);
   if (known?.disk !== disk || known.leaving === undefined) return acceptSystemCommand(state);
+  if (holdsPlacedReplicas(state, node)) {
+    return rejectSystemCommand(
+      'member-holds-replicas',
+      `cannot finish removing node ${node}: some of its replicas have not moved yet`,
+    );
+  }
   const next = { ...state, forgotten: { ...state.forgotten, [node]: disk } };
   if (known.leaving === 'forGood') return acceptSystemCommand(withoutMember(next, node));
-  return acceptSystemCommand(withMember(next, { node, disk: null }));
+  // Replicas that are reserved for the replacement still count towards the node's zone.
+  const zone = state.placement === undefined ? undefined : known.zone;
+  return acceptSystemCommand(
+    withMember(next, { node, disk: null, ...(zone !== undefined && { zone }) }),
+  );
 }
 
 export function pinPartitionVoters(

@@ -7,6 +7,7 @@ import {
   type SystemCommandDecision,
 } from './decision.js';
 import { beginClusterIncarnation } from './incarnation-rules.js';
+import { initialZoneOf } from './initial-placement.js';
 import {
   admitJoiningNode,
   startMemberRemoval,
@@ -15,6 +16,13 @@ import {
   pinPartitionVoters,
   setMemberFingerprintAndZone,
 } from './member-rules.js';
+import {
+  endPlacementIfFullyReplicated,
+  initialPlacement,
+  moveReplicas,
+  setReplicationFactor,
+  settleMove,
+} from './placement-rules.js';
 import { setQuota } from './quota-rules.js';
 import { setRetention } from './retention-rules.js';
 import type { ClusterMember, SystemCommand, SystemState } from './system-state.js';
@@ -24,6 +32,12 @@ export function decideSystemCommand(
   state: SystemState | null,
   command: SystemCommand,
 ): SystemCommandDecision {
+  const decision = applyRule(state, command);
+  if (decision.state === null) return decision;
+  return acceptSystemCommand(endPlacementIfFullyReplicated(decision.state));
+}
+
+function applyRule(state: SystemState | null, command: SystemCommand): SystemCommandDecision {
   if (command.type === 'InitCluster') return initCluster(state, command);
   if (state === null)
     return rejectSystemCommand('cluster-exists', 'the cluster has not been bootstrapped yet');
@@ -48,6 +62,12 @@ export function decideSystemCommand(
       return setQuota(state, command);
     case 'SetRetention':
       return setRetention(state, command);
+    case 'SetReplicationFactor':
+      return setReplicationFactor(state, command);
+    case 'MoveReplicas':
+      return moveReplicas(state, command);
+    case 'Settled':
+      return settleMove(state, command);
     case 'BeginIncarnation':
       return beginClusterIncarnation(state, command);
     case 'ChangeKinds':
@@ -82,10 +102,17 @@ function initCluster(
   const { clusterId, incarnation, began, featureLevel = 1, rules } = command;
   const members = Object.keys(began.disks)
     .sort()
-    .map((node): ClusterMember => ({ node, disk: began.disks[node] as string }));
+    .map((node): ClusterMember => {
+      const zone = initialZoneOf(began, node);
+      return { node, disk: began.disks[node] as string, ...(zone !== undefined && { zone }) };
+    });
   const kinds = { generation: 0, applied: [] };
   const begun = { clusterId, incarnation, featureLevel, began, members, kinds };
-  return acceptSystemCommand({ ...begun, ...initialBusinessRulesFingerprints(rules) });
+  return acceptSystemCommand({
+    ...begun,
+    ...initialBusinessRulesFingerprints(rules),
+    ...(began.replicas !== undefined && { placement: initialPlacement(began, began.replicas) }),
+  });
 }
 
 function raiseLevel(

@@ -1,8 +1,10 @@
 import type { DynamicKindsDiff, DynamicKindSet } from '@metad/kinds/rules';
-import type { InitialClusterConfig, DiskIdsByNode } from '@metad/raft';
+import type { DiskIdsByNode } from '@metad/raft';
 import type { NamespaceQuota } from '../checks/namespace-quota.js';
 import type { RetentionPolicy, RevisedRetentionPolicy } from '../retention/retention-policy.js';
 import type { ClusterBusinessRulesFingerprints, BusinessRulesFingerprint } from './active-rules.js';
+import type { ClusterBootstrapConfig } from './initial-placement.js';
+import type { ClusterPlacement, ReplicaMove, ReplicationFactor } from './placement-state.js';
 import type { QuotaOverrides } from './quota-rules.js';
 
 /** The cluster-wide state that partition 0 replicates to every node. It is plain JSON. */
@@ -32,7 +34,7 @@ export interface SystemState {
    * The configuration with which the cluster was created. It determines the initial Raft
    * configuration of every partition.
    */
-  readonly began: InitialClusterConfig;
+  readonly began: ClusterBootstrapConfig;
   /** The cluster's members, sorted by node name. */
   readonly members: readonly ClusterMember[];
   /**
@@ -42,6 +44,13 @@ export interface SystemState {
   readonly forgotten?: DiskIdsByNode;
   /** The voters that an operator has chosen explicitly, by partition number. */
   readonly pinned?: Readonly<Record<string, readonly string[]>>;
+  /** Where the replicas of the user partitions are. Absent while every member holds them all. */
+  readonly placement?: ClusterPlacement;
+  /**
+   * The highest generation that any partition's placement has had. The counter outlives
+   * `placement`, so that no generation is used twice.
+   */
+  readonly placementGeneration?: number;
   /**
    * Time, in milliseconds since the epoch, up to which the newest backup contains every commit.
    * Absent below feature level 2, and if no backup has been taken since the cluster was created,
@@ -65,7 +74,7 @@ export interface SystemState {
   readonly rules?: ClusterBusinessRulesFingerprints;
 }
 
-/** A node that belongs to the cluster: it has a replica of every partition. */
+/** A node that belongs to the cluster. Every member has a replica of partition 0. */
 export interface ClusterMember {
   readonly node: string;
   /**
@@ -101,7 +110,7 @@ export type SystemCommand =
       readonly type: 'InitCluster';
       readonly clusterId: string;
       readonly incarnation: string;
-      readonly began: InitialClusterConfig;
+      readonly began: ClusterBootstrapConfig;
       /** Initial feature level of the cluster. Defaults to 1. */
       readonly featureLevel?: number;
       /** Fingerprints of the custom kinds in the nodes' binaries. Absent if there are none. */
@@ -113,7 +122,13 @@ export type SystemCommand =
    * Completes the join of a node that `ExpectMember` has allowed to join, and records the id of the
    * node's data directory.
    */
-  | { readonly type: 'AdmitDisk'; readonly node: string; readonly disk: string }
+  | {
+      readonly type: 'AdmitDisk';
+      readonly node: string;
+      readonly disk: string;
+      /** The node's failure domain. Used only in a cluster with a replication factor. */
+      readonly zone?: string;
+    }
   /** Starts removing a member's replicas from all partitions. */
   | { readonly type: 'DismissMember'; readonly node: string; readonly returns: boolean }
   /** Finishes removing a member once no partition has a replica on it, and bans its disk id. */
@@ -154,6 +169,18 @@ export type SystemCommand =
       readonly quota: Partial<NamespaceQuota> | null;
     }
   | ({ readonly type: 'SetRetention' } & RetentionPolicy)
+  /** Sets how many replicas each user partition should have. `MoveReplicas` then moves them. */
+  | { readonly type: 'SetReplicationFactor'; readonly factor: ReplicationFactor }
+  /** Gives partitions new targets. A move that was planned for an outdated state is skipped. */
+  | { readonly type: 'MoveReplicas'; readonly moves: readonly ReplicaMove[] }
+  /** Ends a move: the partition's Raft group consists of its target, whose replicas are complete. */
+  | {
+      readonly type: 'Settled';
+      readonly partition: number;
+      readonly generation: number;
+      /** A committed index of the partition's log at which the final configuration is in force. */
+      readonly index: number;
+    }
   | {
       readonly type: 'BeginIncarnation';
       /** The cluster's incarnation id before the restore or forced recovery. */
