@@ -26,6 +26,7 @@ import { NodeRecordKindCatalog, STATIC_KIND_REGISTRY_TOKEN } from './known-kinds
 import { ArchiveBackfill } from './log/archive-backfill.js';
 import { HistorySurveyor } from './log/history-surveyor.js';
 import { LeaseExpiryProposer } from './log/lease-expiry.js';
+import { ReplicaCompleteness } from './log/replica-completeness.js';
 import { LogReplaySource } from './log/replay-feed.js';
 import { StateMachineEventDispatcher } from './machine-notifier.js';
 import { ClusterBootstrapper } from './membership/cluster-bootstrapper.js';
@@ -77,6 +78,7 @@ const exported: Provider[] = [
   },
   ArchiveBackfill,
   HistorySurveyor,
+  ReplicaCompleteness,
   ClockSkewMonitor,
   ConsensusService,
   ConsensusLifecycle,

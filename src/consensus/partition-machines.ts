@@ -51,6 +51,7 @@ export class PartitionStateMachines {
   private own: ReportedMembership | null = null;
   private heard: ReportedMembership | null = null;
   private listener: StateMachineListener | null = null;
+  private readonly removalListeners: ((partition: PartitionId) => void)[] = [];
   /** Called after a user partition has applied a timestamped entry or restored a snapshot. */
   onTimestamp: (partition: PartitionId) => void = () => undefined;
 
@@ -110,6 +111,20 @@ export class PartitionStateMachines {
     const machine = new NotifyingMachine(partition, listener, onTimestamp, registry, this.levels);
     this.users.set(partition, machine);
     return machine;
+  }
+
+  /** Frees the state machine of a replica that the Raft node has deleted. */
+  remove(partition: PartitionId): void {
+    if (!this.users.delete(partition)) return;
+    for (const listener of this.removalListeners) listener(partition);
+  }
+
+  /**
+   * Registers a listener that is called after the state machine of a deleted replica has been
+   * removed. The partition may be opened again later, with a new and empty state machine.
+   */
+  onRemoved(listener: (partition: PartitionId) => void): void {
+    this.removalListeners.push(listener);
   }
 
   /** Creates a state machine for a user partition that notifies no listener. */
