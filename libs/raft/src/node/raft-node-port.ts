@@ -59,10 +59,32 @@ export interface RaftNode {
    * Creates or opens this node's replica of a partition. The call is idempotent. `bootstrap` is the
    * partition's initial configuration, and must be the same on every node. Set `isNewcomer` if this
    * node joined after the cluster was created. The replica's voting is then restricted until its
-   * log has caught up with its peers.
+   * log has caught up with its peers. A partition that this node has deleted before is always
+   * opened as a newcomer.
    */
   openPartition(partition: PartitionId, bootstrap: ConfState, isNewcomer?: boolean): Promise<void>;
+  /**
+   * Stops this node's replica of a partition and deletes its log, snapshots and archive. Only a
+   * tombstone with the term and vote remains. Resolves true when the deletion is durable, or if the
+   * node has no such replica. If the promise rejects, the call can be repeated.
+   *
+   * The caller must know that the partition has committed a configuration without this node at or
+   * before `settledIndex`. That knowledge may be stale, so the call changes nothing and resolves
+   * false if the replica has a configuration after `settledIndex` that names this node.
+   */
+  deletePartition(partition: PartitionId, settledIndex: LogIndex): Promise<boolean>;
+  /**
+   * Registers a listener that is called when a deletion has stopped a replica, before the replica's
+   * files are removed. The node no longer uses the replica's state machine.
+   */
+  onPartitionDeleted(listener: (partition: PartitionId) => void): void;
+  /** Returns the partitions whose replicas are open, in ascending order. */
   partitions(): readonly PartitionId[];
+  /**
+   * Returns the partitions that have a replica on this node's disk, open or not, in ascending order.
+   * A partition whose deletion failed is listed until a repeated deletion succeeds.
+   */
+  storedPartitions(): readonly PartitionId[];
   /**
    * Proposes a command for a partition's log. If the partition or the node already has too many
    * pending proposals, the proposal is dropped with the reason `overloaded`.
