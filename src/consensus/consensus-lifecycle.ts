@@ -1,8 +1,8 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { delay, type Clock, type PartitionId } from '@metad/foundation';
-import { diskIdsOfMembers, initialPartitionReplicas } from '@metad/state-machine';
-import { joinCluster, type InitialClusterConfig, type ConfState } from '@metad/raft';
+import { diskIdsOfMembers } from '@metad/state-machine';
+import { joinCluster } from '@metad/raft';
 import type { Configuration } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN, LOGGER } from '../common/tokens.js';
@@ -11,6 +11,7 @@ import { ClockSkewMonitor } from './comparison/clock-skew-monitor.js';
 import { ReplicaDivergenceDetector } from './comparison/replica-divergence-detector.js';
 import { ConsensusService } from './consensus.js';
 import { KindChangeCoordinator } from './kinds/kind-changes.js';
+import { LocalReplicas } from './local-replicas.js';
 import { ArchiveBackfill } from './log/archive-backfill.js';
 import { LeaseExpiryProposer } from './log/lease-expiry.js';
 import { RaftNodeResources } from './opened-raft.js';
@@ -32,12 +33,13 @@ const catchUpTimeoutMs = 1_000;
 const catchUpsMax = 64;
 
 /**
- * Starts and stops consensus on this node. At startup it joins the cluster, opens a replica of
- * every partition in the cluster's partition map, and starts the background tasks.
+ * Starts and stops consensus on this node. At startup it joins the cluster, opens the replicas
+ * that are placed on this node, and starts the background tasks.
  */
 @Injectable()
 export class ConsensusLifecycle {
-  private opening: Promise<void> = Promise.resolve();
+  /** Resolves when the latest member list has been saved to disk. */
+  private saving: Promise<void> = Promise.resolve();
   private isStopped = false;
 
   constructor(
@@ -46,6 +48,7 @@ export class ConsensusLifecycle {
     private readonly consensus: ConsensusService,
     private readonly directory: ClusterTopologyCache,
     private readonly machines: PartitionStateMachines,
+    private readonly replicas: LocalReplicas,
     private readonly handshake: PeerHandshake,
     private readonly bootstrapper: ClusterBootstrapper,
     private readonly rules: BusinessRulesFingerprintVerifier,
@@ -69,7 +72,7 @@ export class ConsensusLifecycle {
 
   async start(): Promise<void> {
     const { raft, directory, bootstrapper, leases, clocks, states, changes, rules } = this;
-    const { members, levels, handshake } = this;
+    const { members, levels, handshake, replicas } = this;
     raft.node.onLeaderChange(({ partition, term, leader, serving }) =>
       this.logger.debug({ partition, term, leader, serving }, 'leadership changed'),
     );
@@ -85,18 +88,18 @@ export class ConsensusLifecycle {
     directory.onChange(({ incarnation, former = [], forgotten = {}, ...state }) => {
       const asOf = this.machines.system.appliedIndex();
       const list = { disks: diskIdsOfMembers(state), asOf, incarnation, former };
-      this.opening = this.opening.then(async () => {
+      this.saving = this.saving.then(async () => {
         await raft.disk.remember(list, Object.values(forgotten));
-        await this.openPartitions();
+        replicas.reconcile();
       });
     });
-    await this.open(SYSTEM_PARTITION, began ?? list);
+    await replicas.open(SYSTEM_PARTITION, began ?? list);
     // Save the member list to disk only after the system partition's log has been created. A new
     // node that restarts earlier then finds no list, and repeats the join handshake as it must.
     if (raft.disk.members === null) await raft.disk.remember(list);
     bootstrapper.rounds.start(0);
     rules.start(() => {
-      this.opening = this.opening.then(() => this.openPartitions());
+      this.saving = this.saving.then(() => replicas.reconcile());
     });
     leases.rounds.start();
     this.retention.rounds.start();
@@ -109,39 +112,42 @@ export class ConsensusLifecycle {
   }
 
   /**
-   * Resolves when this node is ready to serve: the partition map is known, and every local replica
-   * is open, has a leader and has applied all previously acknowledged entries. A rolling restart
-   * waits for this before it stops the next node. Otherwise, commands would stall until this node
-   * had caught up.
+   * Resolves when this node is ready to serve: the partition map is known, and every replica that
+   * the node needs is open, has a leader and has applied all previously acknowledged entries. A
+   * rolling restart waits for this before it stops the next node. Otherwise, commands would stall
+   * until this node had caught up.
    */
   async untilServing(): Promise<void> {
-    const { directory, raft } = this;
-    while (!this.isStopped) {
-      await this.opening;
-      if (directory.known) {
-        const partitions = directory.map().partitions();
-        if (partitions.every((partition) => raft.node.leaderOf(partition) !== null)) {
-          // Also catch up with the system partition, because a kind (record type) may have been
-          // declared there while this node was down.
-          const waiting = [SYSTEM_PARTITION, ...partitions].values();
-          const catchUp = async (): Promise<void> => {
-            for (const partition of waiting) await this.caughtUp(partition);
-          };
-          await Promise.all(Array.from({ length: catchUpsMax }, catchUp));
-          return;
-        }
-      }
-      await delay(this.clock, pollMs);
-    }
+    const { directory, raft, replicas, rules } = this;
+    const hasLeader = (partition: PartitionId): boolean =>
+      !replicas.isRequired(partition) || raft.node.leaderOf(partition) !== null;
+    await this.pollUntil(() => directory.known);
+    // Catch up with the system partition first, because replicas may have moved while this node was
+    // down.
+    await this.caughtUp(SYSTEM_PARTITION);
+    await this.pollUntil(() => rules.mayDecide && directory.map().partitions().every(hasLeader));
+    await this.saving;
+    if (this.isStopped) return;
+    // Catch up with the system partition again, because a kind (record type) may have been declared
+    // in the meantime.
+    const waiting = [SYSTEM_PARTITION, ...directory.map().partitions()].values();
+    const catchUp = async (): Promise<void> => {
+      for (const partition of waiting) await this.caughtUp(partition);
+    };
+    await Promise.all(Array.from({ length: catchUpsMax }, catchUp));
+  }
+
+  private async pollUntil(isDone: () => boolean): Promise<void> {
+    while (!this.isStopped && !isDone()) await delay(this.clock, pollMs);
   }
 
   /**
-   * Waits until the replica has caught up. Does not wait for a corrupt or stopped replica, which
-   * the readiness check reports instead.
+   * Waits until the replica has caught up or is no longer needed. Does not wait for a corrupt or
+   * stopped replica, which the readiness check reports instead.
    */
   private async caughtUp(partition: PartitionId): Promise<void> {
     const { raft, consensus } = this;
-    while (!this.isStopped) {
+    while (!this.isStopped && this.replicas.isRequired(partition)) {
       const state = raft.node.status(partition)?.state;
       if (state === undefined || state === 'corrupt' || state === 'stopped') return;
       try {
@@ -177,32 +183,8 @@ export class ConsensusLifecycle {
     const rounds = [bootstrapper, leases, changes, rules, members, levels, this.retention].map(
       (part) => part.rounds,
     );
-    const working = [...rounds, clocks, states, this.backfill];
+    const working = [...rounds, clocks, states, this.backfill, this.replicas];
     for (const part of working) void part.stop();
     await raft.close();
-  }
-
-  private async openPartitions(): Promise<void> {
-    const { directory, rules } = this;
-    if (!rules.mayDecide) return;
-    const { began } = directory.cluster();
-    for (const partition of directory.map().partitions()) {
-      if (!this.isStopped) await this.open(partition, began);
-    }
-  }
-
-  /**
-   * Opens this node's replica of a partition. If this node's data directory was created after the
-   * cluster was bootstrapped, the replica must catch up with the leader before it may vote.
-   */
-  private open(partition: PartitionId, began: Pick<InitialClusterConfig, 'disks'>): Promise<void> {
-    const { node, disk } = this.raft;
-    const conf: ConfState = {
-      ...initialPartitionReplicas(began, partition),
-      votersOutgoing: [],
-      learnersNext: [],
-      autoLeave: false,
-    };
-    return node.openPartition(partition, conf, began.disks[node.self] !== disk.own);
   }
 }

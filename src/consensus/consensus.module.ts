@@ -23,6 +23,7 @@ import { KindRecordValidator } from './kinds/kind-check.js';
 import { KindDeclarationRefresher } from './kinds/kinds-refresher.js';
 import { KindDeclarationPropagator } from './kinds/kinds-propagator.js';
 import { NodeRecordKindCatalog, STATIC_KIND_REGISTRY_TOKEN } from './known-kinds.js';
+import { LocalReplicas } from './local-replicas.js';
 import { ArchiveBackfill } from './log/archive-backfill.js';
 import { HistorySurveyor } from './log/history-surveyor.js';
 import { LeaseExpiryProposer } from './log/lease-expiry.js';
@@ -88,6 +89,7 @@ const exported: Provider[] = [
   KindDeclarationPropagator,
   NodeRecordKindCatalog,
   LeaseExpiryProposer,
+  LocalReplicas,
   FeatureLevelRaiser,
   BufferedLogEntrySource,
   MembershipReconciler,

@@ -37,6 +37,7 @@ import type { RaftNodeResources } from './opened-raft.js';
 import type { PeerAdminClient } from './membership/peer-admin.js';
 import { PeerLogReader, type LogSource } from './log/peer-log.js';
 import type { PartitionStateMachines } from './partition-machines.js';
+import { isHolder } from './replica-holders.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
 
 /**
@@ -157,15 +158,25 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
     await transport.close();
     await log.close();
   };
-  const others = () => members().filter((member) => member !== self);
+  const otherHolders = (partition: PartitionId) => {
+    const state = machines.system.state();
+    const others = members().filter((member) => member !== self);
+    return state === null ? others : others.filter((other) => isHolder(state, partition, other));
+  };
   const source = (): LogSource => ({
     disk: disk.own,
     incarnation: machines.system.state()?.incarnation ?? '',
   });
   const isMemberSource = (peer: string, given: LogSource): boolean =>
     given.disk === disks()[peer] && given.incarnation === source().incarnation;
-  const peerLog = new PeerLogReader(peers, others, clock, isMemberSource);
+  const peerLog = new PeerLogReader(peers, otherHolders, clock, isMemberSource);
   const reader = new LogArchiveReader(archive);
+  node.onPartitionDeleted((partition) => {
+    machines.remove(partition);
+    reader
+      .close(partition)
+      .catch((err: unknown) => logger.warn({ partition, err }, 'failed to close an archive file'));
+  });
   const readArchived = (partition: PartitionId, from: LogIndex) => reader.read(partition, from);
   return {
     node,

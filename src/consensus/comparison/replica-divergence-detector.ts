@@ -131,6 +131,7 @@ export class ReplicaDivergenceDetector {
     );
     for (const [at, partition] of asked.entries()) {
       const mark = own.get(partition) as StateDigestAtLogIndex;
+      if (this.votersOf(partition).length === 0) continue; // The replica has been deleted.
       const marks = this.votersOf(partition).map((node) =>
         node === this.consensus.node.self ? mark : (reported.get(node)?.[at] ?? null),
       );

@@ -7,6 +7,7 @@ import {
   encodeCommandLogEntry,
   findConstraintViolations,
   findRecordsLackingDefaults,
+  type UserPartitionStateMachine,
 } from '@metad/state-machine';
 import { keyFieldsOf, type CommandVerb } from '@metad/kinds';
 import {
@@ -32,6 +33,11 @@ const recordsPerTurn = 500;
 const answerMs = 500;
 const reportedRecordsMax = 10;
 const commandsAtOnce = 256;
+
+interface Replica {
+  readonly partition: PartitionId;
+  readonly machine: UserPartitionStateMachine;
+}
 
 export interface KindRecordValidationRequest {
   readonly kind: string;
@@ -82,21 +88,25 @@ export class KindRecordValidator {
     const records: RecordBlockingKindChange[] = [];
     let count = 0;
     for (const partition of question.partitions.map(asPartitionId)) {
-      const kind = await this.changing(partition, question);
-      if (kind === null) continue;
+      if (!this.consensus.serves(partition) || !this.machines.has(partition)) continue;
+      // The replica can be deleted during the check. Its proposals then fail, and the records of the
+      // machine remain readable.
       const machine = this.machines.user(partition);
+      const replica = { partition, machine };
+      const kind = await this.changing(replica, question);
+      if (kind === null) continue;
       const found = await collect(findConstraintViolations(machine.records, kind));
       const applied = machine.kinds.find(kind.kind);
       if (applied !== null && isInFinalRewrite(applied)) {
-        if (await this.finishChange(partition, kind, found)) partitions.push(partition);
+        if (await this.finishChange(replica, kind, found)) partitions.push(partition);
       } else if (applied?.withRecords === true) {
         const reason = `the kind ${kind.kind} is removed with its records`;
-        await this.proposeForEach(partition, kind, found, 'delete', reason);
+        await this.proposeForEach(replica, kind, found, 'delete', reason);
         // A deletion may have failed. The partition therefore counts as done only when a later
         // check finds no records of the kind.
         if (found.length === 0) partitions.push(partition);
       } else {
-        const blocking = found.length > 0 ? found : await this.preserveDefaults(partition, kind);
+        const blocking = found.length > 0 ? found : await this.preserveDefaults(replica, kind);
         if (blocking === null) break;
         count += blocking.length;
         records.push(...blocking.slice(0, reportedRecordsMax - records.length));
@@ -113,17 +123,16 @@ export class KindRecordValidator {
    * example because this node no longer leads it.
    */
   private async changing(
-    partition: PartitionId,
+    { partition, machine }: Replica,
     { kind, generation }: KindRecordValidationRequest,
   ): Promise<KindDefinition | null> {
-    if (!this.consensus.serves(partition) || !this.machines.has(partition)) return null;
     try {
       await this.uptake.propagate(partition);
     } catch (error) {
       if (error instanceof MetadError) return null;
       throw error;
     }
-    const { kinds } = this.machines.user(partition);
+    const { kinds } = machine;
     return kinds.find(kind)?.generation === generation ? kinds.registry.kind(kind) : null;
   }
 
@@ -133,15 +142,15 @@ export class KindRecordValidator {
    * write can undo that, so the records need no second check.
    */
   private async finishChange(
-    partition: PartitionId,
+    replica: Replica,
     kind: KindDefinition,
     withRemovedFields: readonly RecordBlockingKindChange[],
   ): Promise<boolean> {
     const reason = `a field was removed from the kind ${kind.kind}`;
-    const isDone = await this.proposeForEach(partition, kind, withRemovedFields, 'patch', reason);
+    const isDone = await this.proposeForEach(replica, kind, withRemovedFields, 'patch', reason);
     const mayGainDefaults =
       this.directory.cluster().featureLevel >= RICH_DECLARATIONS_FEATURE_LEVEL;
-    return isDone && (!mayGainDefaults || (await this.storeDefaults(partition, kind)));
+    return isDone && (!mayGainDefaults || (await this.storeDefaults(replica, kind)));
   }
 
   /**
@@ -149,19 +158,19 @@ export class KindRecordValidator {
    * them. Returns the records whose rewrite was rejected, or null if the work is not finished.
    */
   private async preserveDefaults(
-    partition: PartitionId,
+    replica: Replica,
     kind: KindDefinition,
   ): Promise<readonly RecordBlockingKindChange[] | null> {
     if (!kind.next || !replacesDefault(kind.declaration, kind.next.declaration)) return [];
-    if (!(await this.storeDefaults(partition, kind))) return null;
-    return collect(findRecordsLackingDefaults(this.machines.user(partition).records, kind));
+    if (!(await this.storeDefaults(replica, kind))) return null;
+    return collect(findRecordsLackingDefaults(replica.machine.records, kind));
   }
 
-  private async storeDefaults(partition: PartitionId, kind: KindDefinition): Promise<boolean> {
-    const { records } = this.machines.user(partition);
+  private async storeDefaults(replica: Replica, kind: KindDefinition): Promise<boolean> {
+    const { records } = replica.machine;
     const lacking = await collect(findRecordsLackingDefaults(records, kind));
     const reason = `a default of the kind ${kind.kind} was changed`;
-    return this.proposeForEach(partition, kind, lacking, 'patch', reason);
+    return this.proposeForEach(replica, kind, lacking, 'patch', reason);
   }
 
   /**
@@ -169,7 +178,7 @@ export class KindRecordValidator {
    * watchers see the changes. Returns true if all commands were applied within the time limit.
    */
   private async proposeForEach(
-    partition: PartitionId,
+    { partition, machine }: Replica,
     { kind, declaration }: KindDefinition,
     records: readonly RecordBlockingKindChange[],
     verb: Extract<CommandVerb, 'delete' | 'patch'>,
@@ -177,7 +186,6 @@ export class KindRecordValidator {
   ): Promise<boolean> {
     const commands = Object.entries(declaration.commands);
     const [command = ''] = commands.find(([, one]) => one === verb) ?? [];
-    const machine = this.machines.user(partition);
     const propose = ({ namespace, id }: RecordBlockingKindChange): Promise<unknown> => {
       const owner = machine.lookup(kind, namespace, id)?.ownership?.owner;
       const request = {

@@ -34,10 +34,11 @@ export class KindDeclarationPropagator {
 
   /**
    * Appends to a partition's log the kind declarations that the partition has not yet applied.
-   * Returns null if it is up to date. The caller need not await the result, because any entry
-   * proposed later follows the declarations in the log.
+   * Returns null if the partition is up to date or has no replica here. The caller need not await
+   * the result, because any entry proposed later follows the declarations in the log.
    */
   propagate(partition: PartitionId): Promise<void> | null {
+    if (!this.machines.has(partition)) return null;
     const { now } = this.kinds;
     const { kinds } = this.machines.user(partition);
     if (kinds.generation >= now.generation) return null;

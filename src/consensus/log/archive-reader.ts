@@ -26,6 +26,8 @@ export class LogArchiveReader {
    * callers read it at different positions.
    */
   private idle: Reader[] = [];
+  /** The number of replicas that have been deleted since the process started. */
+  private deletions = 0;
 
   constructor(private readonly archive: LogEntryArchive) {}
 
@@ -45,11 +47,17 @@ export class LogArchiveReader {
       run: [],
     };
     this.idle = this.idle.filter((other) => other !== reader);
+    const { deletions } = this;
     try {
       const step = await reader.runs.next();
       const run: readonly Entry[] = step.done === true ? [] : step.value;
       const last = run.at(-1);
       if (last === undefined) return null;
+      if (deletions !== this.deletions) {
+        // The reader's file may have been deleted during the read, so the reader is not kept.
+        await reader.runs.return(undefined);
+        return run;
+      }
       reader.next = asLogIndex(last.index + 1);
       reader.run = run;
       this.idle.push(reader);
@@ -62,11 +70,19 @@ export class LogArchiveReader {
   }
 
   /** Closes the readers of pruned files, whose disk space is not freed while they are open. */
-  async closeDeleted(): Promise<void> {
-    const deleted = this.idle.filter(
-      ({ partition, next }) => next - 1 <= this.archive.prunedThrough(partition),
-    );
-    this.idle = this.idle.filter((reader) => !deleted.includes(reader));
-    for (const { runs } of deleted) await runs.return(undefined);
+  closeDeleted(): Promise<void> {
+    return this.closeWhere(({ partition, next }) => next - 1 <= this.archive.prunedThrough(partition));
+  }
+
+  /** Closes the readers of a partition whose replica has been deleted. */
+  close(partition: PartitionId): Promise<void> {
+    this.deletions += 1;
+    return this.closeWhere((reader) => reader.partition === partition);
+  }
+
+  private async closeWhere(isObsolete: (reader: Reader) => boolean): Promise<void> {
+    const obsolete = this.idle.filter(isObsolete);
+    this.idle = this.idle.filter((reader) => !obsolete.includes(reader));
+    for (const { runs } of obsolete) await runs.return(undefined);
   }
 }

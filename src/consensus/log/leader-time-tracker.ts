@@ -34,6 +34,10 @@ export class LeaderTimeTracker {
     stopwatch.runningSince = hasLeader ? this.clock.monotonic() : null;
   }
 
+  forget(partition: PartitionId): void {
+    this.stopwatches.delete(partition);
+  }
+
   private stopwatchOf(partition: PartitionId): Stopwatch {
     let stopwatch = this.stopwatches.get(partition);
     if (stopwatch === undefined) {

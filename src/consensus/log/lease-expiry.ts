@@ -66,6 +66,7 @@ export class LeaseExpiryProposer {
     this.rounds = new PeriodicTask(clock, roundMs, () => this.round());
     this.elapsed = new LeaderTimeTracker(clock);
     machines.onTimestamp = (partition) => this.elapsed.reset(partition);
+    machines.onRemoved((partition) => this.elapsed.forget(partition));
     consensus.node.onLeaderChange((change) => this.onLeaderChange(change));
   }
 
@@ -103,7 +104,7 @@ export class LeaseExpiryProposer {
 
   private expire(partition: PartitionId, term: Term): void {
     // After a restart, a partition can elect its leader before partition 0 has been replayed.
-    if (!this.directory.known) return;
+    if (!this.directory.known || !this.machines.has(partition)) return;
     const machine = this.machines.user(partition);
     if (!machine.records.leases.hasLeases || this.proposing.get(partition) === term) return;
     const stamp = createLogEntryHeaderFields(this.clock, this.directory.cluster().featureLevel);

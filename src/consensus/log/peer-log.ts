@@ -39,8 +39,8 @@ export class PeerLogReader {
 
   constructor(
     private readonly peers: PeerAdminClient,
-    /** Returns the names of the other cluster members, sorted. */
-    private readonly others: () => readonly NodeName[],
+    /** Returns the names of the other members that hold a replica of a partition, sorted. */
+    private readonly others: (partition: PartitionId) => readonly NodeName[],
     private readonly clock: Clock,
     private readonly isMemberSource: (peer: NodeName, source: LogSource) => boolean,
   ) {}
@@ -51,7 +51,7 @@ export class PeerLogReader {
    */
   async read(partition: PartitionId, from: LogIndex): Promise<readonly Entry[] | null> {
     const silent: NodeName[] = [];
-    for (const peer of this.others()) {
+    for (const peer of this.others(partition)) {
       const reply = await this.ask(peer, partition, from);
       if (reply === null) silent.push(peer);
       const entries = reply ?? [];

@@ -1,9 +1,11 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
+import type { PartitionId } from '@metad/foundation';
 import { FatalErrorReporter } from '../../common/fatal-errors.js';
 import { NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
 import { ClockSkewMonitor } from '../../consensus/comparison/clock-skew-monitor.js';
 import { ConsensusService } from '../../consensus/consensus.js';
+import { LocalReplicas } from '../../consensus/local-replicas.js';
 import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
 import { MemoryPressureDetector } from '../../limits/memory/memory-gauge.js';
 import { ProjectionService } from '../../projection/projection.service.js';
@@ -26,6 +28,7 @@ export class NodeHealth implements OnModuleInit {
     private readonly nats: NatsConnectionMonitor,
     private readonly consensus: ConsensusService,
     private readonly directory: ClusterTopologyCache,
+    private readonly replicas: LocalReplicas,
     private readonly clocks: ClockSkewMonitor,
     private readonly memory: MemoryPressureDetector,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
@@ -82,8 +85,7 @@ export class NodeHealth implements OnModuleInit {
   private checkPartitions(): HealthCheckResult {
     if (!this.directory.known) return { ok: false, detail: 'the partition map is not known yet' };
     const { node } = this.consensus;
-    const stopped = node
-      .partitions()
+    const stopped = this.requiredPartitions()
       .map((id) => node.status(id))
       .filter((status) => status?.state === 'stopped' || status?.state === 'corrupt');
     const names = stopped.map((status) => `${status?.partition} (${status?.reason ?? 'stopped'})`);
@@ -93,9 +95,13 @@ export class NodeHealth implements OnModuleInit {
     };
   }
 
+  private requiredPartitions(): PartitionId[] {
+    return this.consensus.node.partitions().filter((id) => this.replicas.isRequired(id));
+  }
+
   private checkLeaders(): HealthCheckResult {
-    const { consensus } = this;
-    const leaderless = consensus.node.partitions().filter((id) => consensus.leaderOf(id) === null);
+    const { node } = this.consensus;
+    const leaderless = this.requiredPartitions().filter((id) => node.leaderOf(id) === null);
     const listed = `${leaderless.slice(0, 10).join(', ')}${leaderless.length > 10 ? ', …' : ''}`;
     return {
       ok: leaderless.length === 0,
