@@ -38,6 +38,9 @@ import { openRaftNode } from './open-raft.js';
 import { RaftNodeResources, RAFT_NODE } from './opened-raft.js';
 import { ClusterTopologyCache } from './partition-directory.js';
 import { PartitionStateMachines } from './partition-machines.js';
+import { RemotePartitions } from './placement/remote-partitions.js';
+import { ReplicaLagEstimator } from './placement/replica-lag.js';
+import { ReplicaLocator } from './placement/replica-locator.js';
 import { NamespaceQuotaCache } from './quotas.js';
 import { HorizonSearch } from './retention/horizon-search.js';
 import { RetentionProposer } from './retention/retention-proposer.js';
@@ -93,6 +96,9 @@ const exported: Provider[] = [
   PartitionStateMachines,
   PeerAdminClient,
   PeerHandshake,
+  RemotePartitions,
+  ReplicaLagEstimator,
+  ReplicaLocator,
   NamespaceQuotaCache,
   BusinessRulesFingerprintVerifier,
   ReplicaDivergenceDetector,
