@@ -17,6 +17,8 @@ interface OperationMetadata {
   readonly changes: boolean;
   /** True if the operation is read-only but still requires the operator role. */
   readonly isPrivate: boolean;
+  /** True if only other nodes may call the operation, which is then not part of the public API. */
+  readonly isPeerOnly?: boolean;
 }
 
 /** An administrative operation, bound to the provider that implements it. */
@@ -62,6 +64,18 @@ export function MutatingAdminOperation<Body>(
   schema: z.ZodType<Body>,
 ): OperationDecorator<Body> {
   const metadata: OperationMetadata = { name, schema, changes: true, isPrivate: false };
+  return SetMetadata(OPERATION, metadata);
+}
+
+/**
+ * Marks a provider's method as an operation that only other nodes may call, on the subject
+ * `metad.v1.p.<node>.<noun>.<verb>`. The operation is not audited and is not listed in the API.
+ */
+export function PeerOperation<Body>(
+  name: OperationName,
+  schema: z.ZodType<Body>,
+): OperationDecorator<Body> {
+  const metadata: OperationMetadata = { name, schema, changes: false, isPrivate: true, isPeerOnly: true };
   return SetMetadata(OPERATION, metadata);
 }
 

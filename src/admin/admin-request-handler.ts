@@ -5,11 +5,14 @@ import {
   invalidFieldError,
   hasReservedIdentityPrefix,
   MetadError,
+  parseWithSchema,
   requireValidName,
   type NatsSubjectBuilders,
 } from '@metad/contract';
 import { NODE_NAME, NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
 import { KindDeclarationRefresher } from '../consensus/kinds/kinds-refresher.js';
+import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
+import { ADDRESSEE_FIELD, addresseeSchema } from '../consensus/placement/replica-requests.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 import { AdminRouter, type AdminCaller } from './admin-router.js';
 
@@ -32,6 +35,7 @@ export class AdminRequestHandler {
     @Inject(NODE_NAME) private readonly node: string,
     @Inject(KindDeclarationRefresher)
     private readonly kinds: Pick<KindDeclarationRefresher, 'withRefresh'>,
+    @Inject(ReplicaLocator) private readonly locator: Pick<ReplicaLocator, 'requireAddressee'>,
   ) {}
 
   async execute(request: IncomingRequest, via: AdminCaller['via'] = request.via): Promise<unknown> {
@@ -42,7 +46,17 @@ export class AdminRequestHandler {
       throw invalidFieldError(ACTOR_HEADER, RESERVED_IDENTITY_PREFIX_MESSAGE);
     const caller = { via, actor, provedBy: request.provedBy };
     if (node !== ANY && node !== this.node) return this.forward(node, noun, verb, body, caller);
-    return this.kinds.withRefresh(() => this.router.execute(noun, verb, value, caller));
+    return this.kinds.withRefresh(() =>
+      this.router.execute(noun, verb, via === 'node' ? this.checkAddressee(value) : value, caller),
+    );
+  }
+
+  /** Checks that a peer's request is meant for this node, and returns the operation's own body. */
+  private checkAddressee(value: Readonly<Record<string, unknown>>): object {
+    const { [ADDRESSEE_FIELD]: addressee, ...body } = value;
+    if (addressee === undefined) return value;
+    this.locator.requireAddressee(parseWithSchema(addresseeSchema, addressee));
+    return body;
   }
 
   /**

@@ -33,6 +33,7 @@ const ANONYMOUS_CALLER: AdminCaller = { via: 'nats', actor: null, provedBy: null
 @Injectable()
 export class AdminRouter {
   private readonly operations = new Map<string, AdminOperation>();
+  private readonly peerOperations = new Map<string, AdminOperation>();
   private listener: (act: AdminOperationRecord) => void = () => undefined;
 
   /**
@@ -44,12 +45,13 @@ export class AdminRouter {
     this.listener = listener;
   }
 
-  /** Registers the methods of `provider` that have `@ReadOnlyAdminOperation` or `@MutatingAdminOperation`. */
+  /** Registers the methods of `provider` that are marked as operations. */
   register(provider: object): void {
     for (const operation of findAdminOperations(provider)) {
       const { name } = operation;
-      invariant(!this.operations.has(name), `the operation ${name} is registered only once`);
-      this.operations.set(name, operation);
+      const isKnown = this.operations.has(name) || this.peerOperations.has(name);
+      invariant(!isKnown, `the operation ${name} is registered only once`);
+      (operation.isPeerOnly ? this.peerOperations : this.operations).set(name, operation);
     }
   }
 
@@ -90,9 +92,10 @@ export class AdminRouter {
     body: unknown,
     caller: AdminCaller = ANONYMOUS_CALLER,
   ): Promise<unknown> {
-    const found = this.operations.get(`${noun}.${verb}`);
-    if (!found)
-      throw unknownNameError('UNKNOWN_COMMAND', `${noun}.${verb}`, this.operations.keys());
+    const name = `${noun}.${verb}`;
+    const forPeers = caller.via === 'node' ? this.peerOperations.get(name) : undefined;
+    const found = forPeers ?? this.operations.get(name);
+    if (!found) throw unknownNameError('UNKNOWN_COMMAND', name, this.operations.keys());
     if (!found.changes || caller.via === 'node') return perform(found, body, caller);
     const act = { ...caller, noun, verb, body };
     try {

@@ -24,6 +24,7 @@ import { DatabaseSchemaAdminOperations } from './projections/schema.operations.j
 import { VerificationMetricsProvider } from './projections/verification-metrics.provider.js';
 import { QuotaOperations } from './quota.operations.js';
 import { SetRecordAdminOperations } from './record.operations.js';
+import { ReplicaOperations } from './replica.operations.js';
 import { ErasureService } from './retention/erasure.service.js';
 import { HistoryRowCounter } from './retention/history-row-counter.js';
 import { HistoryTrimService } from './retention/history-trim.service.js';
@@ -51,6 +52,7 @@ import { SystemPartitionLeaderRouter } from './system-leader.js';
     NodeAdminOperations,
     MemberOperations,
     PartitionOperations,
+    ReplicaOperations,
     QuotaOperations,
     ProjectionOperations,
     DatabaseSchemaAdminOperations,

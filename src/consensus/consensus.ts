@@ -1,4 +1,4 @@
-import { Inject, Injectable } from '@nestjs/common';
+import { Inject, Injectable, Optional } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import {
   encodeJsonLogEntry,
@@ -9,6 +9,9 @@ import {
 import type { LogIndex, NodeName, PartitionId, Term } from '@metad/foundation';
 import type { LeaderChange, RaftNode } from '@metad/raft';
 import { RAFT_NODE } from './opened-raft.js';
+import { RemotePartitions } from './placement/remote-partitions.js';
+import { ReplicaLocator } from './placement/replica-locator.js';
+import { noLocalReplicaError } from './placement/replica-requests.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
 import { ProposalResultPromise, proposalDroppedError } from './proposal-outcome.js';
 
@@ -21,7 +24,11 @@ export class ConsensusService {
   /** Maps each partition that this node leads to the Raft term of that leadership. */
   private readonly led = new Map<PartitionId, Term>();
 
-  constructor(@Inject(RAFT_NODE) readonly node: RaftNode) {
+  constructor(
+    @Inject(RAFT_NODE) readonly node: RaftNode,
+    @Optional() private readonly locator?: ReplicaLocator,
+    @Optional() private readonly remote?: RemotePartitions,
+  ) {
     node.onLeaderChange((change) => this.follow(change));
   }
 
@@ -39,8 +46,14 @@ export class ConsensusService {
     return this.led.get(partition) ?? null;
   }
 
+  /** Returns the last known leader of any partition, also of one without a replica on this node. */
   leaderOf(partition: PartitionId): NodeName | null {
-    return this.node.leaderOf(partition);
+    return (this.remote ?? this.node).leaderOf(partition);
+  }
+
+  /** Updates what `leaderOf` returns for the partitions that this node cannot serve. */
+  async refreshLeaders(): Promise<void> {
+    await this.remote?.refreshLeaders();
   }
 
   /**
@@ -65,30 +78,51 @@ export class ConsensusService {
   /**
    * Waits until this node has applied every entry of the partition that was acknowledged to any
    * client before the call. Uses Raft's ReadIndex protocol (section 6.4 of the Raft thesis) and
-   * returns the read index. Throws NO_LEADER or POSITION_NOT_REACHED.
+   * returns the read index. Throws POSITION_NOT_REACHED, or NO_LEADER, which is also the error if
+   * this node has no replica of the partition.
    */
   async linearize(partition: PartitionId, timeoutMs: number): Promise<LogIndex> {
-    const index = await this.readIndex(partition, timeoutMs);
+    const index = await this.localReadIndex(partition, timeoutMs);
     await this.reach(partition, index, timeoutMs);
     return index;
   }
 
-  async readIndex(partition: PartitionId, timeoutMs: number): Promise<LogIndex> {
-    try {
-      return await this.node.readIndex(partition, timeoutMs);
-    } catch {
-      throw proposalDroppedError(partition, 'noLeader', this.leaderOf(partition));
+  /**
+   * Returns an index that covers every entry of the partition that was acknowledged before the
+   * call. Asks another node if this node cannot serve the partition. Throws NO_LEADER.
+   */
+  readIndex(partition: PartitionId, timeoutMs: number): Promise<LogIndex> {
+    if (this.remote === undefined || this.locator?.isLocal(partition) !== false) {
+      return this.localReadIndex(partition, timeoutMs);
     }
+    return this.remote.readIndex(partition, timeoutMs);
   }
 
-  /** Waits until this node has applied `index`. Throws POSITION_NOT_REACHED on timeout. */
+  /**
+   * Waits until this node has applied `index`. Throws POSITION_NOT_REACHED on timeout, and
+   * NO_LEADER if this node has no replica of the partition.
+   */
   async reach(partition: PartitionId, index: LogIndex, timeoutMs: number): Promise<void> {
     if (await this.node.waitApplied(partition, index, timeoutMs)) return;
+    if (this.lacksReplica(partition)) throw noLocalReplicaError(partition);
     throw new MetadError(
       'POSITION_NOT_REACHED',
       `this node has not applied index ${index} of partition ${partition} within ${timeoutMs} ms`,
       { partition, index, retryAfterMs: 100 },
     );
+  }
+
+  private async localReadIndex(partition: PartitionId, timeoutMs: number): Promise<LogIndex> {
+    try {
+      return await this.node.readIndex(partition, timeoutMs);
+    } catch {
+      if (this.lacksReplica(partition)) throw noLocalReplicaError(partition);
+      throw proposalDroppedError(partition, 'noLeader', this.leaderOf(partition));
+    }
+  }
+
+  private lacksReplica(partition: PartitionId): boolean {
+    return this.locator?.isLocal(partition) === false;
   }
 
   private follow({ partition, serving, term }: LeaderChange): void {
