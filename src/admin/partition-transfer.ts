@@ -1,12 +1,15 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { NatsRequester, readReply } from '@metad/client';
 import { invalidFieldError, MetadError, type NatsSubjectBuilders } from '@metad/contract';
-import { asNodeName, asPartitionId, type NodeName } from '@metad/foundation';
+import { asNodeName, asPartitionId, type NodeName, type PartitionId } from '@metad/foundation';
 import { NoLeaderError, type RaftNode } from '@metad/raft';
+import { placementOf } from '@metad/state-machine';
 import { LeaderWaitQueue } from '../command/leader-search.js';
 import { NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
 import { RAFT_NODE } from '../consensus/opened-raft.js';
+import { ClusterTopologyCache } from '../consensus/partition-directory.js';
 import { proposalDroppedError } from '../consensus/proposal-outcome.js';
+import { PlacementStatusService } from './placement/placement-status.service.js';
 
 interface TransferRequest {
   readonly partition: number;
@@ -28,6 +31,8 @@ export class PartitionLeadershipTransfer {
     private readonly requester: NatsRequester,
     @Inject(NATS_SUBJECTS_TOKEN) private readonly subjects: NatsSubjectBuilders,
     private readonly searches: LeaderWaitQueue,
+    private readonly placement: PlacementStatusService,
+    private readonly directory: ClusterTopologyCache,
   ) {}
 
   /**
@@ -43,19 +48,14 @@ export class PartitionLeadershipTransfer {
   private async attempt({ partition, to, forwarded }: TransferRequest): Promise<object> {
     const { node } = this;
     const id = asPartitionId(partition);
-    const status = node.status(id);
-    if (status === null) {
-      throw new MetadError('NOT_FOUND', `no partition ${partition} on this node`, { partition });
-    }
+    const { leader, voters } = await this.raftGroupOf(id);
     const target = asNodeName(to);
-    if (!status.conf.voters.includes(target)) {
-      const voters = status.conf.voters.join(', ');
+    if (!voters.includes(target)) {
       throw invalidFieldError(
         'to',
-        `is not a voter of partition ${partition}; its voters are ${voters}`,
+        `is not a voter of partition ${partition}; its voters are ${voters.join(', ')}`,
       );
     }
-    const { leader } = status;
     if (leader === null) throw proposalDroppedError(id, 'noLeader', null);
     if (leader === target) return { partition, leader };
     if (leader !== node.self) {
@@ -64,6 +64,22 @@ export class PartitionLeadershipTransfer {
     }
     await this.transfer(partition, target);
     return { partition, leader: node.leaderOf(id) };
+  }
+
+  /** Returns a partition's leader and voters. If replicas are placed, the leader supplies both. */
+  private async raftGroupOf(
+    partition: PartitionId,
+  ): Promise<{ readonly leader: NodeName | null; readonly voters: readonly NodeName[] }> {
+    if (this.directory.known && placementOf(this.directory.cluster(), partition) !== null) {
+      const report = (await this.placement.leaderReports([partition])).get(partition);
+      if (report === undefined) throw proposalDroppedError(partition, 'noLeader', null);
+      return report;
+    }
+    const status = this.node.status(partition);
+    if (status === null) {
+      throw new MetadError('NOT_FOUND', `no partition ${partition} on this node`, { partition });
+    }
+    return { leader: status.leader, voters: status.conf.voters };
   }
 
   private async transfer(partition: number, to: NodeName): Promise<void> {

@@ -105,6 +105,11 @@ const partitionReplicas = z
     progress: z.object({ done: count, total: count }).optional().describe('In log entries'),
   })
   .meta({ title: 'Admin_PartitionReplicas' });
+const clusterReplicas = z.object({
+  factor: z.literal(['all', 3, 5]),
+  settled: z.boolean().describe('True if no partition is moving'),
+  items: z.array(partitionReplicas),
+});
 
 const started = z.object({ jobId: text });
 const paused = z.object({ name: text, changed: z.boolean() });
@@ -140,11 +145,8 @@ export const ADMIN_REPLY_SCHEMAS: {
   'schema.adopt': anyObject,
   'cluster.map': anyObject,
   'cluster.raise': anyObject,
-  'cluster.replicas': z.object({
-    factor: z.union([z.literal('all'), z.literal(3), z.literal(5)]),
-    settled: z.boolean().describe('True if no partition is moving'),
-    items: z.array(partitionReplicas),
-  }),
+  'cluster.replicas': clusterReplicas,
+  'cluster.placement': clusterReplicas,
   'node.describe': anyObject,
   'node.report': anyObject,
   'node.drain': anyObject,

@@ -302,6 +302,7 @@ export interface AdminOperations {
     { readonly factor?: 'all' | 3 | 5; readonly dryRun?: boolean },
     ClusterReplicasReply
   >;
+  'cluster.placement': Operation<NoArguments, ClusterReplicasReply>;
   'node.describe': Operation<NoArguments>;
   'node.report': Operation<Fields>;
   'node.drain': Operation<NoArguments>;

@@ -71,8 +71,9 @@ export { WILDCARD_NAMESPACE, effectiveQuotas } from './system/quota-rules.js';
 export type { KindDeclarationCommand } from './system/kind-rules.js';
 export { SystemPartitionStateMachine } from './system/system-machine.js';
 export { describeMember, lacksLiveVoterMajority, replicaRolesOf } from './system/member-status.js';
-export { isActiveMember } from './system/member-rules.js';
+export type { PlacementView } from './system/placement.js';
 export {
+  assignRoles,
   desiredReplicas,
   diskIdsOfMembers,
   initialPartitionReplicas,
@@ -84,8 +85,8 @@ export {
   settledReplicas,
 } from './system/placement.js';
 export type { ClusterBootstrapConfig } from './system/initial-placement.js';
-export { PLACEMENT_FEATURE_LEVEL } from './system/placement-rules.js';
-export { holdsPlacedReplicas } from './system/placement-state.js';
+export { activeMemberNames, PLACEMENT_FEATURE_LEVEL } from './system/placement-rules.js';
+export { areSameNodes, holdsPlacedReplicas } from './system/placement-state.js';
 export type {
   PartitionPlacement,
   ReplicaMove,

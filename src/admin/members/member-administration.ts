@@ -1,29 +1,32 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import {
+  assignRoles,
   decideSystemCommand,
   describeMember,
-  diskIdsOfMembers,
-  lacksLiveVoterMajority,
   replicaRolesOf,
   desiredReplicas,
+  placementOf,
   type ClusterMember,
   type SystemCommand,
   type SystemState,
 } from '@metad/state-machine';
 import type { PartitionId } from '@metad/foundation';
-import type { RaftNode } from '@metad/raft';
+import type { ConfState, RaftNode } from '@metad/raft';
+import { LeaderWaitQueue } from '../../command/leader-search.js';
 import { findOnlyCopies } from '../../consensus/log/history-copies.js';
 import { HistorySurveyor } from '../../consensus/log/history-surveyor.js';
 import { MembershipReconciler } from '../../consensus/membership/membership.js';
-import { PeerHandshake } from '../../consensus/membership/peer-handshake.js';
+import { PlacementPlanner } from '../../consensus/membership/placement-planner.js';
 import { RAFT_NODE } from '../../consensus/opened-raft.js';
-import { PartitionStateMachines } from '../../consensus/partition-machines.js';
+import { proposalDroppedError } from '../../consensus/proposal-outcome.js';
+import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
+import { PlacementStatusService } from '../placement/placement-status.service.js';
+import { QuorumCheckService } from '../placement/quorum-check.service.js';
 import { SystemPartitionLeaderRouter } from '../system-leader.js';
+import { describePlacedMember } from './placed-member.js';
 
 const changeMs = 8_000;
-/** Maximum number of partitions that an error message lists. */
-const namedMax = 10;
 
 type MemberChange = Extract<
   SystemCommand,
@@ -37,18 +40,14 @@ type MemberChangeRequest = MemberChange & { readonly acceptHistoryLoss?: boolean
  */
 @Injectable()
 export class ClusterMemberAdminService {
-  /**
-   * Settles when the latest change has ended. Changes run one at a time, so that two removals
-   * cannot each rely on the other node.
-   */
-  private changing: Promise<unknown> = Promise.resolve();
-
   constructor(
     @Inject(RAFT_NODE) private readonly node: RaftNode,
-    private readonly machines: PartitionStateMachines,
     private readonly membership: MembershipReconciler,
     private readonly leader: SystemPartitionLeaderRouter,
-    private readonly handshake: PeerHandshake,
+    private readonly planner: PlacementPlanner,
+    private readonly placement: PlacementStatusService,
+    private readonly quorums: QuorumCheckService,
+    private readonly searches: LeaderWaitQueue,
     private readonly surveyor: HistorySurveyor,
   ) {}
 
@@ -59,7 +58,7 @@ export class ClusterMemberAdminService {
     const asking = this.membership.joiningNodes().filter(({ node }) => !known.has(node));
     return {
       items: [
-        ...this.describe(state.members),
+        ...(await this.describe(state.members)),
         ...asking.map(({ node }) => ({ node, state: 'asks' })),
       ],
     };
@@ -68,16 +67,31 @@ export class ClusterMemberAdminService {
   /** Returns a partition's current voters and learners, and the voters that it should have. */
   async replicas(partition: PartitionId): Promise<object> {
     await this.leader.caughtUp();
-    const status = this.node.status(partition);
-    if (status === null) {
-      throw new MetadError('NOT_FOUND', `there is no partition ${partition}`, { partition });
-    }
-    const { voters, votersOutgoing, learners } = status.conf;
+    const { voters, votersOutgoing, learners } = await this.raftGroupOf(partition);
     const state = this.state();
-    const wanted = desiredReplicas(state, partition);
+    const planned = this.planner.planFor(state)[partition - 1];
+    const wanted = planned
+      ? assignRoles(state, partition, planned)
+      : desiredReplicas(state, partition);
     const pinned = state.pinned?.[partition] !== undefined;
     const changing = votersOutgoing.length > 0;
     return { partition, voters, learners, wanted: wanted.voters, pinned, changing };
+  }
+
+  /** Returns a partition's Raft configuration, which the leader supplies if replicas are placed. */
+  private async raftGroupOf(
+    partition: PartitionId,
+  ): Promise<Pick<ConfState, 'voters' | 'votersOutgoing' | 'learners'>> {
+    if (placementOf(this.state(), partition) === null) {
+      const conf = this.node.status(partition)?.conf;
+      if (conf !== undefined) return conf;
+      throw new MetadError('NOT_FOUND', `there is no partition ${partition}`, { partition });
+    }
+    return this.searches.withRetries(async () => {
+      const report = (await this.placement.leaderReports([partition])).get(partition);
+      if (report === undefined) throw proposalDroppedError(partition, 'noLeader', null);
+      return report;
+    });
   }
 
   /**
@@ -92,7 +106,7 @@ export class ClusterMemberAdminService {
     await leader.caughtUp();
     if (command.type === 'PinVoters') return this.replicas(command.partition as PartitionId);
     const { node } = command;
-    const [row] = this.describe(this.state().members.filter((member) => member.node === node));
+    const [row] = await this.describe(this.state().members.filter((member) => member.node === node));
     return row ?? { node, state: 'gone' };
   }
 
@@ -101,9 +115,7 @@ export class ClusterMemberAdminService {
    * it is not allowed.
    */
   changeAsLeader(request: MemberChangeRequest): Promise<object> {
-    const changed = this.changing.then(() => this.checkAndPropose(request));
-    this.changing = changed.catch(() => undefined);
-    return changed;
+    return this.quorums.inTurn(() => this.checkAndPropose(request));
   }
 
   private checkAndPropose({ acceptHistoryLoss, ...command }: MemberChangeRequest): Promise<object> {
@@ -112,6 +124,7 @@ export class ClusterMemberAdminService {
         await this.checkRemovable(command);
         if (acceptHistoryLoss !== true) await this.checkHistoryIsKept(command);
       }
+      if (command.type === 'PinVoters') await this.checkPinnable(command);
       const result = await this.membership.propose(command);
       if (result.accepted) return {};
       if (result.rule === 'member-exists') throw new MetadError('NOT_FOUND', result.message);
@@ -128,25 +141,24 @@ export class ClusterMemberAdminService {
     const { state: after } = decideSystemCommand(state, command);
     if (after === null) return; // The command is invalid; the state machine will reject it.
     const { node } = command;
-    const alive = [this.handshake.hello(), ...(await this.handshake.greetAll())];
-    const disks = diskIdsOfMembers(state);
-    const isAlive = (name: string): boolean =>
-      alive.some((one) => one.node === name && one.identity === disks[name]);
-    if (command.returns && isAlive(node)) {
+    const silent = await this.planner.findSilentMembers(state);
+    const hasJoined = state.members.some((one) => one.node === node && one.disk !== null);
+    if (command.returns && hasJoined && !silent.includes(node)) {
       const message = `cannot replace ${node}: it is still running with its original disk`;
       throw violated('disk-still-there', message, { node });
     }
-    const lost = this.node.partitions().filter((partition) => {
-      const conf = this.node.status(partition)?.conf;
-      return conf !== undefined && lacksLiveVoterMajority(after, partition, conf, isAlive);
-    });
-    if (lost.length === 0) return;
-    const named = `${lost.slice(0, namedMax).join(', ')}${lost.length > namedMax ? ', …' : ''}`;
-    const silent = Object.keys(disks).filter((name) => !isAlive(name));
-    const message =
-      `cannot remove or replace ${node}: without it, too few voters are alive for partition ${named}; ` +
-      `first restart the unreachable nodes (${silent.join(', ')}) with their original disks`;
-    throw violated('cluster-keeps-quorum', message, { node, partitions: lost });
+    const rejection = `cannot remove or replace ${node}: without it,`;
+    await this.quorums.requireQuorums({ after, silent, rejection, details: { node } });
+  }
+
+  /** Throws if the cluster has a replication factor and the pinned voters would lack a quorum. */
+  private async checkPinnable(command: MemberChange & { type: 'PinVoters' }): Promise<void> {
+    const state = this.state();
+    const { state: after } = decideSystemCommand(state, command);
+    if (after?.placement === undefined || command.voters === null) return;
+    const silent = await this.planner.findSilentMembers(state);
+    const rejection = `cannot pin the voters of partition ${command.partition}:`;
+    await this.quorums.requireQuorums({ after, silent, rejection });
   }
 
   /** Throws if the node has, or may have, log entries that no remaining member has. */
@@ -174,11 +186,18 @@ export class ClusterMemberAdminService {
     throw violated('history-keeps-a-copy', message, { node, partitions });
   }
 
-  private describe(members: readonly ClusterMember[]): object[] {
+  private async describe(members: readonly ClusterMember[]): Promise<object[]> {
     const { node, membership } = this;
+    const state = this.state();
+    if (state.placement !== undefined) {
+      const { items } = await this.placement.show();
+      const conf = node.status(SYSTEM_PARTITION)?.conf ?? null;
+      const system = replicaRolesOf(state, SYSTEM_PARTITION, conf);
+      return members.map((member) => describePlacedMember(state, member, system, items));
+    }
     const statuses = node
       .partitions()
-      .map((id) => replicaRolesOf(this.state(), id, node.status(id)?.conf ?? null));
+      .map((id) => replicaRolesOf(state, id, node.status(id)?.conf ?? null));
     const waitedFor = new Set<string>([...membership.waiting.values()].flat());
     return members.map((member) => ({
       ...describeMember(member, statuses),
@@ -187,9 +206,7 @@ export class ClusterMemberAdminService {
   }
 
   private state(): SystemState {
-    const state = this.machines.system.state();
-    if (state !== null) return state;
-    throw new MetadError('NO_LEADER', 'the cluster is starting', { partition: 0 });
+    return this.placement.state();
   }
 }
 

@@ -11,6 +11,7 @@ import type { Logger } from '../../common/logger.js';
 import type { ConsensusService } from '../consensus.js';
 import type { PartitionStateMachines } from '../partition-machines.js';
 import { MembershipReconciler } from './membership.js';
+import { ReplicaMover } from './replica-mover.js';
 
 const disks = { n1: 'a', n2: 'b', n3: 'c' };
 const one = asPartitionId(1);
@@ -115,6 +116,9 @@ describe('the members, as managed by a leader', () => {
       ports.faults,
       ports.clock,
       ports.logger,
+      new ReplicaMover(ports.consensus as never, {} as never, {} as never, ports.clock, ports.logger),
+      { advance: async () => undefined },
+      { check: async () => undefined },
     );
     membership.rounds.start(0);
     round = async () => {

@@ -7,8 +7,7 @@ import {
   type Term,
 } from '@metad/foundation';
 import {
-  desiredReplicas,
-  type ClusterMember,
+  holdsPlacedReplicas,
   type SystemCommand,
   type SystemCommandResult,
   type SystemState,
@@ -30,6 +29,9 @@ import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { PartitionStateMachines } from '../partition-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import { PeerHandshake } from './peer-handshake.js';
+import { PlacementPlanner } from './placement-planner.js';
+import { membersOf, ReplicaMover } from './replica-mover.js';
+import { SharedTablesGuard } from './shared-tables-guard.js';
 
 const roundMs = 200;
 /**
@@ -66,7 +68,7 @@ type Handshake = Pick<
  * Moves each partition's replicas to the nodes that the system partition assigns.
  *
  * Each partition's leader changes that partition's Raft configuration. The system partition's
- * leader admits joining nodes. It also revokes a leaving node's disk id (the id of its data
+ * leader admits joining nodes and starts the moves of replicas. It also revokes a leaving node's disk id (the id of its data
  * directory) once the node holds no replicas. Every step is derived from the current state, so a
  * crash leaves nothing to clean up.
  */
@@ -74,15 +76,8 @@ type Handshake = Pick<
 export class MembershipReconciler {
   readonly rounds: PeriodicTask;
   private readonly askers = new Map<string, { readonly asker: JoiningNode; readonly at: number }>();
-  /**
-   * Caches the partitions (`done`) that need no Raft membership change for the member list
-   * `members`.
-   */
-  private settled: {
-    readonly members: readonly ClusterMember[];
-    readonly done: Set<PartitionId>;
-  } | null = null;
-  private pinned: SystemState['pinned'] = undefined;
+  /** Caches the partitions (`done`) that need no Raft membership change in the state `state`. */
+  private settled: { readonly state: SystemState; readonly done: Set<PartitionId> } | null = null;
   /** For each partition, the nodes that are holding up its pending Raft membership change. */
   readonly waiting = new Map<PartitionId, readonly NodeName[]>();
   private doubts = 0;
@@ -104,6 +99,9 @@ export class MembershipReconciler {
     @Inject(FatalErrorReporter) private readonly fatalErrors: Pick<FatalErrorReporter, 'report'>,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) logger: Logger,
+    @Inject(ReplicaMover) private readonly mover: Pick<ReplicaMover, 'advance'>,
+    @Inject(PlacementPlanner) private readonly planner: Pick<PlacementPlanner, 'advance'>,
+    @Inject(SharedTablesGuard) private readonly tables: Pick<SharedTablesGuard, 'check'>,
   ) {
     this.onError = (error: unknown): void =>
       logger.debug({ err: error }, 'failed to advance a membership change; retrying');
@@ -164,11 +162,14 @@ export class MembershipReconciler {
     const known = machines.system.state();
     if (known === null) return;
     await this.checkOwnMembership(known);
+    await this.tables.check();
     this.callOtherIncarnations(known);
     await this.refreshMembers();
     const state = machines.system.state() ?? known;
     await this.move(state);
     if (consensus.serves(SYSTEM_PARTITION)) {
+      // The round does not wait, because the planner may be waiting for a member that is down.
+      this.planner.advance(machines.system.state() ?? state).catch(this.onError);
       await this.admit(state);
       await this.forget(state);
     }
@@ -217,17 +218,20 @@ export class MembershipReconciler {
    */
   private async move(state: SystemState): Promise<void> {
     const { consensus } = this;
-    if (this.settled?.members !== state.members || this.pinned !== state.pinned) {
-      this.settled = { members: state.members, done: new Set() };
-      this.pinned = state.pinned;
+    const inputs = ['members', 'pinned', 'placement'] as const;
+    if (this.settled === null || inputs.some((key) => this.settled?.state[key] !== state[key])) {
+      this.settled = { state, done: new Set() };
       this.waiting.clear();
     }
     const { done } = this.settled;
     let changes = 0;
     for (const partition of consensus.ledPartitions()) {
       if (changes === changesPerRound) return;
-      if (done.has(partition)) continue;
-      const step = await consensus.node.moveTowards(partition, desiredReplicas(state, partition));
+      const term = consensus.termOf(partition);
+      // In a term that began after the last refresh, `state` may be older than the state on which
+      // the previous leader acted.
+      if (done.has(partition) || term === null || this.currentIn.get(partition) !== term) continue;
+      const step = await this.mover.advance(state, partition, term);
       if (step?.kind === 'settled') done.add(partition);
       if (step?.kind === 'change') changes += 1;
       if (step?.kind === 'wait' && step.for.length > 0) this.waiting.set(partition, step.for);
@@ -245,20 +249,25 @@ export class MembershipReconciler {
       if (!isExpected) continue;
       const heard = [this.handshake.hello(), ...(await this.handshake.greetAll())];
       if (!isWaitingToJoin(heard, node, disk) || !haveForgotten(state, heard, node)) continue;
-      await this.propose({ type: 'AdmitDisk', node, disk });
+      const { zone, tables } = heard.find((one) => one.node === node) ?? {};
+      const hasFactor = state.placement !== undefined;
+      if (hasFactor && tables !== 'shared') continue;
+      await this.propose({ type: 'AdmitDisk', node, disk, ...(hasFactor && zone && { zone }) });
     }
   }
 
   /**
    * Revokes the disk id (the id of the data directory) of each leaving member, once no partition's
-   * Raft configuration includes that member.
+   * Raft configuration includes that member. With a replication factor, the settled moves show this
+   * for the user partitions.
    */
   private async forget(state: SystemState): Promise<void> {
     const { consensus } = this;
     for (const { node, disk, leaving } of state.members) {
-      if (leaving === undefined || disk === null) continue;
+      if (leaving === undefined || disk === null || holdsPlacedReplicas(state, node)) continue;
+      const partitions = state.placement ? [SYSTEM_PARTITION] : consensus.node.partitions();
       let isGone = true;
-      for (const partition of consensus.node.partitions()) {
+      for (const partition of partitions) {
         isGone = isGone && !this.counts(partition, node);
         // The local Raft configuration may be stale. Catch up with the leader, then check again
         // that the leaving node is not in the configuration.
@@ -273,12 +282,7 @@ export class MembershipReconciler {
     const status = this.consensus.node.status(partition);
     if (status === null || (status.state !== 'running' && status.state !== 'quiet')) return true;
     // Also look for the node in the latest uncommitted Raft configuration, which may still commit.
-    return [status.conf, status.confInForce].some(
-      ({ voters, votersOutgoing, learners, learnersNext }) =>
-        [voters, votersOutgoing, learners, learnersNext].some((names) =>
-          (names as readonly string[]).includes(node),
-        ),
-    );
+    return [status.conf, status.confInForce].some((conf) => membersOf(conf).includes(node));
   }
 
   /**

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { NatsSubjectBuilders } from '@metad/contract';
 import { asNodeName, type NodeName } from '@metad/foundation';
 import {
+  NotAdmitted,
   parseIncarnation,
   supersedes,
   type IncarnationLineage,
@@ -40,7 +41,17 @@ export type IncarnationAnnouncement = z.infer<typeof announcementSchema>;
 export interface NodeHandshake extends JoinHandshake {
   readonly zone?: string;
   readonly tables?: Configuration['tables'];
+  /** True if the node's cluster has a replication factor. */
+  readonly hasFactor?: boolean;
 }
+
+/** Returns the error that stops a node with its own tables in a cluster with a replication factor. */
+export const ownTablesError = (node: string): NotAdmitted =>
+  new NotAdmitted(
+    `${node} has its own tables, but the cluster has a replication factor, so those tables would ` +
+      `lack the partitions that ${node} does not hold. Start ${node} with METAD_TABLES=shared ` +
+      '(replicas-need-shared-tables)',
+  );
 
 /**
  * Exchanges `node.hello` handshakes with peers. From the replies, a node learns whether the cluster
@@ -94,6 +105,7 @@ export class PeerHandshake {
       ...(replicas !== 'all' && { replicas }),
       ...(zone !== null && { zone }),
       tables,
+      ...(machines.system.state()?.placement !== undefined && { hasFactor: true }),
       ...this.reportedMembers(),
       identity: disk.own,
       hasLog: found.length > 0 || raft.partitions().length > 0,
@@ -140,6 +152,7 @@ export class PeerHandshake {
       helloTimeoutMs,
     );
     if (reply === null) return null;
+    if (reply.hasFactor === true && own.tables === 'own' && !own.hasLog) throw ownTablesError(own.node);
     this.noteIncarnation(reply);
     // A node with data cannot follow a newer incarnation. If it adopted that member list, it would
     // report the newer incarnation as its own.

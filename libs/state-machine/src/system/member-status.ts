@@ -52,7 +52,8 @@ export function lacksLiveVoterMajority(
   of: PartitionId,
   { voters, votersOutgoing }: Pick<ConfState, 'voters' | 'votersOutgoing'>,
   isAlive: (node: NodeName) => boolean,
+  desiredVoters = desiredReplicas(state, of).voters,
 ): boolean {
-  const majorities = [desiredReplicas(state, of).voters, voters, votersOutgoing];
+  const majorities = [desiredVoters, voters, votersOutgoing];
   return majorities.some((all) => all.length > 0 && all.filter(isAlive).length * 2 <= all.length);
 }
