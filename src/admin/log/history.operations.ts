@@ -1,10 +1,19 @@
 import { Injectable, type OnModuleInit } from '@nestjs/common';
+import { z } from 'zod';
+import { asPartitionId } from '@metad/foundation';
 import { countHistoryCopies, type HistoryCopies } from '../../consensus/log/history-copies.js';
 import { historyMetrics } from '../../consensus/log/history-metrics.js';
 import { HistorySurveyor } from '../../consensus/log/history-surveyor.js';
 import { RaftNodeResources } from '../../consensus/opened-raft.js';
+import { partitionsPerRequestMax } from '../../consensus/placement/replica-requests.js';
 import { MetricsRegistry } from '../../telemetry/metrics.js';
 import { EMPTY_BODY_SCHEMA, ReadOnlyAdminOperation } from '../admin-operation.js';
+import { partitionNumberSchema } from '../schemas.js';
+
+const holdingsBody = z.strictObject({
+  /** The partitions to describe. By default, all partitions on the node are described. */
+  partitions: z.array(partitionNumberSchema.transform(asPartitionId)).max(partitionsPerRequestMax).optional(),
+});
 
 /** Reports how many copies of the history exist, through admin operations and metrics. */
 @Injectable()
@@ -31,8 +40,8 @@ export class HistoryOperations implements OnModuleInit {
   }
 
   /** Tells a peer which log entries this node holds. */
-  @ReadOnlyAdminOperation('log.holdings', EMPTY_BODY_SCHEMA)
-  holdings(): object {
-    return this.surveyor.describe();
+  @ReadOnlyAdminOperation('log.holdings', holdingsBody)
+  holdings({ partitions }: z.infer<typeof holdingsBody>): object {
+    return this.surveyor.describe(partitions);
   }
 }

@@ -56,6 +56,7 @@ function createCluster(retentions: Record<string, 'keep' | 'off' | number> = {})
       node: {
         self,
         partitions: () => [0, 1],
+        onPartitionDeleted: () => undefined,
         status: (id: number) => ({
           firstIndex: id === 0 ? 1 : state.firstIndex,
           applied: lastIndex,

@@ -14,6 +14,7 @@ import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { PeerAdminClient } from '../membership/peer-admin.js';
 import { RaftNodeResources } from '../opened-raft.js';
 import {
+  holdersOf,
   horizonOf,
   rangesOf,
   subtractRanges,
@@ -144,10 +145,11 @@ export class ArchiveBackfill {
 
   /** Copies the entries that this node lacks from the members that had them in the survey. */
   async fill(survey: HistorySurvey): Promise<void> {
-    const { partitions, members } = survey;
-    const sources = members.filter((one) => one.hasAnswered && one.node !== this.raft.node.self);
+    const { self } = this.raft.node;
     const failures = new Map<string, { partition: number; err: unknown }>();
-    for (const partition of partitions.map(asPartitionId)) {
+    for (const partition of survey.partitions.map(asPartitionId)) {
+      if (survey.holders?.get(partition)?.includes(self) === false) continue;
+      const sources = holdersOf(survey, partition).filter((one) => one.hasAnswered && one.node !== self);
       for (const source of sources) {
         if (this.isStopped) return;
         try {
@@ -229,6 +231,8 @@ export class ArchiveBackfill {
     const answer = await requestWholeEntries((continuation) =>
       this.askForHistory(peer, { partition, from, writtenSince, ...continuation }),
     );
+    // A file that is written after the deletion of the replica would never be removed.
+    if (this.raft.node.status(partition) === null) throw new Error('the replica has been deleted');
     if (answer === null || answer.entries.some(({ index }, at) => index !== from + at)) {
       throw new Error(`${peer} did not return consecutive entries from index ${from}`);
     }

@@ -17,6 +17,8 @@ export interface PartitionHoldings {
   readonly expiredThrough: number;
   /** The retention horizon of the node's replica. Absent if the partition has none. */
   readonly horizon?: number;
+  /** The index of the snapshot at which replays on the node begin. Absent or 0 if there is none. */
+  readonly base?: number;
 }
 
 export interface NodeHoldings {
@@ -35,6 +37,8 @@ export interface SurveyedMember extends NodeHoldings {
 export interface HistorySurvey {
   readonly partitions: readonly number[];
   readonly members: readonly SurveyedMember[];
+  /** The nodes on which each partition is placed. A partition that is on every node is absent. */
+  readonly holders?: ReadonlyMap<number, readonly string[]>;
   /** The number of copies that the cluster should have. */
   readonly wanted: number;
 }
@@ -89,6 +93,15 @@ export function subtractRanges(
 export const rangesOf = (node: NodeHoldings, partition: number): readonly IndexRange[] =>
   node.partitions.get(partition)?.ranges ?? [];
 
+/**
+ * Returns the members on which a partition is placed. A replica on any other member is about to be
+ * deleted, so it does not count as a copy.
+ */
+export function holdersOf(survey: HistorySurvey, partition: number): readonly SurveyedMember[] {
+  const names = survey.holders?.get(partition);
+  return names ? survey.members.filter(({ node }) => names.includes(node)) : survey.members;
+}
+
 /** Returns the highest retention horizon that any member has reported for a partition. */
 export const horizonOf = ({ members }: HistorySurvey, partition: number): number =>
   Math.max(0, ...members.map(({ partitions }) => partitions.get(partition)?.horizon ?? 0));
@@ -99,7 +112,7 @@ export const horizonOf = ({ members }: HistorySurvey, partition: number): number
  * expired as soon as one of the members with the longest retention has given it up.
  */
 function compactedHistory(survey: HistorySurvey, partition: number): IndexRange[] {
-  const { members } = survey;
+  const members = holdersOf(survey, partition);
   const longest = Math.max(...members.map(({ retentionMs }) => retentionMs));
   let expired = horizonOf(survey, partition);
   let compacted = 0;
@@ -115,13 +128,12 @@ function compactedHistory(survey: HistorySurvey, partition: number): IndexRange[
   ]);
 }
 
-/** The members whose copies are known to exist and will remain. */
-const keepersOf = ({ members }: HistorySurvey): readonly SurveyedMember[] =>
-  members.filter(({ hasAnswered, isLeaving }) => hasAnswered && !isLeaving);
+/** Returns true if a member's copies are known to exist and will remain. */
+const isKeeper = ({ hasAnswered, isLeaving }: SurveyedMember): boolean => hasAnswered && !isLeaving;
 
 export function countHistoryCopies(survey: HistorySurvey): HistoryCopies {
-  const keepers = keepersOf(survey);
   const items = survey.partitions.map((partition) => {
+    const keepers = holdersOf(survey, partition).filter(isKeeper);
     const history = compactedHistory(survey, partition);
     const gaps = keepers.map((member) => {
       const isOpen = member.partitions.has(partition);
@@ -139,7 +151,7 @@ export function countHistoryCopies(survey: HistorySurvey): HistoryCopies {
     };
   });
   return {
-    copies: Math.min(keepers.length, ...items.map(({ copies }) => copies)),
+    copies: Math.min(survey.members.filter(isKeeper).length, ...items.map(({ copies }) => copies)),
     wanted: survey.wanted,
     unanswered: survey.members.filter(({ hasAnswered }) => !hasAnswered).map(({ node }) => node),
     items,
@@ -157,8 +169,10 @@ export function findOnlyCopies(
   const leaver = survey.members.find((member) => member.node === node);
   // A node without an archive is about to discard its old entries anyway.
   if (leaver === undefined || leaver.retentionMs === 0) return [];
-  const others = keepersOf(survey).filter((member) => member !== leaver);
   return survey.partitions.flatMap((partition) => {
+    const holders = holdersOf(survey, partition);
+    if (!holders.includes(leaver)) return [];
+    const others = holders.filter((member) => member !== leaver && isKeeper(member));
     const history = compactedHistory(survey, partition);
     const kept = others.flatMap((member) => rangesOf(member, partition));
     const notOnLeaver = subtractRanges(history, rangesOf(leaver, partition));

@@ -6,6 +6,7 @@ import type { Configuration } from '../../config/configuration.js';
 import { PeerAdminClient } from '../membership/peer-admin.js';
 import { RaftNodeResources } from '../opened-raft.js';
 import { ClusterTopologyCache } from '../partition-directory.js';
+import { placedHolders } from '../replica-holders.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import {
   countHistoryCopies,
@@ -15,6 +16,7 @@ import {
   type NodeHoldings,
   type PartitionHoldings,
 } from './history-copies.js';
+import type { ReplicaHoldings } from './history-copy-check.js';
 
 const askMs = 2_000;
 /** A cluster with at least this many members should have this many copies of the history. */
@@ -33,17 +35,20 @@ const holdingsReply = z.object({
   ),
   /** The partitions that have a retention horizon, each with its horizon. */
   horizons: z.array(z.tuple([index, index])).optional(),
+  /** The partitions that have a base snapshot, each with the index of that snapshot. */
+  bases: z.array(z.tuple([index, index])).optional(),
 });
 type HoldingsReply = z.infer<typeof holdingsReply>;
 
 function readHoldings(reply: HoldingsReply): NodeHoldings {
   const horizons = new Map(reply.horizons);
+  const bases = new Map(reply.bases);
   return {
     retentionMs: reply.retentionMs ?? Infinity,
     partitions: new Map(
       reply.partitions.map(([partition, compactedThrough, expiredThrough, ranges]) => [
         partition,
-        { compactedThrough, expiredThrough, ranges, horizon: horizons.get(partition) ?? 0 },
+        { compactedThrough, expiredThrough, ranges, horizon: horizons.get(partition) ?? 0, base: bases.get(partition) ?? 0 },
       ]),
     ),
   };
@@ -68,6 +73,7 @@ export class HistorySurveyor {
     @Inject(PeerAdminClient) private readonly peers: Pick<PeerAdminClient, 'askOrNull'>,
   ) {
     this.retentionMs = archive === 'keep' ? Infinity : archive === 'off' ? 0 : archive;
+    raft.node.onPartitionDeleted((partition) => this.skipped.delete(partition));
   }
 
   /** Returns what this node holds of a partition, or null if its replica is not open. */
@@ -78,11 +84,13 @@ export class HistorySurveyor {
     const archived = archive.ranges(partition).map(({ first, last }) => [first, last] as const);
     const compactedThrough = status.firstIndex - 1;
     const expired = Math.max(archive.prunedThrough(partition), this.skipped.get(partition) ?? 0);
+    const { horizon, base } = node.retentionStatus(partition);
     return {
       ranges: mergeRanges([...archived, [status.firstIndex, status.applied]]),
       compactedThrough,
       expiredThrough: this.retentionMs === 0 ? compactedThrough : expired,
-      horizon: node.retentionStatus(partition).horizon,
+      horizon,
+      base,
     };
   }
 
@@ -92,22 +100,25 @@ export class HistorySurveyor {
   }
 
   /** Describes this node's holdings to a peer. */
-  describe(): HoldingsReply {
+  describe(wanted: readonly PartitionId[] = this.raft.node.partitions()): HoldingsReply {
     const partitions: HoldingsReply['partitions'] = [];
     const horizons: [number, number][] = [];
-    for (const partition of this.raft.node.partitions()) {
+    const bases: [number, number][] = [];
+    for (const partition of wanted) {
       const own = this.holdingsOf(partition);
       if (own === null) continue;
       partitions.push([partition, own.compactedThrough, own.expiredThrough, own.ranges]);
       if (own.horizon) horizons.push([partition, own.horizon]);
+      if (own.base) bases.push([partition, own.base]);
     }
     const retentionMs = this.retentionMs === Infinity ? null : this.retentionMs;
-    return { source: this.raft.source(), retentionMs, partitions, horizons };
+    return { source: this.raft.source(), retentionMs, partitions, horizons, bases };
   }
 
   /** Asks every member what it holds. Throws NO_LEADER while the cluster's state is unknown. */
   async survey(): Promise<HistorySurvey> {
-    const { members: all } = this.directory.cluster();
+    const state = this.directory.cluster();
+    const { members: all } = state;
     const partitions = [SYSTEM_PARTITION, ...this.directory.map().partitions()];
     const joined = all.flatMap((one) => (one.disk === null ? [] : { ...one, disk: one.disk }));
     const answers = await Promise.all(joined.map(({ node }) => this.ask(node)));
@@ -124,15 +135,28 @@ export class HistorySurveyor {
       isLeaving: leaving !== undefined,
     }));
     const staying = all.filter(({ leaving }) => leaving !== 'forGood');
-    const survey = { partitions, members, wanted: Math.min(copiesWanted, staying.length) };
+    const holders = new Map(
+      partitions.flatMap((partition) => {
+        const nodes = placedHolders(state, partition);
+        return nodes === null ? [] : [[partition, nodes] as const];
+      }),
+    );
+    const survey = { partitions, members, holders, wanted: Math.min(copiesWanted, staying.length) };
     this.copies = countHistoryCopies(survey);
     return survey;
   }
 
+  /** Asks a member what it holds of one partition. Returns null without an answer or a replica. */
+  async askAbout(node: string, partition: PartitionId): Promise<ReplicaHoldings | null> {
+    const answer = await this.ask(node, [partition]);
+    const holdings = answer?.partitions.get(partition);
+    return answer && holdings ? { ...holdings, retentionMs: answer.retentionMs } : null;
+  }
+
   /** Returns null if the member does not answer from its registered disk, or runs an old release. */
-  private async ask(node: string): Promise<NodeHoldings | null> {
-    if (node === this.raft.node.self) return readHoldings(this.describe());
-    const reply = await this.peers.askOrNull<unknown>(node, 'log', 'holdings', {}, askMs);
+  private async ask(node: string, partitions?: readonly PartitionId[]): Promise<NodeHoldings | null> {
+    if (node === this.raft.node.self) return readHoldings(this.describe(partitions));
+    const reply = await this.peers.askOrNull<unknown>(node, 'log', 'holdings', { partitions }, askMs);
     const { data } = holdingsReply.safeParse(reply);
     return data && this.raft.isMemberSource(node, data.source) ? readHoldings(data) : null;
   }
