@@ -11,12 +11,15 @@ import { FeatureLevelRaiser } from '../../consensus/membership/feature-level-rai
 import { RaftNodeResources } from '../../consensus/opened-raft.js';
 import { ClusterTopologyCache, type ClusterState } from '../../consensus/partition-directory.js';
 import { PartitionStateMachines } from '../../consensus/partition-machines.js';
+import { noLocalReplicaError } from '../../consensus/placement/replica-requests.js';
+import { placedHolders } from '../../consensus/replica-holders.js';
 import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
 import { LocalNodeIdentityAndState } from '../../common/local-node-info.js';
 import { CLOCK } from '../../common/tokens.js';
-import { ReadOnlyAdminOperation } from '../admin-operation.js';
+import { PeerOperation, ReadOnlyAdminOperation } from '../admin-operation.js';
 import { partitionNumberSchema } from '../schemas.js';
 import { SystemPartitionLeaderRouter } from '../system-leader.js';
+import { HistoryReplicaRouter } from './history-replica-router.js';
 
 const count = z.int().min(0);
 /**
@@ -42,6 +45,10 @@ const chunksBody = z.strictObject({
   first: count,
 });
 
+interface ChunksReply {
+  readonly chunks: readonly string[];
+}
+
 /**
  * A reply accepts more snapshot chunks until it has this many characters. The last chunk can add up
  * to 700,000 characters of base64, and the whole reply must still fit into a NATS message of about
@@ -61,7 +68,7 @@ const confirmMs = 5_000;
  * Admin operations through which a backup tool reads the cluster's data. (The tool also calls
  * `log.entries`, which `RaftLogAdminOperations` implements.) They require the operator role, because a
  * backup exposes every record. They are not audited, because a continuous backup would flood the
- * audit log.
+ * audit log. A node forwards a request about a partition that it does not hold to a replica.
  */
 @Injectable()
 export class BackupOperations {
@@ -73,6 +80,7 @@ export class BackupOperations {
     private readonly levels: FeatureLevelRaiser,
     private readonly leases: LeaseExpiryProposer,
     private readonly leader: SystemPartitionLeaderRouter,
+    private readonly router: HistoryReplicaRouter,
     private readonly facts: LocalNodeIdentityAndState,
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
@@ -105,7 +113,10 @@ export class BackupOperations {
     });
   }
 
-  /** Describes the cluster and the commit index of each partition on this node. */
+  /**
+   * Describes the cluster. Each partition has its commit index on this node, which is 0 without a
+   * replica, and with a replication factor the nodes that hold the partition.
+   */
   @ReadOnlyAdminOperation('backup.cluster', clusterBody, { isPrivate: true })
   cluster(body: z.infer<typeof clusterBody>): object {
     const state = body.unconfirmed ? this.unconfirmedState() : this.directory.cluster();
@@ -113,24 +124,37 @@ export class BackupOperations {
     const { node, cluster, version: program } = this.facts;
     const users = PartitionMap.withEqualRanges(began.partitions).partitions();
     const partitions = [SYSTEM_PARTITION, ...users].map((id) => {
-      return { partition: id, last: this.raft.node.status(id)?.commit ?? 0 };
+      const replicas = placedHolders(state, id);
+      const last = this.raft.node.status(id)?.commit ?? 0;
+      return { partition: id, last, ...(replicas && { replicas }) };
     });
     const members = Object.keys(diskIdsOfMembers(state)).sort();
     return { cluster, clusterId, incarnation, featureLevel, program, node, members, partitions };
   }
 
   /**
-   * Returns the log index up to which a backup must copy a partition, and the snapshots on this node
+   * Returns the log index up to which a backup must copy a partition, and the snapshots on one replica
    * at which a backup can begin. See `PartitionBackupPosition`.
    */
   @ReadOnlyAdminOperation('backup.mark', markBody, { isPrivate: true })
-  async mark({ partition: id, unconfirmed }: z.infer<typeof markBody>): Promise<object> {
+  mark(body: z.infer<typeof markBody>): Promise<object> {
+    if (body.unconfirmed || this.router.answersLocally(body.partition)) return this.markHere(body);
+    return this.router.forward(['backup', 'mark-here'], body);
+  }
+
+  @PeerOperation('backup.mark-here', markBody)
+  async markHere({ partition: id, unconfirmed }: z.infer<typeof markBody>): Promise<object> {
+    const { raft, directory } = this;
     const time = Math.floor(this.clock.now());
-    const snapshot = this.raft.snapshots.latest(id);
+    const snapshot = raft.snapshots.latest(id);
     const retention = this.machines.has(id) ? this.retentionOf(id) : {};
-    const last = this.raft.node.status(id)?.lastIndex ?? 0;
-    const index = unconfirmed ? last : await this.consensus.linearize(id, confirmMs);
-    return { index, time, snapshot, ...retention };
+    const index = unconfirmed
+      ? raft.node.status(id)?.lastIndex
+      : await this.consensus.linearize(id, confirmMs);
+    if (index === undefined) throw noLocalReplicaError(id);
+    const replicas = directory.known ? placedHolders(directory.cluster(), id) : null;
+    const location = replicas && { node: raft.node.self, replicas };
+    return { index, time, snapshot, ...retention, ...location };
   }
 
   private retentionOf(partition: PartitionId): object {
@@ -151,16 +175,29 @@ export class BackupOperations {
     return oldest;
   }
 
-  /** Takes a snapshot of a partition on this node, so that a backup can drop the earlier entries. */
+  /** Takes a snapshot on one replica of a partition, so that a backup can drop the earlier entries. */
   @ReadOnlyAdminOperation('backup.snapshot', snapshotBody, { isPrivate: true })
-  async snapshot({ partition }: z.infer<typeof snapshotBody>): Promise<object> {
+  snapshot(body: z.infer<typeof snapshotBody>): Promise<object> {
+    if (this.router.answersLocally(body.partition)) return this.snapshotHere(body);
+    return this.router.forward(['backup', 'snapshot-here'], body);
+  }
+
+  @PeerOperation('backup.snapshot-here', snapshotBody)
+  async snapshotHere({ partition }: z.infer<typeof snapshotBody>): Promise<object> {
     await this.raft.node.takeSnapshot(partition);
     return {};
   }
 
   /** Returns consecutive chunks of a snapshot, as many as fit into one reply. */
   @ReadOnlyAdminOperation('backup.chunks', chunksBody, { isPrivate: true })
-  async chunks({ partition: id, index, first }: z.infer<typeof chunksBody>): Promise<object> {
+  chunks(body: z.infer<typeof chunksBody>): Promise<ChunksReply> {
+    if (this.router.answersLocally(body.partition)) return this.chunksHere(body);
+    const hasChunks = ({ chunks }: ChunksReply): boolean => chunks.length > 0;
+    return this.router.forward(['backup', 'chunks-here'], body, hasChunks);
+  }
+
+  @PeerOperation('backup.chunks-here', chunksBody)
+  async chunksHere({ partition: id, index, first }: z.infer<typeof chunksBody>): Promise<ChunksReply> {
     const found: string[] = [];
     for (let chars = 0; chars < replyCharsWanted; chars += found.at(-1)?.length ?? 0) {
       const bytes = await this.raft.snapshots.readChunk(id, index, first + found.length);

@@ -2,15 +2,17 @@ import { Inject, Injectable } from '@nestjs/common';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { z } from 'zod';
 import { formatLogPosition, MetadError } from '@metad/contract';
-import { asLogIndex, asPartitionId } from '@metad/foundation';
+import { asLogIndex, asPartitionId, type PartitionId } from '@metad/foundation';
 import { entryPartToJson, entryToJson, type Entry } from '@metad/raft';
 import { NATS_CONNECTION } from '../../common/tokens.js';
 import { readHistory } from '../../consensus/log/archive-backfill.js';
 import { RaftNodeResources } from '../../consensus/opened-raft.js';
 import { decodeStateMachineEntry, type CarriedEntry } from '@metad/state-machine';
 import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
-import { ReadOnlyAdminOperation } from '../admin-operation.js';
+import { isHolder } from '../../consensus/replica-holders.js';
+import { PeerOperation, ReadOnlyAdminOperation } from '../admin-operation.js';
 import { partitionNumberSchema } from '../schemas.js';
+import { HistoryReplicaRouter } from './history-replica-router.js';
 
 const readBytesMax = 256 * 1024;
 const entriesBytesMax = 256 * 1024;
@@ -52,18 +54,26 @@ const historyBody = z.strictObject({
   writtenSince: z.number(),
 });
 
-/** Reads the Raft log of a partition on this node. */
+/** Reads the Raft log of a partition. */
 @Injectable()
 export class RaftLogAdminOperations {
   constructor(
     private readonly raft: RaftNodeResources,
     private readonly directory: ClusterTopologyCache,
     @Inject(NATS_CONNECTION) private readonly connection: NatsConnection,
+    private readonly router: HistoryReplicaRouter,
   ) {}
 
   /** Summarizes committed entries, without their data. */
   @ReadOnlyAdminOperation('log.read', readBody)
-  read({ partition, from, limit }: z.infer<typeof readBody>): object {
+  async read(body: z.infer<typeof readBody>): Promise<object> {
+    const partition = asPartitionId(body.partition);
+    if (this.router.answersLocally(partition)) return this.readHere(body);
+    return this.router.forward(['log', 'read-here'], { ...body, partition });
+  }
+
+  @PeerOperation('log.read-here', readBody)
+  readHere({ partition, from, limit }: z.infer<typeof readBody>): object {
     const { node } = this.raft;
     const id = asPartitionId(partition);
     const entries = node.readCommitted(id, asLogIndex(from), readBytesMax);
@@ -76,8 +86,8 @@ export class RaftLogAdminOperations {
   }
 
   /**
-   * Returns log entries with their data. Backups call this, and so do peers that skipped the
-   * entries by installing a snapshot.
+   * Returns this node's log entries with their data. Backups call this, and so do peers that skipped
+   * the entries by installing a snapshot. The list is empty if the partition is not placed here.
    */
   @ReadOnlyAdminOperation('log.entries', entriesBody, { isPrivate: true })
   async entries({
@@ -89,6 +99,7 @@ export class RaftLogAdminOperations {
     const { node, readArchived } = this.raft;
     const id = asPartitionId(partition);
     const first = asLogIndex(from);
+    if (!unconfirmed && node.status(id) === null && this.isPlacedElsewhere(id)) return this.reply([], 0);
     const kept = unconfirmed
       ? node.readStored(id, first, entriesBytesMax)
       : node.readCommitted(id, first, entriesBytesMax);
@@ -104,6 +115,11 @@ export class RaftLogAdminOperations {
   async history(body: z.infer<typeof historyBody>): Promise<object> {
     const { entries, ...about } = await readHistory(this.raft, body);
     return { ...about, ...this.reply(entries, body.offset) };
+  }
+
+  private isPlacedElsewhere(partition: PartitionId): boolean {
+    const { directory, raft } = this;
+    return directory.known && !isHolder(directory.cluster(), partition, raft.node.self);
   }
 
   /**

@@ -19,7 +19,10 @@ export type SendAdminRequest = (node: string, act: string, body: object) => Prom
 interface AdminApiBackupSourceOptions {
   readonly ask: SendAdminRequest;
   readonly clock: Clock;
-  /** The node to read from. By default, any available node is used, with failover to the others. */
+  /**
+   * The node to read from. By default, any available node is used, with failover to the others. A
+   * partition that the node does not hold is read from one of its replicas.
+   */
   readonly node?: string | undefined;
   /**
    * Maps each partition to the surviving node whose log is copied. Set only when recovering a
@@ -53,6 +56,9 @@ const markReply = z.object({
   base: snapshot.nullish(),
   horizon: count.optional(),
   age: z.number().optional(),
+  /** With a replication factor: the node that answered, and all nodes that hold the partition. */
+  node: z.string().optional(),
+  replicas: z.array(z.string()).optional(),
 });
 const chunksReply = z.object({ chunks: z.array(z.string()) });
 const entry = z.object({
@@ -88,6 +94,10 @@ const againMs = 250;
 export class AdminApiBackupSource implements BackupSource {
   private node: string;
   private members: readonly string[] = [];
+  /** For each placed partition, the node whose snapshots the latest mark describes. */
+  private readonly markedBy = new Map<PartitionId, string>();
+  /** For each placed partition, the nodes that held the partition at its latest mark. */
+  private readonly holders = new Map<PartitionId, readonly string[]>();
   private lastFailure = '';
 
   constructor(private readonly options: AdminApiBackupSourceOptions) {
@@ -104,12 +114,20 @@ export class AdminApiBackupSource implements BackupSource {
   }
 
   mark(partition: PartitionId): Promise<PartitionBackupPosition> {
-    return this.askWithRetry(
-      markReply,
-      'backup.mark',
-      { partition, ...this.uncommittedOption },
-      partition,
-    );
+    return this.retry(() => this.askForMark(partition));
+  }
+
+  private async askForMark(partition: PartitionId): Promise<PartitionBackupPosition | null> {
+    // The replica that answered before may have moved or stopped, so the choice is made again.
+    this.markedBy.delete(partition);
+    const body = { partition, ...this.uncommittedOption };
+    const reply = await this.ask(markReply, this.nodeOf(partition), 'backup.mark', body);
+    if (reply === null) return null;
+    const { node, replicas, ...mark } = reply;
+    if (node !== undefined) this.markedBy.set(partition, node);
+    if (replicas === undefined) this.holders.delete(partition);
+    else this.holders.set(partition, replicas);
+    return mark;
   }
 
   async requestSnapshot(partition: PartitionId): Promise<boolean> {
@@ -132,7 +150,7 @@ export class AdminApiBackupSource implements BackupSource {
   /**
    * Reads log entries from any node that has them. A node that installed a snapshot lacks the
    * earlier entries, so the other nodes are asked too. An unresponsive node may have the only copy,
-   * so entries count as lost only after every node has replied, or if the retention horizon has
+   * so entries count as lost only after every holder has replied, or if the retention horizon has
    * passed them.
    *
    * When recovering from the loss of a majority, only the node chosen for the partition must reply,
@@ -140,10 +158,12 @@ export class AdminApiBackupSource implements BackupSource {
    */
   async entries(partition: PartitionId, from: LogIndex): Promise<readonly Entry[]> {
     const { survivors } = this.options;
-    const first = this.nodeOf(partition);
     return this.retry(async () => {
+      const first = this.nodeOf(partition);
+      const holders = this.holders.get(partition);
+      const others = survivors === undefined && holders !== undefined ? holders : this.members;
       let isSilent = false;
-      for (const node of new Set([first, ...this.members])) {
+      for (const node of new Set([first, ...others])) {
         const body = { partition, from, ...(node === first && this.uncommittedOption) };
         const reply = await requestWholeEntries((continuation) =>
           this.ask(entriesReply, node, 'log.entries', { ...body, ...continuation }),
@@ -151,17 +171,14 @@ export class AdminApiBackupSource implements BackupSource {
         if (reply === null) isSilent ||= node === first || survivors === undefined;
         else if (reply.entries.length > 0) return reply.entries;
       }
-      if (!isSilent || from <= (await this.horizonOf(partition))) return [];
+      if (!isSilent && holders === undefined) return [];
+      const mark = await this.askForMark(partition);
+      // If the partition has moved since the previous mark, its new holders have not been asked.
+      const hasMoved = mark === null || holders?.join() !== this.holders.get(partition)?.join();
+      if (from <= (mark?.horizon ?? 0) || (!isSilent && !hasMoved)) return [];
       this.lastFailure += `, and no other node has the log entries of partition ${partition} starting at index ${from}`;
       return null;
     });
-  }
-
-  /** Returns the index of a partition's retention horizon, or 0 if the node does not report one. */
-  private async horizonOf(partition: PartitionId): Promise<number> {
-    const body = { partition, ...this.uncommittedOption };
-    const mark = await this.ask(markReply, this.nodeOf(partition), 'backup.mark', body);
-    return mark?.horizon ?? 0;
   }
 
   async note(until: number): Promise<void> {
@@ -172,7 +189,7 @@ export class AdminApiBackupSource implements BackupSource {
   }
 
   private nodeOf(partition: PartitionId): string {
-    return this.options.survivors?.get(partition) ?? this.node;
+    return this.options.survivors?.get(partition) ?? this.markedBy.get(partition) ?? this.node;
   }
 
   /**
@@ -189,7 +206,11 @@ export class AdminApiBackupSource implements BackupSource {
     body: object,
     partition = SYSTEM,
   ): Promise<Reply> {
-    return this.retry(() => this.ask(schema, this.nodeOf(partition), act, body));
+    return this.retry(async () => {
+      const reply = await this.ask(schema, this.nodeOf(partition), act, body);
+      if (reply === null) this.markedBy.delete(partition);
+      return reply;
+    });
   }
 
   /**

@@ -11,6 +11,7 @@ export type ClusterIdentityAndVersion = Pick<
 export interface BackupSourceClusterStatus extends ClusterIdentityAndVersion {
   /**
    * Every partition, including partition 0, with the approximate index of its last committed entry.
+   * The index is 0 if the node that answered has no replica of the partition.
    */
   readonly partitions: readonly { readonly partition: PartitionId; readonly last: LogIndex }[];
 }

@@ -48,15 +48,15 @@ export async function makeBackup(options: MakeBackupOptions): Promise<BackupMani
   const cluster = await source.cluster();
   const folder = await WritableBackupDirectory.open(options, cluster);
   try {
+    const ids = cluster.partitions.map(({ partition }) => partition);
+    let marks = await markAll(source, ids);
     const held = new Map(folder.last?.partitions.map(({ partition, last }) => [partition, last]));
-    const missing = cluster.partitions.map((each) => each.last - (held.get(each.partition) ?? 0));
+    const missing = [...marks].map(([partition, { index }]) => index - (held.get(partition) ?? 0));
     const total = missing.reduce((sum, count) => sum + Math.max(0, count), 0);
     let done = 0;
     const onEntries = (count: number): void => onProgress?.((done += count), Math.max(done, total));
     const expiry = keepMs === undefined ? null : new BackupExpiry(folder, keepMs);
     const copier = new PartitionBackupCopier(folder, { ...options, expiry, onEntries });
-    const ids = cluster.partitions.map(({ partition }) => partition);
-    let marks = await markAll(source, ids);
     if (expiry !== null && (await requestDueSnapshots(options, expiry, marks))) {
       marks = await markAll(source, ids);
     }
