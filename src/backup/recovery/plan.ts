@@ -16,6 +16,12 @@ export interface SurvivingReplicaStatus {
   readonly state: string;
 }
 
+/** A partition of the cluster. With a replication factor, `replicas` names the nodes that hold it. */
+export interface ClusterPartition {
+  readonly partition: number;
+  readonly replicas?: readonly string[] | undefined;
+}
+
 const count = z.int().min(0);
 const name = z.string().min(1).max(64);
 
@@ -61,8 +67,32 @@ export class NoRecovery extends Error {
 const isReadable = ({ state }: SurvivingReplicaStatus): boolean =>
   state === 'running' || state === 'quiet';
 
+/** A new replica without log entries knows only the partition's first voters, and holds no data. */
+const withoutEmptyReplicas = (reports: readonly SurvivingReplicaStatus[]) =>
+  reports.filter(({ state, lastIndex }) => state !== 'joining' || lastIndex > 0);
+
 const idsOf = (reports: readonly SurvivingReplicaStatus[]): number[] =>
   [...new Set(reports.map(({ partition }) => partition))].sort((a, b) => a - b);
+
+/** Returns the partitions of which no responding node has a replica. */
+export const partitionsWithoutReplica = (
+  reports: readonly SurvivingReplicaStatus[],
+  all: readonly ClusterPartition[],
+): ClusterPartition[] => {
+  const reported = new Set(idsOf(withoutEmptyReplicas(reports)));
+  return all.filter(({ partition }) => !reported.has(partition));
+};
+
+/** Explains that partitions have no surviving replica, and what the operator can do. */
+export function describeMissingReplicas(missing: readonly ClusterPartition[]): string {
+  const places = missing.map(({ partition, replicas }) =>
+    replicas === undefined ? `partition ${partition}` : `partition ${partition} (placed on ${replicas.join(', ')})`,
+  );
+  return (
+    `no surviving node has a replica of ${places.join(', ')}. Recovery needs a replica of every ` +
+    'partition: start a node that has one, or restore a backup with metad restore'
+  );
+}
 
 /** Returns the partitions that have no majority of voters without the `dead` nodes. */
 export function partitionsWithoutMajority(
@@ -93,16 +123,20 @@ export function findUnresponsiveVoters(reports: readonly SurvivingReplicaStatus[
 /**
  * Plans a recovery by choosing, for each partition, the surviving node with the most up-to-date
  * log. By Raft's election rule, that log contains every acknowledged entry that any surviving node
- * has. Throws `NoRecovery` if recovery is unnecessary or impossible.
+ * has. `all` lists the partitions of the cluster. Throws `NoRecovery` if recovery is unnecessary or
+ * impossible.
  */
 export function planRecovery(
   about: Pick<RecoveryPlan, 'cluster' | 'incarnation'>,
   reports: readonly SurvivingReplicaStatus[],
   dead: readonly string[],
+  all: readonly ClusterPartition[] = [],
 ): RecoveryPlan {
   const speaking = [...new Set(reports.map(({ node }) => node))].find((one) => dead.includes(one));
   if (speaking !== undefined)
     throw new NoRecovery(`node ${speaking} is listed as dead but still responds`);
+  const missing = partitionsWithoutReplica(reports, all);
+  if (missing.length > 0) throw new NoRecovery(describeMissingReplicas(missing));
   if (partitionsWithoutMajority(reports, dead).length === 0) {
     const without =
       dead.length === 0 ? 'the existing nodes' : `the nodes other than ${dead.join()}`;

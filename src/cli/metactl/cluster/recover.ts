@@ -1,9 +1,12 @@
 import { BackupFault } from '../../../backup/manifest.js';
 import {
+  describeMissingReplicas,
   NoRecovery,
+  partitionsWithoutReplica,
   planRecovery,
   recoveryPlanSchema,
   findUnresponsiveVoters,
+  type ClusterPartition,
   type RecoveryPlan,
   type SurvivingReplicaStatus,
 } from '../../../backup/recovery/plan.js';
@@ -34,6 +37,15 @@ async function survey(
   return reports as unknown as readonly SurvivingReplicaStatus[];
 }
 
+/** Reads the cluster's identity and partitions from a node that may lack a quorum. */
+async function describeCluster(session: MetactlSession, by = '_any') {
+  const reply = await session.admin(by, 'backup', 'cluster', { unconfirmed: true });
+  return {
+    about: { cluster: String(reply['cluster']), incarnation: String(reply['incarnation']) },
+    partitions: reply['partitions'] as readonly ClusterPartition[],
+  };
+}
+
 const COLUMNS = [
   ...fieldColumns('partition', 'majority', 'node', 'state'),
   ...['last', 'commit'].map((name) => fieldColumn(name, `${name}Index`)),
@@ -44,13 +56,16 @@ export const inspectSurvivors = subcommandWithRequestTimeout({ node }, async (se
   const { printer } = session;
   const reports = await survey(session, values.node);
   const { lost, silent } = findUnresponsiveVoters(reports);
+  const { partitions } = await describeCluster(session, values.node);
+  const missing = partitionsWithoutReplica(reports, partitions);
   const rows = [...reports]
     .sort((a, b) => a.partition - b.partition || (a.node < b.node ? -1 : 1))
     .map((one) => ({ ...one, majority: lost.includes(one.partition) ? 'lost' : 'there' }));
   printer.rows(rows, COLUMNS);
   if (silent.length > 0) printer.note(`not responding: ${silent.join(', ')}`);
   const planning = `metactl recover plan --dead ${silent.join()}`;
-  if (lost.length === 0) printer.note('every partition has a majority: nothing to recover');
+  if (missing.length > 0) printer.note(describeMissingReplicas(missing));
+  else if (lost.length === 0) printer.note('every partition has a majority: nothing to recover');
   else
     printer.note(
       `Restart the missing nodes if possible. If they are permanently lost, run: ${planning}`,
@@ -67,11 +82,9 @@ async function planFor(
   dead: readonly string[],
   by: string | undefined,
 ): Promise<RecoveryPlan> {
-  const asked = { unconfirmed: true };
-  const { cluster, incarnation } = await session.admin(by ?? '_any', 'backup', 'cluster', asked);
-  const about = { cluster: String(cluster), incarnation: String(incarnation) };
+  const { about, partitions } = await describeCluster(session, by);
   try {
-    return planRecovery(about, await survey(session, by), dead);
+    return planRecovery(about, await survey(session, by), dead, partitions);
   } catch (error) {
     if (error instanceof NoRecovery) throw new UsageError(error.message);
     throw error;
