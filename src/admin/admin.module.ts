@@ -10,6 +10,7 @@ import { RecordKindAdminService } from './kind-administration.js';
 import { RecordKindAdminOperations } from './kind.operations.js';
 import { LogLevelOperations } from './log-level.operations.js';
 import { BackupOperations } from './log/backup.operations.js';
+import { HistoryReplicaRouter } from './log/history-replica-router.js';
 import { HistoryOperations } from './log/history.operations.js';
 import { RaftLogAdminOperations } from './log/log.operations.js';
 import { ClusterMemberAdminService } from './members/member-administration.js';
@@ -46,6 +47,7 @@ import { SystemPartitionLeaderRouter } from './system-leader.js';
     SystemPartitionLeaderRouter,
     RaftLogAdminOperations,
     HistoryOperations,
+    HistoryReplicaRouter,
     LogLevelOperations,
     BackupOperations,
     ClusterOperations,
