@@ -94,15 +94,32 @@ export function describeMissingReplicas(missing: readonly ClusterPartition[]): s
   );
 }
 
-/** Returns the partitions that have no majority of voters without the `dead` nodes. */
+/**
+ * Returns the partitions that have no majority of voters without the `dead` nodes. A replica that
+ * missed a move names voters that no longer hold the partition, and those do not count.
+ */
 export function partitionsWithoutMajority(
   reports: readonly SurvivingReplicaStatus[],
   dead: readonly string[],
+  all: readonly ClusterPartition[] = [],
 ): number[] {
+  const holders = new Map(all.map(({ partition, replicas }) => [partition, replicas]));
   return idsOf(reports).filter((id) => {
     const { voters } = newestOf(reports.filter(({ partition }) => partition === id));
-    return voters.filter((voter) => !dead.includes(voter)).length * 2 <= voters.length;
+    const alive = voters.filter((voter) => !dead.includes(voter) && holders.get(id)?.includes(voter) !== false);
+    return alive.length * 2 <= voters.length;
   });
+}
+
+/** Returns the partitions that a plan takes from a replica that has since moved to other nodes. */
+export function partitionsFromOutdatedReplicas(
+  { partitions }: RecoveryPlan,
+  all: readonly ClusterPartition[],
+): number[] {
+  const holders = new Map(all.map(({ partition, replicas }) => [partition, replicas]));
+  return partitions.flatMap(({ partition, node }) =>
+    holders.get(partition)?.includes(node) === false ? [partition] : [],
+  );
 }
 
 /**
@@ -137,7 +154,7 @@ export function planRecovery(
     throw new NoRecovery(`node ${speaking} is listed as dead but still responds`);
   const missing = partitionsWithoutReplica(reports, all);
   if (missing.length > 0) throw new NoRecovery(describeMissingReplicas(missing));
-  if (partitionsWithoutMajority(reports, dead).length === 0) {
+  if (partitionsWithoutMajority(reports, dead, all).length === 0) {
     const without =
       dead.length === 0 ? 'the existing nodes' : `the nodes other than ${dead.join()}`;
     throw new NoRecovery(

@@ -51,7 +51,7 @@ const unanswered = (node: string): HistoryCopyProgress => ({
 });
 
 /**
- * Checks the replicas of a partition whose final configuration is at `configurationIndex`. Raft
+ * Checks the replicas of a partition whose current configuration is at `configurationIndex`. Raft
  * itself replicates the entries after that index. A move is complete if these conditions hold:
  *
  * - Every target that answers has each entry that any replica has, and a base if one can be had.

@@ -37,7 +37,7 @@ export class ReplicaCompleteness {
   /**
    * Returns true if the partition's other replicas can be deleted without losing copies of its
    * history. `nodes` is the whole target of the move. Call this on the partition's leader, after the
-   * final configuration is committed. The call takes up to two seconds if a node does not answer.
+   * target's voters are committed. The call takes up to two seconds if a node does not answer.
    */
   async isComplete(partition: PartitionId, nodes: readonly string[]): Promise<boolean> {
     const { raft, clock, incomplete } = this;

@@ -2,6 +2,7 @@ import { BackupFault } from '../../../backup/manifest.js';
 import {
   describeMissingReplicas,
   NoRecovery,
+  partitionsFromOutdatedReplicas,
   partitionsWithoutReplica,
   planRecovery,
   recoveryPlanSchema,
@@ -84,7 +85,15 @@ async function planFor(
 ): Promise<RecoveryPlan> {
   const { about, partitions } = await describeCluster(session, by);
   try {
-    return planRecovery(about, await survey(session, by), dead, partitions);
+    const plan = planRecovery(about, await survey(session, by), dead, partitions);
+    const outdated = partitionsFromOutdatedReplicas(plan, partitions);
+    if (outdated.length > 0) {
+      session.printer.note(
+        `Partitions ${outdated.join(', ')} survive only on nodes from which they had been moved. ` +
+          'Those replicas lack all commands since the move, so a backup may be more recent.',
+      );
+    }
+    return plan;
   } catch (error) {
     if (error instanceof NoRecovery) throw new UsageError(error.message);
     throw error;
