@@ -103,6 +103,21 @@ describe('reading a cluster through the admin API', () => {
     await expect(cluster.entries(one, asLogIndex(5))).rejects.toThrow('does not respond');
   });
 
+  it('reads a placed partition from its replicas, and follows a move', async () => {
+    const location = { node: 'n3', replicas: ['n3', 'n4'] };
+    nodes['n1'] = () => ({ index: 7, time: 1, snapshot: null, ...location });
+    nodes['n2'] = () => null;
+    nodes['n3'] = (act) => (act === 'backup.chunks' ? { chunks: ['AAE='] } : { entries: [] });
+    nodes['n4'] = holding('n4');
+    await cluster.mark(one);
+    await expect(cluster.chunks(one, asLogIndex(4), 0)).resolves.toHaveLength(1);
+    await expect(cluster.entries(one, asLogIndex(5))).resolves.toEqual([]);
+    expect(asked.filter((request) => request.startsWith('n2'))).toEqual([]);
+    location.replicas = ['n3', 'n5'];
+    nodes['n5'] = holding('n5', entry);
+    await expect(cluster.entries(one, asLogIndex(5))).resolves.toHaveLength(1);
+  });
+
   it('fails immediately on an error that every node would return', async () => {
     nodes['n1'] = () => {
       throw new MetadError('FORBIDDEN', 'operators only');

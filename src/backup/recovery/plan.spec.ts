@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import {
   NoRecovery,
   planRecovery,
+  partitionsFromOutdatedReplicas,
   partitionsWithoutMajority,
   findUnresponsiveVoters,
   type SurvivingReplicaStatus,
@@ -48,6 +49,24 @@ describe('a recovery plan', () => {
     const reports = [of('n1', 0), of('n3', 0), of('n1', 1), of('n3', 1)];
     expect(findUnresponsiveVoters(reports)).toEqual({ lost: [1], silent: ['n2'] });
     expect(findUnresponsiveVoters([...reports, of('n2', 1)])).toEqual({ lost: [], silent: [] });
+  });
+
+  it('is rejected if a partition has no surviving replica with data', () => {
+    const all = [{ partition: 0 }, { partition: 1, replicas: dead }];
+    const system = report('n1', 0, [3, 9]);
+    const empty = { ...report('n1', 1, [0, 0]), state: 'joining' };
+    for (const reports of [[system], [system, empty]]) {
+      expect(() => planRecovery(about, reports, dead, all)).toThrow(
+        'no surviving node has a replica of partition 1 (placed on n3, n4, n5)',
+      );
+    }
+  });
+
+  it('does not trust the voters of a replica that missed a move', () => {
+    const all = [{ partition: 1, replicas: dead }];
+    const outdated = { ...report('n1', 1, [3, 9]), voters: ['n1', 'n2', 'n3'] };
+    const plan = planRecovery(about, [outdated], dead, all);
+    expect(partitionsFromOutdatedReplicas(plan, all)).toEqual([1]);
   });
 
   it('never chooses a log that has lost data', () => {

@@ -22,7 +22,9 @@ function createCluster(retentions: Record<string, 'keep' | 'off' | number> = {})
     node,
     disk: node,
   }));
-  const directory = { cluster: () => ({ members }), map: () => ({ partitions: () => [p1] }) };
+  const cluster: { members: object; placement?: object } = { members };
+  const place = (...holders: string[]) => void (cluster.placement = { partitions: [{ holders }] });
+  const directory = { cluster: () => cluster, map: () => ({ partitions: () => [p1] }) };
   const warnings: unknown[] = [];
   const logger = { warn: (about: unknown) => warnings.push(about), debug: () => undefined };
 
@@ -89,7 +91,7 @@ function createCluster(retentions: Record<string, 'keep' | 'off' | number> = {})
   }
   const [n1, n2, n3] = [createNode('n1'), createNode('n2'), createNode('n3')];
   const nodes = [n1, n2, n3];
-  return { n1, n2, n3, time, members, warnings };
+  return { n1, n2, n3, time, members, warnings, place };
 }
 
 const whole = { entries: entriesFrom(1, 100), fault: null };
@@ -141,6 +143,18 @@ describe('the backfill of the archive', () => {
     await n3.backfill.fill(survey);
     expect(n3.archive.ranges(p1)).toEqual([]);
     expect(await n3.copies()).toBe(0);
+  });
+
+  it('neither fills nor counts a replica that is placed elsewhere', async () => {
+    const { n1, n2, n3, place } = createCluster();
+    await n1.hold(1, 100);
+    place('n1', 'n2');
+    for (const node of [n2, n3]) await node.fill();
+    expect([n3.archive.ranges(p1), await n3.copies()]).toEqual([[], 2]);
+    await n3.hold(1, 100);
+    n2.state.isDown = true;
+    expect(await n3.copies()).toBe(1);
+    expect(await n3.onlyOn('n1')).toEqual([{ partition: 1, first: 1, last: 100 }]);
   });
 
   it('waits while the disk is full', async () => {
