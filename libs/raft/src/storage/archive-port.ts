@@ -59,6 +59,11 @@ export interface LogEntryArchive {
    * A failure or crash removes no later entry, and the call can be repeated.
    */
   removeThrough(partition: PartitionId, index: LogIndex): Promise<void>;
+  /**
+   * Durably removes all files of a partition, including files that are being written when the call
+   * is made. Afterwards the archive accepts the partition's entries from any index again.
+   */
+  removePartition(partition: PartitionId): Promise<void>;
   /** Returns the number and size of the files of one partition, or of all partitions. */
   stats(partition?: PartitionId): ArchiveStats;
 }

@@ -6,6 +6,7 @@
  * - Damaged records are never returned. A partition that may have lost an acknowledged record is
  *   reported as corrupt, and must not vote or lead until it is refilled from its peers.
  * - After a failed write or sync, every later append fails.
+ * - A deleted partition keeps its term and vote, and is corrupt when it is created again.
  */
 import type { LogIndex, PartitionId, Term } from '@metad/foundation';
 import type { Entry, HardState, SnapshotMeta, StoredLog } from '../core/index.js';
@@ -59,6 +60,22 @@ export interface RecoveredPartition {
 }
 
 /**
+ * The progress of a partition's deletion. While it is `started`, files may still hold data of the
+ * partition.
+ */
+export type DeletionStage = 'started' | 'finished';
+
+/** What the log keeps of a deleted partition. */
+export interface Tombstone {
+  readonly partition: PartitionId;
+  /** The last term and vote of the deleted replica. The commit index is 0. */
+  readonly hardState: HardState;
+  readonly stage: DeletionStage;
+  /** Why the term and vote cannot be trusted, or null if the deleted replica was intact. */
+  readonly damage: string | null;
+}
+
+/**
  * The file locations of a range of one partition's log entries. They are plain data, so they can be
  * passed to a worker thread that reads the entries.
  */
@@ -83,16 +100,34 @@ export interface LogEntryFileLocations {
  * stop.
  */
 export interface NodeWriteAheadLog {
-  /** Returns the partitions that were found when the log was opened, sorted by id. */
+  /**
+   * Returns the partitions that were found when the log was opened and have not been deleted since,
+   * sorted by id.
+   */
   recovered(): readonly RecoveredPartition[];
+  /** Returns the ids of all partitions that are not deleted, in ascending order. */
+  partitions(): readonly PartitionId[];
+  /** Returns the tombstones of the deleted partitions, sorted by id. */
+  tombstones(): readonly Tombstone[];
   /** Returns what recovery found and repaired when the log was opened. */
   report(): RecoveryReport;
   /**
    * Creates a partition that is not in the log yet, starting at index 0 or at a snapshot. If
    * `damage` is given, the partition starts as corrupt and must fetch the log from its peers before
-   * it votes.
+   * it votes. A partition that was deleted always starts as corrupt, with its tombstone's term and
+   * vote.
    */
   create(partition: PartitionId, snapshot: SnapshotMeta, damage?: string | null): void;
+  /**
+   * Replaces a partition with a tombstone, and then removes the partition's archived entries. Both
+   * are durable when the promise resolves. The call can be repeated.
+   */
+  startDeletion(partition: PartitionId): Promise<void>;
+  /**
+   * Removes all entries of a deleted partition from the log's files, as `purge` does, and then
+   * records that the deletion is finished. The call can be repeated if the promise rejects.
+   */
+  finishDeletion(partition: PartitionId): Promise<void>;
   /** Returns why a partition is corrupt and must not vote or lead, or null if it is intact. */
   damageOf(partition: PartitionId): string | null;
   /**

@@ -280,6 +280,15 @@ class FileArchive implements LogEntryArchive {
     }
   }
 
+  async removePartition(partition: PartitionId): Promise<void> {
+    await this.writes.settled((written) => written === partition);
+    this.removeTemporaryFiles();
+    for (const file of this.filesOf(partition)) this.removeFile(partition, file);
+    this.pruned.delete(partition);
+    this.removed.delete(partition);
+    await this.fileSystem.syncDirectory(this.directory);
+  }
+
   async prune(): Promise<number> {
     const { retention, clock } = this.options;
     if (retention === 'keep') return 0;

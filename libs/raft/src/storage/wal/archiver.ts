@@ -10,6 +10,13 @@ const RETRY_MS = 5000;
 /** Called when the entries up to `upTo` are archived and can be removed from the log. */
 type Release = (log: PartitionLog, upTo: LogIndex) => void;
 
+/** A request to archive a partition's entries up to `upTo`. */
+interface ArchiveRequest {
+  readonly upTo: LogIndex;
+  /** The log's restart count when the request was made. A later restart voids the request. */
+  readonly restarts: number;
+}
+
 /**
  * Copies committed entries to the archive before they are removed from the log. It works in the
  * background, one partition at a time, and merges repeated requests for a waiting partition.
@@ -17,7 +24,7 @@ type Release = (log: PartitionLog, upTo: LogIndex) => void;
  * loses entries.
  */
 export class LogEntryArchiver {
-  private readonly wanted = new Map<PartitionLog, LogIndex>();
+  private readonly wanted = new Map<PartitionLog, ArchiveRequest>();
   private running: Promise<void> | null = null;
   private cancelRetry: (() => void) | null = null;
   private closed = false;
@@ -31,7 +38,7 @@ export class LogEntryArchiver {
   ) {}
 
   enqueue(log: PartitionLog, upTo: LogIndex): void {
-    this.wanted.set(log, upTo);
+    this.wanted.set(log, { upTo, restarts: log.restarts });
     this.wake();
   }
 
@@ -52,14 +59,14 @@ export class LogEntryArchiver {
     for (;;) {
       const next = this.wanted.entries().next();
       if (next.done === true || this.closed) return;
-      const [log, upTo] = next.value;
+      const [log, request] = next.value;
       this.wanted.delete(log);
       try {
-        await this.archiveUpTo(log, upTo);
+        if (request.restarts === log.restarts) await this.archiveUpTo(log, request);
         this.fault = null;
       } catch (fault) {
         this.fault = fault instanceof Error ? fault.message : String(fault);
-        if (!this.wanted.has(log)) this.wanted.set(log, upTo);
+        if (!this.wanted.has(log)) this.wanted.set(log, request);
         this.retryLater();
         return;
       }
@@ -73,20 +80,20 @@ export class LogEntryArchiver {
     });
   }
 
-  private async archiveUpTo(log: PartitionLog, upTo: LogIndex): Promise<void> {
-    const { restarts } = log;
+  private async archiveUpTo(log: PartitionLog, request: ArchiveRequest): Promise<void> {
+    const { upTo, restarts } = request;
     const start = log.firstIndex();
     const archived = this.archive
       .ranges(log.partition)
       .find(({ first, last }) => first <= start && start <= last);
     const from = archived === undefined ? start : asLogIndex(archived.last + 1);
-    if (from <= upTo) await this.archive.write(log.partition, this.runs(log, from, upTo));
+    if (from <= upTo) await this.archive.write(log.partition, this.runs(log, from, request));
     if (restarts === log.restarts && start !== log.firstIndex()) {
       // A purge removed entries during the write, so the archive file may end before `upTo`.
-      if (!this.wanted.has(log)) this.wanted.set(log, upTo);
+      if (!this.wanted.has(log)) this.wanted.set(log, request);
       return;
     }
-    // Skip the compaction if a snapshot from a peer replaced the log during archiving, because the
+    // Skip the compaction if a snapshot or a deletion replaced the log during archiving, because the
     // archived entries are then already gone.
     if (restarts === log.restarts && upTo >= log.firstIndex()) this.release(log, upTo);
   }
@@ -94,9 +101,8 @@ export class LogEntryArchiver {
   private async *runs(
     log: PartitionLog,
     from: LogIndex,
-    upTo: LogIndex,
+    { upTo, restarts }: ArchiveRequest,
   ): AsyncGenerator<readonly Entry[]> {
-    const { restarts } = log;
     for (let next: number = from; next <= upTo;) {
       if (restarts !== log.restarts) return;
       const run = log.entries(asLogIndex(next), asLogIndex(upTo + 1), RUN_BYTES) ?? [];

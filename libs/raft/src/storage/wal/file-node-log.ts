@@ -8,6 +8,7 @@ import {
 import type { HardState, SnapshotMeta, StoredLog } from '../../core/index.js';
 import type { LogEntryArchive } from '../archive-port.js';
 import {
+  JOINING_REPLICA_NO_VOTE_REASON,
   LOST_LOG_RECORDS_DAMAGE_REASON,
   type DiskSpace,
   type LogEntryFileLocations,
@@ -16,6 +17,7 @@ import {
   type PartitionLogWrite,
   type RecoveredPartition,
   type RecoveryReport,
+  type Tombstone,
 } from '../log-port.js';
 import type { BatchWriter } from './write/batch-writer.js';
 import { LogEntryArchiver } from './archiver.js';
@@ -66,7 +68,7 @@ export class FileNodeLog implements NodeWriteAheadLog {
    */
   private mayHaveLost: boolean;
   private readonly archiver: LogEntryArchiver | null;
-  private readonly found: readonly RecoveredPartition[];
+  private found: readonly RecoveredPartition[];
 
   constructor(private readonly parts: LogParts) {
     const { archive, clock, reader, writer, cleaner, report } = parts;
@@ -76,8 +78,8 @@ export class FileNodeLog implements NodeWriteAheadLog {
     this.archiver =
       archive &&
       new LogEntryArchiver(archive, clock, (log, upTo) => this.drop(log, log.snapshotMeta, upTo));
-    this.found = [...parts.logs.values()]
-      .sort((a, b) => a.partition - b.partition)
+    this.found = this.sortedLogs()
+      .filter(({ deletion }) => deletion === null)
       .map((log) => ({
         partition: log.partition,
         hardState: log.hardState,
@@ -91,19 +93,65 @@ export class FileNodeLog implements NodeWriteAheadLog {
     return this.found;
   }
 
+  partitions(): readonly PartitionId[] {
+    return this.sortedLogs()
+      .filter(({ deletion }) => deletion === null)
+      .map(({ partition }) => partition);
+  }
+
+  tombstones(): readonly Tombstone[] {
+    return this.sortedLogs().flatMap(({ partition, hardState, deletion, damage }) =>
+      deletion === null ? [] : [{ partition, hardState, stage: deletion, damage }],
+    );
+  }
+
   report(): RecoveryReport {
     return this.parts.report;
   }
 
   create(partition: PartitionId, snapshot: SnapshotMeta, damage: string | null = null): void {
     const { logs, reader, budget, use, encoder, writer } = this.parts;
-    invariant(!logs.has(partition), 'a partition is created once');
-    const log = new PartitionLog(partition, reader, budget, use);
+    const deleted = logs.get(partition);
+    invariant(deleted?.deletion !== null, 'a partition is created once');
+    const log = deleted ?? new PartitionLog(partition, reader, budget, use);
     log.restart(snapshot);
-    log.damage = this.mayHaveLost ? LOST_LOG_RECORDS_DAMAGE_REASON : damage;
+    log.deletion = null;
+    if (this.mayHaveLost) log.damage = LOST_LOG_RECORDS_DAMAGE_REASON;
+    else if (deleted === undefined) log.damage = damage;
+    else log.damage ??= damage ?? JOINING_REPLICA_NO_VOTE_REASON;
     logs.set(partition, log);
     encoder.writeStateRecord(log, log.damage !== null);
     writer.start();
+  }
+
+  async startDeletion(partition: PartitionId): Promise<void> {
+    const { logs, encoder, writer, archive } = this.parts;
+    if (this.closed) throw new Error('the write-ahead log is closed');
+    const log = logs.get(partition);
+    invariant(log !== undefined, 'a partition is created before it is deleted');
+    if (log.deletion === null) {
+      log.startDeletion();
+      this.found = this.found.filter((found) => found.partition !== partition);
+      encoder.writeStateRecord(log, true);
+    }
+    await writer.flushed(true);
+    await archive?.removePartition(partition);
+  }
+
+  async finishDeletion(partition: PartitionId): Promise<void> {
+    const { logs, encoder, writer, cleaner } = this.parts;
+    if (this.closed) throw new Error('the write-ahead log is closed');
+    const log = logs.get(partition);
+    invariant(log !== undefined && log.deletion !== null, 'a deletion is started first');
+    if (log.deletion === 'finished') return;
+    const { restarts } = log;
+    // A deletion discards all entries, and every purge removes the discarded entries.
+    await cleaner.purge(log, log.lastIndex());
+    // The partition may have been created again during the purge.
+    if (log.restarts !== restarts) return;
+    log.deletion = 'finished';
+    encoder.writeStateRecord(log, true);
+    await writer.flushed(true);
   }
 
   partition(partition: PartitionId): StoredLog {
@@ -120,7 +168,14 @@ export class FileNodeLog implements NodeWriteAheadLog {
   }
 
   markCorrupt(partition: PartitionId, base: SnapshotMeta | null, reason: string): Promise<void> {
-    const log = this.log(partition);
+    return this.recordDamage(this.log(partition), base, reason);
+  }
+
+  private recordDamage(
+    log: PartitionLog,
+    base: SnapshotMeta | null,
+    reason: string,
+  ): Promise<void> {
     if (base !== null) log.restart(base);
     const { term, commit } = log.hardState;
     log.hardState = { term, vote: null, commit: base?.index ?? commit };
@@ -142,9 +197,8 @@ export class FileNodeLog implements NodeWriteAheadLog {
     const lost = marks.lostBatch(mark);
     if (lost === null) return;
     this.mayHaveLost = true;
-    await Promise.all(
-      [...logs.keys()].map((partition) => this.markCorrupt(partition, null, reason)),
-    );
+    // Tombstones are marked too, because their terms and votes may be among the lost writes.
+    await Promise.all([...logs.values()].map((log) => this.recordDamage(log, null, reason)));
     // Record the data loss as handled only after all partitions are durably marked as corrupt. If
     // power fails in between, the peers report the loss again after the restart.
     await writer.recordHandledLoss(lost);
@@ -257,7 +311,11 @@ export class FileNodeLog implements NodeWriteAheadLog {
 
   private log(partition: PartitionId): PartitionLog {
     const log = this.parts.logs.get(partition);
-    invariant(log !== undefined, 'a partition is created before it is used');
+    invariant(log?.deletion === null, 'a partition is created before it is used');
     return log;
+  }
+
+  private sortedLogs(): PartitionLog[] {
+    return [...this.parts.logs.values()].sort((a, b) => a.partition - b.partition);
   }
 }

@@ -7,6 +7,7 @@ import {
   type ArchiveFileRange,
   type ArchiveStats,
 } from '../../storage/archive-port.js';
+import { RunningWrites } from '../../storage/running-writes.js';
 
 const RUN_ENTRIES = 64;
 
@@ -14,6 +15,7 @@ const RUN_ENTRIES = 64;
 export class MemoryArchive implements LogEntryArchive {
   private readonly held = new Map<PartitionId, Map<number, Entry>>();
   private readonly removed = new Map<PartitionId, LogIndex>();
+  private readonly writes = new RunningWrites<PartitionId>();
 
   private indexes(partition: PartitionId): number[] {
     return [...(this.held.get(partition)?.keys() ?? [])].sort((a, b) => a - b);
@@ -45,7 +47,11 @@ export class MemoryArchive implements LogEntryArchive {
     return this.removed.get(partition) ?? asLogIndex(0);
   }
 
-  async write(partition: PartitionId, runs: AsyncIterable<readonly Entry[]>): Promise<void> {
+  write(partition: PartitionId, runs: AsyncIterable<readonly Entry[]>): Promise<void> {
+    return this.writes.track(partition, this.copy(partition, runs));
+  }
+
+  private async copy(partition: PartitionId, runs: AsyncIterable<readonly Entry[]>): Promise<void> {
     const entries: Entry[] = [];
     for await (const run of runs) entries.push(...run);
     const held = this.held.get(partition) ?? new Map<number, Entry>();
@@ -84,6 +90,12 @@ export class MemoryArchive implements LogEntryArchive {
     for (const held of this.indexes(partition)) {
       if (held <= index) this.held.get(partition)?.delete(held);
     }
+  }
+
+  async removePartition(partition: PartitionId): Promise<void> {
+    await this.writes.settled((written) => written === partition);
+    this.held.delete(partition);
+    this.removed.delete(partition);
   }
 
   stats(partition?: PartitionId): ArchiveStats {

@@ -14,6 +14,7 @@ import {
   type SnapshotMeta,
   type StoredLog,
 } from '../../core/index.js';
+import { JOINING_REPLICA_NO_VOTE_REASON } from '../../storage/log-port.js';
 import type {
   DiskSpace,
   LogStats,
@@ -21,6 +22,7 @@ import type {
   PartitionLogWrite,
   RecoveredPartition,
   RecoveryReport,
+  Tombstone,
 } from '../../storage/log-port.js';
 import {
   DiskRollbackDetector,
@@ -109,6 +111,7 @@ class MemoryPartition implements StoredLog {
  */
 export class MemoryLogContent {
   readonly partitions = new Map<PartitionId, MemoryPartition>();
+  readonly tombstones = new Map<PartitionId, Tombstone>();
   /** Number of log writes so far. */
   batches = 0;
   readonly lives: WalBatchIdentity[] = [];
@@ -118,7 +121,7 @@ export class MemoryLogContent {
 
 /** An in-memory `NodeLogFileWriter` for tests and demonstrations. Its data is kept in `MemoryLogContent`. */
 export class MemoryNodeLog implements NodeWriteAheadLog {
-  private readonly found: readonly RecoveredPartition[];
+  private found: readonly RecoveredPartition[];
   private readonly fresh: boolean;
   private entriesWritten = 0;
   private readonly marks: DiskRollbackDetector;
@@ -131,7 +134,7 @@ export class MemoryNodeLog implements NodeWriteAheadLog {
     // fsynced write, which `mark` returns, then never refers to a write from before this opening.
     content.batches += 1;
     content.lives.push({ from: content.batches, life });
-    this.fresh = content.partitions.size === 0;
+    this.fresh = content.partitions.size + content.tombstones.size === 0;
     this.found = [...content.partitions]
       .sort(([a], [b]) => a - b)
       .map(([partition, log]) => ({
@@ -147,6 +150,15 @@ export class MemoryNodeLog implements NodeWriteAheadLog {
     return this.found;
   }
 
+  partitions(): readonly PartitionId[] {
+    return [...this.content.partitions.keys()].sort((a, b) => a - b);
+  }
+
+  tombstones(): readonly Tombstone[] {
+    return [...this.content.tombstones.values()]
+      .sort((a, b) => a.partition - b.partition);
+  }
+
   report(): RecoveryReport {
     const nothing = { segments: 0, records: 0, cutBytes: 0, unattributed: false, findings: [] };
     return { fresh: this.fresh, ...nothing };
@@ -156,7 +168,29 @@ export class MemoryNodeLog implements NodeWriteAheadLog {
     invariant(!this.content.partitions.has(partition), 'a partition is created once');
     const created = new MemoryPartition(snapshot);
     created.damage = damage;
+    const tombstone = this.content.tombstones.get(partition);
+    if (tombstone !== undefined) {
+      created.hardState = tombstone.hardState;
+      created.damage = tombstone.damage ?? damage ?? JOINING_REPLICA_NO_VOTE_REASON;
+      this.content.tombstones.delete(partition);
+    }
     this.content.partitions.set(partition, created);
+  }
+
+  async startDeletion(partition: PartitionId): Promise<void> {
+    const { partitions, tombstones } = this.content;
+    if (tombstones.has(partition)) return;
+    const log = this.log(partition);
+    const hardState = { ...log.hardState, commit: asLogIndex(0) };
+    tombstones.set(partition, { partition, hardState, stage: 'started', damage: log.damage });
+    partitions.delete(partition);
+    this.found = this.found.filter((found) => found.partition !== partition);
+  }
+
+  async finishDeletion(partition: PartitionId): Promise<void> {
+    const tombstone = this.content.tombstones.get(partition);
+    invariant(tombstone !== undefined, 'a deletion is started first');
+    this.content.tombstones.set(partition, { ...tombstone, stage: 'finished' });
   }
 
   partition(partition: PartitionId): StoredLog {
@@ -201,6 +235,10 @@ export class MemoryNodeLog implements NodeWriteAheadLog {
     const lost = this.marks.lostBatch(mark);
     if (lost === null) return;
     this.marks.recordHandledLoss(lost);
+    for (const [partition, tombstone] of this.content.tombstones) {
+      const hardState = { ...tombstone.hardState, vote: null };
+      this.content.tombstones.set(partition, { ...tombstone, hardState, damage: reason });
+    }
     for (const partition of this.content.partitions.keys()) {
       await this.markCorrupt(partition, null, reason);
     }

@@ -3,12 +3,19 @@ import type { LogIndex, Term } from '@metad/foundation';
 import type { HardState, SnapshotMeta } from '../../../core/index.js';
 import { readSnapshotMeta, writeSnapshotMeta } from '../../../codec/index.js';
 import type { ByteReader, ByteWriter } from '../../../codec/index.js';
+import type { DeletionStage } from '../../log-port.js';
+
+/**
+ * Values of the byte that ends the state record of a deleted partition. Other state records lack
+ * the byte, so only a cluster at feature level 3, which can delete replicas, ever stores it.
+ */
+const DELETION_CODES = { started: 1, finished: 2 } as const;
 
 /**
  * The metadata of a partition's log: index bounds, snapshot, hard state and damage. It is stored in
  * a partition state record (record type `standing`). A new state record is written when the
- * partition is created, takes a snapshot, is compacted, or is marked corrupt or repaired. One is
- * also written before the segment that holds the latest state record is deleted.
+ * partition is created, takes a snapshot, is compacted, is marked corrupt or repaired, or is
+ * deleted. One is also written before the segment that holds the latest state record is deleted.
  */
 export interface PartitionLogState {
   readonly first: LogIndex;
@@ -20,6 +27,8 @@ export interface PartitionLogState {
   readonly hardState: HardState;
   /** Why the partition is corrupt and must not vote or lead, or null if it is intact. */
   readonly damage: string | null;
+  /** Present only if the partition is deleted. The record is then the partition's tombstone. */
+  readonly deletion?: DeletionStage;
 }
 
 export function writeVote(writer: ByteWriter, hardState: HardState): void {
@@ -47,6 +56,7 @@ export function writePartitionLogState(writer: ByteWriter, standing: PartitionLo
   writer.varint(standing.hardState.commit);
   writeVote(writer, standing.hardState);
   writer.string(standing.damage ?? '');
+  if (standing.deletion !== undefined) writer.u8(DELETION_CODES[standing.deletion]);
 }
 
 export function readPartitionLogState(
@@ -69,5 +79,9 @@ export function readPartitionLogState(
     snapshot,
     hardState,
     damage: reason === '' ? null : reason,
+    ...(reader.remaining > 0 && { deletion: readDeletionStage(reader) }),
   };
 }
+
+const readDeletionStage = (reader: ByteReader): DeletionStage =>
+  reader.u8() === DELETION_CODES.finished ? 'finished' : 'started';

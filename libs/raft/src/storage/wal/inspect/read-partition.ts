@@ -33,7 +33,7 @@ interface LoadedSnapshot {
 
 /**
  * Reads one partition from a data directory without modifying any file. Returns null if the
- * partition is absent or corrupt. Throws the same errors as `verifyDirectory`.
+ * partition is absent, deleted or corrupt. Throws the same errors as `verifyDirectory`.
  */
 export function readPartitionFromDisk(options: ReadPartitionOptions): StoredPartition | null {
   const { directory, partition } = options;
@@ -41,6 +41,7 @@ export function readPartitionFromDisk(options: ReadPartitionOptions): StoredPart
   const replay = found.get(partition);
   replay?.finish();
   if (replay === undefined || replay.log.damage !== null) return null;
+  if (replay.log.deletion !== null) return null;
   const snapshot = loadNewestSnapshot(fileSystem, `${directory}/snapshots`, partition);
   const from = asLogIndex((snapshot?.meta.index ?? 0) + 1);
   if (replay.log.firstIndex() > from) return null;

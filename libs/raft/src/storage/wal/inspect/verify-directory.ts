@@ -1,4 +1,4 @@
-import { asLogIndex, asRaftTerm } from '@metad/foundation';
+import { asLogIndex, asRaftTerm, type PartitionId } from '@metad/foundation';
 import { realFileSystem } from '../../disk/real-file-system.js';
 import { LockedError } from '../../file-system-port.js';
 import { LOST_LOG_RECORDS_DAMAGE_REASON } from '../../log-port.js';
@@ -77,8 +77,11 @@ async function verifyContents(
   const { fileSystem, stampNeedsRepair } = inspectDirectory(options);
   const { directory } = options;
   const log = verifyLog(options);
-  const snapshots = verifySnapshots(fileSystem, directory);
-  const archive = await verifyArchive(fileSystem, directory);
+  // A node never reads the files that remain of a deleted partition.
+  const isInUse = ({ partition }: { partition: PartitionId }): boolean =>
+    !log.deletedPartitions.includes(partition);
+  const snapshots = verifySnapshots(fileSystem, directory).filter(isInUse);
+  const archive = (await verifyArchive(fileSystem, directory)).filter(isInUse);
   const findings = [...log.findings];
   const actions = [...log.actions];
   if (stampNeedsRepair) {

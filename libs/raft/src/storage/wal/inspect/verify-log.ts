@@ -30,6 +30,8 @@ export interface LogVerificationResult {
   /** True if log records were lost and it is unknown which partitions they belonged to. */
   readonly unattributed: boolean;
   readonly partitions: readonly VerifiedPartition[];
+  /** The partitions whose replicas this node has deleted. `partitions` does not list them. */
+  readonly deletedPartitions: readonly PartitionId[];
   readonly findings: readonly string[];
   /** Descriptions of the actions that startup would take, such as truncating a torn tail. */
   readonly actions: readonly string[];
@@ -54,8 +56,10 @@ export function replayLogReadOnly(options: InspectDirectoryOptions) {
  */
 export function verifyLog(options: InspectDirectoryOptions): LogVerificationResult {
   const { stamp, found, result } = replayLogReadOnly(options);
-  const partitions = [...found.values()].map(verifyPartition);
-  partitions.sort((a, b) => a.partition - b.partition);
+  for (const replayed of found.values()) replayed.finish();
+  const logs = [...found.values()].map(({ log }) => log).sort((a, b) => a.partition - b.partition);
+  const partitions = logs.filter(({ deletion }) => deletion === null).map(describePartition);
+  const deleted = logs.filter(({ deletion }) => deletion !== null);
   // If a partition's metadata record is lost, report that any partition may have lost records. This
   // matches node startup, which discards that partition and marks every partition created
   // afterwards as corrupt.
@@ -68,6 +72,9 @@ export function verifyLog(options: InspectDirectoryOptions): LogVerificationResu
   }
   for (const { partition, reason } of partitions) {
     if (reason !== null) actions.push(`refuse partition ${partition} until refilled: ${reason}`);
+  }
+  for (const { partition, deletion } of deleted) {
+    if (deletion === 'started') actions.push(`finish the deletion of partition ${partition}`);
   }
   if (unattributed) {
     actions.push('start as corrupt any partition that is created: lost records may be of it');
@@ -83,14 +90,13 @@ export function verifyLog(options: InspectDirectoryOptions): LogVerificationResu
     records: result.records,
     unattributed,
     partitions,
+    deletedPartitions: deleted.map(({ partition }) => partition),
     findings: result.findings,
     actions,
   };
 }
 
-function verifyPartition(partition: PartitionLogRebuilder): VerifiedPartition {
-  partition.finish();
-  const { log } = partition;
+function describePartition(log: PartitionLog): VerifiedPartition {
   return {
     partition: log.partition,
     state: log.damage === null ? 'sound' : 'corrupt',

@@ -13,6 +13,7 @@ import {
   type SnapshotMeta,
   type StoredLog,
 } from '../../../core/index.js';
+import type { DeletionStage } from '../../log-port.js';
 import { RecentEntryCache, cachedEntryBytes } from './recent-entry-cache.js';
 import { RecordLocationIndex, RecordLocation } from './record-location-index.js';
 import { SegmentFootprint } from './segment-footprint.js';
@@ -55,6 +56,8 @@ export class PartitionLog implements StoredLog {
   hardState: HardState = { term: asRaftTerm(0), vote: null, commit: asLogIndex(0) };
   /** Why this partition is corrupt and must not vote or lead, or null if it is intact. */
   damage: string | null = null;
+  /** The progress of this partition's deletion, or null if the partition is not deleted. */
+  deletion: DeletionStage | null = null;
   /** Sequence number of this partition's newest log record, modulo 2³². */
   sequence = 0;
   /**
@@ -64,7 +67,7 @@ export class PartitionLog implements StoredLog {
   standingSegment = -1;
   /** Number of truncations so far, used to detect cache evictions queued before a truncation. */
   truncations = 0;
-  /** Number of times that a snapshot has replaced this partition's whole log. */
+  /** Number of times that a snapshot or a deletion has replaced this partition's whole log. */
   restarts = 0;
 
   constructor(
@@ -195,6 +198,13 @@ export class PartitionLog implements StoredLog {
     this.termBefore = snapshot.term;
   }
 
+  /** Discards everything except the term, the vote and any record of damage. */
+  startDeletion(): void {
+    this.restart(EMPTY_SNAPSHOT);
+    this.hardState = { ...this.hardState, commit: asLogIndex(0) };
+    this.deletion = 'started';
+  }
+
   /** Evicts the entries up to `index` from memory. They remain readable from disk. */
   forgetTail(index: number): void {
     this.budget.bytes -= this.tail.dropThrough(index);
@@ -227,6 +237,7 @@ export class PartitionLog implements StoredLog {
       snapshot: this.snapshotMeta,
       hardState: this.hardState,
       damage: this.damage,
+      ...(this.deletion !== null && { deletion: this.deletion }),
     };
   }
 
@@ -276,6 +287,7 @@ export class PartitionLog implements StoredLog {
     this.snapshotMeta = standing.snapshot;
     this.hardState = standing.hardState;
     this.damage = standing.damage;
+    this.deletion = standing.deletion ?? null;
     this.slots.cutAfter(standing.last);
     this.slots.dropBefore(standing.first);
     this.terms.cutAfter(standing.last);

@@ -156,6 +156,12 @@ export class PartitionLogRebuilder {
     if (this.loss === null) return false;
     this.discardUntrustedEntries(Math.min(covered, log.lastIndex()));
     log.damage ??= this.loss;
+    if (log.deletion !== null) {
+      // The lost records may have created the deleted partition again. Its files must then be
+      // removed once more, and its stored term may be too low.
+      log.deletion = 'started';
+      log.damage = this.loss;
+    }
     return true;
   }
 
