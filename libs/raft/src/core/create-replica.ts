@@ -6,9 +6,9 @@ import {
   type NodeName,
   type Term,
 } from '@metad/foundation';
-import type { ConfChange } from './entry.js';
+import type { ConfChange, ConfState } from './entry.js';
 import type { Message, MessageKind, MessageOf } from './message.js';
-import type { Ready } from './ready.js';
+import type { Ready, StoredLog } from './ready.js';
 import type { MessageRejectionReason } from './state/validate-message.js';
 import type {
   LogPosition,
@@ -40,10 +40,9 @@ const recoveryBytesMax = 1 << 20;
  * Entries before the snapshot are skipped, because the snapshot already includes their membership
  * changes.
  */
-function recoverConfs(options: ReplicaOptions): MembershipConfigHistory {
-  const { log } = options;
+export function readStoredConfs(log: StoredLog, snapshotConf: ConfState): MembershipConfigHistory {
   const base = log.snapshot().index;
-  const confs = new MembershipConfigHistory(base, options.conf);
+  const confs = new MembershipConfigHistory(base, snapshotConf);
   const end = asLogIndex(log.lastIndex() + 1);
   let from = asLogIndex(base + 1);
   while (from < end) {
@@ -60,7 +59,7 @@ function recover(options: ReplicaOptions): RaftState {
   const { hardState, applied } = options;
   const log = new RaftLog(options.log, hardState.commit, applied, hardState.term);
   invariant(log.lastTerm <= hardState.term, 'the stored term covers every stored entry');
-  const confs = recoverConfs(options);
+  const confs = readStoredConfs(options.log, options.conf);
   confs.appliedTo(log.appliedIndex);
   const raft: RaftState = {
     options,

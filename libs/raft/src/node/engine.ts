@@ -184,16 +184,32 @@ export class RaftEngine {
   fail(partition: Partition, fault: unknown): void {
     if (partition.state === 'stopped') return;
     const error = fault instanceof Error ? fault : new Error(String(fault));
+    for (const { peer } of this.peers.all()) this.peers.of(peer).postStopped(partition.id);
+    this.stopReplica(partition, error.message);
+    this.options.onPartitionStopped?.(partition.id, error);
+  }
+
+  /**
+   * Stops a replica and removes it from the node. Resolves when nothing uses the replica's state
+   * machine or writes its files any more.
+   */
+  async remove(partition: Partition): Promise<void> {
+    this.partitions.delete(partition.id);
+    this.stopReplica(partition, `this node is deleting its replica of partition ${partition.id}`);
+    await partition.backgroundTasks;
+    await this.snapshots.release(partition);
+    await this.rounds.written(partition);
+  }
+
+  private stopReplica(partition: Partition, reason: string): void {
     partition.state = 'stopped';
-    partition.reason = error.message;
+    partition.reason = reason;
     partition.role = 'follower';
     partition.leader = null;
     partition.serving = false;
     this.activity.remove(partition);
-    partition.settleAll(error.message);
-    for (const { peer } of this.peers.all()) this.peers.of(peer).postStopped(partition.id);
+    partition.settleAll(reason);
     this.announce(partition);
-    this.options.onPartitionStopped?.(partition.id, error);
   }
 
   private makeBaseKeeper(): BaseKeeper | null {

@@ -1,5 +1,5 @@
 import type { NodeName } from '@metad/foundation';
-import type { Message } from '../core/index.js';
+import { isAtLeastAsUpToDate, namesNode, type Message } from '../core/index.js';
 import type { QuiesceNotice } from './frame/round-frame.js';
 import type { Partition } from './partition/partition.js';
 import type { PeerLinkRegistry } from './peer/peers.js';
@@ -44,14 +44,14 @@ export class QuiescenceTracker {
   /**
    * Wakes a partition that was paused for being idle, when a Raft message arrives for it.
    * Heartbeats, heartbeat responses and commit notices do not wake the partition, because they may
-   * have been sent before the pause.
+   * have been sent before the pause. Nor does the pre-vote of a removed replica.
    */
   onMessage(partition: Partition, message: Message): void {
     if (partition.state !== 'quiet') return;
     const { kind } = message;
     const isBackgroundMessage =
       kind === 'heartbeat' || kind === 'heartbeatResponse' || kind === 'commit';
-    if (!isBackgroundMessage) this.wake(partition);
+    if (!isBackgroundMessage && !isPreVoteOfRemovedReplica(partition, message)) this.wake(partition);
   }
 
   /**
@@ -108,4 +108,19 @@ export class QuiescenceTracker {
     partition.campaignIn = -1;
     this.active.delete(partition);
   }
+}
+
+/**
+ * Returns true for a pre-vote that cannot be granted and whose sender is no longer a member. A
+ * replica that has not heard of its removal keeps sending such requests. A follower that woke for
+ * one would get no heartbeats from its quiescent leader, and would start an election.
+ */
+function isPreVoteOfRemovedReplica({ replica }: Partition, message: Message): boolean {
+  if (message.kind !== 'preVote') return false;
+  const { confInForce, lastIndex, lastTerm } = replica.status();
+  const senderLast = { index: message.lastIndex, term: message.lastTerm };
+  return (
+    !namesNode(confInForce, message.from) &&
+    !isAtLeastAsUpToDate(senderLast, { index: lastIndex, term: lastTerm })
+  );
 }

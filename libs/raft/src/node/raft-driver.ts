@@ -1,10 +1,4 @@
-import {
-  asLogIndex,
-  asRaftTerm,
-  type LogIndex,
-  type NodeName,
-  type PartitionId,
-} from '@metad/foundation';
+import { asLogIndex, type LogIndex, type NodeName, type PartitionId } from '@metad/foundation';
 import type {
   ConfChange,
   ConfState,
@@ -12,15 +6,15 @@ import type {
   MembershipChangeStep,
   DesiredReplicaSet,
 } from '../core/index.js';
-import { JOINING_REPLICA_NO_VOTE_REASON, type RecoveredPartition } from '../storage/log-port.js';
+import { JOINING_REPLICA_NO_VOTE_REASON } from '../storage/log-port.js';
 import { RaftEngine } from './engine.js';
 import { DEFAULT_NODE_LIMITS, type NodeLimits, type RaftNodeOptions } from './node-options.js';
 import type { NodeStatsSnapshot } from './node-stats.js';
-import { openPartition } from './partition/open-partition.js';
 import type { Partition } from './partition/partition.js';
 import { planMembershipStep } from './partition/plan-membership-step.js';
 import { Proposal } from './partition/proposal-list.js';
 import type { InFlightProposalBudget } from './partition/proposals.js';
+import { ReplicaLifecycle } from './partition/replica-lifecycle.js';
 import {
   NoLeaderError,
   type DiskShortage,
@@ -30,7 +24,6 @@ import {
   type RetentionStatus,
 } from './raft-node-port.js';
 import type { ProposalDropReason, ProposalObserver } from './state-machine-port.js';
-import { StartupStateMachineCatchUp } from './snapshot/startup-replay.js';
 import { LeadershipTransferManager } from './leadership/transfers.js';
 
 /** Creates a Raft node, which stays inactive until `start` is called. */
@@ -47,40 +40,38 @@ class RaftDriver implements RaftNode {
   private readonly limits: NodeLimits;
   private readonly engine: RaftEngine;
   private readonly admission: InFlightProposalBudget;
-  private readonly recovered: ReadonlyMap<PartitionId, RecoveredPartition>;
-  private readonly opening = new Map<PartitionId, Promise<void>>();
   private readonly transfers: LeadershipTransferManager;
-  private readonly backlogs: StartupStateMachineCatchUp;
+  private readonly replicas: ReplicaLifecycle;
 
   constructor(private readonly options: RaftNodeOptions) {
     this.self = options.self;
     this.limits = { ...DEFAULT_NODE_LIMITS, ...options.limits };
     this.engine = new RaftEngine(options, this.limits);
     this.admission = { inFlight: 0, inFlightMax: this.limits.inFlightPerNodeMax };
-    this.recovered = new Map(options.log.recovered().map((found) => [found.partition, found]));
     this.transfers = new LeadershipTransferManager(this.engine, options.clock, this.limits);
-    this.backlogs = new StartupStateMachineCatchUp(options, this.limits, {
-      onInstalled: (partition, index) => this.engine.onInstalled(partition, index),
-      onFailed: (partition, error) => this.engine.fail(partition, error),
-    });
+    this.replicas = new ReplicaLifecycle(this.engine, options, this.limits, this.admission);
   }
 
   /** Opens the partitions found in the log, listens for peers and starts ticking. */
   async start(): Promise<void> {
-    this.backlogs.share(this.recovered.values());
-    for (const { partition, snapshot } of this.recovered.values()) {
-      await this.openPartition(partition, snapshot.conf);
-    }
+    await this.replicas.start();
     await this.engine.start();
   }
 
   openPartition(id: PartitionId, bootstrap: ConfState, isNewcomer = false): Promise<void> {
-    let opening = this.opening.get(id);
-    if (opening === undefined) {
-      opening = this.open(id, bootstrap, isNewcomer);
-      this.opening.set(id, opening);
-    }
-    return opening;
+    return this.replicas.open(id, bootstrap, isNewcomer);
+  }
+
+  deletePartition(id: PartitionId, settledIndex: LogIndex): Promise<boolean> {
+    return this.replicas.delete(id, settledIndex);
+  }
+
+  onPartitionDeleted(listener: (partition: PartitionId) => void): void {
+    this.replicas.deletionListeners.push(listener);
+  }
+
+  storedPartitions(): readonly PartitionId[] {
+    return this.replicas.stored();
   }
 
   partitions(): readonly PartitionId[] {
@@ -293,25 +284,9 @@ class RaftDriver implements RaftNode {
   async stop(): Promise<void> {
     this.engine.halt('the node is shutting down');
     this.transfers.stop();
-    this.backlogs.stop();
+    await this.replicas.stop();
     await this.engine.settled();
     await this.engine.marks.keep();
-  }
-
-  private async open(id: PartitionId, bootstrap: ConfState, isNewcomer: boolean): Promise<void> {
-    const { options, limits, admission } = this;
-    const found = this.recovered.get(id) ?? null;
-    if (found === null) {
-      const beginning = { index: asLogIndex(0), term: asRaftTerm(0), conf: bootstrap };
-      options.log.create(id, beginning, isNewcomer ? JOINING_REPLICA_NO_VOTE_REASON : null);
-    }
-    const sharedTo = this.backlogs.sharedTo(id);
-    const partition = await openPartition(id, found, options, limits, admission, sharedTo);
-    const { applied } = partition.replica.status();
-    if (applied > partition.appliedIndex) this.backlogs.begin(partition, applied);
-    const damage = options.log.damageOf(id);
-    if (damage !== null) this.engine.refills.begin(partition, damage);
-    this.engine.add(partition);
   }
 
   private refusalOf(partition: Partition | undefined): ProposalDropReason | null {

@@ -3,7 +3,8 @@ import type { LogIndex, NodeName } from '@metad/foundation';
 import type { ConfState, Entry } from '../entry.js';
 import { applyConfChange, isVoter } from './configuration.js';
 
-interface ConfAt {
+/** A configuration and the index of the entry or snapshot that holds it. */
+export interface ConfAt {
   readonly index: LogIndex;
   readonly conf: ConfState;
 }
@@ -23,6 +24,11 @@ export class MembershipConfigHistory {
 
   constructor(index: LogIndex, conf: ConfState) {
     this.confs = [{ index, conf }];
+  }
+
+  /** All tracked configurations, oldest first. */
+  get all(): readonly ConfAt[] {
+    return this.confs;
   }
 
   /** The latest configuration in the log, which is the one in effect. */

@@ -11,6 +11,10 @@ export const isJointConfiguration = (conf: ConfState): boolean => conf.votersOut
 export const isVoter = (conf: ConfState, node: NodeName): boolean =>
   conf.voters.includes(node) || conf.votersOutgoing.includes(node);
 
+/** Returns true if `node` is a voter or a learner of the configuration. */
+export const namesNode = (conf: ConfState, node: NodeName): boolean =>
+  isVoter(conf, node) || conf.learners.includes(node);
+
 const sorted = (nodes: Iterable<NodeName>): readonly NodeName[] => [...new Set(nodes)].sort();
 
 /** Returns all voters and learners of a configuration, sorted. */

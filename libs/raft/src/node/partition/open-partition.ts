@@ -2,7 +2,6 @@ import { asLogIndex, asRaftTerm } from '@metad/foundation';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { createReplica } from '../../core/index.js';
 import type { HardState, Replica, SnapshotMeta, StoredLog } from '../../core/index.js';
-import type { RecoveredPartition } from '../../storage/log-port.js';
 import { SnapshotCorruption } from '../../storage/snapshot-port.js';
 import type { SnapshotStore, StoredSnapshot } from '../../storage/snapshot-port.js';
 import { computeTickTiming, HEARTBEAT_TICKS } from '../node-options.js';
@@ -24,7 +23,7 @@ const FRESH: HardState = { term: asRaftTerm(0), vote: null, commit: asLogIndex(0
  */
 export async function openPartition(
   id: PartitionId,
-  recovered: RecoveredPartition | null,
+  storedHardState: HardState | null,
   options: RaftNodeOptions,
   limits: NodeLimits,
   admission: InFlightProposalBudget,
@@ -32,7 +31,7 @@ export async function openPartition(
 ): Promise<Partition> {
   const { log } = options;
   const stored = log.partition(id);
-  const hardState = recovered?.hardState ?? FRESH;
+  const hardState = storedHardState ?? FRESH;
   const machine = options.stateMachine(id);
   const restored = await restoreNewest(id, hardState, options, machine.restore.bind(machine));
   let applied = asLogIndex(Math.max(restored?.index ?? 0, machine.appliedIndex()));

@@ -78,6 +78,15 @@ export class Partition {
   /** True if the state machine recently had future horizons, at which snapshots are taken. */
   hasFutureHorizons = false;
 
+  /**
+   * The term in which a replica that was opened from an intact tombstone may continue with the
+   * tombstone's vote. Null for any other replica, and once that term's leader has shown that it
+   * still counts on the deleted log.
+   */
+  resumableTerm: Term | null = null;
+  /** Resolves when all tasks passed to `trackTask` have ended. Null if there has been none. */
+  backgroundTasks: Promise<void> | null = null;
+
   state: PartitionStatus['state'] = 'running';
   /** The running recovery of this replica if it is damaged or newly joined, or null otherwise. */
   refill: ReplicaRecovery | null = null;
@@ -152,6 +161,15 @@ export class Partition {
    */
   get isLive(): boolean {
     return this.state !== 'stopped' && this.refill?.isFilling !== false;
+  }
+
+  /**
+   * Registers a task that uses this replica's state machine or files, so that a deletion of the
+   * replica waits for the task.
+   */
+  trackTask<Result>(task: Promise<Result>): Promise<Result> {
+    this.backgroundTasks = Promise.allSettled([this.backgroundTasks, task]).then(() => undefined);
+    return task;
   }
 
   /** Fails all pending proposals, reads and apply waiters of this partition. */

@@ -1,6 +1,7 @@
 import type { NodeName, PartitionId } from '@metad/foundation';
 import { DecodeError } from '../../codec/index.js';
 import type { Message } from '../../core/index.js';
+import { JOINING_REPLICA_NO_VOTE_REASON } from '../../storage/log-port.js';
 import { decodeRecoveryStatusRequest, encodeRecoveryStatusReply } from '../frame/inquiry-frame.js';
 import { FRAME_KIND } from '../frame/round-frame.js';
 import { decodeLogTailRequest, encodeLogTail } from '../frame/tail-frame.js';
@@ -78,8 +79,15 @@ export class ReplicaRecoveryManager {
    * has. This also applies to a replica that is still joining the cluster, because the missing
    * entries show that its disk was rolled back.
    */
-  onForgotten(partition: Partition, { from }: Message): void {
+  onForgotten(partition: Partition, { from, term }: Message): void {
     if (isAlreadyRecovering(partition)) return;
+    if (partition.refill !== null && term === partition.resumableTerm) {
+      // The leader remembers acknowledgements from before this node deleted its replica. No data
+      // is lost, but only a new term makes the leader forget them.
+      partition.resumableTerm = null;
+      this.begin(partition, JOINING_REPLICA_NO_VOTE_REASON);
+      return;
+    }
     const { lastIndex } = partition.replica.status();
     const reason = `${from} expects acknowledged entries that are missing from this log, which ends at index ${lastIndex}`;
     this.options.onForgotten?.(partition.id, reason);

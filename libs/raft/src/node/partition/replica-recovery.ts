@@ -81,7 +81,8 @@ interface RestartPoint {
  *
  * A joining node follows the same steps, but its disk has promised nothing, so its term barely
  * rises. It still needs the floor: an earlier disk of the same node may have been in a quorum, and
- * a candidate that lacks that disk's entries must not get the empty log's vote.
+ * a candidate that lacks that disk's entries must not get the empty log's vote. A replica that
+ * returns to a node which has deleted it is treated as joining, and keeps its old term and vote.
  */
 export class ReplicaRecovery {
   /**
@@ -156,7 +157,7 @@ export class ReplicaRecovery {
     }
     const { tail, commit } = isStuck ? await this.tailOf(forgotten) : this.ownPart();
     if (this.isStopped) return;
-    const hardState = { term: this.termAfter(forgotten.term), vote: null, commit };
+    const hardState = { ...this.termAndVoteAfter(forgotten.term), commit };
     const write = { partition: this.partition.id, hardState, snapshot: null, entries: tail };
     await this.options.log.append([write], true);
     if (this.isStopped) return;
@@ -164,13 +165,18 @@ export class ReplicaRecovery {
     this.floor = floor;
   }
 
-  /** Returns the term to restart in, chosen so that the replica cannot vote twice in a term. */
-  private termAfter(highest: Term): Term {
-    if (!this.isNewcomer) return asRaftTerm(highest + termsAbove);
+  /** Returns the term and vote to restart with, so that the replica cannot vote twice in a term. */
+  private termAndVoteAfter(highest: Term): Pick<HardState, 'term' | 'vote'> {
+    if (!this.isNewcomer) return { term: asRaftTerm(highest + termsAbove), vote: null };
+    const { replica, resumableTerm } = this.partition;
+    const { term, vote } = replica.status();
+    if (term === 0 || term < highest) return { term: highest, vote: null };
+    // A returning replica stays in its tombstone's term, because a new term would depose the
+    // leader. Any vote that the replica cast in that term is in the tombstone.
+    if (term === resumableTerm) return { term, vote };
     // If a joining replica has restarted, it knows its last term but not whether it voted in that
     // term. To avoid voting twice, it moves to the next term if its own term is still the highest.
-    const { term: own } = this.partition.replica.status();
-    return own > 0 && own === highest ? asRaftTerm(highest + 1) : highest;
+    return { term: asRaftTerm(highest + 1), vote: null };
   }
 
   /** True if the partition has stopped or a newer recovery has replaced this one. */
@@ -209,25 +215,23 @@ export class ReplicaRecovery {
   }
 
   /**
-   * Asks all voters for their terms and last log positions. Returns null if too few voters answer.
-   * Also returns null if this replica has lost its configuration and does not know the voters. Such
-   * a replica must be removed from the partition and added again.
+   * Asks all voters for their terms and last log positions, and the other members of the cluster if
+   * that is not enough. Returns null if too few voters answer. Also returns null if this replica has
+   * lost its configuration. Such a replica must be removed from the partition and added again.
    */
   private async askAll(): Promise<PeerKnowledge | null> {
     const { self, members } = this.options;
     const own = buildRecoveryStatusReply(this.partition);
     const answers = new Map<NodeName, ReplicaRecoveryStatusReply | null>([[self, own]]);
-    let next = unasked(answers);
-    if (this.isNewcomer) next = (members?.() ?? []).filter((node) => node !== self);
-    if (next.length === 0 && own.conf.voters.length === 0) return null;
-    while (next.length > 0) {
-      const found = await Promise.all(
-        next.map((voter) => queryReplicaStatus(this.options.transport, voter, this.partition.id)),
-      );
-      for (const [at, voter] of next.entries()) answers.set(voter, found[at] ?? null);
-      next = unasked(answers);
+    if (!this.isNewcomer && own.conf.voters.length === 0) return null;
+    const isCovered = (): boolean => coversAllQuorums(answers, this.isNewcomer ? null : self);
+    await this.collectAnswers(answers, unasked(answers));
+    if (!isCovered()) {
+      // The voters that this replica knows of may all have handed the partition to other nodes.
+      const others = (members?.() ?? []).filter((node) => !answers.has(node));
+      await this.collectAnswers(answers, others);
+      if (!isCovered()) return null;
     }
-    if (!coversAllQuorums(answers, this.isNewcomer ? null : self)) return null;
     let highest = own.term;
     let [holder, most] = [self, own];
     for (const [name, answer] of answers) {
@@ -240,6 +244,19 @@ export class ReplicaRecovery {
       }
     }
     return { term: highest, floor: most.last, holder, mayLead: isVoter(holder, most) };
+  }
+
+  /** Adds the answers of `nodes`, and of all voters that any answer names, to `answers`. */
+  private async collectAnswers(
+    answers: Map<NodeName, ReplicaRecoveryStatusReply | null>,
+    nodes: readonly NodeName[],
+  ): Promise<void> {
+    for (let next = nodes; next.length > 0; next = unasked(answers)) {
+      const found = await Promise.all(
+        next.map((node) => queryReplicaStatus(this.options.transport, node, this.partition.id)),
+      );
+      for (const [at, node] of next.entries()) answers.set(node, found[at] ?? null);
+    }
   }
 
   private isWhole(floor: LogPosition): boolean {
@@ -316,7 +333,8 @@ const unasked = (answers: Answers): NodeName[] => {
 /**
  * Returns true if enough peers have answered for recovery to be safe: every quorum that `self`
  * could have been part of must contain an undamaged peer that answered. A joining replica passes
- * null for `self`, and then all quorums are checked.
+ * null for `self`, and then all quorums are checked. All quorums are also checked if no known
+ * configuration names `self` as a voter, because a lost one may have done so.
  *
  * Configurations older than the latest committed configuration are ignored. Any log that contains
  * the newer configuration also contains the entries committed under the older ones.
@@ -325,12 +343,14 @@ function coversAllQuorums(answers: Answers, self: NodeName | null): boolean {
   const told = [...answers.values()].filter((answer) => answer !== null);
   const whole = told.filter(({ isDamaged }) => !isDamaged);
   const settled = Math.max(0, ...whole.map(({ settledIndex }) => settledIndex));
-  const concerned = told
+  const current = told
     .filter(({ confIndex }) => confIndex >= settled)
     .flatMap(halvesOf)
-    .filter((voters) => voters.length > 0 && (self === null || voters.includes(self)));
+    .filter((voters) => voters.length > 0);
+  const own = current.filter((voters) => self !== null && voters.includes(self));
+  const concerned = own.length > 0 ? own : current;
   const isWhole = (voter: NodeName): boolean => answers.get(voter)?.isDamaged === false;
   const isMet = (voters: readonly NodeName[]): boolean =>
     voters.filter((voter) => !isWhole(voter)).length <= voters.length >> 1;
-  return (self !== null || concerned.length > 0) && concerned.every(isMet);
+  return concerned.length > 0 && concerned.every(isMet);
 }

@@ -66,7 +66,7 @@ interface Progress {
 const ZERO = asLogIndex(0);
 
 export class BaseKeeper {
-  private readonly progress = new Map<PartitionId, Progress>();
+  private readonly progress = new WeakMap<Partition, Progress>();
   private nextPassAt = 0;
   private isWorking = false;
   private isStopped = false;
@@ -100,7 +100,7 @@ export class BaseKeeper {
   status(partition: Partition): RetentionStatus {
     const indexes = this.options.snapshots.indexes(partition.id);
     const start = this.historyStart(partition);
-    const purgedThrough = this.progress.get(partition.id)?.purgedThrough ?? 0;
+    const purgedThrough = this.progress.get(partition)?.purgedThrough ?? 0;
     const entriesRemovedThrough = oldestEntry(partition, this.options) - 1;
     return {
       horizon: horizonOf(partition),
@@ -157,7 +157,8 @@ export class BaseKeeper {
     for (const partition of partitions) {
       if (!this.canWorkOn(partition)) continue;
       try {
-        this.recordAttempt(partition, await this.trim(partition, horizonOf(partition)));
+        const trimmed = partition.trackTask(this.trim(partition, horizonOf(partition)));
+        this.recordAttempt(partition, await trimmed);
       } catch (error) {
         this.recordAttempt(partition, false);
         this.report(partition, error);
@@ -238,7 +239,7 @@ export class BaseKeeper {
       for (const entry of entries) {
         machine.apply(entry, undefined);
         last = entry;
-        if (entry.index % this.limits.applyEntriesPerPartitionTurn === 0) await this.nextTurn();
+        if (entry.index % this.limits.applyEntriesPerPartitionTurn === 0) await this.nextTurn(partition);
       }
     }
     if (last?.index !== index) return false;
@@ -253,10 +254,10 @@ export class BaseKeeper {
     }
   }
 
-  private async *offersOf({ id }: Partition, index: LogIndex): AsyncGenerator<BaseOffer> {
+  private async *offersOf(partition: Partition, index: LogIndex): AsyncGenerator<BaseOffer> {
     for (const peer of this.host.livePeers()) {
-      const offer = await this.host.transfer.findOffer(peer, id, index);
-      if (this.isStopped) throw new Interrupted();
+      const offer = await this.host.transfer.findOffer(peer, partition.id, index);
+      this.throwIfStopped(partition);
       if (offer !== null) yield offer;
     }
   }
@@ -329,13 +330,14 @@ export class BaseKeeper {
   }
 
   /** Returns the newest snapshot up to `atMost` that can be read, and sets damaged ones aside. */
-  private async newestIntact({ id }: Partition, atMost: LogIndex): Promise<SnapshotMeta | null> {
+  private async newestIntact(partition: Partition, atMost: LogIndex): Promise<SnapshotMeta | null> {
+    const { id } = partition;
     const { snapshots } = this.options;
     for (;;) {
       const meta = snapshots.newestUpTo(id, atMost)?.meta;
       if (meta === undefined) return null;
       try {
-        for await (const _chunk of snapshots.read(id, meta.index)) await this.nextTurn();
+        for await (const _chunk of snapshots.read(id, meta.index)) await this.nextTurn(partition);
         return meta;
       } catch (error) {
         if (!(error instanceof SnapshotCorruption)) throw error;
@@ -345,9 +347,13 @@ export class BaseKeeper {
     }
   }
 
-  private async nextTurn(): Promise<void> {
+  private async nextTurn(partition: Partition): Promise<void> {
     await new Promise<void>((resolve) => this.options.turns.next(resolve));
-    if (this.isStopped) throw new Interrupted();
+    this.throwIfStopped(partition);
+  }
+
+  private throwIfStopped({ state }: Partition): void {
+    if (this.isStopped || state === 'stopped') throw new Interrupted();
   }
 
   private report(partition: Partition, error: unknown): void {
@@ -363,8 +369,8 @@ export class BaseKeeper {
     progress.retryAt = isComplete ? 0 : progress.attemptedAt + pauseMs;
   }
 
-  private progressOf({ id }: Partition): Progress {
-    let progress = this.progress.get(id);
+  private progressOf(partition: Partition): Progress {
+    let progress = this.progress.get(partition);
     if (progress === undefined) {
       progress = {
         purgedThrough: ZERO,
@@ -374,7 +380,7 @@ export class BaseKeeper {
         retryAt: 0,
         attemptedAt: 0,
       };
-      this.progress.set(id, progress);
+      this.progress.set(partition, progress);
     }
     return progress;
   }
@@ -383,5 +389,5 @@ export class BaseKeeper {
 /** Returns the partition's horizon. It is 0 for a state machine that has no horizons. */
 const horizonOf = ({ machine }: Partition): LogIndex => machine.horizonIndex?.() ?? ZERO;
 
-/** Ends an attempt because the node is stopping or the replica has changed its snapshot. */
+/** Ends an attempt because the node or the replica has stopped, or the snapshot has changed. */
 class Interrupted extends Error {}

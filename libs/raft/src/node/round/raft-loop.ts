@@ -120,6 +120,14 @@ export class RaftLoop {
     return this.lastWrite;
   }
 
+  /** Resolves when the loop has no log write left for a stopped replica, or has itself stopped. */
+  async written(partition: Partition): Promise<void> {
+    while (partition.openBatch !== null && !this.stopped) {
+      await this.lastWrite;
+      await new Promise<void>((resolve) => this.parts.turns.next(resolve));
+    }
+  }
+
   private readonly turn = (): void => {
     this.scheduled = false;
     if (this.stopped) return;

@@ -79,6 +79,12 @@ export class SnapshotManager {
     return this.writer.written(partition);
   }
 
+  /** Waits for the snapshots that a stopped replica is writing, and abandons an incoming one. */
+  async release(partition: Partition): Promise<void> {
+    await this.writer.written(partition);
+    await this.receiver.abandon(partition.id);
+  }
+
   /** Writes and releases a snapshot of a state machine other than the replica's own. */
   store(partition: PartitionId, meta: SnapshotMeta, image: StateSnapshot): Promise<void> {
     return this.writer.store(partition, meta, image);
@@ -105,7 +111,8 @@ export class SnapshotManager {
     const { snapshots } = this.options;
     const restored = partition.machine.restore(meta, snapshots.read(partition.id, meta.index));
     partition.snapshotIndex = meta.index;
-    restored
+    partition
+      .trackTask(restored)
       .then(() => this.host.onInstalled(partition, meta.index))
       .catch((error: unknown) => this.host.onFailed(partition, error));
   }

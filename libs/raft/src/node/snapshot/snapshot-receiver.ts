@@ -46,7 +46,8 @@ const REFUSED: SnapshotTransferReply = { status: 'refused', next: 0 };
 /** Receives snapshots from leaders, handling one request at a time for each partition. */
 export class SnapshotReceiver {
   private readonly open = new Map<PartitionId, OpenReceipt>();
-  private readonly busy = new Set<PartitionId>();
+  /** For each partition with a request in progress, resolves when the request has been answered. */
+  private readonly busy = new Map<PartitionId, Promise<void>>();
 
   constructor(
     private readonly store: SnapshotStore,
@@ -63,13 +64,19 @@ export class SnapshotReceiver {
       respond(encodeSnapshotTransferReply(REFUSED));
       return;
     }
-    this.busy.add(partition);
-    void this.handle(from, request)
+    const answered = this.handle(from, request)
       .catch(() => this.giveUp(partition))
       .then((answer) => {
         this.busy.delete(partition);
         respond(encodeSnapshotTransferReply(answer));
       });
+    this.busy.set(partition, answered);
+  }
+
+  /** Discards the incoming transfer of a partition for which the host accepts no more snapshots. */
+  async abandon(partition: PartitionId): Promise<void> {
+    while (this.busy.has(partition)) await this.busy.get(partition);
+    await this.giveUp(partition);
   }
 
   private handle(from: NodeName, request: SnapshotTransferRequest): Promise<SnapshotTransferReply> {

@@ -78,19 +78,25 @@ export class StartupStateMachineCatchUp {
     for (let next = this.waiting.shift(); next !== undefined; next = this.waiting.shift()) {
       const image = await this.replayed(next);
       await installed;
-      installed = this.install(next, image);
+      installed = next.partition.trackTask(this.install(next, image));
     }
     this.isWorking = false;
     this.options.replayer?.close();
   }
 
-  private async replayed({ partition: { id, appliedIndex }, to }: Backlog): Promise<Image | null> {
+  private isCancelled({ state }: Partition): boolean {
+    return this.isStopped || state === 'stopped';
+  }
+
+  private async replayed({ partition, to }: Backlog): Promise<Image | null> {
+    const { id, appliedIndex } = partition;
     const { replayer } = this.options;
-    if (replayer === undefined || this.sharedTo(id) !== to || this.isStopped) return null;
+    if (replayer === undefined || this.sharedTo(id) !== to) return null;
+    if (this.isCancelled(partition)) return null;
     try {
       return await replayer.replay({ partition: id, from: appliedIndex, to });
     } catch (error) {
-      this.reportReplay(id, error);
+      if (!this.isCancelled(partition)) this.reportReplay(id, error);
       return null;
     }
   }
@@ -102,6 +108,7 @@ export class StartupStateMachineCatchUp {
    */
   private async install(backlog: Backlog, image: Image | null): Promise<void> {
     const { partition, to } = backlog;
+    if (this.isCancelled(partition)) return;
     try {
       if (image === null || !(await this.takeOver(backlog, image))) await this.applyHere(backlog);
       if (!this.isStopped) this.host.onInstalled(partition, to);
@@ -128,9 +135,10 @@ export class StartupStateMachineCatchUp {
     }
   }
 
-  private async applyHere({ partition: { machine, stored }, to }: Backlog): Promise<void> {
+  private async applyHere({ partition, to }: Backlog): Promise<void> {
+    const { machine, stored } = partition;
     const { turns } = this.options;
-    while (machine.appliedIndex() < to && !this.isStopped) {
+    while (machine.appliedIndex() < to && !this.isCancelled(partition)) {
       const from = asLogIndex(machine.appliedIndex() + 1);
       const entries = stored.entries(from, asLogIndex(to + 1), this.limits.committedBytesMax);
       invariant(entries !== null, 'entries to apply are in the log');
