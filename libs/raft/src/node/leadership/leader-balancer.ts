@@ -1,4 +1,5 @@
-import type { NodeName } from '@metad/foundation';
+import type { NodeName, Term } from '@metad/foundation';
+import type { ConfChange } from '../../core/index.js';
 import {
   nodesLeadingMorePartitions,
   planLeaderCountBalancing,
@@ -8,6 +9,8 @@ import {
   type LeadershipTransfer,
   type LocallyLedPartition,
 } from './leadership-plan.js';
+import { PlacedLeaderPlanner } from './placed-leader-planner.js';
+import type { LeaderPlacement } from './preferred-leaders.js';
 import type { Partition } from '../partition/partition.js';
 import type { PeerLinkRegistry } from '../peer/peers.js';
 
@@ -45,29 +48,71 @@ const loadGapMin = 200;
  * because they follow an election or restart, when clients retry anyway. Load measurements are
  * noisy, so leaders are moved for load only if the difference lasts, one at a time and with a long
  * pause after each.
+ *
+ * In a cluster with a replication factor, `PlacedLeaderPlanner` plans the transfers instead. Leaders
+ * are then never gathered on one node and never moved for load.
  */
 export class LeaderBalancer {
   private patience = 0;
   private rest = 0;
+  private readonly placedPlanner: PlacedLeaderPlanner;
+  /** The term in which this node last tried to hand over a partition before its own removal. */
+  private readonly handOverTerms = new WeakMap<Partition, Term>();
 
   constructor(
     private readonly peers: PeerLinkRegistry,
     private readonly transfer: (partition: Partition, to: NodeName) => void,
-  ) {}
+    private readonly placement: () => LeaderPlacement | null = () => null,
+  ) {
+    this.placedPlanner = new PlacedLeaderPlanner(peers.self);
+  }
 
   /** Runs one balancing step over all partitions of this node. */
   step(partitions: Iterable<Partition>): void {
     if (this.rest > 0) this.rest -= 1;
     const led: Partition[] = [];
-    for (const partition of partitions) if (partition.serving) led.push(partition);
+    const placement = this.placement();
+    const unlistedLeaders: NodeName[] = [];
+    for (const partition of partitions) {
+      const { id, leader, serving } = partition;
+      if (serving) led.push(partition);
+      if (leader !== null && placement?.voters.has(id) === false) unlistedLeaders.push(leader);
+    }
     const shares = this.shares(led);
     const { self, mayGather } = this.peers;
-    if (mayGather) {
+    if (placement !== null) {
+      const movable = led.map((partition) => this.asLed(partition));
+      const view = { placement, shares, led: movable, unlistedLeaders };
+      for (const plan of this.placedPlanner.plan(view, transfersPerStep(led))) this.give(led, plan);
+    } else if (mayGather) {
       if (nodesLeadingMorePartitions(self, shares).length > 0)
         this.moveSome(led, shares, planLeaderConsolidation);
     } else if (isCountUneven(self, shares)) this.moveSome(led, shares, planLeaderCountBalancing);
     else if (this.isLoadUneven(shares)) this.evenLoad(led, shares);
     else this.patience = 0;
+  }
+
+  /**
+   * In a cluster with a replication factor, transfers a partition's leadership to a remaining voter
+   * if `change` would take this node's vote away. Returns true if the change must wait for that
+   * transfer. The transfer is tried once per term, so that a failed transfer cannot block a move.
+   */
+  handOverBefore(partition: Partition, change: ConfChange): boolean {
+    const { self } = this.peers;
+    const leaving = change.steps.filter(({ action }) => action !== 'addVoter');
+    const isLeaving = (voter: NodeName): boolean => leaving.some(({ node }) => node === voter);
+    if (!isLeaving(self) || this.placement() === null) return false;
+    const { role, term, transferTarget } = partition.replica.status();
+    if (role !== 'leader' || transferTarget !== null) return true;
+    if (this.handOverTerms.get(partition) === term) return false;
+    const { candidates } = this.asLed(partition);
+    const [successor] = this.shares([])
+      .filter(({ node }) => candidates.includes(node) && !isLeaving(node))
+      .sort((a, b) => a.leaders - b.leaders);
+    if (successor === undefined) return false;
+    this.handOverTerms.set(partition, term);
+    this.transfer(partition, successor.node);
+    return true;
   }
 
   private moveSome(
@@ -76,7 +121,7 @@ export class LeaderBalancer {
     planMove: typeof planLeaderCountBalancing,
   ): void {
     const movable = led.map((partition) => this.asLed(partition));
-    const movesMax = Math.max(stepMin, Math.floor(led.length * stepPart));
+    const movesMax = transfersPerStep(led);
     for (let move = 0; move < movesMax; move += 1) {
       const plan = planMove(this.peers.self, shares, movable);
       if (plan === null) return;
@@ -129,6 +174,9 @@ export class LeaderBalancer {
     return { partition: partition.id, load: partition.load, candidates };
   }
 }
+
+const transfersPerStep = (led: readonly Partition[]): number =>
+  Math.max(stepMin, Math.floor(led.length * stepPart));
 
 /** Returns true if `self` leads at least two more partitions than some other node. */
 function isCountUneven(self: NodeName, shares: readonly Share[]): boolean {

@@ -1,5 +1,6 @@
 import type { NodeHeartbeat } from '../frame/round-frame.js';
 import { CpuLoadMonitor } from './load-monitor.js';
+import type { LeaderPlacement } from './preferred-leaders.js';
 import type { Partition } from '../partition/partition.js';
 
 /** Weight of the latest interval in a partition's load average, which spans about ten intervals. */
@@ -15,14 +16,16 @@ export class NodeHeartbeatBuilder {
 
   /**
    * `coreUse` returns the node's recent CPU use as a fraction of one core. If `coreUse` is null,
-   * this node never agrees to placing all partition leaders on one node.
+   * or while `placement` returns a placement, this node does not agree to placing all partition
+   * leaders on one node.
    */
   constructor(
     boot: number,
     mark: Uint8Array,
     private readonly coreUse: (() => number) | null,
+    private readonly placement: () => LeaderPlacement | null = () => null,
   ) {
-    const gathers = coreUse !== null;
+    const gathers = coreUse !== null && placement() === null;
     this.current = {
       boot,
       draining: false,
@@ -59,7 +62,8 @@ export class NodeHeartbeatBuilder {
       load += partition.load;
     }
     const { coreUse } = this;
-    const gathers = coreUse !== null && this.leisure.sample(coreUse(), leaders > 0, areTogether);
+    const isIdle = coreUse !== null && this.leisure.sample(coreUse(), leaders > 0, areTogether);
+    const gathers = isIdle && this.placement() === null;
     this.current = { ...this.current, gathers, leaders, load };
   }
 
