@@ -58,6 +58,7 @@ export {
   NotAdmitted,
   Superseded,
 } from './node/joining/join.js';
+export type { LeaderPlacement } from './node/leadership/preferred-leaders.js';
 export {
   formatIncarnation,
   parseIncarnation,

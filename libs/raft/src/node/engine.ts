@@ -55,7 +55,7 @@ export class RaftEngine {
   private readonly applier: CommittedEntryApplier;
   private readonly baseTransfer: BaseTransfer;
   private readonly failover: FastFailoverElections;
-  private readonly spreader: LeaderBalancer;
+  readonly spreader: LeaderBalancer;
   private readonly spreadTicks: number;
   /**
    * The tick at which a partition's leader last changed. Leader rebalancing pauses after such a
@@ -73,12 +73,13 @@ export class RaftEngine {
     private readonly options: RaftNodeOptions,
     private readonly limits: NodeLimits,
   ) {
-    const { random, log, coreUse = null } = options;
+    const { random, log, coreUse = null, leaderPlacement } = options;
     const { tickMs } = computeTickTiming(limits);
     this.tickMs = tickMs;
     this.ticker = new Ticker(options.clock, options.turns, tickMs, (late) => this.tick(late));
     this.retryMs = Math.max(tickMs, limits.electionMs / 4);
-    this.beat = new NodeHeartbeatBuilder(random.below(0x1_0000_0000), log.mark(), coreUse);
+    const boot = random.below(0x1_0000_0000);
+    this.beat = new NodeHeartbeatBuilder(boot, log.mark(), coreUse, leaderPlacement);
     // ReadIndex request ids start at a random value, so that a late response to a request from
     // before a restart cannot match a new request.
     this.readContext = random.below(0x1_0000_0000) * 0x10_0000;
@@ -95,7 +96,7 @@ export class RaftEngine {
     this.rounds = this.makeRounds();
     this.activity = new QuiescenceTracker(this.peers, limits.quietAfterTicks);
     this.failover = new FastFailoverElections(this.peers, this.activity);
-    this.spreader = new LeaderBalancer(this.peers, (partition, to) => this.giveTo(partition, to));
+    this.spreader = new LeaderBalancer(this.peers, this.giveTo.bind(this), leaderPlacement);
     this.spreadTicks = Math.max(1, Math.round(limits.spreadMs / tickMs));
     this.refills = new ReplicaRecoveryManager(options, limits, {
       partition: (id) => this.partitions.get(id) ?? null,

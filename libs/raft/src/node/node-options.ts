@@ -4,6 +4,7 @@ import type { NodeWriteAheadLog } from '../storage/log-port.js';
 import type { SnapshotStore } from '../storage/snapshot-port.js';
 import type { Transport } from '../transport/transport-port.js';
 import type { BackgroundLogReplayer } from '../replay/replayer-port.js';
+import type { LeaderPlacement } from './leadership/preferred-leaders.js';
 import type { StateMachineFactory } from './state-machine-port.js';
 import type { EventLoopScheduler } from './turns.js';
 
@@ -42,6 +43,12 @@ export interface RaftNodeOptions {
    * leads all partitions while it has spare CPU. Otherwise leaders are always spread out.
    */
   readonly coreUse?: (() => number) | undefined;
+  /**
+   * Returns the desired location of replicas if the cluster has a replication factor, and otherwise
+   * null. With a placement, leaders are always spread over zones and nodes. The function must
+   * return the same object until the placement changes.
+   */
+  readonly leaderPlacement?: (() => LeaderPlacement | null) | undefined;
   /**
    * Applies some of the committed log entries in another thread to speed up startup. Without a
    * replayer, the node applies all entries in the main thread.

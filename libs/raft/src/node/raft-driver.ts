@@ -166,6 +166,9 @@ class RaftDriver implements RaftNode {
     // Resume the partition if it was paused while idle. The leader needs heartbeat responses to
     // learn which peers are ready.
     this.engine.activity.wake(partition);
+    if (step.kind === 'change' && this.engine.spreader.handOverBefore(partition, step.change)) {
+      return { kind: 'wait', for: [] };
+    }
     if (step.kind === 'change' && partition.replica.proposeConfChange(step.change).accepted) {
       this.engine.rounds.touch(partition);
     }
