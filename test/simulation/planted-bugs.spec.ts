@@ -37,6 +37,7 @@ describe.each([
   ['whole nodes', 'whole'],
   ['membership changes', 'members'],
   ['horizons', 'retention'],
+  ['moving replicas', 'placement'],
 ] as const)('the simulation of %s finds', (_what, level) => {
   const bugs = PLANTED_BUGS.filter(({ levels = ['core'] }) => levels.includes(level));
 

@@ -55,6 +55,15 @@ describe('seeds with horizons', () => {
   );
 });
 
+describe('seeds with moving replicas', () => {
+  it.each(due(groups(1, 16, 2)))(
+    'keep all invariants in the group that starts at seed %d',
+    async (...seeds) => {
+      for (const seed of seeds) expect(await run('placement', seed)).toBe('held');
+    },
+  );
+});
+
 describe('seeds with Raft cores only', () => {
   it.each(due(groups(1, 180, 20)))(
     'keep all invariants in the group that starts at seed %d',
@@ -67,7 +76,7 @@ describe('seeds with Raft cores only', () => {
 describe('seeds that once failed', () => {
   const lines = readFileSync(join(import.meta.dirname, 'regressions.seeds'), 'utf8')
     .split('\n')
-    .filter((line) => /^(core|whole|members|retention) \d+/.test(line));
+    .filter((line) => /^(core|whole|members|retention|placement) \d+/.test(line));
 
   it.each(lines)('%s', async (line) => {
     const [level, seed] = line.split(' ');
@@ -76,7 +85,7 @@ describe('seeds that once failed', () => {
 });
 
 describe('a simulation run', () => {
-  it.each(['core', 'whole', 'members', 'retention'] as const)(
+  it.each(['core', 'whole', 'members', 'retention', 'placement'] as const)(
     'at level %s is determined by its seed',
     async (level) => {
       expect(await runSimulation(generateSimulationPlan(7), level)).toEqual(

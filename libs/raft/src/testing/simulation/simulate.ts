@@ -10,11 +10,13 @@ import type { DiskFaults, SimulationPlan } from './faults/plan.js';
 import type { PlantedBug } from './faults/planted-bugs.js';
 import { SimulatedMemberRegistry } from './members/member-records.js';
 import { SimulatedOperator } from './members/operator.js';
-import { createRaftCoreOnlyNodes, createSimulatedProductionNodes } from './nodes/create-nodes.js';
+import { createRaftCoreOnlyNodes, createSimulatedProductionNodes, namesOf } from './nodes/create-nodes.js';
 import type { SimulatedProductionNode } from './nodes/full-node.js';
 import type { SimulatedNode } from './nodes/sim-node.js';
 import { RaftInvariantChecker, type ObservedNodeState } from './oracle/oracle.js';
 import { Violation, assertInvariant } from './oracle/violation.js';
+import { PlacementChecker } from './placement/placement-checker.js';
+import type { SharedPlacement } from './placement/node-placement.js';
 import { proposeHorizons } from './retention/retention-workload.js';
 import { SimulatedClient, ClientHistory } from './workload/client.js';
 import { findLinearizabilityViolation, type RegisterOperation } from './workload/history.js';
@@ -25,9 +27,10 @@ import { SimulationScheduler } from './world/world.js';
  * Selects what a simulation runs. `core` runs only the Raft core and is much faster. `whole` runs
  * production nodes. `members` runs production nodes and a simulated operator who adds, removes and
  * replaces them. `retention` runs production nodes whose history is trimmed, in some runs with the
- * operator.
+ * operator. `placement` runs production nodes of which only some hold a replica, while replicas move,
+ * are deleted and return.
  */
-export type SimulationDetailLevel = 'core' | 'whole' | 'members' | 'retention';
+export type SimulationDetailLevel = 'core' | 'whole' | 'members' | 'retention' | 'placement';
 
 /** Statistics of a simulation run that found no violation. */
 export interface SimulationReport {
@@ -44,6 +47,8 @@ const FAULT_FREE_DISK: DiskFaults = { syncMs: 1, laggardFactor: 1, stalling: 0, 
 const compareEvery = 500;
 /** Time within which trimming must finish. The base keeper pauses for up to a minute. */
 const TRIMMING_MS_MAX = 90_000;
+/** Interval at which the end of a run looks for the remains of deleted replicas. */
+const DELETION_CHECK_MS = 200;
 
 class Run {
   private readonly world: SimulationScheduler;
@@ -53,6 +58,9 @@ class Run {
   private readonly nodes: readonly SimulatedNode[];
   /** All nodes if the run has horizons, and otherwise none. */
   private readonly trimmingNodes: readonly SimulatedProductionNode[] = [];
+  /** All nodes if the run has placed replicas, and otherwise none. */
+  private readonly placedNodes: readonly SimulatedProductionNode[] = [];
+  private readonly placement: SharedPlacement | null;
   private readonly nemesis: FaultInjector;
   private readonly operator: SimulatedOperator | null = null;
   private readonly staggerMs: number;
@@ -66,20 +74,30 @@ class Run {
     this.staggerMs = level === 'core' ? 0 : plan.staggerMs;
     this.world = new SimulationScheduler(plan.seed, level !== 'core');
     this.network = new SimulatedNetwork(this.world);
-    const retention = level === 'retention' ? plan.retention : null;
-    const records =
-      level === 'members' || retention?.changesMembers === true
-        ? new SimulatedMemberRegistry(this.world.random, sabotage?.admitsHastily === true)
-        : null;
     const { world, network, oracle } = this;
-    const cast = { plan, world, network, oracle, sabotage, records, retention };
+    const isPlaced = level === 'placement';
+    const trims = isPlaced ? plan.placement.trims : level === 'retention';
+    const retention = trims ? plan.retention : null;
+    const placedOn = isPlaced ? namesOf(plan).slice(0, plan.voters) : null;
+    const records =
+      level === 'members' || isPlaced || retention?.changesMembers === true
+        ? new SimulatedMemberRegistry(world.random, sabotage?.admitsHastily === true, placedOn)
+        : null;
+    const placement =
+      isPlaced && records !== null
+        ? { plan: plan.placement, records, checker: new PlacementChecker(oracle, records) }
+        : null;
+    this.placement = placement;
+    const cast = { plan, world, network, oracle, sabotage, records, retention, placement };
     if (level === 'core') this.nodes = createRaftCoreOnlyNodes(cast);
     else {
       const nodes = createSimulatedProductionNodes(cast);
       this.nodes = nodes;
       if (retention !== null) this.trimmingNodes = nodes;
-      if (records !== null)
-        this.operator = new SimulatedOperator(world, nodes, records, plan.ordersEveryMs);
+      if (isPlaced) this.placedNodes = nodes;
+      this.operator =
+        records &&
+        new SimulatedOperator(world, nodes, records, plan.ordersEveryMs, placement?.plan);
     }
     this.nemesis = new FaultInjector(world, network, this.nodes, plan, this.operator);
   }
@@ -114,6 +132,7 @@ class Run {
     for (const node of nodes) node.diskFaults(FAULT_FREE_DISK);
     this.over = true;
     await this.recover();
+    await this.checkDeletions();
     await this.checkRetention();
     await this.tryOldDisk();
     this.judge();
@@ -133,6 +152,25 @@ class Run {
 
   private aimPowerFailures(isEnabled: boolean): void {
     for (const { retention } of this.trimmingNodes) retention?.aimPowerFailures(isEnabled);
+    for (const { placement } of this.placedNodes) placement?.aimPowerFailures(isEnabled);
+  }
+
+  /** Checks that every member outside the settled placement deletes its replica and its files. */
+  private async checkDeletions(): Promise<void> {
+    const holders = this.placement?.records.latest?.placement?.holders;
+    if (holders === undefined) return;
+    const remains = (): string[] =>
+      (this.operator?.members() ?? [])
+        .filter(({ name }) => !holders.includes(name))
+        .flatMap((node) => node.remainsOfReplica().map((what) => `${node.name} has ${what}`));
+    const deadline = this.world.now + this.plan.recoveryMs;
+    while (remains().length > 0 && this.world.now < deadline) {
+      await this.world.runUntil(this.world.now + DELETION_CHECK_MS);
+    }
+    assertInvariant(
+      remains().length === 0,
+      () => `placement: replicas were not deleted: ${remains().join(', ')}`,
+    );
   }
 
   /**
@@ -166,6 +204,8 @@ class Run {
 
   private check(): void {
     for (const node of this.trimmingNodes) node.stopIfPowerFailed();
+    for (const node of this.placedNodes) node.stopIfPowerFailed();
+    this.placement?.checker.checkCopies(this.placedNodes.map((node) => node.logCopy()));
     const witnesses = this.witnesses();
     for (const witness of witnesses) {
       if (this.oracle.observe(witness)) this.onMoment(witness.name);
@@ -300,7 +340,9 @@ export async function runSimulation(
   level: SimulationDetailLevel,
   sabotage: PlantedBug | null = null,
 ): Promise<SimulationReport> {
-  return new Run(plan, level, sabotage).run();
+  // A placed partition starts with three voters, and the other nodes are members without a replica.
+  const sizes = level === 'placement' ? { voters: 3, spares: plan.placement.nodes - 3 } : {};
+  return new Run({ ...plan, ...sizes }, level, sabotage).run();
 }
 
 export { Violation };

@@ -3,12 +3,12 @@ import { ALL_PLANTED_BUGS } from '../faults/planted-bugs.js';
 import { runSimulation } from '../simulate.js';
 import { parseSimulationDetailLevel, parseArguments } from './arguments.js';
 
-// npm run sim -- <seed> [--level core|whole|members|retention] [--bug <name>]
+// npm run sim -- <seed> [--level core|whole|members|retention|placement] [--bug <name>]
 //
 // Replays one seed. Prints its plan, then its report or the violated invariant (exit code 1).
 // `--bug` first injects one of the planted bugs.
 
-const usage = `usage: npm run sim -- <seed> [--level core|whole|members|retention] [--bug <name>]
+const usage = `usage: npm run sim -- <seed> [--level core|whole|members|retention|placement] [--bug <name>]
   bugs: ${ALL_PLANTED_BUGS.map(({ name }) => name).join(', ')}`;
 
 async function main(): Promise<void> {

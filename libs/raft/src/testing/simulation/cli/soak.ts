@@ -7,9 +7,9 @@ import {
   shellCommandToReplaySeed,
 } from './arguments.js';
 
-// npm run sim:soak -- --minutes N [--from <seed>] [--level members|whole|core|retention]
+// npm run sim:soak -- --minutes N [--from <seed>] [--level members|whole|core|retention|placement]
 //
-// Runs consecutive seeds until the time is up, then prints totals. Of every five seeds, two run at
+// Runs consecutive seeds until the time is up, then prints totals. Of every six seeds, two run at
 // level `members` and one at each other level. Each failure prints the command that replays it and
 // sets the exit code to 1.
 
@@ -35,7 +35,7 @@ function add(totals: Totals, level: SimulationDetailLevel, report: SimulationRep
 }
 
 const usage = `usage: npm run sim:soak -- [--minutes 30] [--from <seed>]
-                              [--level members|whole|core|retention]
+                              [--level members|whole|core|retention|placement]
   Runs consecutive seeds until the time is up. By default it starts at an arbitrary seed
   and uses all levels.`;
 
@@ -45,6 +45,7 @@ const LEVELS: readonly SimulationDetailLevel[] = [
   'whole',
   'members',
   'retention',
+  'placement',
 ];
 
 async function main(): Promise<void> {
@@ -55,7 +56,7 @@ async function main(): Promise<void> {
   const only = options['level'] === undefined ? null : parseSimulationDetailLevel(options['level']);
   const until = Date.now() + minutes * 60_000;
   const totals: Totals = {
-    seeds: { core: 0, whole: 0, members: 0, retention: 0 },
+    seeds: { core: 0, whole: 0, members: 0, retention: 0, placement: 0 },
     virtualHours: 0,
     events: 0,
     applied: 0,

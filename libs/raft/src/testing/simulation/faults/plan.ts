@@ -64,6 +64,22 @@ export interface RetentionPlan {
   readonly powerFailureRate: number;
 }
 
+/** The parameters that only runs at level `placement` use. */
+export interface PlacementPlan {
+  /** Number of initial members. The partition starts with replicas on three of them. */
+  readonly nodes: number;
+  /** Mean time between two changes of the partition's target, in milliseconds. */
+  readonly moveEveryMs: number;
+  /** If true, the simulated operator also adds, removes and replaces nodes. */
+  readonly changesMembers: boolean;
+  /** If true, horizons move as at level `retention`. */
+  readonly trims: boolean;
+  /** Probability that a node acts on a copy of the placement that is up to 2 seconds old. */
+  readonly staleViewRate: number;
+  /** Probability that the power fails during a step of a move. */
+  readonly powerFailureRate: number;
+}
+
 /** The parameters of a simulation run, all derived from its seed before the run begins. */
 export interface SimulationPlan {
   readonly seed: number;
@@ -104,6 +120,7 @@ export interface SimulationPlan {
   /** Time within which the cluster must recover after the faults stop, in milliseconds. */
   readonly recoveryMs: number;
   readonly retention: RetentionPlan;
+  readonly placement: PlacementPlan;
 }
 
 const withProbability = (random: Random, chance: number): boolean => random.fraction() < chance;
@@ -155,6 +172,15 @@ const drawRetention = (random: Random): RetentionPlan => ({
   powerFailureRate: withProbability(random, 0.8) ? random.fraction() * 0.15 : 0,
 });
 
+const drawPlacement = (random: Random): PlacementPlan => ({
+  nodes: 4 + random.below(3),
+  moveEveryMs: 150 * 2 ** (random.fraction() * 3),
+  changesMembers: withProbability(random, 0.25),
+  trims: withProbability(random, 0.4),
+  staleViewRate: withProbability(random, 0.6) ? random.fraction() * 0.2 : 0,
+  powerFailureRate: withProbability(random, 0.7) ? random.fraction() * 0.3 : 0,
+});
+
 export function generateSimulationPlan(seed: number, faultsMs = 6_000): SimulationPlan {
   const random = seededRandom(seed ^ 0x5eed);
   const drift = withProbability(random, 0.3) ? random.fraction() * 0.3 : 0;
@@ -184,6 +210,7 @@ export function generateSimulationPlan(seed: number, faultsMs = 6_000): Simulati
     faultsMs,
     recoveryMs: 30_000,
     retention: drawRetention(seededRandom(seed ^ 0x7e7a)),
+    placement: drawPlacement(seededRandom(seed ^ 0x91ac)),
   };
 }
 

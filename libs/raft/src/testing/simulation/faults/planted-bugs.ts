@@ -48,6 +48,10 @@ export interface PlantedBug {
    * voters to catch up.
    */
   readonly rushes?: boolean;
+  /** If true, a node deletes its replica when the target leaves it out, before the move settles. */
+  readonly deletesEarly?: boolean;
+  /** If true, a node deletes its replica even if the replica knows that it was added again. */
+  readonly trustsStalePlacement?: boolean;
   /** Injects the bug by patching the write-ahead log of a simulated node. */
   readonly spoil?: (log: NodeWriteAheadLog) => void;
   /** Injects the bug by wrapping the file system that a simulated node's write-ahead log uses. */
@@ -447,6 +451,55 @@ const RETENTION: readonly PlantedBug[] = [
   },
 ];
 
+const PLACEMENT_BUG_PLAN = {
+  nodes: 5,
+  moveEveryMs: 400,
+  changesMembers: false,
+  trims: false,
+  staleViewRate: 0,
+  powerFailureRate: 0,
+};
+
+const PLACEMENT_BUG_SETTINGS = {
+  ...MEMBER_BUG_SETTINGS,
+  snapshotEntries: 30,
+  placement: PLACEMENT_BUG_PLAN,
+};
+
+const PLACEMENT: readonly PlantedBug[] = [
+  {
+    name: 'returning-founder',
+    bug: 'a replica that returns after its deletion votes as a founder',
+    focus: { mischief: ['splits'], settings: { ...PLACEMENT_BUG_SETTINGS, faultsMs: 15_000 } },
+    levels: ['placement'],
+    spoil(log) {
+      const create = log.create.bind(log);
+      log.create = (partition, beginning) => create(partition, beginning, null);
+    },
+  },
+  {
+    name: 'deleted-before-settled',
+    bug: 'a replica is deleted before its move has settled',
+    focus: { mischief: [], settings: PLACEMENT_BUG_SETTINGS },
+    levels: ['placement'],
+    seedsMax: 5,
+    deletesEarly: true,
+  },
+  {
+    name: 'stale-deletion',
+    bug: 'a stale copy of the placement deletes a replica that was added again',
+    focus: {
+      mischief: [],
+      settings: {
+        ...PLACEMENT_BUG_SETTINGS,
+        placement: { ...PLACEMENT_BUG_PLAN, staleViewRate: 0.2 },
+      },
+    },
+    levels: ['placement'],
+    trustsStalePlacement: true,
+  },
+];
+
 export const ALL_PLANTED_BUGS: readonly PlantedBug[] = [
   ...CONSENSUS,
   ...SERVICE,
@@ -454,6 +507,7 @@ export const ALL_PLANTED_BUGS: readonly PlantedBug[] = [
   ...STORAGE,
   ...MEMBERS,
   ...RETENTION,
+  ...PLACEMENT,
 ];
 
 export function injectPlantedBug(sabotage: PlantedBug | null, replica: Replica): Replica {

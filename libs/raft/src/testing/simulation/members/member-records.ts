@@ -1,6 +1,14 @@
-import type { NodeName, Random } from '@metad/foundation';
+import type { LogIndex, NodeName, Random } from '@metad/foundation';
 import type { DesiredReplicaSet } from '../../../core/index.js';
 import type { DiskIdsByNode } from '../../../storage/identity-port.js';
+import {
+  drawTarget,
+  fillTarget,
+  initialPlacement,
+  withSettled,
+  withTarget,
+  type PlacementRecord,
+} from '../placement/placement-record.js';
 
 /** A node that belongs to the cluster. */
 export interface Member {
@@ -18,6 +26,8 @@ export interface VersionedMemberList {
   readonly version: number;
   readonly members: readonly Member[];
   readonly voters: readonly NodeName[];
+  /** Absent if every member holds a replica. */
+  readonly placement?: PlacementRecord;
 }
 
 /**
@@ -33,7 +43,7 @@ export class SimulatedMemberRegistry {
    * still change the Raft configuration to any of these sets.
    */
   votersLately: readonly (readonly NodeName[])[] = [];
-  readonly counts = { admittedDisks: 0, forgottenDisks: 0 };
+  readonly counts = { admittedDisks: 0, forgottenDisks: 0, settledMoves: 0, staleSettlements: 0 };
   /** The disk ids with which the cluster was bootstrapped, or null before the bootstrap. */
   began: DiskIdsByNode | null = null;
   /**
@@ -43,6 +53,8 @@ export class SimulatedMemberRegistry {
   private readonly forgottenIn = new Map<NodeName, number>();
   /** For each disk id, the version of the member list that the node has stored on that disk. */
   private readonly writtenOn = new Map<string, number>();
+  /** Every placement that has been settled, oldest first. */
+  private readonly settled: PlacementRecord[] = [];
 
   constructor(
     private readonly random: Random,
@@ -51,6 +63,8 @@ export class SimulatedMemberRegistry {
      * removed from the member list.
      */
     private readonly isHasty: boolean,
+    /** The first voters of a run with placed replicas, or null if every member holds a replica. */
+    private readonly placedOn: readonly NodeName[] | null = null,
   ) {}
 
   /** Bootstraps the member records with the disk ids that the initial members agreed on. */
@@ -59,6 +73,36 @@ export class SimulatedMemberRegistry {
     this.began = disks;
     const members = Object.entries(disks).map(([node, disk]) => ({ node: node as NodeName, disk }));
     this.latest = { version: 0, members, voters: members.map(({ node }) => node) };
+    if (this.placedOn === null) return;
+    const placement = initialPlacement(this.placedOn);
+    this.settled.push(placement);
+    this.publish(members, placement.target.voters, placement);
+  }
+
+  /** Changes the target of a placed partition at random, even if a move is in progress. */
+  move(): void {
+    if (this.latest?.placement === undefined) return;
+    const { members, placement } = this.latest;
+    const target = drawTarget(placement.target, activeMemberNames(members), this.random);
+    this.publish(members, target.voters, withTarget(placement, target));
+  }
+
+  /** Applies a leader's report that the target of `generation` was committed at `index`. */
+  settle(generation: number, index: LogIndex): void {
+    if (this.latest?.placement === undefined || this.latest.placement.isSettled) return;
+    if (this.latest.placement.generation !== generation) {
+      this.counts.staleSettlements += 1;
+      return;
+    }
+    const placement = withSettled(this.latest.placement, index);
+    this.counts.settledMoves += 1;
+    this.settled.push(placement);
+    this.latest = { ...this.latest, version: this.latest.version + 1, placement };
+  }
+
+  /** Returns the log index of the last settled move that left the node out, or null if none did. */
+  lastSettledWithout(node: NodeName): LogIndex | null {
+    return this.settled.findLast(({ holders }) => !holders.includes(node))?.settledIndex ?? null;
   }
 
   /** Returns true if the node joined with this disk id after the cluster was bootstrapped. */
@@ -132,21 +176,31 @@ export class SimulatedMemberRegistry {
   }
 
   private put(node: NodeName, member: Member | null): void {
-    const {
-      version,
-      members: before,
-      voters,
-    } = this.latest ?? { version: 0, members: [], voters: [] };
+    const { members: before = [], voters = [], placement } = this.latest ?? {};
     const others = before.filter((one) => one.node !== node);
     const members = member === null ? others : [...others, member];
     const present = activeMemberNames(members);
+    if (placement !== undefined) {
+      const target = fillTarget(voters, present, 3, this.random);
+      this.publish(members, target.voters, withTarget(placement, target));
+      return;
+    }
     // Usually keep the current voters, but occasionally choose a new set.
     const kept = this.random.below(3) > 0 ? voters.filter((name) => present.includes(name)) : [];
     const free = present.filter((name) => !kept.includes(name));
     const count = present.length >= 5 ? 5 : Math.min(present.length, 3);
     while (kept.length < count) kept.push(...free.splice(this.random.below(free.length), 1));
-    this.latest = { version: version + 1, members, voters: kept.slice(0, count).sort() };
-    this.votersLately = [...this.votersLately.slice(-3), this.latest.voters];
+    this.publish(members, kept.slice(0, count).sort());
+  }
+
+  private publish(
+    members: readonly Member[],
+    voters: readonly NodeName[],
+    placement?: PlacementRecord,
+  ): void {
+    const version = (this.latest?.version ?? 0) + 1;
+    this.latest = { version, members, voters, ...(placement && { placement }) };
+    this.votersLately = [...this.votersLately.slice(-3), voters];
   }
 }
 
@@ -159,7 +213,9 @@ export const activeMemberNames = (members: readonly Member[]): NodeName[] =>
     .map(({ node }) => node)
     .sort();
 
-export function desiredReplicasOf({ members, voters }: VersionedMemberList): DesiredReplicaSet {
+export function desiredReplicasOf(list: VersionedMemberList): DesiredReplicaSet {
+  const { members, voters, placement } = list;
+  if (placement !== undefined) return placement.target;
   return { voters, learners: activeMemberNames(members).filter((name) => !voters.includes(name)) };
 }
 

@@ -1,11 +1,12 @@
 import type { Clock, NodeName, PartitionId, Term } from '@metad/foundation';
-import type { ConfState } from '../../../core/index.js';
+import type { ConfState, MembershipChangeStep } from '../../../core/index.js';
 import { membersOf } from '../../../core/membership/configuration.js';
 import { joinCluster } from '../../../node/joining/join.js';
 import type { JoinHandshake } from '../../../node/joining/join.js';
 import type { RaftNode } from '../../../node/raft-node-port.js';
 import type { DiskIdentity, DiskIdsByNode, MemberList } from '../../../storage/identity-port.js';
 import { Violation } from '../oracle/violation.js';
+import { nextReplicas, type PlacementRecord } from '../placement/placement-record.js';
 import { memberDiskIds, desiredReplicasOf } from './member-records.js';
 import type { SimulatedMemberRegistry, VersionedMemberList } from './member-records.js';
 
@@ -27,12 +28,21 @@ export interface SimulatedClusterMembership {
   onProposed(by: NodeName, conf: ConfState): void;
 }
 
+/** Receives the placement that one process reads together with the member list. */
+export interface PlacementFollower {
+  onPlacement(placement: PlacementRecord): Promise<void>;
+  /** Called on the leader of `term` when its latest configuration equals an unsettled target. */
+  onTargetReached(placement: PlacementRecord, term: Term): Promise<void>;
+}
+
 /**
  * Tracks the cluster's members for one simulated process, and changes the Raft configuration to
  * match them while the node is the leader.
  */
 export class SimulatedMembershipReconciler {
   private roster: VersionedMemberList | null = null;
+  /** Null in runs in which every member holds a replica. */
+  placementFollower: PlacementFollower | null = null;
 
   constructor(
     private readonly self: NodeName,
@@ -137,11 +147,11 @@ export class SimulatedMembershipReconciler {
         .then(async (roster) => {
           if (roster === null) return;
           await this.learn(roster);
-          if (memberDiskIds(roster)[this.self] !== this.identity.own) onDismissed();
+          if (memberDiskIds(roster)[this.self] !== this.identity.own) return onDismissed();
+          if (roster.placement) await this.placementFollower?.onPlacement(roster.placement);
           // Change the Raft configuration only if this node was leader in the same term before and
           // after it read the member list. Otherwise another leader may have acted on a newer list.
-          else if (term !== null && this.termLed(node) === term)
-            await this.move(node, roster, term);
+          if (term !== null && this.termLed(node) === term) await this.move(node, roster, term);
         })
         // Ignore all errors except invariant violations. After a full disk, a disk failure or lost
         // leadership, the next poll tries again.
@@ -166,12 +176,20 @@ export class SimulatedMembershipReconciler {
   private async move(node: RaftNode, roster: VersionedMemberList, term: Term): Promise<void> {
     const { partition, group } = this;
     const before = node.status(partition)?.confInForce;
+    const { placement } = roster;
+    const wanted =
+      placement && before ? nextReplicas(placement.target, before) : desiredReplicasOf(roster);
+    let step: MembershipChangeStep | null = null;
     if (group?.rushes === true) rush(node, partition, roster);
-    else await node.moveTowards(partition, desiredReplicasOf(roster));
+    else step = await node.moveTowards(partition, wanted);
     const after = node.status(partition)?.confInForce;
     if (after !== undefined && after.voters.join() !== before?.voters.join())
       group?.onProposed(this.self, after);
+    if (step?.kind === 'settled' && placement?.isSettled === false) {
+      await this.placementFollower?.onTargetReached(placement, term);
+    }
     for (const { node: name, disk, leaving } of roster.members) {
+      if (placement?.holders.includes(name) === true) continue;
       if (leaving === undefined || disk === null || this.countsOn(node, name)) continue;
       // Confirm with a quorum that this node is still the leader before removing the leaving
       // member's disk id. Otherwise a newer leader may have added that member back to the Raft

@@ -5,12 +5,13 @@ import {
   type SimulatedMemberRegistry,
 } from './member-records.js';
 import type { ReplicaStatus } from '../../../core/index.js';
+import type { PlacementPlan } from '../faults/plan.js';
 import type { SimulatedProductionNode } from '../nodes/full-node.js';
 import type { SimulationScheduler } from '../world/world.js';
 
 /**
  * A simulated operator that adds, removes and replaces nodes at random times, and sometimes starts
- * a node on the wrong disk.
+ * a node on the wrong disk. In a run with placed replicas, the operator also moves replicas.
  */
 export class SimulatedOperator {
   private active = true;
@@ -21,13 +22,20 @@ export class SimulatedOperator {
     private readonly records: SimulatedMemberRegistry,
     /** Mean time between two actions of the operator, in milliseconds. */
     private readonly everyMs: number,
+    private readonly placement: PlacementPlan | null = null,
   ) {}
 
   start(): void {
-    this.world.after(this.world.random.fraction() * 2 * this.everyMs, () => {
+    const { placement } = this;
+    if (placement?.changesMembers !== false) this.repeat(this.everyMs, () => this.act());
+    if (placement !== null) this.repeat(placement.moveEveryMs, () => this.records.move());
+  }
+
+  private repeat(everyMs: number, action: () => void): void {
+    this.world.after(this.world.random.fraction() * 2 * everyMs, () => {
       if (!this.active) return;
-      if (this.records.latest !== null) this.act();
-      this.start();
+      if (this.records.latest !== null) action();
+      this.repeat(everyMs, action);
     });
   }
 
@@ -78,6 +86,7 @@ export class SimulatedOperator {
     if (latest === null) return false;
     const { voters, learners } = desiredReplicasOf(latest);
     return (
+      latest.placement?.isSettled !== false &&
       latest.members.every(({ disk, leaving }) => disk !== null && leaving === undefined) &&
       conf.voters.join() === voters.join() &&
       conf.learners.join() === learners.join()

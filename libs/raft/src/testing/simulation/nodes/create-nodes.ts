@@ -14,6 +14,7 @@ import type { SimulatedMemberRegistry, VersionedMemberList } from '../members/me
 import type { SimulatedClusterMembership } from '../members/membership-tracker.js';
 import type { RaftInvariantChecker } from '../oracle/oracle.js';
 import type { Violation } from '../oracle/violation.js';
+import type { SharedPlacement } from '../placement/node-placement.js';
 import { NO_STATE_MACHINE_BUGS } from '../workload/kv-machine.js';
 import { SimulatedHost } from '../world/host.js';
 import type { SimulatedNetwork } from '../world/network.js';
@@ -36,12 +37,14 @@ interface SimulationContext {
   readonly records: SimulatedMemberRegistry | null;
   /** The retention settings, or null if the run has no horizons. */
   readonly retention: RetentionPlan | null;
+  /** Null if every member holds a replica. */
+  readonly placement: SharedPlacement | null;
 }
 
 const tickMs = 20;
 const electionTicks = 10;
 
-const namesOf = ({ voters, spares }: SimulationPlan): readonly NodeName[] =>
+export const namesOf = ({ voters, spares }: SimulationPlan): readonly NodeName[] =>
   Array.from({ length: voters + spares }, (_, at) => asNodeName(`n${at + 1}`));
 
 function hostOf({ plan, world }: SimulationContext, name: NodeName): SimulatedHost {
@@ -103,10 +106,11 @@ export function createSimulatedProductionNodes(
     sabotage,
     hub,
     trueClock,
-    members: cast.records === null ? names : names.slice(0, plan.voters),
+    members: cast.records === null || cast.placement !== null ? names : names.slice(0, plan.voters),
     changing: createSharedMembership(cast, nodes),
     ask,
     retention: cast.retention,
+    placement: cast.placement,
     limits: {
       trimIntervalMs: plan.retention.trimIntervalMs,
       heartbeatMs: 2 * tickMs,
@@ -133,7 +137,7 @@ export function createSimulatedProductionNodes(
 }
 
 function createSharedMembership(
-  { world, oracle, records, sabotage }: SimulationContext,
+  { world, oracle, records, sabotage, placement }: SimulationContext,
   nodes: ReadonlyMap<NodeName, SimulatedProductionNode>,
 ): SimulatedClusterMembership | null {
   if (records === null) return null;
@@ -146,7 +150,8 @@ function createSharedMembership(
       const delay = (): number => world.random.fraction() * 20;
       host?.later(delay(), () => {
         const { latest } = records;
-        host.later(delay(), () => resolve(latest));
+        const isStale = placement && world.random.fraction() < placement.plan.staleViewRate;
+        host.later(delay() * (isStale === true ? 100 : 1), () => resolve(latest));
       });
     });
   const onProposed = (by: NodeName, conf: ConfState): void => {

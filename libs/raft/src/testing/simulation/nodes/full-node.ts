@@ -29,11 +29,13 @@ import type {
   ObservedNodeState,
 } from '../oracle/oracle.js';
 import { Violation } from '../oracle/violation.js';
+import { SimulatedPlacement, type SharedPlacement } from '../placement/node-placement.js';
+import { filesOfPartition, type LogCopy } from '../placement/placement-checker.js';
 import { SimulatedRetention } from '../retention/node-retention.js';
 import { NO_STATE_MACHINE_BUGS, KvStateMachine } from '../workload/kv-machine.js';
 import type { SimulatedHost } from '../world/host.js';
 import { SIMULATED_DATA_DIRECTORY, SwappableDisks } from './swappable-disks.js';
-import { getPrivateRaftPartition, getInternalRaftState } from './raft-internals.js';
+import { findPrivateRaftPartition, getInternalRaftState } from './raft-internals.js';
 import type { ProposalOutcome, SimulatedNode } from './sim-node.js';
 import { corruptLogSegment } from './corrupt-log-segment.js';
 import { SimulatedLogReplayer } from './sim-replayer.js';
@@ -61,6 +63,8 @@ interface FullNodeGroup {
   readonly changing: SimulatedClusterMembership | null;
   /** The retention settings, or null if the run has no horizons. */
   readonly retention: RetentionPlan | null;
+  /** Null if every member holds a replica. */
+  readonly placement: SharedPlacement | null;
 }
 
 /** The components of one running process of a simulated node. */
@@ -80,6 +84,7 @@ export class SimulatedProductionNode implements SimulatedNode {
   readonly name: NodeName;
   readonly shelf: SwappableDisks;
   readonly retention: SimulatedRetention | null;
+  readonly placement: SimulatedPlacement | null;
   readonly counts: Record<string, number> = {};
   /**
    * The run number (`SimulatedHost.life`) of the simulated process at the time when the node's log
@@ -111,6 +116,24 @@ export class SimulatedProductionNode implements SimulatedNode {
       new SimulatedRetention(host, PARTITION, group.retention, group.oracle, this.random, (kind) =>
         this.count(kind),
       );
+    this.placement =
+      group.placement &&
+      new SimulatedPlacement(host, PARTITION, group.placement, group.sabotage, this.random, (kind) =>
+        this.count(kind),
+      );
+  }
+
+  /** Returns this node's copy of the log, in a run with placed replicas. */
+  logCopy(): LogCopy {
+    if (this.running !== null) this.placement?.observe(this.running.node);
+    return { name: this.name, raft: this.placement?.raft ?? null, isDamaged: this.damaged };
+  }
+
+  /** Describes what the node still stores of the partition. The list is empty after a deletion. */
+  remainsOfReplica(): readonly string[] {
+    if (this.running === null) return ['a disk that is not in use'];
+    const isStored = this.running.node.storedPartitions().includes(PARTITION);
+    return [...(isStored ? ['a log'] : []), ...filesOfPartition(this.disk, PARTITION)];
   }
 
   /** Ends the process if the disk has lost power in the middle of an operation. */
@@ -273,14 +296,17 @@ export class SimulatedProductionNode implements SimulatedNode {
 
   witness(): ObservedNodeState | null {
     if (this.running === null) return null;
-    const { state, replica, isLive } = getPrivateRaftPartition(this.running.node, PARTITION);
+    const partition = findPrivateRaftPartition(this.running.node, PARTITION);
+    if (partition === null) return null;
+    const { state, replica, isLive } = partition;
     const isWhole = state !== 'stopped' && state !== 'corrupt';
     const raft = getInternalRaftState(replica);
     if (isLive && this.running.isMember()) {
       this.lastSeen = { raft, at: this.host.world.now, isWhole };
     }
     if (!isWhole) return null;
-    return { name: this.name, life: this.host.life, raft };
+    // A replica that returns after a deletion starts again, like one in a new process.
+    return { name: this.name, life: this.host.life + (this.placement?.deletions ?? 0), raft };
   }
 
   transfer(to: NodeName): void {
@@ -388,14 +414,27 @@ export class SimulatedProductionNode implements SimulatedNode {
       ...(retention && { retention }),
       limits: group.limits,
       members,
+      leaderPlacement: this.placement?.leaderPlacement,
     });
     await node.start();
     const isNewcomer = watch.isNewcomer && group.sabotage?.newcomersVote !== true;
-    await node.openPartition(PARTITION, group.bootstrap, isNewcomer);
+    if (this.placement === null) await node.openPartition(PARTITION, group.bootstrap, isNewcomer);
+    else {
+      node.onPartitionDeleted(() => this.retention?.onDeleted(life));
+      watch.placementFollower = this.placement.attach({
+        node,
+        disk,
+        diskId: identity.own,
+        bootstrap: group.bootstrap,
+        isNewcomer: isNewcomer || !group.bootstrap.voters.includes(name),
+        onOpening: () => this.retention?.onCreated(disk),
+      });
+    }
     watch.follow(node, clock, () => {
       if (host.life === life) this.keepOut();
     });
-    injectPlantedBug(group.sabotage, getPrivateRaftPartition(node, PARTITION).replica);
+    const replica = findPrivateRaftPartition(node, PARTITION)?.replica;
+    if (replica !== undefined) injectPlantedBug(group.sabotage, replica);
     return { node, log, transport, machine: () => machine, isMember: () => watch.isMemberNow };
   }
 

@@ -1,5 +1,5 @@
 import type { PartitionId } from '@metad/foundation';
-import type { Replica } from '../../../core/index.js';
+import type { Message, Replica } from '../../../core/index.js';
 import type { RaftState } from '../../../core/state/raft-state.js';
 import type { RaftEngine } from '../../../node/engine.js';
 import type { Partition } from '../../../node/partition/partition.js';
@@ -13,10 +13,19 @@ import type { RaftNode } from '../../../node/raft-node-port.js';
 export const getInternalRaftState = (replica: Replica): RaftState =>
   (replica as unknown as { readonly raft: RaftState }).raft;
 
-/** Returns the private `Partition` object of a Raft node. */
-export function getPrivateRaftPartition(node: RaftNode, id: PartitionId): Partition {
-  const { engine } = node as unknown as { readonly engine: RaftEngine };
-  const found = engine.partitions.get(id);
-  if (found === undefined) throw new Error(`no partition ${id}`);
-  return found;
+const engineOf = (node: RaftNode): RaftEngine =>
+  (node as unknown as { readonly engine: RaftEngine }).engine;
+
+/** Returns the private `Partition` object of a Raft node, or null if the node has no replica. */
+export const findPrivateRaftPartition = (node: RaftNode, id: PartitionId): Partition | null =>
+  engineOf(node).partitions.get(id) ?? null;
+
+/** Calls `observer` for each Raft message that a node queues for a peer. */
+export function observeSentMessages(node: RaftNode, observer: (message: Message) => void): void {
+  const { peers } = engineOf(node);
+  const post = peers.post.bind(peers);
+  peers.post = (partition, message) => {
+    observer(message);
+    post(partition, message);
+  };
 }

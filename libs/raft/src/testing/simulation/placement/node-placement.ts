@@ -1,0 +1,176 @@
+import { asLogIndex, type PartitionId, type Random, type Term } from '@metad/foundation';
+import type { ConfState } from '../../../core/index.js';
+import { isJointConfiguration } from '../../../core/membership/configuration.js';
+import type { RaftState } from '../../../core/state/raft-state.js';
+import type { LeaderPlacement } from '../../../node/leadership/preferred-leaders.js';
+import type { RaftNode } from '../../../node/raft-node-port.js';
+import type { SimulatedDisk } from '../../simulated-disk.js';
+import type { PlacementPlan } from '../faults/plan.js';
+import type { PlantedBug } from '../faults/planted-bugs.js';
+import type { SimulatedMemberRegistry } from '../members/member-records.js';
+import type { PlacementFollower } from '../members/membership-tracker.js';
+import {
+  findPrivateRaftPartition,
+  getInternalRaftState,
+  observeSentMessages,
+} from '../nodes/raft-internals.js';
+import type { SimulatedHost } from '../world/host.js';
+import type { PlacementChecker } from './placement-checker.js';
+import { replicasOf, type PlacementRecord } from './placement-record.js';
+
+/** For each step of a move, the number of disk operations among which a power failure is aimed. */
+const STEP_OPERATIONS = { target: 4, jointChange: 4, copy: 30, settle: 2, deletion: 16 };
+
+/** The placement state and settings that all nodes of a run share. */
+export interface SharedPlacement {
+  readonly plan: PlacementPlan;
+  readonly records: SimulatedMemberRegistry;
+  readonly checker: PlacementChecker;
+}
+
+/** The parts of one process of a simulated node that opens and deletes its replica. */
+interface PlacedProcess {
+  readonly node: RaftNode;
+  readonly disk: SimulatedDisk;
+  readonly diskId: string;
+  readonly bootstrap: ConfState;
+  readonly isNewcomer: boolean;
+  readonly onOpening: () => void;
+}
+
+/**
+ * The placement part of one simulated node. Like the server, it opens and deletes the node's
+ * replica according to a possibly stale copy of the placement, and reports settled moves while the
+ * node leads. It also aims power failures at each step of a move.
+ */
+export class SimulatedPlacement {
+  /** The last observed state of the node's replica, or null if the node has none. */
+  raft: RaftState | null = null;
+  deletions = 0;
+  private injectsFaults = false;
+  private disk: SimulatedDisk | null = null;
+
+  constructor(
+    private readonly host: SimulatedHost,
+    private readonly partition: PartitionId,
+    private readonly shared: SharedPlacement,
+    private readonly sabotage: PlantedBug | null,
+    private readonly random: Random,
+    private readonly count: (kind: string) => void,
+  ) {}
+
+  /** Starts or stops injecting power failures. Stopping also cancels a failure that is pending. */
+  aimPowerFailures(isEnabled: boolean): void {
+    this.injectsFaults = isEnabled;
+    this.disk?.cutPowerAfter(Infinity);
+  }
+
+  readonly leaderPlacement = (): LeaderPlacement | null => this.leaders;
+  private leaders: LeaderPlacement | null = null;
+
+  /** Records the state of the running process's replica. Called after every simulation event. */
+  observe(node: RaftNode): void {
+    const replica = findPrivateRaftPartition(node, this.partition)?.replica;
+    this.raft = replica === undefined ? null : getInternalRaftState(replica);
+  }
+
+  /** Observes a starting process, and returns the callbacks for its copies of the placement. */
+  attach(process: PlacedProcess): PlacementFollower {
+    const { host, partition } = this;
+    const { life, name } = host;
+    const { checker } = this.shared;
+    const { node, disk, diskId } = process;
+    const check = (assertion: () => void): void => {
+      if (host.life !== life) return;
+      try {
+        assertion();
+      } catch (error) {
+        host.world.fail(error as Error);
+      }
+    };
+    this.disk = disk;
+    this.leaders = null;
+    let jointIndex = 0;
+    observeSentMessages(node, (message) => {
+      const { kind, term, to } = message;
+      if (kind === 'voteResponse' && message.granted) {
+        check(() => checker.onVote(name, diskId, term, to));
+      }
+      if (kind === 'append') check(() => checker.onVote(name, diskId, term, name));
+      const confs = this.raft?.confs;
+      if (confs && confs.latestIndex !== jointIndex && isJointConfiguration(confs.latest)) {
+        jointIndex = confs.latestIndex;
+        this.aimPowerFailure(life, 'jointChange');
+      }
+    });
+    node.onPartitionDeleted(() => {
+      if (host.life !== life) return;
+      check(() => checker.onDeleted(name, this.raft));
+      this.raft = null;
+      this.deletions += 1;
+      this.count('deletedReplicas');
+    });
+    let generation = -1;
+    return {
+      onPlacement: async (placement) => {
+        if (host.life !== life) return;
+        if (placement.generation !== generation) {
+          generation = placement.generation;
+          this.leaders = { voters: new Map([[partition, placement.target.voters]]), zones: NO_ZONES };
+          if (!placement.isSettled) this.aimPowerFailure(life, 'target');
+        }
+        await this.openOrDelete(process, placement, life);
+      },
+      onTargetReached: (placement, term) => this.settle(node, placement, term, life),
+    };
+  }
+
+  private async openOrDelete(
+    { node, bootstrap, isNewcomer, onOpening }: PlacedProcess,
+    { holders, target, settledIndex }: PlacementRecord,
+    life: number,
+  ): Promise<void> {
+    const { partition, sabotage } = this;
+    const { name } = this.host;
+    const keepers = sabotage?.deletesEarly === true ? replicasOf(target) : holders;
+    if (keepers.includes(name)) {
+      if (node.partitions().includes(partition)) return;
+      this.count(this.deletions > 0 ? 'returnedReplicas' : 'newReplicas');
+      onOpening();
+      this.aimPowerFailure(life, 'copy');
+      await node.openPartition(partition, bootstrap, isNewcomer);
+    } else if (node.storedPartitions().includes(partition)) {
+      this.aimPowerFailure(life, 'deletion');
+      const index = sabotage?.trustsStalePlacement === true ? LAST_INDEX : settledIndex;
+      if (!(await node.deletePartition(partition, index))) this.count('rejectedDeletions');
+    }
+  }
+
+  /** Reports a settled move, if this node still leads in `term` and the target is committed. */
+  private async settle(
+    node: RaftNode,
+    { generation }: PlacementRecord,
+    term: Term,
+    life: number,
+  ): Promise<void> {
+    const { host, partition } = this;
+    await node.readIndex(partition, 1_000);
+    const status = node.status(partition);
+    if (host.life !== life || status?.role !== 'leader' || status.term !== term) return;
+    if (status.confIndex !== status.confInForceIndex) return;
+    this.aimPowerFailure(life, 'settle');
+    const report = (): void => this.shared.records.settle(generation, status.confInForceIndex);
+    // The report is lost if the process ends before sending it. Once sent, it can arrive late.
+    host.later(this.random.below(20), () => host.world.after(this.random.below(100), report));
+  }
+
+  private aimPowerFailure(life: number, step: keyof typeof STEP_OPERATIONS): void {
+    if (!this.injectsFaults || this.host.life !== life) return;
+    if (this.random.fraction() >= this.shared.plan.powerFailureRate) return;
+    this.count(`${step}PowerFailures`);
+    this.disk?.cutPowerAfter(this.random.below(STEP_OPERATIONS[step]));
+  }
+}
+
+const NO_ZONES: LeaderPlacement['zones'] = new Map();
+const LAST_INDEX = asLogIndex(Number.MAX_SAFE_INTEGER);
