@@ -1,8 +1,12 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { asPartitionId } from '@metad/foundation';
+import { QueryBus } from '@nestjs/cqrs';
+import { MetadError } from '@metad/contract';
+import { asNodeName, asPartitionId } from '@metad/foundation';
 import type { RaftNode } from '@metad/raft';
 import { z } from 'zod';
+import { PeerMemoryPressure } from '../command/peer-memory.js';
 import { RAFT_NODE } from '../consensus/opened-raft.js';
+import { LookUpForPeerQuery } from '../consensus/placement/look-up-for-peer.query.js';
 import { ReplicaLagEstimator } from '../consensus/placement/replica-lag.js';
 import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
 import {
@@ -10,14 +14,24 @@ import {
   type PartitionsReply,
   type ReadIndexReport,
   type ReplicaReport,
+  type TablesReport,
 } from '../consensus/placement/replica-requests.js';
+import { ProjectionTableReader } from '../projection/projection-table-reader.js';
 import { PeerOperation } from './admin-operation.js';
-import { partitionNumberSchema } from './schemas.js';
+import { memberNameSchema, partitionNumberSchema } from './schemas.js';
 
 const statusBody = z.strictObject({
   partitions: z.array(partitionNumberSchema.transform(asPartitionId)).max(partitionsPerRequestMax),
 });
 const readIndexBody = statusBody.extend({ waitMs: z.number().int().min(1).max(10_000) });
+const tablesBody = statusBody.extend({ projection: z.string().max(255) });
+const lookUpBody = z.strictObject({
+  partition: partitionNumberSchema.transform(asPartitionId),
+  namespace: z.string(),
+  name: z.string(),
+  request: z.record(z.string(), z.unknown()),
+});
+const memoryFullBody = z.strictObject({ node: memberNameSchema.transform(asNodeName) });
 
 /** Reports on this node's replicas to the nodes that have no replica of the same partitions. */
 @Injectable()
@@ -26,6 +40,9 @@ export class ReplicaOperations {
     @Inject(RAFT_NODE) private readonly node: RaftNode,
     private readonly locator: ReplicaLocator,
     private readonly lag: ReplicaLagEstimator,
+    @Inject(ProjectionTableReader) private readonly tableReader: ProjectionTableReader | null,
+    private readonly queryBus: QueryBus,
+    private readonly peerMemory: PeerMemoryPressure,
   ) {}
 
   @PeerOperation('replica.status', statusBody)
@@ -38,6 +55,25 @@ export class ReplicaOperations {
     return { items };
   }
 
+  /** Adds the lag of a projection to the status. A node that cannot read the tables reports nothing. */
+  @PeerOperation('replica.tables', tablesBody)
+  tables(body: z.infer<typeof tablesBody>): PartitionsReply<TablesReport> {
+    const tablesLagMs = this.tablesLagMs(body.projection);
+    if (tablesLagMs === null) return { items: [] };
+    return { items: this.status(body).items.map((item) => item && { ...item, tablesLagMs }) };
+  }
+
+  @PeerOperation('replica.look-up', lookUpBody)
+  lookUp({ partition, namespace, name, request }: z.infer<typeof lookUpBody>): Promise<object> {
+    return this.queryBus.execute(new LookUpForPeerQuery(partition, namespace, name, request));
+  }
+
+  @PeerOperation('replica.memory-full', memoryFullBody)
+  memoryFull({ node }: z.infer<typeof memoryFullBody>): object {
+    this.peerMemory.noteFull(node);
+    return {};
+  }
+
   @PeerOperation('replica.read-index', readIndexBody)
   async readIndexes(body: z.infer<typeof readIndexBody>): Promise<PartitionsReply<ReadIndexReport>> {
     const { node, locator } = this;
@@ -47,5 +83,14 @@ export class ReplicaOperations {
       return index === null ? null : { index, leader: node.leaderOf(partition) };
     });
     return { items: await Promise.all(items) };
+  }
+
+  private tablesLagMs(projection: string): number | null {
+    try {
+      return this.tableReader?.lagMs(projection) ?? null;
+    } catch (error) {
+      if (error instanceof MetadError) return null;
+      throw error;
+    }
   }
 }

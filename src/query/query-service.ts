@@ -44,6 +44,7 @@ import { mayLackFieldDefaults, withFieldDefaults } from '@metad/kinds/rules';
 import { PreEncodedJsonReply } from '../transport/json-text.js';
 import type { QueryAnswer } from './queries.js';
 import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
+import { RemoteReplicaReader } from './remote-replica-reader.js';
 
 interface QueryServiceOptions {
   /** Maximum time that a query waits for the node to reach the requested consistency. */
@@ -52,7 +53,8 @@ interface QueryServiceOptions {
 
 /**
  * Answers queries. It validates the request, waits until this node meets the requested consistency,
- * and then reads one record by key from memory, or a list from PostgreSQL.
+ * and then reads one record by key from memory, or a list from PostgreSQL. A look-up in a partition
+ * that this node cannot serve is answered by another replica.
  *
  * Invariant: an answer includes every change up to the position in its reply. For memory, the
  * position is the applied index at the time of the read. For PostgreSQL, the statement that reads
@@ -73,12 +75,13 @@ export class QueryService {
      */
     @Inject(ProjectionTableReader) private readonly model: ReadModel | null,
     limits: NamespaceLimiters,
-    @Optional() options: QueryServiceOptions = { waitMs: 5_000 },
+    @Optional() private readonly options: QueryServiceOptions = { waitMs: 5_000 },
     @Optional() private readonly broker: BrokerLimits = new BrokerLimits(),
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
+    @Optional() private readonly remote?: RemoteReplicaReader,
   ) {
     this.connections = limits.open('lists', 'lists', defaultProjectionSettings.queryConnectionsMax);
-    this.freshness = new ReadConsistencyEnforcer(barrier, options.waitMs);
+    this.freshness = new ReadConsistencyEnforcer(barrier, options.waitMs, remote);
   }
 
   /**
@@ -101,8 +104,12 @@ export class QueryService {
     if (at !== null && !this.isLookUp(name)) throw noLookUp(name);
     const checked = parseQueryRequest(namespace, query.params, request);
     switch (query.mode) {
-      case 'record':
-        return await this.record(query, checked, at);
+      case 'record': {
+        const partition = this.partitionOfRecord(query, checked);
+        this.mustOwn(at, [partition]);
+        return await (this.lookUpRemotely(partition, namespace, name, request) ??
+          this.record(query, checked, partition));
+      }
       case 'list':
         return this.list(query, checked);
       case 'chosen':
@@ -110,12 +117,41 @@ export class QueryService {
       case 'row':
         return this.row(query, checked);
       case 'outcome':
-        return this.outcome(query, checked, at);
+        return this.outcome(query, checked, at, (partition) =>
+ this.lookUpRemotely(partition, namespace, name, request));
       case 'events':
         // Queries for events do not reach this service; `RunQueryHandler` sends them to the watch
         // module.
         throw this.unknownQuery(name);
     }
+  }
+
+  /** Runs a look-up in one partition, on this node's replica, for a node that has no replica. */
+  async lookUpLocally(
+    partition: PartitionId,
+    namespace: string,
+    name: string,
+    request: QueryRequest,
+  ): Promise<QueryAnswer> {
+    const found = this.catalog.find(name);
+    if (!found) throw this.unknownQuery(name);
+    const query = this.adapter.query(found, namespace, request.params);
+    const checked = parseQueryRequest(namespace, query.params, request);
+    if (query.mode === 'outcome') return this.outcomeIn(partition, checked);
+    if (query.mode !== 'record') throw noLookUp(name);
+    this.mustOwn(partition, [this.partitionOfRecord(query, checked)]);
+    return this.record(query, checked, partition);
+  }
+
+  /** Sends a look-up to another replica. Returns null if this node can serve the partition. */
+  private lookUpRemotely(
+    partition: PartitionId,
+    namespace: string,
+    name: string,
+    request: QueryRequest,
+  ): Promise<QueryReply> | null {
+    if (this.remote?.isRemote(partition) !== true) return null;
+    return this.remote.lookUp(partition, namespace, name, request, this.options.waitMs);
   }
 
   private get catalog(): QueryCatalog {
@@ -131,16 +167,21 @@ export class QueryService {
     return mode === 'record' || mode === 'outcome';
   }
 
+  private partitionOfRecord(
+    query: RecordByKeyQuery,
+    { namespace, params }: ValidatedQueryRequest,
+  ): PartitionId {
+    checkQueryNamespaceScope(namespace, query.name);
+    return this.lookup.partitionOf(query.partitionKey(namespace, params as never) ?? '', true);
+  }
+
   private async record(
     query: RecordByKeyQuery,
     request: ValidatedQueryRequest,
-    at: PartitionId | null,
+    partition: PartitionId,
   ): Promise<QueryAnswer> {
     const { namespace } = request;
-    checkQueryNamespaceScope(namespace, query.name);
     const params = request.params as never;
-    const partition = this.lookup.partitionOf(query.partitionKey(namespace, params) ?? '', true);
-    this.mustOwn(at, [partition]);
     await this.freshness.memory(partition, request);
     const key = query.key(params);
     const { position, lagMs } = this.positionAndLag(partition);
@@ -169,19 +210,32 @@ export class QueryService {
     query: CommandOutcomeQuery,
     request: ValidatedQueryRequest,
     at: PartitionId | null,
+    lookUpRemotely: (partition: PartitionId) => Promise<QueryReply> | null,
   ): Promise<QueryReply> {
     checkQueryNamespaceScope(request.namespace, query.name);
-    const { commandId, key } = request.params as { commandId: string; key: string };
+    const { key } = request.params as { key: string };
     // Search two candidate partitions. Some kinds (record types) are partitioned by the whole key
     // and others by a key prefix, and this request does not name the kind.
     const candidates = [this.lookup.partitionOf(key, false), this.lookup.partitionOf(key, true)];
     const partitions = [...new Set(candidates)];
     this.mustOwn(at, partitions);
-    for (const partition of partitions) await this.freshness.memory(partition, request);
+    let missing: unknown;
     for (const partition of partitions) {
-      const item = this.lookup.outcomeOf(partition, request.namespace, commandId);
-      if (item) return { item, ...this.positionAndLag(partition) };
+      try {
+        return await (lookUpRemotely(partition) ?? this.outcomeIn(partition, request));
+      } catch (error) {
+        if (!(error instanceof MetadError) || error.code !== 'NOT_FOUND') throw error;
+        missing = error;
+      }
     }
+    throw missing;
+  }
+
+  private async outcomeIn(partition: PartitionId, request: ValidatedQueryRequest): Promise<QueryReply> {
+    const { commandId, key } = request.params as { commandId: string; key: string };
+    await this.freshness.memory(partition, request);
+    const item = this.lookup.outcomeOf(partition, request.namespace, commandId);
+    if (item) return { item, ...this.positionAndLag(partition) };
     const message = `the outcome of command ${commandId} is not stored under this key; it may have expired`;
     throw new MetadError('NOT_FOUND', message, { commandId, key });
   }

@@ -4,8 +4,10 @@ import { ProjectionModule } from '../projection/projection.module.js';
 import { LeaderQueryRouter } from './leader-query-router.js';
 import { InMemoryRecordLookup } from './local/machine-lookup.js';
 import { LocalReadBarrier } from './local/node-barrier.js';
+import { LookUpForPeerHandler } from './look-up-for-peer.handler.js';
 import { QueryService } from './query-service.js';
 import { QueryController } from './query.controller.js';
+import { RemoteReplicaReader } from './remote-replica-reader.js';
 import { RunQueryHandler } from './run-query.handler.js';
 
 /** The read side: answers look-ups from the state machines, and lists from PostgreSQL. */
@@ -18,6 +20,8 @@ import { RunQueryHandler } from './run-query.handler.js';
     LeaderQueryRouter,
     InMemoryRecordLookup,
     LocalReadBarrier,
+    RemoteReplicaReader,
+    LookUpForPeerHandler,
   ],
 })
 export class QueryModule {}

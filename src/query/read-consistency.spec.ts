@@ -32,6 +32,7 @@ function freshness(given: { leader?: boolean; absorbed?: number; behindMs?: numb
     consensus as unknown as ConsensusService,
     directory as unknown as ClusterTopologyCache,
     { monotonic: () => now } as Clock,
+    { lagMs: () => 0 } as never,
   );
   const fresh = new ReadConsistencyEnforcer(barrier, 100);
   const model = { lagMs: () => behindMs } as Partial<ReadModel> as ReadModel;

@@ -10,7 +10,11 @@ import {
 import type { ValidatedQueryRequest } from '@metad/contract/requests';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { ListQuery } from '@metad/kinds/queries';
+import { noLocalReplicaError } from '../consensus/placement/replica-requests.js';
 import type { ProjectionCheckpointsByPartition, ReadBarrier, ReadModel } from './query-ports.js';
+import type { RemoteReplicaReader, RemoteTablesHead } from './remote-replica-reader.js';
+
+type RemoteReader = Pick<RemoteReplicaReader, 'isRemote' | 'bound' | 'estimate'>;
 
 /**
  * The consistency requirements of a query on the PostgreSQL tables, with the measurements needed to
@@ -22,10 +26,11 @@ export interface SqlReadConsistencyRequirements {
   /** By partition, the log index that the tables must have reached for the answer to be valid. */
   readonly wanted: ProjectionCheckpointsByPartition;
   /**
-   * This node's applied index for each partition that the query covers, taken before the tables
-   * were read.
+   * The applied index of each partition that the query covers, taken before the tables were read.
    */
   readonly applied: ProjectionCheckpointsByPartition;
+  /** The progress of the partitions that this node cannot serve, as other replicas reported it. */
+  readonly remote: ReadonlyMap<PartitionId, RemoteTablesHead>;
   /**
    * Upper bound on how many milliseconds this node's in-memory state lags behind the leaders. It is
    * 0 unless the query asked for bounded consistency.
@@ -46,6 +51,7 @@ export class ReadConsistencyEnforcer {
   constructor(
     private readonly barrier: ReadBarrier,
     private readonly waitMs: number,
+    private readonly remote?: RemoteReader,
   ) {}
 
   /** Waits until the partition's in-memory state machine is fresh enough for the request. */
@@ -89,13 +95,53 @@ export class ReadConsistencyEnforcer {
       model.awaitAbsorbed(projection, partition, index, waitMs),
     );
     await Promise.all(waits);
-    const boundMs =
-      request.consistency === 'bounded'
-        ? await this.nodeBoundMs(partitions, (request.maxLagMs ?? 0) - model.lagMs(projection))
-        : 0;
-    const applied = new Map(partitions.map((one) => [one, barrier.appliedIndex(one)]));
-    const behindMs = model.lagMs(projection);
-    return { projection, request, wanted, applied, boundMs, behindMs };
+    const isRemote = (partition: PartitionId): boolean => this.remote?.isRemote(partition) === true;
+    const local = partitions.filter((one) => !isRemote(one));
+    const enoughMs = request.consistency === 'bounded' ? (request.maxLagMs ?? 0) - model.lagMs(projection) : null;
+    const [boundMs, remote] = await Promise.all([
+      enoughMs === null ? 0 : this.nodeBoundMs(local, enoughMs),
+      this.remoteHeads(model, projection, request, partitions.filter(isRemote), wanted, enoughMs),
+    ]);
+    // The applied index of a replica that has just left this node would hide the lag of the tables.
+    const left = local.find(isRemote);
+    if (left !== undefined) throw noLocalReplicaError(left);
+    const applied = new Map(
+      partitions.map((one) => [one, remote.get(one)?.index ?? barrier.appliedIndex(one)]),
+    );
+    const behindMs = local.length === 0 ? 0 : model.lagMs(projection);
+    return { projection, request, wanted, applied, remote, boundMs, behindMs };
+  }
+
+  /**
+   * Determines how far the partitions that this node cannot serve have advanced. For a bounded
+   * query, waits until the tables have reached an index that is at most `enoughMs` old, and adds
+   * that index to `wanted`.
+   */
+  private async remoteHeads(
+    model: ReadModel,
+    projection: string,
+    request: ValidatedQueryRequest,
+    partitions: readonly PartitionId[],
+    wanted: Map<PartitionId, LogIndex>,
+    enoughMs: number | null,
+  ): Promise<ReadonlyMap<PartitionId, RemoteTablesHead>> {
+    const { remote } = this;
+    if (remote === undefined || partitions.length === 0) return new Map();
+    if (enoughMs === null && request.consistency !== 'linearizable') {
+      return remote.estimate(partitions, projection);
+    }
+    const heads = partitions.map(async (partition) => {
+      const given = wanted.get(partition) ?? (0 as LogIndex);
+      const head = enoughMs === null ? { index: given, lagMs: 0 } : await remote.bound(partition, enoughMs);
+      if (enoughMs !== null) this.mustBeWithin(head.lagMs, request);
+      if (head.index > given) {
+        wanted.set(partition, head.index);
+        await model.awaitAbsorbed(projection, partition, head.index, this.waitMs);
+      }
+      // `checkResult` rejects the query if the tables have not reached a wanted index.
+      return [partition, { ...head, tablesLagMs: () => 0 }] as const;
+    });
+    return new Map(await Promise.all(heads));
   }
 
   /**
@@ -108,7 +154,7 @@ export class ReadConsistencyEnforcer {
     demand: SqlReadConsistencyRequirements,
     at: ProjectionCheckpointsByPartition,
   ): Pick<QueryReply, 'position' | 'lagMs'> {
-    const { wanted, applied, request, projection } = demand;
+    const { wanted, applied, remote, request, projection } = demand;
     const held = (partition: PartitionId): LogIndex => at.get(partition) ?? (0 as LogIndex);
     for (const [partition, index] of wanted) {
       if (held(partition) >= index) continue;
@@ -117,7 +163,8 @@ export class ReadConsistencyEnforcer {
     }
     // The lag is exactly 0 if the tables have caught up with the node. Otherwise it is an estimate
     // of at least 1 ms.
-    const isLevel = [...applied].every(([partition, index]) => held(partition) >= index);
+    const local = [...applied].filter(([partition]) => !remote.has(partition));
+    const isLevel = local.every(([partition, index]) => held(partition) >= index);
     const behindMs = isLevel ? 0 : Math.max(1, demand.behindMs, model.lagMs(projection));
     if (request.consistency === 'bounded') this.mustBeWithin(behindMs + demand.boundMs, request);
     const incarnation = this.barrier.incarnation();
@@ -128,8 +175,12 @@ export class ReadConsistencyEnforcer {
     );
     // The total lag is that of the tables behind this node, plus that of this node behind the
     // partition leaders.
-    const nodeLagMs = Math.max(0, ...partitions.map((partition) => this.barrier.lagMs(partition)));
-    return { position, lagMs: Math.round(behindMs + nodeLagMs) };
+    const nodeLagMs = Math.max(0, ...local.map(([partition]) => this.barrier.lagMs(partition)));
+    const remoteLags = [...remote].map(
+      ([partition, head]) =>
+        head.lagMs + (held(partition) >= head.index ? 0 : Math.max(1, head.tablesLagMs())),
+    );
+    return { position, lagMs: Math.round(Math.max(behindMs + nodeLagMs, ...remoteLags)) };
   }
 
   /**
@@ -168,7 +219,7 @@ export class ReadConsistencyEnforcer {
   private async wantedOf(
     request: ValidatedQueryRequest,
     partitions: readonly PartitionId[],
-  ): Promise<ProjectionCheckpointsByPartition> {
+  ): Promise<Map<PartitionId, LogIndex>> {
     const given = this.positionOf(request);
     const isStrict = request.consistency === 'linearizable';
     const indexes = partitions.map(async (partition) => {

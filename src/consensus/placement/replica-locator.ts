@@ -138,6 +138,16 @@ export class ReplicaLocator implements OnApplicationShutdown {
     throw noReplicaAnswersError(partition, nodes, reason);
   }
 
+  /** Runs `local` if this node can serve the partition, and otherwise calls `ask`. */
+  async runOnReplica<Reply>(
+    partition: PartitionId,
+    [noun, verb, body]: readonly [noun: string, verb: string, body: object],
+    local: () => Reply | Promise<Reply>,
+    timeoutMs = askMs,
+  ): Promise<Reply> {
+    return this.isLocal(partition) ? local() : this.ask<Reply>(partition, noun, verb, body, timeoutMs);
+  }
+
   /**
    * Asks one other replica of each partition, with one request per node. The operation receives
    * `body` with the added field `partitions`, and returns a `PartitionsReply`. A partition whose

@@ -34,6 +34,12 @@ export interface ReplicaReport {
   readonly lagMs: number;
 }
 
+/** An item of the reply to `replica.tables`. */
+export interface TablesReport extends ReplicaReport {
+  /** The estimated time by which a projection's tables lag behind the replica. */
+  readonly tablesLagMs: number;
+}
+
 /** An item of the reply to `replica.read-index`. */
 export interface ReadIndexReport {
   readonly leader: NodeName | null;

@@ -15,7 +15,7 @@ const db1 = { tenantId: 'acme', resourceId: 'db-1' };
  */
 function nodeOver(log = new StateMachineHarness(BUILT_IN_KINDS)) {
   const lookup = new InMemoryRecordLookup(
-    { user: () => log.machine } as unknown as PartitionStateMachines,
+    { has: () => true, user: () => log.machine } as unknown as PartitionStateMachines,
     { cluster: () => ({ incarnation: 'c7f3' }) } as unknown as ClusterTopologyCache,
   );
   return {

@@ -4,6 +4,7 @@ import type { StoredRecord } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
 import { PartitionStateMachines } from '../../consensus/partition-machines.js';
+import { requireLocalMachine } from '../../consensus/placement/local-machine.js';
 import { toCommandReply, toApiRecordBody } from '@metad/state-machine';
 
 /** Looks up records by key in this node's own state machines. */
@@ -28,12 +29,12 @@ export class InMemoryRecordLookup {
   }
 
   find(partition: PartitionId, kind: string, namespace: string, key: string): StoredRecord | null {
-    return this.machines.user(partition).lookup(kind, namespace, key);
+    return requireLocalMachine(this.machines, partition).lookup(kind, namespace, key);
   }
 
   /** Returns a record as the JSON that clients receive, or null if `find` must be used instead. */
   findJson(partition: PartitionId, kind: string, namespace: string, key: string): string | null {
-    return this.machines.user(partition).lookupJson(kind, namespace, key);
+    return requireLocalMachine(this.machines, partition).lookupJson(kind, namespace, key);
   }
 
   /** Converts a stored record to the form that clients receive. */
@@ -50,7 +51,7 @@ export class InMemoryRecordLookup {
     namespace: string,
     commandId: string,
   ): Readonly<Record<string, unknown>> | null {
-    const outcome = this.machines.user(partition).outcomeOf(namespace, commandId);
+    const outcome = requireLocalMachine(this.machines, partition).outcomeOf(namespace, commandId);
     if (outcome === null) return null;
     const { incarnation } = this.directory.cluster();
     try {

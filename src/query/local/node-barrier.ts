@@ -4,18 +4,7 @@ import { leaderSearchTimeoutMs } from '../../command/leader-search.js';
 import { CLOCK } from '../../common/tokens.js';
 import { ConsensusService } from '../../consensus/consensus.js';
 import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
-
-interface Sample {
-  readonly takenAt: number;
-  /**
-   * The last time, on the monotonic clock, at which this node had no known committed entries left
-   * to apply.
-   */
-  readonly caughtUpAt: number;
-  readonly isCaughtUp: boolean;
-}
-
-const sampleMs = 25;
+import { ReplicaLagEstimator } from '../../consensus/placement/replica-lag.js';
 
 /**
  * Measures how fresh this node's state machines are, and waits until they are fresh enough for a
@@ -28,12 +17,12 @@ export class LocalReadBarrier {
    * started.
    */
   private readonly confirmedAt = new Map<PartitionId, number>();
-  private readonly samples = new Map<PartitionId, Sample>();
 
   constructor(
     private readonly consensus: ConsensusService,
     private readonly directory: ClusterTopologyCache,
     @Inject(CLOCK) private readonly clock: Clock,
+    private readonly lag: ReplicaLagEstimator,
   ) {}
 
   incarnation(): string {
@@ -81,23 +70,8 @@ export class LocalReadBarrier {
     return 0;
   }
 
-  /**
-   * Estimates how many milliseconds this node lags behind in a partition, to be reported in query
-   * replies. The lag is 0 while the node knows a leader and has applied all entries that it knows
-   * to be committed. The Raft status is cached for `sampleMs`, because reading it costs more than a
-   * query.
-   */
+  /** Estimates how many milliseconds this node's replica lags behind the partition's leader. */
   lagMs(partition: PartitionId): number {
-    const now = this.clock.monotonic();
-    let sample = this.samples.get(partition);
-    if (sample === undefined || now - sample.takenAt > sampleMs) {
-      const status = this.consensus.node.status(partition);
-      const isCaughtUp =
-        status !== null && status.leader !== null && status.applied >= status.commit;
-      const caughtUpAt = isCaughtUp ? now : (sample?.caughtUpAt ?? now);
-      sample = { takenAt: now, caughtUpAt, isCaughtUp };
-      this.samples.set(partition, sample);
-    }
-    return sample.isCaughtUp ? 0 : now - sample.caughtUpAt;
+    return this.lag.lagMs(partition);
   }
 }
