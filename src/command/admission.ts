@@ -10,9 +10,11 @@ import { CLOCK } from '../common/tokens.js';
 import { createLogEntryHeaderFields } from '../consensus/entry-stamp.js';
 import { ClusterTopologyCache } from '../consensus/partition-directory.js';
 import { PartitionStateMachines } from '../consensus/partition-machines.js';
+import { requireLocalMachine } from '../consensus/placement/local-machine.js';
 import { NamespaceQuotaCache } from '../consensus/quotas.js';
 import { renewsOrRemoves, type DryRunResult } from './command-effect.js';
 import type { RoutedCommand } from './command-router.js';
+import { PeerMemoryPressure, replicaMemoryFullError } from './peer-memory.js';
 
 /** Checks a command against the node's limits and quotas before it enters the log. */
 @Injectable()
@@ -23,6 +25,7 @@ export class CommandAdmissionControl {
     @Inject(CLOCK) private readonly clock: Clock,
     private readonly memory: MemoryPressureDetector,
     private readonly quotas: NamespaceQuotaCache,
+    @Inject(PeerMemoryPressure) private readonly peerMemory: Pick<PeerMemoryPressure, 'fullReplicaOf'>,
   ) {}
 
   /**
@@ -32,12 +35,14 @@ export class CommandAdmissionControl {
    */
   check(routed: RoutedCommand, bytes = 0): number {
     const { namespace, request, partition, checked } = routed;
-    const { records } = this.machines.user(partition);
+    const { records } = requireLocalMachine(this.machines, partition);
     const { featureLevel } = this.directory.cluster();
     const work = checkRecordBytesPerCommand(records, namespace, checked, featureLevel);
     if (!checked.grows || request.dryRun === true) return work;
     const grownBytes = this.growthOf(routed);
     if (this.memory.isFull(bytes) && grownBytes() > 0) throw this.memory.fullError();
+    const fullNode = this.peerMemory.fullReplicaOf(partition);
+    if (fullNode !== null && grownBytes() > 0) throw replicaMemoryFullError(fullNode, partition);
     if (!this.quotas.isOwn(namespace)) this.room.check(namespace, this.memory, grownBytes);
     checkNamespaceRecordQuota(records, namespace, checked, this.quotas.of(namespace), grownBytes);
     return work;
@@ -49,7 +54,7 @@ export class CommandAdmissionControl {
    */
   predict({ namespace, command, request, partition }: RoutedCommand): DryRunResult {
     const stamp = createLogEntryHeaderFields(this.clock, this.directory.cluster().featureLevel);
-    return this.machines.user(partition).dryRun(namespace, command, request, stamp);
+    return requireLocalMachine(this.machines, partition).dryRun(namespace, command, request, stamp);
   }
 
   /**

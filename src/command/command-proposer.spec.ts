@@ -37,7 +37,7 @@ function leader() {
     cluster: () => ({ incarnation: 'aa', featureLevel: 2 }),
     partitionOf: () => 1,
   };
-  const machines = { user: () => log.machine };
+  const machines = { has: () => true, user: () => log.machine };
   const memory = {
     isFull: () => state.isMemoryFull,
     fullError: () => ({ code: 'STORAGE_FULL' }),
@@ -54,6 +54,7 @@ function leader() {
     clock,
     memory as never,
     quotas as never,
+    { fullReplicaOf: () => null },
   );
   const predict = admission.predict.bind(admission);
   admission.predict = (routed) => {

@@ -16,6 +16,7 @@ import { createLogEntryHeaderFields } from '../consensus/entry-stamp.js';
 import { KindDeclarationPropagator } from '../consensus/kinds/kinds-propagator.js';
 import { ClusterTopologyCache } from '../consensus/partition-directory.js';
 import { PartitionStateMachines } from '../consensus/partition-machines.js';
+import { requireLocalMachine } from '../consensus/placement/local-machine.js';
 import { CommandAdmissionControl } from './admission.js';
 import { CommandRouter, type RoutedCommand } from './command-router.js';
 import type { InFlightCommand } from './command-submission.js';
@@ -98,7 +99,8 @@ export class CommandProposer {
     this.admit(routed);
     await this.kinds.propagate(partition);
     await this.consensus.linearize(partition, dryRunBarrierMs);
-    const result = this.machines.user(partition).dryRun(namespace, command, request, this.stamp());
+    const machine = requireLocalMachine(this.machines, partition);
+    const result = machine.dryRun(namespace, command, request, this.stamp());
     return dryRunReply(result, this.scopeOf(routed));
   }
 

@@ -7,6 +7,7 @@ import { CommandRouter } from './command-router.js';
 import { CommandController } from './command.controller.js';
 import { DiskReserveGuard } from './disk-reserve-guard.js';
 import { LeaderWaitQueue } from './leader-search.js';
+import { PeerMemoryPressure } from './peer-memory.js';
 import { SetRecordCommandSender } from './set-record.service.js';
 import { RecentCommandRejections } from './recent-rejections.js';
 import { RejectedBytesQuota } from './rejected-bytes-quota.js';
@@ -24,6 +25,7 @@ import { SubmitCommandHandler } from './submit-command.handler.js';
     CommandForwarder,
     CommandProposer,
     CommandAdmissionControl,
+    PeerMemoryPressure,
     DiskReserveGuard,
     RejectedBytesQuota,
     LeaderWaitQueue,
@@ -32,6 +34,7 @@ import { SubmitCommandHandler } from './submit-command.handler.js';
     RecentCommandRejections,
   ],
   exports: [
+    PeerMemoryPressure,
     SetRecordCommandSender,
     CommandForwarder,
     LeaderWaitQueue,
