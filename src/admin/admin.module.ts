@@ -5,6 +5,7 @@ import { ProjectionModule } from '../projection/projection.module.js';
 import { AdminRequestHandler } from './admin-request-handler.js';
 import { AdminOperationExplorer } from './admin-operation-explorer.js';
 import { AdminController } from './admin.controller.js';
+import { ClusterRecords } from './cluster-records.js';
 import { ClusterOperations } from './cluster.operations.js';
 import { RecordKindAdminService } from './kind-administration.js';
 import { RecordKindAdminOperations } from './kind.operations.js';
@@ -26,6 +27,7 @@ import { QuotaOperations } from './quota.operations.js';
 import { SetRecordAdminOperations } from './record.operations.js';
 import { ReplicaOperations } from './replica.operations.js';
 import { ErasureService } from './retention/erasure.service.js';
+import { HistoryInspector } from './retention/history-inspector.js';
 import { HistoryRowCounter } from './retention/history-row-counter.js';
 import { HistoryTrimService } from './retention/history-trim.service.js';
 import { RetentionEntrySender } from './retention/retention-entry-sender.js';
@@ -49,6 +51,7 @@ import { SystemPartitionLeaderRouter } from './system-leader.js';
     LogLevelOperations,
     BackupOperations,
     ClusterOperations,
+    ClusterRecords,
     NodeAdminOperations,
     MemberOperations,
     PartitionOperations,
@@ -64,6 +67,7 @@ import { SystemPartitionLeaderRouter } from './system-leader.js';
     RetentionOperations,
     RetentionEntrySender,
     RetentionStatusService,
+    HistoryInspector,
     HistoryRowCounter,
     HistoryTrimService,
     ErasureService,

@@ -1,9 +1,8 @@
-import { Inject, Injectable } from '@nestjs/common';
-import type { RaftNode } from '@metad/raft';
+import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
+import { ConsensusService } from '../consensus/consensus.js';
 import { FeatureLevelRaiser } from '../consensus/membership/feature-level-raiser.js';
-import { RAFT_NODE } from '../consensus/opened-raft.js';
 import { ClusterTopologyCache } from '../consensus/partition-directory.js';
 import {
   MutatingAdminOperation,
@@ -24,7 +23,7 @@ const raiseMs = 5_000;
 export class ClusterOperations {
   constructor(
     private readonly directory: ClusterTopologyCache,
-    @Inject(RAFT_NODE) private readonly node: RaftNode,
+    private readonly consensus: ConsensusService,
     private readonly leader: SystemPartitionLeaderRouter,
     private readonly levels: FeatureLevelRaiser,
     private readonly adapter: ProtocolAdapter,
@@ -32,10 +31,11 @@ export class ClusterOperations {
 
   /** Returns the partition map and the leaders, by which clients route their requests. */
   @ReadOnlyAdminOperation('cluster.map', EMPTY_BODY_SCHEMA)
-  map(): object {
+  async map(): Promise<object> {
+    await this.consensus.refreshLeaders();
     const { clusterId, incarnation, featureLevel } = this.directory.cluster();
     const map = this.directory.map();
-    const leaders = map.partitions().map((partition) => this.node.leaderOf(partition));
+    const leaders = map.partitions().map((partition) => this.consensus.leaderOf(partition));
     return {
       clusterId,
       incarnation,

@@ -21,8 +21,8 @@ import { PeerAdminClient } from '../consensus/membership/peer-admin.js';
 import { KindChangeCoordinator } from '../consensus/kinds/kind-changes.js';
 import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
 import { ClusterTopologyCache } from '../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../consensus/partition-machines.js';
 import { ProjectionService } from '../projection/projection.service.js';
+import { ClusterRecords } from './cluster-records.js';
 import { SystemPartitionLeaderRouter } from './system-leader.js';
 
 const pollMs = 20;
@@ -75,7 +75,7 @@ export class RecordKindAdminService {
     private readonly leader: SystemPartitionLeaderRouter,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
     @Inject(CLOCK) private readonly clock: Clock,
-    private readonly machines: PartitionStateMachines,
+    @Inject(ClusterRecords) private readonly records: Pick<ClusterRecords, 'existing'>,
   ) {}
 
   async list(): Promise<object> {
@@ -220,7 +220,7 @@ export class RecordKindAdminService {
     const refused = applied &&
       rejection && {
         ...rejection,
-        records: rejection.records.filter((record) => this.exists(applied.kind, record)),
+        records: await this.records.existing(applied.kind, rejection.records),
       };
     return {
       applied: applied !== null,
@@ -228,13 +228,6 @@ export class RecordKindAdminService {
       generation: applied?.generation ?? 0,
       ...(refused && { refused }),
     };
-  }
-
-  private exists(kind: string, { namespace, id }: RecordBlockingKindChange): boolean {
-    const { machines } = this;
-    return machines
-      .localPartitions()
-      .some((partition) => machines.user(partition).records.get(kind, namespace, id) !== null);
   }
 
   /**

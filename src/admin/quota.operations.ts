@@ -17,6 +17,7 @@ import {
   EMPTY_BODY_SCHEMA,
   ReadOnlyAdminOperation,
 } from './admin-operation.js';
+import { ClusterRecords } from './cluster-records.js';
 import { SystemPartitionLeaderRouter } from './system-leader.js';
 
 const changeMs = 5_000;
@@ -51,6 +52,7 @@ export class QuotaOperations {
     private readonly quotas: NamespaceQuotaCache,
     private readonly membership: MembershipReconciler,
     private readonly leader: SystemPartitionLeaderRouter,
+    private readonly records: ClusterRecords,
   ) {}
 
   /**
@@ -59,9 +61,9 @@ export class QuotaOperations {
    */
   @ReadOnlyAdminOperation('quota.list', EMPTY_BODY_SCHEMA, { isPrivate: true })
   async list(): Promise<object> {
-    const { machines, quotas } = this;
+    const { quotas } = this;
     await this.leader.caughtUp();
-    const stores = machines.localPartitions().map((id) => machines.user(id).records);
+    const stores = await this.records.usage();
     const uses = [{ namespace: WILDCARD_NAMESPACE }, ...sumNamespaceUsage(stores, quotas.named())];
     const left = uses.splice(listedMax).length;
     return { items: uses.map((use) => ({ ...use, quota: quotas.of(use.namespace) })), left };

@@ -4,10 +4,10 @@ import { invalidFieldError, MetadError, unknownNameError } from '@metad/contract
 import type { ErasureScope } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { keyFieldsOf, partitionKeyOf, type KindDeclaration } from '@metad/kinds';
-import { countRecordsInScope } from '@metad/state-machine';
 import { NodeRecordKindCatalog } from '../../consensus/known-kinds.js';
 import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../../consensus/partition-machines.js';
+import { mapInGroups } from '../map-in-groups.js';
+import { HistoryInspector, type ErasurePlan } from './history-inspector.js';
 import {
   HistoryRowCounter,
   historyRowsOf,
@@ -17,11 +17,18 @@ import { describeMove } from './history-trim.service.js';
 import type { EraseBody } from './request-schemas.js';
 import { RetentionEntrySender } from './retention-entry-sender.js';
 
+interface PartitionPlan extends ErasurePlan {
+  readonly partition: PartitionId;
+}
+
+const appliedIndexes = (plans: readonly PartitionPlan[]): Map<PartitionId, LogIndex> =>
+  new Map(plans.map(({ partition, applied }) => [partition, applied]));
+
 /** Erases the history of a deleted record, or of a namespace that has no records. */
 @Injectable()
 export class ErasureService {
   constructor(
-    private readonly machines: PartitionStateMachines,
+    private readonly inspector: HistoryInspector,
     private readonly directory: ClusterTopologyCache,
     private readonly kinds: NodeRecordKindCatalog,
     private readonly counter: HistoryRowCounter,
@@ -37,15 +44,14 @@ export class ErasureService {
         : { namespace, kind: declaration?.kind ?? kind, key: id };
     const owner = this.findOwner(request, declaration);
     const candidates = owner === null ? this.directory.map().partitions() : [owner];
-    await this.sender.catchUp(candidates);
     // Check every partition before the first one is erased.
-    const existing = candidates.map((one) =>
-      countRecordsInScope(this.machines.user(one).records, scope),
-    );
+    const checked = await this.plan(candidates, scope);
+    const existing = checked.map(({ existingRecords }) => existingRecords);
     requireNoRecords(scope, existing, []);
-    const rows = await this.counter.inScope(scope, this.appliedIndexes(candidates));
+    const rows = await this.counter.inScope(scope, appliedIndexes(checked));
     const partitions = this.choosePartitions(request, declaration, owner, rows);
-    const trimmedRows = now ? await this.counter.upTo(this.appliedIndexes(partitions)) : null;
+    const trims = await this.plan(now ? partitions : [], scope);
+    const trimmedRows = now ? await this.counter.upTo(appliedIndexes(trims)) : null;
     const results = await this.sender.sendAll(
       (dryRun ? [] : partitions).map((partition) => ({
         partition,
@@ -62,11 +68,7 @@ export class ErasureService {
       dryRun,
       unknownKind: kind !== undefined && declaration === null,
       items: partitions.map((partition) => ({ partition, ...historyRowsOf(rows, partition) })),
-      trimmed: (now ? partitions : []).map((partition) => {
-        const machine = this.machines.user(partition);
-        const planned = { horizonBefore: machine.horizon(), horizon: machine.fullHorizon() };
-        return describeMove(partition, results.get(partition) ?? planned, trimmedRows);
-      }),
+      trimmed: trims.map((plan) => describeMove(plan.partition, results.get(plan.partition) ?? plan, trimmedRows)),
       targets: [...results]
         .sort(([a], [b]) => a - b)
         .map(([partition, { index }]) => ({
@@ -75,6 +77,13 @@ export class ErasureService {
           ...(now && { horizon: index }),
         })),
     };
+  }
+
+  private plan(partitions: readonly PartitionId[], scope: ErasureScope): Promise<PartitionPlan[]> {
+    return mapInGroups(partitions, async (partition) => ({
+      partition,
+      ...(await this.inspector.planErasure(partition, scope)),
+    }));
   }
 
   private findDeclaration(name: string | undefined): KindDeclaration | null {
@@ -115,10 +124,6 @@ export class ErasureService {
     const { code, message, details } = unknownNameError('UNKNOWN_KIND', kind, known);
     const advice = 'if the kind was removed, erase without now and then trim the history';
     throw new MetadError(code, `${message}; ${advice}`, details);
-  }
-
-  private appliedIndexes(partitions: readonly PartitionId[]): Map<PartitionId, LogIndex> {
-    return new Map(partitions.map((one) => [one, this.machines.user(one).appliedIndex()]));
   }
 }
 

@@ -2,33 +2,29 @@ import { Inject, Injectable } from '@nestjs/common';
 import type { TrimmedHistory, TrimReply } from '@metad/client';
 import { invalidFieldError } from '@metad/contract';
 import { formatIsoTime, parseRfc3339Time } from '@metad/eventsourcing';
-import { asLogIndex, type Clock, type PartitionId } from '@metad/foundation';
-import type { Horizon, RetentionEntryResult } from '@metad/state-machine';
+import type { Clock, PartitionId } from '@metad/foundation';
+import type { Horizon } from '@metad/state-machine';
 import { CLOCK } from '../../common/tokens.js';
 import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../../consensus/partition-machines.js';
-import { HorizonSearch } from '../../consensus/retention/horizon-search.js';
+import { mapInGroups } from '../map-in-groups.js';
+import { HistoryInspector, type HorizonMove } from './history-inspector.js';
 import {
   HistoryRowCounter,
   historyRowsOf,
   type HistoryRowsByPartition,
 } from './history-row-counter.js';
 import type { TrimBody } from './request-schemas.js';
-import { mapInGroups, RetentionEntrySender } from './retention-entry-sender.js';
+import { RetentionEntrySender } from './retention-entry-sender.js';
 
 /** Time limit for finding a point in time in the logs of all partitions. */
 const searchMs = 10_000;
-
-/** A planned or completed move of one partition's horizon. */
-export type HorizonMove = Pick<RetentionEntryResult, 'horizonBefore' | 'horizon'>;
 
 /** Moves the horizons of all partitions once, independently of the retention policy. */
 @Injectable()
 export class HistoryTrimService {
   constructor(
-    private readonly machines: PartitionStateMachines,
     private readonly directory: ClusterTopologyCache,
-    private readonly search: HorizonSearch,
+    private readonly inspector: HistoryInspector,
     private readonly counter: HistoryRowCounter,
     private readonly sender: RetentionEntrySender,
     @Inject(CLOCK) private readonly clock: Clock,
@@ -37,12 +33,11 @@ export class HistoryTrimService {
   async trim({ before, upTo, dryRun }: TrimBody): Promise<TrimReply> {
     const time = before === 'now' ? null : this.parsePastTime(before);
     const partitions = this.directory.map().partitions();
-    await this.sender.catchUp(partitions);
     const limits = upTo && new Map(upTo.map(({ partition, horizon }) => [partition, horizon]));
     const endsAt = this.clock.monotonic() + searchMs;
     const plans = await mapInGroups(partitions, async (partition) => {
-      const limit = limits === undefined ? Infinity : (limits.get(partition) ?? 0);
-      return { partition, ...(await this.plan(partition, time, limit, endsAt)) };
+      const limit = limits === undefined ? null : (limits.get(partition) ?? 0);
+      return { partition, ...(await this.inspector.planTrim(partition, time, limit, endsAt)) };
     });
     const complete = plans.every(({ isComplete }) => isComplete);
     const counted = await this.counter.upTo(
@@ -62,32 +57,6 @@ export class HistoryTrimService {
     );
     const targets = dryRun ? [] : items.map(({ partition, horizon }) => ({ partition, horizon }));
     return { dryRun, items, complete, targets };
-  }
-
-  /** Finds the new horizon of a partition, at most at index `limit`. A null `before` means now. */
-  private async plan(
-    partition: PartitionId,
-    before: number | null,
-    limit: number,
-    endsAt: number,
-  ): Promise<HorizonMove & { isComplete: boolean }> {
-    const machine = this.machines.user(partition);
-    const horizonBefore = machine.horizon();
-    const full = machine.fullHorizon();
-    const last = asLogIndex(Math.min(limit, full.index));
-    if (before === null) {
-      const horizon: Horizon =
-        last > horizonBefore.index ? { ...full, index: last } : horizonBefore;
-      return { horizonBefore, horizon, isComplete: true };
-    }
-    const found = await this.search.find({
-      partition,
-      horizon: horizonBefore,
-      last,
-      before,
-      endsAt,
-    });
-    return { horizonBefore, ...found };
   }
 
   private parsePastTime(text: string): number {

@@ -72,3 +72,17 @@ export const proposeBody = z.strictObject({
   ]),
 });
 export type ProposeBody = z.infer<typeof proposeBody>;
+
+/** Schema of the request with which a node asks a replica for a partition's horizon. */
+export const horizonBody = proposeBody.pick({ partition: true });
+export type HorizonBody = z.infer<typeof horizonBody>;
+
+export const planTrimBody = horizonBody.extend({
+  before: z.number().nullable(),
+  limit: index.nullable(),
+  searchMs: z.number().min(0).max(60_000),
+});
+export type PlanTrimBody = z.infer<typeof planTrimBody>;
+
+export const planErasureBody = horizonBody.extend({ scope });
+export type PlanErasureBody = z.infer<typeof planErasureBody>;

@@ -7,12 +7,10 @@ import { ConsensusService } from '../../consensus/consensus.js';
 import { PeerAdminClient } from '../../consensus/membership/peer-admin.js';
 import { proposalDroppedError } from '../../consensus/proposal-outcome.js';
 import { RetentionProposer } from '../../consensus/retention/retention-proposer.js';
+import { mapInGroups } from '../map-in-groups.js';
 import type { ProposeBody } from './request-schemas.js';
 
 const proposeMs = 5_000;
-const catchUpMs = 2_000;
-/** Maximum number of partitions on which one operation works at the same time. */
-const partitionsAtOnce = 32;
 
 /** Commits `retain` and `erase` entries through the leaders of their partitions. */
 @Injectable()
@@ -23,13 +21,6 @@ export class RetentionEntrySender {
     private readonly peers: PeerAdminClient,
     private readonly searches: LeaderWaitQueue,
   ) {}
-
-  /** Waits until this node has applied every acknowledged entry of the partitions. */
-  async catchUp(partitions: readonly PartitionId[]): Promise<void> {
-    await mapInGroups(partitions, (partition) =>
-      this.searches.withRetries(() => this.consensus.linearize(partition, catchUpMs)),
-    );
-  }
 
   /**
    * Commits one entry in each partition. If a partition fails, the others are still attempted, and
@@ -88,14 +79,3 @@ export class RetentionEntrySender {
   }
 }
 
-/** Maps the items in order, with at most `partitionsAtOnce` calls running at the same time. */
-export async function mapInGroups<Item, Result>(
-  items: readonly Item[],
-  map: (item: Item) => Promise<Result>,
-): Promise<Result[]> {
-  const results: Result[] = [];
-  for (let at = 0; at < items.length; at += partitionsAtOnce) {
-    results.push(...(await Promise.all(items.slice(at, at + partitionsAtOnce).map(map))));
-  }
-  return results;
-}

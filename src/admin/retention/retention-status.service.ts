@@ -2,12 +2,14 @@ import { Inject, Injectable } from '@nestjs/common';
 import type { RetentionCheckReply, RetentionReply, RetentionTarget } from '@metad/client';
 import { invalidFieldError, MetadError } from '@metad/contract';
 import { asLogIndex, asPartitionId, type PartitionId } from '@metad/foundation';
-import { retentionPolicyOf } from '@metad/state-machine';
+import { replicaHolders, retentionPolicyOf } from '@metad/state-machine';
 import { PeerAdminClient } from '../../consensus/membership/peer-admin.js';
 import { RaftNodeResources } from '../../consensus/opened-raft.js';
 import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
 import { PartitionStateMachines } from '../../consensus/partition-machines.js';
 import { ProjectionService } from '../../projection/projection.service.js';
+import { mapInGroups } from '../map-in-groups.js';
+import { HistoryInspector } from './history-inspector.js';
 import { timeOfHorizon } from './history-trim.service.js';
 import type { CheckBody } from './request-schemas.js';
 
@@ -37,6 +39,7 @@ export class RetentionStatusService {
     private readonly directory: ClusterTopologyCache,
     private readonly peers: PeerAdminClient,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
+    private readonly inspector: HistoryInspector,
   ) {}
 
   async show(): Promise<RetentionReply> {
@@ -46,8 +49,8 @@ export class RetentionStatusService {
     for (const answer of answers) {
       replicas.set(answer.partition, [...(replicas.get(answer.partition) ?? []), answer]);
     }
-    const items = this.machines.localPartitions().map((partition) => {
-      const horizon = this.machines.user(partition).horizon();
+    const items = await mapInGroups(this.directory.map().partitions(), async (partition) => {
+      const horizon = await this.inspector.horizonOf(partition);
       const nodes = (replicas.get(partition) ?? []).map(
         ({ node, base, removedThrough, archiveBytes }) => ({
           node,
@@ -102,7 +105,13 @@ export class RetentionStatusService {
     partition: PartitionId,
     { horizon = 0, erasure = 0 }: RetentionTarget,
   ): string | null {
-    if (!this.machines.has(partition)) return 'the replica is not open';
+    if (!this.machines.has(partition)) {
+      const { node } = this.raft;
+      const holders = replicaHolders(this.directory.cluster(), partition);
+      if (holders.includes(node.self)) return 'the replica is not open';
+      const isStored = node.storedPartitions().includes(partition);
+      return isStored ? 'the replica has moved to another node, but is not yet deleted here' : null;
+    }
     const applied = this.machines.user(partition).appliedIndex();
     if (applied < erasure) return `the replica has applied the log only up to index ${applied}`;
     const { removedThrough } = this.raft.node.retentionStatus(partition);

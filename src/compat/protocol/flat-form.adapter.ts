@@ -38,10 +38,10 @@ export class FlatFormAdapter extends OldNamesAdapter {
     @Inject(RAFT_NODE) node: Pick<RaftNode, 'status'>,
     broker: BrokerLimits,
     private readonly kinds: NodeRecordKindCatalog,
-    private readonly directory: ClusterTopologyCache,
+    directory: ClusterTopologyCache,
     private readonly machines: PartitionStateMachines,
   ) {
-    super(node, broker);
+    super(node, broker, directory);
   }
 
   override reply(reply: unknown): unknown {

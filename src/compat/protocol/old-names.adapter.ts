@@ -4,8 +4,10 @@ import { isObject } from '@metad/foundation';
 import type { QueryDefinition, WatchFilter } from '@metad/kinds/queries';
 import type { ActiveKinds } from '@metad/kinds/rules';
 import type { RaftNode } from '@metad/raft';
+import { desiredReplicas } from '@metad/state-machine';
 import { ProtocolAdapter } from '../../common/protocol-adapter.js';
 import { RAFT_NODE } from '../../consensus/opened-raft.js';
+import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
 import { BrokerLimits } from '../../transport/nats/broker-limits.js';
 import { toCurrentCommand } from './old-commands.js';
 import { toCurrentFilter } from './old-filters.js';
@@ -22,6 +24,7 @@ export class OldNamesAdapter extends ProtocolAdapter {
   constructor(
     @Inject(RAFT_NODE) private readonly node: Pick<RaftNode, 'status'>,
     private readonly broker: BrokerLimits,
+    protected readonly directory: ClusterTopologyCache,
   ) {
     super();
   }
@@ -53,7 +56,8 @@ export class OldNamesAdapter extends ProtocolAdapter {
     const { generation, ranges } = map;
     const ids = [...new Set(ranges.map(({ partition }) => partition))].sort((a, b) => a - b);
     const partitions = ids.map((partition) => {
-      const { voters = [], learners = [] } = this.node.status(partition)?.conf ?? {};
+      const { voters, learners } =
+ this.node.status(partition)?.conf ?? desiredReplicas(this.directory.cluster(), partition);
       return { partition, generation, voters, learners };
     });
     const listed = { ...map, partitions };
