@@ -23,9 +23,11 @@ import { KindRecordValidator } from './kinds/kind-check.js';
 import { KindDeclarationRefresher } from './kinds/kinds-refresher.js';
 import { KindDeclarationPropagator } from './kinds/kinds-propagator.js';
 import { NodeRecordKindCatalog, STATIC_KIND_REGISTRY_TOKEN } from './known-kinds.js';
+import { LocalReplicas } from './local-replicas.js';
 import { ArchiveBackfill } from './log/archive-backfill.js';
 import { HistorySurveyor } from './log/history-surveyor.js';
 import { LeaseExpiryProposer } from './log/lease-expiry.js';
+import { ReplicaCompleteness } from './log/replica-completeness.js';
 import { LogReplaySource } from './log/replay-feed.js';
 import { StateMachineEventDispatcher } from './machine-notifier.js';
 import { ClusterBootstrapper } from './membership/cluster-bootstrapper.js';
@@ -80,6 +82,7 @@ const exported: Provider[] = [
   },
   ArchiveBackfill,
   HistorySurveyor,
+  ReplicaCompleteness,
   ClockSkewMonitor,
   ConsensusService,
   ConsensusLifecycle,
@@ -89,6 +92,7 @@ const exported: Provider[] = [
   KindDeclarationPropagator,
   NodeRecordKindCatalog,
   LeaseExpiryProposer,
+  LocalReplicas,
   FeatureLevelRaiser,
   BufferedLogEntrySource,
   MembershipReconciler,
