@@ -97,3 +97,38 @@ describe('a bounded query', () => {
     expect(await messageOf(read(within(50)))).toContain('70 ms behind');
   });
 });
+
+describe('a list query on a partition that another node holds', () => {
+  /** Lists a partition whose replica has applied ten entries, from tables that hold `absorbed`. */
+  async function lagOf(request: object, absorbed: number, boundMs = 0): Promise<number> {
+    const barrier = { incarnation: () => 'abc', readIndex: async () => 10 };
+    const head = { index: asLogIndex(10), lagMs: 7, tablesLagMs: () => 300 };
+    const fresh = new ReadConsistencyEnforcer(barrier as never, 100, {
+      isRemote: () => true,
+      estimate: async () => new Map([[one, head]]),
+      bound: async () => ({ index: head.index, lagMs: boundMs }),
+    });
+    const model = { lagMs: () => 0, awaitAbsorbed: async () => undefined } as never;
+    const demand = await fresh.tables(model, 'tenant', request as never, [one]);
+    return fresh.checkResult(model, demand, new Map([[one, asLogIndex(absorbed)]])).lagMs;
+  }
+
+  it("reports the replica's lag, and adds that of the tables if they are behind", async () => {
+    expect(await lagOf({ consistency: 'any' }, 10)).toBe(7);
+    expect(await lagOf({ consistency: 'any' }, 9)).toBe(307);
+  });
+
+  it('reports the age of the read index that a bounded query relies on', async () => {
+    expect(await lagOf(within(50), 10, 40)).toBe(40);
+  });
+
+  it.each([
+    ['the tables lack a confirmed entry', { consistency: 'linearizable' }, 9, 0],
+    ['the tables lack an entry that is older than the bound', within(50), 9, 0],
+    ['no leader has confirmed an index within the bound', within(50), 10, Infinity],
+  ])('is rejected if %s', async (_why, request, absorbed, boundMs) => {
+    await expect(lagOf(request, absorbed, boundMs)).rejects.toMatchObject({
+      code: 'POSITION_NOT_REACHED',
+    });
+  });
+});

@@ -1,0 +1,191 @@
+import { randomUUID } from 'node:crypto';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import type { NatsConnection } from '@nats-io/transport-node';
+import { GPU_POOL_TEST_KIND } from '../../../src/consensus/kinds/testing/applied.js';
+import { connectTo } from '../../fixtures/broker/test-broker.js';
+import { eventually } from '../../fixtures/eventually.js';
+import { RunningCluster } from '../../fixtures/running-cluster.js';
+import { partitions, type Bench } from './checklist/bench.js';
+import { commandsChapter } from './checklist/commands.js';
+import { CONSISTENCIES } from './checklist/contract-names.js';
+import { Ledger } from './checklist/ledger.js';
+import { listsChapter } from './checklist/lists.js';
+import { lookUpsChapter } from './checklist/look-ups.js';
+import { writeSample } from './checklist/sample.js';
+import { replyOf, Wire, type Answer, type Fields } from './checklist/wire.js';
+
+// Runs four nodes with replication factor 3. The first tests move all replicas off n4, and the
+// conformance chapters then send their requests to that node.
+
+const PREFIX = 'metad.v1';
+const HOLDERS = ['n1', 'n2', 'n3'];
+const PARTITIONS = Array.from({ length: partitions }, (_, at) => at + 1);
+const TENANTS = Array.from({ length: 24 }, (_, at) => `placed-${at}`);
+const ROUTES: Readonly<Record<string, string>> = { cmd: 'commands', query: 'queries', admin: 'admin' };
+
+/** Sends the requests that any node may answer to one node, through its HTTP API. */
+class NodeWire extends Wire {
+  constructor(
+    nats: NatsConnection,
+    private readonly address: string,
+  ) {
+    super(nats, PREFIX, new Ledger());
+  }
+
+  override async askOnce(subject: string, body: Fields): Promise<Answer> {
+    const [type = '', ...names] = subject.split('.');
+    if (ROUTES[type] === undefined) return super.askOnce(subject, body);
+    const response = await fetch(`${this.address}/api/v1/${ROUTES[type]}/${names.join('/')}`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify(body),
+    });
+    return this.read((await response.json()) as Fields);
+  }
+}
+
+let cluster: RunningCluster;
+let nats: NatsConnection;
+let wires: NodeWire[];
+/** Sends requests to n4. */
+let wire: NodeWire;
+let written: string;
+
+beforeAll(async () => {
+  const environment = { METAD_REPLICAS: '3', METAD_SUBJECT_PREFIX: PREFIX };
+  cluster = await RunningCluster.start({ nodes: 4, partitions, database: true, environment });
+  nats = await connectTo(cluster.nats);
+  wires = cluster.http.map((address) => new NodeWire(nats, address));
+  wire = wires[3] as NodeWire;
+  written = await writeSample(wire);
+  for (const tenantId of TENANTS) await wire.done('PlaceTenant', { tenantId, cell: 'a' }, {}, 'placed');
+});
+
+afterAll(async () => {
+  await nats.close();
+  await cluster.stop();
+});
+
+const itemsOf = (reply: Fields): Fields[] => reply['items'] as Fields[];
+
+async function heldBy(node: string): Promise<unknown[]> {
+  const described = await wire.admin(node, 'partition.describe');
+  return itemsOf(described).flatMap(({ partition }) => (partition === 0 ? [] : [partition]));
+}
+
+/** Changes a tenant, and checks that every given node then shows the change at every level. */
+async function expectChangeVisible(tenantId: string, through: readonly NodeWire[]): Promise<void> {
+  const [commandId, cell] = [randomUUID(), randomUUID()];
+  const { position } = await wire.done('PlaceTenant', { tenantId, cell }, { commandId }, 'placed');
+  const checks = through.flatMap((node) =>
+    CONSISTENCIES.map(async (consistency) => {
+      const options = { consistency, maxLagMs: 60_000, ...(consistency !== 'linearizable' && { position }) };
+      const found = await node.query('GetTenant', { params: { tenantId }, ...options }, 'placed');
+      expect(replyOf(found)['item']).toMatchObject({ data: { cell } });
+      const listed = await node.list('ListTenants', {}, 'placed', options);
+      expect(listed).toHaveLength(TENANTS.length);
+      expect(listed.find(({ id }) => id === tenantId)).toMatchObject({ data: { cell } });
+    }),
+  );
+  await Promise.all(checks);
+}
+
+async function expectCompleteAdministration(node: NodeWire): Promise<void> {
+  await eventually('the usage counts the records of all partitions', async () => {
+    const usage = itemsOf(await node.admin('_any', 'quota.list'));
+    return usage.find(({ namespace }) => namespace === 'placed')?.['records'] === TENANTS.length;
+  });
+  const horizons = itemsOf(await node.admin('_any', 'retention.show'));
+  expect(horizons.map(({ partition }) => partition)).toEqual(PARTITIONS);
+  const trim = await node.admin('_any', 'retention.trim', { before: 'now', dryRun: true });
+  expect(itemsOf(trim).filter(({ entries }) => Number(entries) > 0)).toHaveLength(partitions);
+  const erasure = await node.ask('admin._any.record.erase', { namespace: 'placed' });
+  expect(erasure.error?.details).toEqual({ rule: 'erased-is-deleted', count: TENANTS.length });
+  await eventually('the map names every leader', async () => {
+    const { leaders } = await node.admin('_any', 'cluster.map');
+    return !(leaders as unknown[]).includes(null);
+  });
+}
+
+describe('nodes that each lack a partition', () => {
+  it('answer look-ups and lists at every consistency level', async () => {
+    for (const node of [...HOLDERS, 'n4']) expect(await heldBy(node)).toHaveLength(partitions - 1);
+    for (const tenantId of TENANTS.slice(0, 8)) await expectChangeVisible(tenantId, wires);
+  });
+
+  it('cover all partitions in administrative operations', async () => {
+    for (const node of wires) await expectCompleteAdministration(node);
+  });
+
+  it('keep the operations between nodes out of the public API', async () => {
+    const { error } = await wire.ask('admin.n1.replica.status', { partitions: [1] });
+    expect(error?.code).toBe('UNKNOWN_COMMAND');
+  });
+
+  it('keep answering while replicas move', async () => {
+    for (const partition of PARTITIONS) {
+      await wire.admin('_any', 'partition.pin', { partition, voters: HOLDERS });
+    }
+    let round = 0;
+    do {
+      await expectChangeVisible(TENANTS[round++ % TENANTS.length] ?? '', wires);
+    } while ((await heldBy('n4')).length > 0);
+    await expectCompleteAdministration(wire);
+  });
+});
+
+describe('a node that holds nothing', () => {
+  const bench = () => ({ wire, written }) as unknown as Bench;
+  listsChapter(bench);
+  lookUpsChapter(bench);
+  commandsChapter(bench);
+
+  it('names the records that prevent a change of a kind', async () => {
+    await wire.admin('_any', 'kind.apply', { written: GPU_POOL_TEST_KIND });
+    await wire.done('PutGpuPool', { region: 'eu', pool: 'a', size: 8, state: 'ready' });
+    const fields = { ...GPU_POOL_TEST_KIND.fields, size: { type: 'integer', min: 0, max: 4 } };
+    const change = { written: { ...GPU_POOL_TEST_KIND, fields } };
+    const { error } = await wire.ask('admin._any.kind.apply', change);
+    expect(error?.details).toMatchObject({ rule: 'records-fit', count: 1 });
+    const shown = await wire.admin('_any', 'kind.show', { kind: 'gpu-pool' });
+    expect(shown['refused']).toMatchObject({ records: [{ namespace: 'prod', id: 'eu/a' }] });
+  });
+
+  it('erases a namespace, and confirms the erasure on all nodes', async () => {
+    const tenantId = 'erased';
+    await wire.done('PlaceTenant', { tenantId, cell: 'a' }, {}, 'gone');
+    await wire.done('RemoveTenant', { tenantId }, {}, 'gone');
+    const { targets } = await wire.admin('_any', 'record.erase', { namespace: 'gone', now: true });
+    expect(targets).toHaveLength(partitions);
+    await eventually('the erasure is complete', async () => {
+      const check = await wire.admin('_any', 'retention.check', { targets });
+      if (check['done'] !== true) throw new Error(JSON.stringify(check));
+      return true;
+    });
+  });
+
+  it('answers while the node of a replica is unresponsive', async () => {
+    cluster.signal('n1', 'SIGSTOP');
+    try {
+      for (const tenantId of TENANTS.slice(0, 4)) await expectChangeVisible(tenantId, [wire]);
+    } finally {
+      cluster.signal('n1', 'SIGCONT');
+    }
+  });
+
+  it('answers weak queries, and rejects linearizable ones, without a quorum', async () => {
+    await expectChangeVisible(TENANTS[0] ?? '', wires);
+    const request = (consistency: string) => ({ params: { tenantId: TENANTS[1] }, consistency });
+    for (const node of ['n1', 'n2']) cluster.signal(node, 'SIGSTOP');
+    try {
+      const found = await wire.query('GetTenant', request('any'), 'placed');
+      expect(replyOf(found)['item']).toMatchObject({ id: TENANTS[1] });
+      const listed = await wire.list('ListTenants', {}, 'placed', { consistency: 'any' });
+      expect(listed).toHaveLength(TENANTS.length);
+      const { error } = await wire.askOnce('query.placed.ListTenants', { params: {} });
+      expect(error).toMatchObject({ code: 'NO_LEADER', details: { partition: expect.any(Number) } });
+    } finally {
+      for (const node of ['n1', 'n2']) cluster.signal(node, 'SIGCONT');
+    }
+  });
+});
