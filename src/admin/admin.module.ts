@@ -19,6 +19,10 @@ import { MemberOperations } from './members/member.operations.js';
 import { NodeAdminOperations } from './node.operations.js';
 import { PartitionLeadershipTransfer } from './partition-transfer.js';
 import { PartitionOperations } from './partition.operations.js';
+import { PlacementStatusService } from './placement/placement-status.service.js';
+import { PlacementOperations } from './placement/placement.operations.js';
+import { QuorumCheckService } from './placement/quorum-check.service.js';
+import { ReplicationFactorService } from './placement/replication-factor.service.js';
 import { DeadLetterOperations } from './projections/dead-letter.operations.js';
 import { ProjectionJobAdminOperations } from './projections/job.operations.js';
 import { ProjectionOperations } from './projections/projection.operations.js';
@@ -56,6 +60,10 @@ import { SystemPartitionLeaderRouter } from './system-leader.js';
     ClusterRecords,
     NodeAdminOperations,
     MemberOperations,
+    PlacementOperations,
+    PlacementStatusService,
+    QuorumCheckService,
+    ReplicationFactorService,
     PartitionOperations,
     ReplicaOperations,
     QuotaOperations,
@@ -74,6 +82,6 @@ import { SystemPartitionLeaderRouter } from './system-leader.js';
     HistoryTrimService,
     ErasureService,
   ],
-  exports: [AdminRequestHandler],
+  exports: [AdminRequestHandler, PlacementStatusService],
 })
 export class AdminModule {}

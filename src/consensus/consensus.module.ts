@@ -35,6 +35,9 @@ import { FeatureLevelRaiser } from './membership/feature-level-raiser.js';
 import { MembershipReconciler } from './membership/membership.js';
 import { PeerAdminClient } from './membership/peer-admin.js';
 import { PeerHandshake } from './membership/peer-handshake.js';
+import { PlacementPlanner } from './membership/placement-planner.js';
+import { ReplicaMover } from './membership/replica-mover.js';
+import { SharedTablesGuard } from './membership/shared-tables-guard.js';
 import { BusinessRulesFingerprintVerifier } from './membership/rules-agreement.js';
 import { openRaftNode } from './open-raft.js';
 import { RaftNodeResources, RAFT_NODE } from './opened-raft.js';
@@ -96,6 +99,8 @@ const exported: Provider[] = [
   FeatureLevelRaiser,
   BufferedLogEntrySource,
   MembershipReconciler,
+  PlacementPlanner,
+  ReplicaMover,
   ClusterTopologyCache,
   PartitionStateMachines,
   PeerAdminClient,
@@ -116,6 +121,7 @@ const exported: Provider[] = [
   providers: [
     ...exported,
     ClusterBootstrapper,
+    SharedTablesGuard,
     StateMachineEventDispatcher,
     { provide: LOG_REPLAY_DEPENDENCIES, useClass: LogReplaySource },
     {

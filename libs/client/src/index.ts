@@ -8,6 +8,8 @@ export type {
   RetentionCheckReply,
   RetentionPolicyReply,
   RetentionReply,
+  ClusterReplicasReply,
+  PartitionReplicasReply,
   RetentionTarget,
   TrimmedHistory,
   TrimReply,
