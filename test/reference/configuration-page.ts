@@ -56,6 +56,10 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
     meaning:
       'Number of user partitions of a new cluster, 1 to 4,096. An existing cluster keeps its number, and accepts a value of up to 16,384.',
   },
+  METAD_REPLICAS: {
+    meaning:
+      'Replication factor of a new cluster: `all`, `3` or `5`. It must be the same on all initial members, and a number needs `METAD_TABLES=shared`. An existing cluster keeps its factor; see [Replica placement](../operations/replica-placement.md).',
+  },
   NATS_URL: {
     meaning: 'URL of the broker, or several separated by commas. `tls://…` requires encryption.',
   },

@@ -10,10 +10,10 @@ import {
 import type { ConfState, DesiredReplicaSet, MembershipChangeStep } from '@metad/raft';
 import {
   activeMemberNames,
+  areSameNodes,
   desiredReplicas,
   isMoving,
   placementOf,
-  type PartitionPlacement,
   type SystemCommand,
   type SystemState,
 } from '@metad/state-machine';
@@ -45,8 +45,11 @@ export interface LeaderReport
 interface Move {
   readonly generation: number;
   readonly term: Term;
-  /** The nodes that must have a complete replica before any replica is removed. */
-  readonly checked: readonly string[];
+  /** The members of the target that are not leaving the cluster. */
+  readonly staying: readonly string[];
+  /** The members of `staying` that get a new replica. */
+  readonly added: readonly string[];
+  /** True once the target's replicas are complete, so that the old replicas are not needed. */
   isCopied: boolean;
   /** The monotonic time before which no further check starts. Infinity while a check runs. */
   checkAt: number;
@@ -121,10 +124,19 @@ export class ReplicaMover {
     }
     const { generation } = placement;
     const known = this.moves.get(partition);
-    if (known?.generation === generation && known.term === term) return known;
-    const checked = nodesToCheck(placement, activeMemberNames(state));
-    const isCopied = checked.length === 0;
-    const move: Move = { generation, term, checked, isCopied, checkAt: -Infinity, lastStep: null };
+    const active = activeMemberNames(state);
+    const staying = placement.target.filter((node) => active.includes(node));
+    const isSame = known?.generation === generation && known.term === term;
+    if (isSame && areSameNodes(known.staying, staying)) return known;
+    const move: Move = {
+      generation,
+      term,
+      staying,
+      added: without(staying, placement.settled),
+      isCopied: false,
+      checkAt: -Infinity,
+      lastStep: null,
+    };
     this.moves.set(partition, move);
     return move;
   }
@@ -153,8 +165,8 @@ export class ReplicaMover {
     move.checkAt = Infinity;
     try {
       if (move.isCopied) await this.settle(state, partition, move);
-      else if (this.lagging(partition, move.checked).length === 0) {
-        move.isCopied = await this.completeness.isComplete(partition, move.checked);
+      else if (this.lagging(partition, move.added).length === 0) {
+        move.isCopied = await this.completeness.isComplete(partition, move.staying);
         if (move.isCopied) move.checkAt = -Infinity;
       }
     } catch (err) {
@@ -199,11 +211,11 @@ export class ReplicaMover {
 
   private describe(
     partition: PartitionId,
-    { lastStep, isCopied, checked }: Move,
+    { lastStep, isCopied, added }: Move,
   ): Pick<LeaderReport, 'step' | 'waitingFor' | 'progress'> {
     const isGroupReady = lastStep?.kind === 'settled';
     const awaited = lastStep?.kind === 'wait' ? lastStep.for : [];
-    const late = isGroupReady && !isCopied ? this.lagging(partition, checked) : awaited;
+    const late = isGroupReady && !isCopied ? this.lagging(partition, added) : awaited;
     const status = this.consensus.node.status(partition);
     if (late.length > 0 && status !== null) {
       const matches = late.map((node) => status.progress.get(asNodeName(node))?.match ?? 0);
@@ -217,25 +229,10 @@ export class ReplicaMover {
     const missing = copying.reduce((sum, { entriesMissing }) => sum + entriesMissing, 0);
     return {
       step: 'copying-history',
-      waitingFor: copying.length > 0 ? copying.map(({ node }) => node) : checked,
+      waitingFor: copying.length > 0 ? copying.map(({ node }) => node) : added,
       ...(total > 0 && { progress: { done: Math.max(0, total - missing), total } }),
     };
   }
-}
-
-/**
- * Returns the nodes whose replicas must be complete before a move may remove a replica. These are
- * the new replicas. If the move only takes a replica from a member that stays, all remaining
- * replicas are checked instead, so that the move does not trade a working replica for a dead one.
- */
-function nodesToCheck(
-  { target, settled, holders }: PartitionPlacement,
-  active: readonly string[],
-): string[] {
-  const staying = target.filter((node) => active.includes(node));
-  const added = without(staying, settled);
-  const takesFromActive = without(holders, target).some((node) => active.includes(node));
-  return added.length === 0 && takesFromActive ? staying : added;
 }
 
 /** Returns every node that a Raft configuration names. */
