@@ -113,7 +113,16 @@ describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'h
     expect(template('form=flat', 'tables=shared')).toContain('METAD_TABLES: shared');
   });
 
+  it('passes a replication factor to the nodes, unless each node has its own tables', () => {
+    expect(template()).not.toContain('METAD_REPLICAS');
+    const text = template('replicationFactor=3', 'replicas=6', 'initialMembers=6');
+    expect(settingsIn(manifestsIn(text))).toMatchObject({ replicas: 3 });
+    expect(template('replicationFactor=5', 'tables=own')).toContain('needs shared tables');
+    expect(template('replicationFactor=3', 'form=flat')).toContain('needs shared tables');
+  });
+
   it.each([
+    ['replicationFactor=4', /replicationFactor/],
     ['partitions=5000', /partitions.*maximum/],
     ['replica=3', /'replica' not allowed/],
     ['storage.size=20', /storage\/size/],

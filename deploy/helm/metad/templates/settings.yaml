@@ -21,8 +21,16 @@ METAD_INBOX_PREFIX: '_INBOX.{namespace}'
 {{- if $isFlat }}
 METAD_FORM: flat
 {{- end }}
-{{- if ne .Values.tables "none" }}
-METAD_TABLES: {{ .Values.tables | default (ternary "own" "shared" $isFlat) }}
+{{- $tables := .Values.tables | default (ternary "own" "shared" $isFlat) }}
+{{- if ne $tables "none" }}
+METAD_TABLES: {{ $tables }}
+{{- end }}
+{{- $factor := .Values.replicationFactor | default "all" | toString }}
+{{- if ne $factor "all" }}
+{{- if eq $tables "own" }}
+{{- fail "replicationFactor 3 or 5 needs shared tables: set tables to shared or none" }}
+{{- end }}
+METAD_REPLICAS: '{{ $factor }}'
 {{- end }}
 NATS_URL: {{ .Values.nats.url }}
 NATS_CREDS: /etc/metad/nats.creds
