@@ -194,6 +194,8 @@ export class LocalCluster {
       DATABASE_URL: given.infrastructure.databaseUrl,
     };
     const { DATABASE_SCHEMA: schema, METAD_FORM: form } = given.env;
+    const { replicas } = this.options;
+    if (replicas !== 'all' || given.env['METAD_REPLICAS']) own['METAD_REPLICAS'] = replicas;
     if (form) own['METAD_FORM'] = form;
     const tables = tableSharing(parseEnvironmentVariables(given.env).values);
     if (schema && tables === 'own') own['DATABASE_SCHEMA'] = `${schema}_${name}`;

@@ -6,6 +6,7 @@ describe('launch options', () => {
     expect(parseLaunchOptions(['--data', '/d'], {})).toEqual({
       nodes: 3,
       partitions: 8,
+      replicas: 'all',
       dataDir: '/d',
       program: null,
       httpPort: 8080,
@@ -21,6 +22,9 @@ describe('launch options', () => {
     const env = { METAD_PARTITIONS: '30', METAD_HTTP_PORT: '0' };
     expect(parseLaunchOptions([], env)).toMatchObject({ partitions: 30, httpPort: 0 });
     expect(parseLaunchOptions(['--partitions', '4'], env)).toMatchObject({ partitions: 4 });
+    const placed = { METAD_REPLICAS: '3' };
+    expect(parseLaunchOptions([], placed)).toMatchObject({ replicas: '3' });
+    expect(parseLaunchOptions(['--replicas', '5'], placed)).toMatchObject({ replicas: '5' });
   });
 
   it('limit the number of nodes, and treat empty variables as unset', () => {
@@ -33,6 +37,7 @@ describe('launch options', () => {
     ['--nodes', '0'],
     ['--nodes', '16'],
     ['--nodes', '1e3'],
+    ['--replicas', '4'],
     ['--broker', 'kafka'],
     ['--database', ''],
     ['--nope'],

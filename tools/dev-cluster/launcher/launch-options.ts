@@ -3,12 +3,15 @@ import { parseArgs } from 'node:util';
 import { NEW_CLUSTER_PARTITIONS_MAX, PARTITIONS_MAX } from '../../../src/config/configuration.js';
 
 const BROKERS = ['auto', 'nats-server', 'embedded'] as const;
+const REPLICATION_FACTORS = ['all', '3', '5'] as const;
 const DATABASES = ['auto', 'postgres', 'pglite'] as const;
 
 /** Parsed options of `npm start` and `metad start`. */
 export interface LaunchOptions {
   readonly nodes: number;
   readonly partitions: number;
+  /** The replication factor of a new cluster. */
+  readonly replicas: (typeof REPLICATION_FACTORS)[number];
   readonly dataDir: string;
   /** Path of a custom server program to run instead of `metad`, or null. */
   readonly program: string | null;
@@ -34,6 +37,8 @@ Runs a cluster on this machine for development, with one process per node.
 
   --nodes <n>        number of nodes, named n1, n2, … (default 3, at most 15)
   --partitions <n>   user partitions of a new cluster (default 8, at most ${NEW_CLUSTER_PARTITIONS_MAX})
+  --replicas <n>     nodes that hold each partition of a new cluster: 3, 5 or
+                     all (default)
   --data <folder>    folder for all data and logs (default ./data)
   --program <file>   custom server program to run (default: metad)
   --http-port <n>    first HTTP port to try (default 8080; 0: any)
@@ -72,6 +77,7 @@ export function parseLaunchOptions(
   return {
     nodes: number('nodes', '3', 1, nodesMax),
     partitions: number('partitions', env['METAD_PARTITIONS'] || '8', 1, PARTITIONS_MAX),
+    replicas: oneOf('--replicas', values.replicas ?? (env['METAD_REPLICAS'] || 'all'), REPLICATION_FACTORS),
     dataDir: resolve(values.data ?? './data'),
     program: values.program === undefined ? null : resolve(values.program),
     httpPort: number('http-port', env['METAD_HTTP_PORT'] || '8080', 0, 65_535),
@@ -91,6 +97,7 @@ function parse(args: readonly string[]) {
       options: {
         nodes: { type: 'string' },
         partitions: { type: 'string' },
+        replicas: { type: 'string' },
         data: { type: 'string' },
         program: { type: 'string' },
         'http-port': { type: 'string' },
