@@ -23,9 +23,11 @@ import { KindRecordValidator } from './kinds/kind-check.js';
 import { KindDeclarationRefresher } from './kinds/kinds-refresher.js';
 import { KindDeclarationPropagator } from './kinds/kinds-propagator.js';
 import { NodeRecordKindCatalog, STATIC_KIND_REGISTRY_TOKEN } from './known-kinds.js';
+import { LocalReplicas } from './local-replicas.js';
 import { ArchiveBackfill } from './log/archive-backfill.js';
 import { HistorySurveyor } from './log/history-surveyor.js';
 import { LeaseExpiryProposer } from './log/lease-expiry.js';
+import { ReplicaCompleteness } from './log/replica-completeness.js';
 import { LogReplaySource } from './log/replay-feed.js';
 import { StateMachineEventDispatcher } from './machine-notifier.js';
 import { ClusterBootstrapper } from './membership/cluster-bootstrapper.js';
@@ -38,6 +40,9 @@ import { openRaftNode } from './open-raft.js';
 import { RaftNodeResources, RAFT_NODE } from './opened-raft.js';
 import { ClusterTopologyCache } from './partition-directory.js';
 import { PartitionStateMachines } from './partition-machines.js';
+import { RemotePartitions } from './placement/remote-partitions.js';
+import { ReplicaLagEstimator } from './placement/replica-lag.js';
+import { ReplicaLocator } from './placement/replica-locator.js';
 import { NamespaceQuotaCache } from './quotas.js';
 import { HorizonSearch } from './retention/horizon-search.js';
 import { RetentionProposer } from './retention/retention-proposer.js';
@@ -77,6 +82,7 @@ const exported: Provider[] = [
   },
   ArchiveBackfill,
   HistorySurveyor,
+  ReplicaCompleteness,
   ClockSkewMonitor,
   ConsensusService,
   ConsensusLifecycle,
@@ -86,6 +92,7 @@ const exported: Provider[] = [
   KindDeclarationPropagator,
   NodeRecordKindCatalog,
   LeaseExpiryProposer,
+  LocalReplicas,
   FeatureLevelRaiser,
   BufferedLogEntrySource,
   MembershipReconciler,
@@ -93,6 +100,9 @@ const exported: Provider[] = [
   PartitionStateMachines,
   PeerAdminClient,
   PeerHandshake,
+  RemotePartitions,
+  ReplicaLagEstimator,
+  ReplicaLocator,
   NamespaceQuotaCache,
   BusinessRulesFingerprintVerifier,
   ReplicaDivergenceDetector,
