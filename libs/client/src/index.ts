@@ -2,6 +2,7 @@ export { MetadClient } from './metad-client.js';
 export type {
   AdminOperations,
   AdminOptions,
+  ClusterReplicasReply,
   EraseReply,
   JobReply,
   ProjectionStatusReply,
