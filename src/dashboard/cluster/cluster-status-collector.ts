@@ -1,4 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
+import type { ClusterReplicasReply } from '@metad/client';
 import { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import type { ClusterMember } from '@metad/state-machine';
@@ -11,8 +12,9 @@ import { nodeReportSchema, type NodeReport } from '../node/node-report.js';
 import { NodeStatusReporter } from '../node/node-reporter.js';
 import { mergeRecentCommands } from '../page/data/newest-commands.js';
 import { buildPartitionViews } from './partition-views.js';
+import { reportedPlacement, summarizePlacement } from './placement-view.js';
 import { buildProjectionViews } from './projection-views.js';
-import type { ClusterStatusSnapshot, JoiningNodeView, NodeView } from './snapshot.js';
+import type { ClusterPlacementView, ClusterStatusSnapshot, JoiningNodeView, NodeView } from './snapshot.js';
 
 /**
  * Maximum number of recent successful commands in one status update for the dashboard. Rejected
@@ -27,6 +29,8 @@ const reportTimeoutMs = 800;
  * polling interval, so that each poll gets fresh data.
  */
 const ageMsMax = 400;
+/** Time limit for the progress of the moves, which is collected from the leaders. */
+const placementTimeoutMs = 5_000;
 
 /**
  * Collects a status report from every node and combines the reports into the cluster status that
@@ -37,6 +41,9 @@ export class ClusterStatusCollector {
   /** The last observed state of each node, and the time at which it entered that state. */
   private readonly known = new Map<string, Pick<NodeView, 'state' | 'since'>>();
   private readonly measured = new Map<string, { readonly value: number; readonly at: number }>();
+  /** The latest reply to `cluster.replicas`, or null if the latest request failed. */
+  private placementReply: ClusterReplicasReply | null = null;
+  private isAskingForPlacement = false;
 
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN)
@@ -71,6 +78,7 @@ export class ClusterStatusCollector {
       nodes: heard.map(({ view }) => view),
       comers: this.comers(members ?? []),
       partitions,
+      placement: this.placement(reports),
       projections: buildProjectionViews(reports, (node, name, absorbed) =>
         this.rate(`${node} ${name}`, absorbed),
       ),
@@ -82,6 +90,28 @@ export class ClusterStatusCollector {
       ),
       committedRate: this.rate('committed', committed),
     };
+  }
+
+  /**
+   * Returns the factor and the moves. The progress of the moves is requested in the background and
+   * shown by the next poll, so that an unreachable leader does not delay the dashboard.
+   */
+  private placement(reports: readonly NodeReport[]): ClusterPlacementView | null {
+    const reported = reportedPlacement(reports);
+    if (reported === null) {
+      this.placementReply = null;
+      return null;
+    }
+    if (!this.isAskingForPlacement) void this.askForPlacement();
+    return summarizePlacement(this.placementReply ?? reported);
+  }
+
+  private async askForPlacement(): Promise<void> {
+    this.isAskingForPlacement = true;
+    this.placementReply = await this.peers
+      .ask<ClusterReplicasReply>(this.own.node, 'cluster', 'replicas', {}, placementTimeoutMs)
+      .catch(() => null);
+    this.isAskingForPlacement = false;
   }
 
   private comers(members: readonly ClusterMember[]): readonly JoiningNodeView[] {
@@ -101,6 +131,7 @@ export class ClusterStatusCollector {
   forget(): void {
     this.known.clear();
     this.measured.clear();
+    this.placementReply = null;
   }
 
   private async collectNode(node: string): Promise<{ view: NodeView; report: NodeReport | null }> {

@@ -1,4 +1,5 @@
 import type { RaftGroupMembership, NodeReport } from '../node/node-report.js';
+import { reportedPlacement } from './placement-view.js';
 import {
   PARTITION_PROBLEMS,
   type PartitionView,
@@ -22,9 +23,15 @@ interface ReportedReplica extends Omit<ReplicaView, 'lag'> {
 
 const EMPTY_MEMBERSHIP: RaftGroupMembership = { voters: [], learners: [] };
 
-/** Combines the nodes' reports into one view per partition, sorted by partition number. */
+/**
+ * Combines the nodes' reports into one view per partition, sorted by partition number. A placed
+ * partition gets a view even if none of its nodes has answered.
+ */
 export function buildPartitionViews(reports: readonly NodeReport[]): PartitionView[] {
-  const byPartition = new Map<number, ReportedReplica[]>();
+  const placed = reportedPlacement(reports)?.items ?? [];
+  const byPartition = new Map<number, ReportedReplica[]>(
+    placed.map(({ partition }) => [partition, []]),
+  );
   for (const { node, replicas, memberships } of reports) {
     for (const [partition, role, term, commit, applied, state, digest, at, reason] of replicas) {
       const membership = memberships[at] ?? EMPTY_MEMBERSHIP;
@@ -37,32 +44,40 @@ export function buildPartitionViews(reports: readonly NodeReport[]): PartitionVi
   const answering = new Set(reports.map(({ node }) => node));
   return [...byPartition]
     .sort(([a], [b]) => a - b)
-    .map(([partition, reported]) => viewOf(partition, reported, answering));
+    .map(([partition, reported]) => viewOf(partition, reported, answering, placed[partition - 1]?.replicas));
 }
 
+/** `settled` lists the nodes with a complete replica. It is undefined without a placement. */
 function viewOf(
   partition: number,
   reported: readonly ReportedReplica[],
   answering: ReadonlySet<string>,
+  settled: readonly string[] | undefined,
 ): PartitionView {
-  const term = Math.max(...reported.map((each) => each.term));
-  const commit = Math.max(...reported.map((each) => each.commit));
+  const term = Math.max(0, ...reported.map((each) => each.term));
+  const commit = Math.max(0, ...reported.map((each) => each.commit));
   const leads = reported.find((each) => each.role === 'leader' && each.term === term);
-  const { voters, learners } = (leads ?? reported[0])?.membership ?? EMPTY_MEMBERSHIP;
+  // A replica that is new or has been moved away may have an outdated Raft configuration.
+  const [furthest] = reported
+    .filter(({ node }) => settled?.includes(node) ?? true)
+    .sort((a, b) => b.commit - a.commit);
+  const { voters = settled ?? [], learners = [] } = (leads ?? furthest)?.membership ?? {};
   const replicas = [...voters, ...learners].map((node): ReplicaView => {
     const own = reported.find((each) => each.node === node);
+    const isIncoming = settled?.includes(node) === false && learners.includes(node);
+    const known = { node, ...(isIncoming && { isIncoming }) };
     if (own === undefined)
-      return { node, role: null, state: null, applied: 0, lag: 0, reason: null };
+      return { ...known, role: null, state: null, applied: 0, lag: 0, reason: null };
     const { role, state, applied, reason } = own;
-    return { node, role, state, applied, lag: commit - applied, reason };
+    return { ...known, role, state, applied, lag: commit - applied, reason };
   });
   const leader = leads?.node ?? null;
-  const problems = new Set(replicas.flatMap(problemsOf));
+  const problems = new Set(replicas.flatMap((replica) => problemsOf(replica, answering)));
   if (leader === null) problems.add('no-leader');
   if (hasDiverged(reported)) problems.add('diverged');
   const working = voters.filter((node) => answering.has(node)).length;
   const quorum = Math.floor(voters.length / 2) + 1;
-  if (voters.length > 2 && working <= quorum && working < voters.length) {
+  if (voters.length > 2 && working > 0 && working <= quorum && working < voters.length) {
     problems.add('no-quorum-margin');
     // Do not also report the unreachable replica. The problem `no-quorum-margin` (one more failure
     // would lose quorum) already implies it.
@@ -72,10 +87,15 @@ function viewOf(
   return { partition, leader, term, commit, voters, learners, replicas, problems: worstFirst };
 }
 
-function problemsOf({ state, lag }: ReplicaView): PartitionProblem[] {
+function problemsOf(
+  { node, state, lag, isIncoming }: ReplicaView,
+  answering: ReadonlySet<string>,
+): PartitionProblem[] {
+  const hasStopped = state === 'stopped' || state === 'corrupt';
+  if (isIncoming && answering.has(node)) return hasStopped ? ['replica-stopped'] : [];
   if (state === null) return ['replica-away'];
   const isFar = lag > lagEntriesMax ? (['lagging'] as const) : [];
-  if (state === 'stopped' || state === 'corrupt') return ['replica-stopped', ...isFar];
+  if (hasStopped) return ['replica-stopped', ...isFar];
   const isFilling = state === 'installing' || state === 'joining';
   return isFilling ? ['replica-installing', ...isFar] : [...isFar];
 }

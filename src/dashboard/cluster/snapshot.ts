@@ -1,3 +1,4 @@
+import type { ClusterReplicasReply } from '@metad/client';
 import type {
   CommandSummary,
   JobSummary,
@@ -27,6 +28,8 @@ export interface ClusterStatusSnapshot {
   /** Entries committed per second in all partitions; null before it can be measured. */
   readonly committedRate: number | null;
   readonly partitions: readonly PartitionView[];
+  /** Null if every node holds every partition. */
+  readonly placement: ClusterPlacementView | null;
   /** Recent commands, newest first. */
   readonly commands: readonly CommandSummary[];
   /**
@@ -34,6 +37,16 @@ export interface ClusterStatusSnapshot {
    * update has this field, because such an update lists only what has changed.
    */
   readonly removedPartitions?: readonly number[];
+}
+
+export type ReplicaMoveView = ClusterReplicasReply['items'][number];
+
+export interface ClusterPlacementView {
+  readonly factor: ClusterReplicasReply['factor'];
+  /** Number of partitions that have a running or planned move. */
+  readonly moving: number;
+  /** The first moves. Running moves come before planned ones. */
+  readonly moves: readonly ReplicaMoveView[];
 }
 
 export interface JoiningNodeView {
@@ -86,12 +99,14 @@ export interface PartitionView extends RaftGroupMembership {
 
 export interface ReplicaView {
   readonly node: string;
-  /** The replica's Raft role, or null if its node did not respond. */
+  /** The replica's Raft role, or null if its node did not report the replica. */
   readonly role: ReplicaStatusTuple[1] | null;
   readonly state: ReplicaStatusTuple[5] | null;
   readonly applied: number;
   /** Number of committed entries that this replica has not applied yet. */
   readonly lag: number;
+  /** True for a learner that a move has added. Such a replica is expected to be behind. */
+  readonly isIncoming?: true;
   readonly reason: string | null;
 }
 

@@ -79,6 +79,18 @@ const replica = z.tuple([
   why,
 ]);
 
+/** Where the replicas of the user partitions are, according to the node's copy of partition 0. */
+const placement = z.object({
+  factor: z.literal(['all', 3, 5]),
+  /** The distinct sets of nodes. To save space, `partitions` refers to them by index. */
+  nodeSets: z.array(names).max(2 * maxReplicasPerStatusReport),
+  /**
+   * One element per user partition, starting with partition 1. It has the index of the settled set
+   * and, during a move, the index of the target.
+   */
+  partitions: z.array(z.array(count).min(1).max(2)).max(maxReplicasPerStatusReport),
+});
+
 const projection = z.object({
   name,
   version: count,
@@ -177,6 +189,8 @@ export const nodeReportSchema = z.object({
     .array(z.object({ voters: names, learners: names }))
     .max(maxReplicasPerStatusReport),
   replicas: z.array(replica).max(maxReplicasPerStatusReport),
+  /** Null if every node holds every partition. Older releases send none. */
+  placement: placement.nullable().default(null),
   projections: z.array(projection).max(256),
   /**
    * The nodes that write to the PostgreSQL schema with this node's projection tables. Empty if this
@@ -192,6 +206,7 @@ export type NodeReport = Frozen<z.infer<typeof nodeReportSchema>>;
 export type NodeMetricsReport = NodeReport['facts'];
 export type RaftGroupMembership = NodeReport['memberships'][number];
 export type ReplicaStatusTuple = NodeReport['replicas'][number];
+export type PlacementReport = NonNullable<NodeReport['placement']>;
 export type ProjectionSummary = NodeReport['projections'][number];
 export type JobSummary = NodeReport['jobs'][number];
 export type CommandSummary = NodeReport['commands'][number];

@@ -25,6 +25,7 @@ import {
   type NodeReport,
   type ReplicaStatusTuple,
 } from './node-report.js';
+import { encodePlacement } from './placement-report.js';
 import { summarizeJob, summarizeProjection } from './projection-summary.js';
 import {
   maxCommandsPerStatusReport,
@@ -85,6 +86,7 @@ export class NodeStatusReporter {
         retention: this.retention.summary(),
       },
       ...this.replicas(),
+      placement: encodePlacement(this.machines.system.state()),
       projections: (this.projections?.list() ?? []).map(summarizeProjection),
       writers: this.projections?.schema().nodes ?? [],
       jobs: this.jobs.slice(0, jobsMax).map(summarizeJob),

@@ -82,5 +82,5 @@ export function sampleCommandSummary(
 export function sampleNodeReport(node: string, rest: Partial<NodeReport> = {}): NodeReport {
   const memberships = [{ voters: ['n1', 'n2', 'n3'], learners: [] }];
   const nothing = { replicas: [], projections: [], writers: [], jobs: [], commands: [] };
-  return { node, facts: figures, memberships, ...nothing, ...rest };
+  return { node, facts: figures, memberships, placement: null, ...nothing, ...rest };
 }

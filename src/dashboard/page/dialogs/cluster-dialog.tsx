@@ -68,7 +68,7 @@ export const openAcceptJoiningNodeDialog = (node: string): void =>
     noun: 'member',
     verb: 'add',
     does:
-      'The node receives a copy of all records and can then become a voter. Accept it only if you ' +
+      'The node receives copies of the records and can then become a voter. Accept it only if you ' +
       'started it yourself.',
   });
 
@@ -95,7 +95,7 @@ export function openLeadershipTransferDialog({ partition, leader, voters }: Part
     title: `Move the leader of partition ${partition}?`,
     lead:
       `The current leader is ${leader ?? 'unknown'}. Commands pause briefly during the transfer. ` +
-      'If one node leads all partitions, leadership returns to it automatically.',
+      'The cluster undoes the transfer if it gathers the leaders on one node or must rebalance them.',
     content: (
       <LabelledFormField name="New leader">
         <select name="to">

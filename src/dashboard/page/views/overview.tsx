@@ -7,6 +7,7 @@ import {
   findClusterProblems,
 } from '../data/cluster-health.js';
 import { latestReportedBackupTime } from '../data/newest-backup.js';
+import { maxReplicaLag } from '../data/replica-moves.js';
 import { commitRateSamplesMax, type DashboardState } from '../data/store.js';
 import {
   formatBytes,
@@ -26,6 +27,7 @@ import {
 import { PageSection, Button, StatusDot, Heading, Sparkline } from '../parts/parts.js';
 import { createTableComponent } from '../parts/table.js';
 import { CommandTable } from './commands.js';
+import { ReplicaMoves } from './moves.js';
 import { diskUseTile, historyTile } from './retention-tiles.js';
 
 const recentMax = 6;
@@ -35,14 +37,14 @@ const fewMax = 64;
 
 /** The overview of the cluster, with any problems listed first. */
 export function ClusterOverviewPage(seen: DashboardState) {
-  const { at, by, partitions, commands } = seen;
+  const { at, by, partitions, placement, commands } = seen;
   const nodes = seen.nodes.map((view) => ({ ...view, at }));
   const found = findClusterProblems(seen);
   return (
     <>
       <Heading title={clusterHealthHeadline(seen)}>
-        {pluralize(partitions.length, 'partition')} on {pluralize(nodes.length, 'node')}, seen from{' '}
-        {by}.
+        {pluralize(partitions.length, 'partition')} on {pluralize(nodes.length, 'node')}
+        {placement && ` with replication factor ${placement.factor}`}, seen from {by}.
       </Heading>
       {found.length > 0 && (
         <ul class="problems" aria-label="What needs attention">
@@ -60,6 +62,7 @@ export function ClusterOverviewPage(seen: DashboardState) {
         </ul>
       )}
       <Tiles {...seen} />
+      <ReplicaMoves placement={placement} />
       <PageSection title="Nodes">
         <NodeTable rows={nodes} />
         <JoiningNodes {...seen} />
@@ -89,7 +92,7 @@ function Tiles({
   const leads = nodes.map(
     (view) => `${view.node} ${ofNode(({ leaders }) => formatCount(leaders))(view)}`,
   );
-  const lag = worst(partitions.flatMap(({ replicas }) => replicas.map((replica) => replica.lag)));
+  const lag = maxReplicaLag(partitions);
   const tables = projections.flatMap((projection) => projection.tables);
   const late = formatMs(worst(tables.map(({ lagMs }) => lagMs)));
   const behind = worst(tables.map(({ lagEntries }) => lagEntries));

@@ -1,25 +1,27 @@
 import { useState } from 'preact/hooks';
 import type { PartitionView, ReplicaView } from '../../cluster/snapshot.js';
 import { partitionSeverity, PARTITION_PROBLEM_LABELS } from '../data/cluster-health.js';
+import { maxReplicaLag } from '../data/replica-moves.js';
 import type { DashboardState } from '../data/store.js';
 import { openLeadershipTransferDialog } from '../dialogs/cluster-dialog.js';
 import { formatCount, UNKNOWN_VALUE_TEXT, pluralize } from '../parts/format.js';
 import { Button, EmptyState, TextFilterInput, Heading, StatusBadge } from '../parts/parts.js';
 import { createTableComponent } from '../parts/table.js';
+import { ReplicaMoves } from './moves.js';
 
 const pageRows = 50;
 const replicasMax = 8_192;
 const TONE_ORDER = { bad: 0, warn: 1, ok: 2 };
 
 /** The paginated list of all partitions, with unhealthy partitions first. */
-export function PartitionsPage({ by, nodes, partitions }: DashboardState) {
+export function PartitionsPage({ by, nodes, partitions, placement }: DashboardState) {
   const [text, setText] = useState('');
   const [onlyTroubled, setOnlyTroubled] = useState(false);
   const [wantedPage, turnTo] = useState(0);
   const all = formatCount(partitions.length);
   const troubled = partitions.filter(({ problems }) => problems.length > 0);
   const found = (onlyTroubled ? troubled : partitions)
-    .filter((view) => matches(view, text))
+    .filter((view) => matches(view, text, placement !== null))
     .sort((a, b) => TONE_ORDER[partitionSeverity(a)] - TONE_ORDER[partitionSeverity(b)]);
   const pages = Math.max(1, Math.ceil(found.length / pageRows));
   const page = Math.min(wantedPage, pages - 1);
@@ -31,11 +33,13 @@ export function PartitionsPage({ by, nodes, partitions }: DashboardState) {
         {troubled.length === 0
           ? `All ${all} are in order.`
           : `${formatCount(troubled.length)} of ${all} need attention and are listed first.`}
+        {placement && ` The replication factor is ${placement.factor}.`}
         {nodes.some(({ figures }) => (figures?.partitions ?? 0) > replicasMax) &&
           ` Only the first ${formatCount(replicasMax)} replicas of each node are shown.`}
       </Heading>
+      <ReplicaMoves placement={placement} />
       <div class="toolbar">
-        <TextFilterInput placeholder={`Number, leader (${by}) or problem`} onText={setText} />
+        <TextFilterInput placeholder={`Number, ${placement ? 'node' : 'leader'} (${by}) or problem`} onText={setText} />
         <label class="check">
           <input
             type="checkbox"
@@ -69,14 +73,15 @@ export function PartitionsPage({ by, nodes, partitions }: DashboardState) {
   );
 }
 
-function matches({ partition, leader, problems }: PartitionView, text: string): boolean {
+/** A node name matches the leader, and with a replication factor also the other replicas. */
+function matches({ partition, leader, replicas, problems }: PartitionView, text: string, isPlaced: boolean): boolean {
   if (/^\d*$/.test(text)) return String(partition).startsWith(text);
   const words = problems.map((problem) => PARTITION_PROBLEM_LABELS[problem][1].toLowerCase());
-  return leader?.toLowerCase() === text || words.some((word) => word.includes(text));
+  const nodes = isPlaced ? replicas.map(({ node }) => node) : [leader];
+  return nodes.some((node) => node?.toLowerCase() === text) || words.some((word) => word.includes(text));
 }
 
-const lagOf = ({ replicas }: PartitionView): number =>
-  Math.max(0, ...replicas.map(({ lag }) => lag));
+const lagOf = (view: PartitionView): number => maxReplicaLag([view]);
 
 const PartitionTable = createTableComponent<PartitionView>(
   'Partitions',
@@ -125,10 +130,10 @@ const ROLES = {
 
 const chipIn =
   ({ leader, learners }: PartitionView) =>
-  ({ node, role, state, applied, lag, reason }: ReplicaView) => {
-    const part = learners.includes(node) ? 'learns' : role === null ? 'away' : ROLES[role];
+  ({ node, role, state, applied, lag, reason, isIncoming }: ReplicaView) => {
+    const part = isIncoming ? 'incoming' : learners.includes(node) ? 'learns' : role === null ? 'away' : ROLES[role];
     const isWell = state === 'running' || state === 'quiet';
-    const isFilling = state === 'installing' || state === 'joining';
+    const isFilling = state === 'installing' || state === 'joining' || (isIncoming && state === null);
     const tone = isWell ? node === leader && 'leads' : isFilling ? 'warn' : 'bad';
     const at = state === null ? UNKNOWN_VALUE_TEXT : formatCount(applied);
     const title = reason ?? `applied ${at}, ${pluralize(lag, 'entry', 'entries')} behind`;
