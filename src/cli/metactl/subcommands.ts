@@ -146,13 +146,18 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
   ],
   [
     'cluster',
-    'show the cluster status and manage the feature level',
+    'show the cluster status, and manage the feature level and the replication factor',
     [
       ['status', 'show nodes, partition leaders and problems', from(cluster, 'showClusterStatus')],
       [
         'level',
         'show the active feature level and the level that each node supports, or raise it',
         from(() => import('./cluster/level.js'), 'showOrRaiseFeatureLevel'),
+      ],
+      [
+        'replicas [factor]',
+        'show which nodes hold each partition, or set the replication factor to all, 3 or 5',
+        from(() => import('./cluster/replicas.js'), 'showOrSetReplicationFactor'),
       ],
     ],
   ],
@@ -253,7 +258,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
       ],
       [
         'transfer <partition> <to>',
-        'transfer the leadership of a partition; if one node leads all other partitions, leadership returns to that node',
+        'transfer the leadership of a partition; the cluster undoes the transfer if one node leads all other partitions, or if it must rebalance the leaders',
         from(admin, 'transferLeadership'),
       ],
     ],

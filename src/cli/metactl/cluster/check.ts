@@ -2,11 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { subcommandWithRequestTimeout } from '../action.js';
 import type { HistoryCopies } from '../../../consensus/log/history-copies.js';
 import type { PartitionView } from '../../../dashboard/cluster/snapshot.js';
+import { maxReplicaLag } from '../../../dashboard/page/data/replica-moves.js';
 import { CheckFailedError } from '../../errors.js';
 import { integerFlag } from '../flags.js';
 import type { MetactlSession } from '../session/session.js';
 import {
-  maxReplicaLag,
   fetchClusterOverview,
   fetchHistoryCopies,
   type ClusterOverview,
@@ -129,6 +129,10 @@ export const checkLag = subcommandWithRequestTimeout(
       .map((view) => [view.partition, maxReplicaLag([view])] as const)
       .filter(([, entries]) => entries > maxEntries)
       .map(([partition, far]) => `partition ${partition}: a replica is ${far} entries behind`);
+    for (const { partition, replicas } of partitions) {
+      if (replicas.some(({ state }) => state !== null)) continue;
+      faults.push(`partition ${partition} was not checked: none of its replicas answered`);
+    }
     for (const { node, projections } of reports) {
       for (const { name, lagEntries, lagMs } of projections) {
         if (lagEntries <= maxEntries && lagMs <= maxMs) continue;
@@ -145,6 +149,12 @@ const comparisonPauseMs = 250;
 /** The number of attempts after which `check digest` also compares the recorded state hashes. */
 const attemptsBeforeRecorded = 4;
 
+/** Leaves out the replicas that a move is still filling, which have no complete state to compare. */
+const withoutIncoming = (view: PartitionView): PartitionView => ({
+  ...view,
+  replicas: view.replicas.filter(({ isIncoming }) => isIncoming !== true),
+});
+
 export const checkDigests = subcommandWithRequestTimeout({}, async (session) => {
   const areEqual = new Map<number, boolean>();
   let missed: readonly PartitionView[] = [];
@@ -152,7 +162,7 @@ export const checkDigests = subcommandWithRequestTimeout({}, async (session) => 
   // same log index. That is rare under load, so poll until every partition has been compared once.
   for (let attempt = 0; attempt < comparisonsMax; attempt += 1) {
     if (attempt > 0) await sleep(comparisonPauseMs);
-    const { partitions } = await fetchClusterOverview(session);
+    const partitions = (await fetchClusterOverview(session)).partitions.map(withoutIncoming);
     for (const { partition, replicas, problems } of partitions) {
       const haveAllAnswered = replicas.every(({ state }) => state !== null);
       const indexes = new Set(replicas.map(({ applied }) => applied));

@@ -3,6 +3,7 @@ import {
   withFirstReleasePartitionFields,
 } from '../../../compat/cli/status-fields.js';
 import { latestReportedBackupTime } from '../../../dashboard/page/data/newest-backup.js';
+import { maxReplicaLag } from '../../../dashboard/page/data/replica-moves.js';
 import type { PartitionView } from '../../../dashboard/cluster/snapshot.js';
 import { EXIT_CODES } from '../../errors.js';
 import { NODE_FLAG, subcommandWithRequestTimeout } from '../action.js';
@@ -15,11 +16,12 @@ import {
 import { nodeRepliesToTableRows, type MetactlSession } from '../session/session.js';
 import { parsePartitionNumber } from './admin.js';
 import {
-  maxReplicaLag,
   fetchClusterOverview,
   fetchHistoryCopies,
+  fetchPlacementSummary,
   type ClusterOverview,
 } from './overview.js';
+import { describeFactor, printPlacementTable } from './placement.js';
 
 const REPLICA_COLUMNS = [
   ...fieldColumns('partition', 'node', 'role', 'term'),
@@ -81,9 +83,13 @@ export const showClusterStatus = subcommandWithRequestTimeout({}, async (session
   const rows = partitionRows(session, overview);
   const until = latestReportedBackupTime(reports.map(({ facts }) => facts));
   const backup = until && new Date(until).toISOString();
-  const historyCopies = (await fetchHistoryCopies(session, reports))?.copies ?? null;
+  const [history, placement] = await Promise.all([
+    fetchHistoryCopies(session, reports),
+    fetchPlacementSummary(session, reports),
+  ]);
+  const historyCopies = history?.copies ?? null;
   if (printer.format !== 'table') {
-    printer.value({ nodes: all, partitions: rows, backedUpUntil: backup || null, historyCopies });
+    printer.value({ nodes: all, partitions: rows, backedUpUntil: backup || null, historyCopies, ...(placement !== null && { placement }) });
   } else {
     printer.rows(all, NODE_COLUMNS);
     printer.text('');
@@ -91,6 +97,11 @@ export const showClusterStatus = subcommandWithRequestTimeout({}, async (session
     if (until !== null || historyCopies !== null) printer.text('');
     if (until !== null) printer.text(`newest backup: ${backup || 'none'}`);
     if (historyCopies !== null) printer.text(`copies of the history: ${historyCopies}`);
+    if (placement !== null) printer.text(describeFactor(placement.factor, placement.moving));
+    if (placement !== null && placement.moving > 0) {
+      printer.text('');
+      printPlacementTable(printer, placement.moves);
+    }
   }
   const leaderless = groups.filter(({ leader }) => leader === null);
   if (away.length > 0) printer.note(`not reachable: ${away.join(', ')}`);

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isTransientError, UsageError } from '../../errors.js';
+import { nodeReportSchema } from '../../../dashboard/node/node-report.js';
+import { CliRejectedError, isTransientError, UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout, type SubcommandAction } from '../action.js';
 import { stringFlag, booleanFlag } from '../flags.js';
 import { ProgressBar } from '../output/progress.js';
@@ -12,6 +13,7 @@ import {
 import { replyItemsToTableRows, type MetactlSession } from '../session/session.js';
 import { parsePartitionNumber } from './admin.js';
 import { fetchClusterOverview } from './overview.js';
+import { explainMoves, requestPlacement, waitForMoves } from './placement.js';
 
 const pollMs = 250;
 const COLUMNS = [
@@ -26,6 +28,9 @@ interface MemberRow extends OutputTableRow {
   readonly learns?: number;
   readonly toVote?: number;
 }
+
+/** A membership change, named as in the title of its progress line. */
+type MemberChange = 'joining' | 'leaving' | 'replacing';
 
 const list = async (session: MetactlSession): Promise<readonly MemberRow[]> =>
   replyItemsToTableRows(await session.admin('_any', 'member', 'list')) as readonly MemberRow[];
@@ -79,6 +84,48 @@ async function follow(
   }
 }
 
+/**
+ * Waits for a membership change in a cluster with a replication factor. The change is complete when
+ * the moves of the member's own partitions have settled; other moves do not prolong the wait.
+ */
+function followMoves(session: MetactlSession, node: string, title: MemberChange): Promise<void> {
+  return waitForMoves(title, async () => {
+    const row = (await list(session)).find((one) => one.node === node) ?? { node, state: 'gone' };
+    if (row.state === 'gone' && title !== 'leaving') {
+      throw new CliRejectedError(`stopped waiting: ${node} is no longer a member`);
+    }
+    const { items } = await requestPlacement(session);
+    const moves = items.filter(
+      ({ moving, replicas, target, waitingFor = [] }) =>
+        moving && [...replicas, ...target, ...waitingFor].includes(node),
+    );
+    const isMemberDone =
+      title === 'leaving' ? countReplicas(row) === 0 : row.state === 'member' && countReplicas(row) > 0 && !row.toVote;
+    const causes =
+      row.state === 'expected'
+        ? [`waiting for ${node}: start it with an empty data directory`]
+        : moves.length > 0
+          ? explainMoves(moves)
+          : [`waiting for partition 0 to complete the change of ${node}`];
+    return { isDone: isMemberDone && moves.length === 0, remaining: moves.length, causes };
+  });
+}
+
+async function waitForMember(
+  session: MetactlSession,
+  node: string,
+  title: MemberChange,
+  countDone: (row: MemberRow, partitions: number) => number,
+): Promise<void> {
+  let report = null;
+  while (report === null) {
+    report = await session.admin('_any', 'node', 'report').catch(ignoreTransientError);
+    if (report === null) await sleep(pollMs);
+  }
+  if (nodeReportSchema.parse(report).placement === null) await follow(session, node, title, countDone);
+  else await followMoves(session, node, title);
+}
+
 function ignoreTransientError(error: unknown): null {
   if (isTransientError(error)) return null;
   throw error;
@@ -91,14 +138,14 @@ const DISMISS_FLAGS = {
 
 const dismissSubcommand = (
   verb: 'remove' | 'replace',
-  title: string,
+  title: MemberChange,
   countDone: (row: MemberRow, partitions: number) => number,
 ): SubcommandAction =>
   subcommandWithRequestTimeout(
     DISMISS_FLAGS,
     async (session, { wait, acceptHistoryLoss }, node = '') => {
       const row = await session.admin('_any', 'member', verb, { node, acceptHistoryLoss });
-      if (wait === true) await follow(session, node, title, countDone);
+      if (wait === true) await waitForMember(session, node, title, countDone);
       else session.printer.record(row);
     },
   );
@@ -114,7 +161,7 @@ export const addMember = subcommandWithRequestTimeout(
   WAIT,
   async (session, { wait }, node = '') => {
     const row = await session.admin('_any', 'member', 'add', { node });
-    if (wait === true) await follow(session, node, 'joining', countJoinedPartitions);
+    if (wait === true) await waitForMember(session, node, 'joining', countJoinedPartitions);
     else session.printer.record(row);
   },
 );

@@ -1,10 +1,13 @@
 import { MetadError } from '@metad/contract';
 import type { HistoryCopies } from '../../../consensus/log/history-copies.js';
 import { buildPartitionViews } from '../../../dashboard/cluster/partition-views.js';
-import type { PartitionView } from '../../../dashboard/cluster/snapshot.js';
+import { reportedPlacement, summarizePlacement } from '../../../dashboard/cluster/placement-view.js';
+import type { ClusterPlacementView, PartitionView } from '../../../dashboard/cluster/snapshot.js';
 import { nodeReportSchema, type NodeReport } from '../../../dashboard/node/node-report.js';
+import { maxReplicaLag } from '../../../dashboard/page/data/replica-moves.js';
 import type { OutputTableRow } from '../output/table.js';
 import type { MetactlSession } from '../session/session.js';
+import { requestPlacement } from './placement.js';
 
 /**
  * Status of the cluster, combined from the reports of all nodes in the same way as on the
@@ -64,13 +67,14 @@ export async function fetchHistoryCopies(
 }
 
 /**
- * Returns how many entries the slowest replica is behind the commit index, optionally for one node
- * only.
+ * Returns the replication factor and the moves, or null if every node holds every partition. If the
+ * cluster cannot report the progress of the moves, as without a quorum, the moves have no step.
  */
-export const maxReplicaLag = (partitions: readonly PartitionView[], node?: string): number =>
-  Math.max(
-    0,
-    ...partitions.flatMap(({ replicas }) =>
-      replicas.filter((each) => node === undefined || each.node === node).map(({ lag }) => lag),
-    ),
-  );
+export async function fetchPlacementSummary(
+  session: MetactlSession,
+  reports: readonly NodeReport[],
+): Promise<ClusterPlacementView | null> {
+  const reported = reportedPlacement(reports);
+  if (reported === null) return null;
+  return summarizePlacement(await requestPlacement(session).catch(() => reported));
+}

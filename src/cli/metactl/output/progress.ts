@@ -36,6 +36,12 @@ export class ProgressBar {
     this.draw();
   }
 
+  /** Prints a line that stays visible above the progress line. */
+  printLine(text: string): void {
+    this.err.write(`${this.isTerminal ? '\r\u001b[K' : ''}${escapeControlCharacters(text)}\n`);
+    if (this.isTerminal) this.draw();
+  }
+
   /** Ends the progress line, so that later output starts on a new line. */
   end(): void {
     if (!this.isTerminal || this.last === '') return;

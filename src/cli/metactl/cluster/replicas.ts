@@ -1,0 +1,96 @@
+import type { ClusterReplicasReply } from '@metad/client';
+import { CliRejectedError, UsageError } from '../../errors.js';
+import { subcommandWithRequestTimeout } from '../action.js';
+import { booleanFlag } from '../flags.js';
+import type { CliOutputPrinter } from '../output/printer.js';
+import type { MetactlSession } from '../session/session.js';
+import {
+  describeFactor,
+  explainMoves,
+  formatPartitionCount,
+  printPlacementTable,
+  requestPlacement,
+  waitForMoves,
+} from './placement.js';
+
+type Factor = ClusterReplicasReply['factor'];
+
+const FACTORS: readonly Factor[] = ['all', 3, 5];
+
+const FLAGS = {
+  dryRun: booleanFlag('list the moves that the factor would cause, without changing it'),
+  wait: booleanFlag('show progress and wait until no partition is moving'),
+};
+
+function parseFactor(given: string): Factor {
+  const factor = FACTORS.find((each) => String(each) === given);
+  if (factor !== undefined) return factor;
+  throw new UsageError(`the replication factor must be all, 3 or 5, not "${given}"`);
+}
+
+const movesOf = ({ items }: ClusterReplicasReply) => items.filter(({ moving }) => moving);
+
+/** Implements `metactl cluster replicas`, which shows or sets the replication factor. */
+export const showOrSetReplicationFactor = subcommandWithRequestTimeout(
+  FLAGS,
+  async (session, { dryRun, wait }, given?: string) => {
+    const factor = given === undefined ? undefined : parseFactor(given);
+    if (dryRun && factor === undefined) {
+      throw new UsageError('--dry-run requires a replication factor: all, 3 or 5');
+    }
+    if (dryRun && wait) throw new UsageError('--dry-run and --wait cannot be combined');
+    const { printer } = session;
+    let reply = await requestPlacement(session, { factor, dryRun });
+    if (factor !== undefined) warnAboutFaultTolerance(printer, factor, reply);
+    if (wait) reply = await waitUntilSettled(session, reply);
+    if (printer.format !== 'table') return printer.value(reply);
+    const moves = movesOf(reply);
+    if (dryRun) {
+      const outcome = moves.length === 0 ? 'no replica' : `replicas of ${formatPartitionCount(moves.length)}`;
+      printer.text(`replication factor ${factor} would move ${outcome}; nothing was changed`);
+    } else printer.text(describeFactor(reply.factor, moves.length));
+    const shown = dryRun ? moves : reply.items;
+    if (shown.length === 0) return;
+    printer.text('');
+    printPlacementTable(printer, shown);
+    if (factor !== undefined && !dryRun && !reply.settled) {
+      printer.note('to follow the moves, run: metactl cluster replicas --wait');
+    }
+  },
+);
+
+function warnAboutFaultTolerance(
+  printer: CliOutputPrinter,
+  factor: Factor,
+  { items }: ClusterReplicasReply,
+): void {
+  if (factor === 3 && items.some(({ replicas }) => replicas.length >= 5)) {
+    printer.note(
+      'warning: three replicas survive the failure of one node, whereas five voters survive two',
+    );
+  }
+  if (factor !== 'all' && items.every(({ target }) => target.length < factor)) {
+    printer.note(
+      `warning: fewer than ${factor} members can hold replicas; partitions get the missing replicas when members join`,
+    );
+  }
+}
+
+/** Waits until no partition is moving. Throws if the factor is changed during the wait. */
+async function waitUntilSettled(
+  session: MetactlSession,
+  first: ClusterReplicasReply,
+): Promise<ClusterReplicasReply> {
+  let latest = first;
+  await waitForMoves('moving', async () => {
+    latest = await requestPlacement(session);
+    if (latest.factor !== first.factor) {
+      throw new CliRejectedError(
+        `stopped waiting: the replication factor was changed from ${first.factor} to ${latest.factor}`,
+      );
+    }
+    const moves = movesOf(latest);
+    return { isDone: latest.settled, remaining: moves.length, causes: explainMoves(moves) };
+  });
+  return latest;
+}
