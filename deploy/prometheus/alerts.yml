@@ -197,6 +197,13 @@ groups:
         annotations:
           summary: 'Part of the history of {{ $labels.cluster }} has only {{ $value }} copies'
           runbook: docs/operations/runbook.md#metadhistoryunderreplicated
+      - alert: MetadMoveStuck
+        expr: max by (cluster, partition) (metad_placement_moving) == 1
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: 'The replicas of partition {{ $labels.partition }} in {{ $labels.cluster }} have been moving for an hour'
+          runbook: docs/operations/runbook.md#metadmovestuck
       - alert: MetadNodeLeftDrained
         expr: metad_node_state{state="drained"} == 1
         for: 1h

@@ -5,6 +5,7 @@ import type { Configuration } from '../config/configuration.js';
 import { ClockSkewMonitor } from '../consensus/comparison/clock-skew-monitor.js';
 import { ReplicaDivergenceDetector } from '../consensus/comparison/replica-divergence-detector.js';
 import { LeaseExpiryProposer } from '../consensus/log/lease-expiry.js';
+import { ReplicaCompleteness } from '../consensus/log/replica-completeness.js';
 import { RaftNodeResources } from '../consensus/opened-raft.js';
 import { PartitionStateMachines } from '../consensus/partition-machines.js';
 import { MemoryPressureDetector } from '../limits/memory/memory-gauge.js';
@@ -13,6 +14,7 @@ import { NamespaceLimiters } from '../limits/namespace-limiters.js';
 import { ProjectionService } from '../projection/projection.service.js';
 import { MetricsRegistry } from '../telemetry/metrics.js';
 import { NatsConnectionMonitor } from '../transport/nats/nats-connection.js';
+import { placementMetrics } from './placement-metrics.js';
 import { processMetrics } from './process-metrics.js';
 import { raftMetrics } from './raft-metrics.js';
 import { projectionMetrics, stateMachineMetrics } from './state-metrics.js';
@@ -32,6 +34,7 @@ export class NodeMetrics implements OnModuleInit {
     private readonly states: ReplicaDivergenceDetector,
     private readonly clocks: ClockSkewMonitor,
     private readonly leases: LeaseExpiryProposer,
+    private readonly completeness: ReplicaCompleteness,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
   ) {}
 
@@ -41,6 +44,7 @@ export class NodeMetrics implements OnModuleInit {
     metrics.expose(this.limiters.metrics);
     metrics.expose(memoryMetrics(this.memory));
     metrics.expose(raftMetrics(this.raft));
+    metrics.expose(placementMetrics(this.machines, this.raft.node, this.completeness));
     metrics.expose(stateMachineMetrics(this.machines, this.states, this.clocks, this.leases));
     metrics.expose(projectionMetrics(() => projections?.withPublicNames(projections.list()) ?? []));
   }

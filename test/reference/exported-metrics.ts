@@ -11,6 +11,7 @@ import { replayMetrics } from '../../src/events/replay-metrics.js';
 import { NamespaceLimiters } from '../../src/limits/namespace-limiters.js';
 import { systemClock } from '@metad/client';
 import { MetricsRegistry } from '../../src/telemetry/metrics.js';
+import { placementMetrics } from '../../src/node/placement-metrics.js';
 import { processMetrics, requestMetrics } from '../../src/node/process-metrics.js';
 import { raftMetrics } from '../../src/node/raft-metrics.js';
 import { projectionMetrics, stateMachineMetrics } from '../../src/node/state-metrics.js';
@@ -41,6 +42,7 @@ export function exportedMetrics(): ExportedMetric[] {
   metrics.expose(requestMetrics(new Map(), unread));
   metrics.expose(raftMetrics({ node, log: { stats: unread }, transport: { stats: unread } }));
   const part = {} as never;
+  metrics.expose(placementMetrics(part, part, part));
   metrics.expose(historyMetrics(unread, unread));
   metrics.expose(retentionMetrics(unread, unread));
   metrics.expose(memoryMetrics(part));

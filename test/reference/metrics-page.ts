@@ -4,6 +4,7 @@ import { exportedMetrics } from './exported-metrics.js';
 const SECTIONS: readonly [prefix: RegExp, title: string][] = [
   [/^metad_(commands?|quer(y|ies)|requests?|unanswerable)_/, 'Commands, queries, requests'],
   [/^metad_(raft|snapshots?|event_loop)_/, 'Consensus'],
+  [/^metad_placement_/, 'Replica placement'],
   [/^metad_(log|disk|retention)_/, 'Log and disk'],
   [/^metad_(transport|broker)_/, 'Transport'],
   [/^metad_projection_/, 'Projections'],
