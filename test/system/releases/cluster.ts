@@ -19,7 +19,7 @@ export const members = ['n1', 'n2', 'n3'];
 /** This is low enough that a small data set produces snapshots and archive files. */
 export const snapshotEntries = 50;
 
-/** Three nodes on a real nats-server and PostgreSQL. Any build can be started on their data. */
+/** Nodes, three by default, on a real nats-server and PostgreSQL. Any build can be started on their data. */
 export class Cluster {
   private readonly clients: ClientModule.MetadClient[] = [];
   private launch?: (name: string) => void;
@@ -27,9 +27,10 @@ export class Cluster {
   private constructor(
     readonly nodes: NamedNodes,
     private readonly database: TestDatabase,
+    private readonly names: readonly string[],
   ) {}
 
-  static async open(): Promise<Cluster> {
+  static async open(names: readonly string[] = members): Promise<Cluster> {
     const directory = await mkdtemp(join(tmpdir(), 'metad-release-nats-'));
     const clientPort = await testPort();
     const server = await NatsServer.start({ name: 'release', directory, clientPort });
@@ -42,7 +43,7 @@ export class Cluster {
         await rm(directory, { recursive: true, force: true });
       },
     });
-    return new Cluster(nodes, await openTestDatabase());
+    return new Cluster(nodes, await openTestDatabase(), names);
   }
 
   /** Resolves when all nodes are ready and all projections are live. */
@@ -52,9 +53,9 @@ export class Cluster {
       METAD_SNAPSHOT_ENTRIES: String(snapshotEntries),
       ...extraSettings,
     };
-    this.launch = (name) => void this.nodes.launch(name, members, settings, build.node);
-    for (const name of members) this.launch(name);
-    await this.nodes.ready(...members);
+    this.launch = (name) => void this.nodes.launch(name, this.names, settings, build.node);
+    for (const name of this.names) this.launch(name);
+    await this.nodes.ready(...this.names);
     await this.projectionsAreLive();
   }
 
@@ -66,7 +67,7 @@ export class Cluster {
   }
 
   async projectionsAreLive(): Promise<void> {
-    for (const name of members) {
+    for (const name of this.names) {
       await eventually(`the projections of ${name} are live`, async () => {
         const reply = await this.nodes.admin(name, 'projection.list');
         const items = (reply['items'] ?? []) as Row[];
