@@ -573,11 +573,13 @@ ${limitTable(fileRows())}
 
 ## Capacity
 
-- Every node keeps all records in memory and applies every command. More nodes add fault tolerance
-  and read capacity, but not storage or write throughput.
+- A node keeps the records of its partitions in memory and applies their commands. By default every
+  node holds every partition, so more nodes add storage and write throughput only with a
+  [replication factor](operations/replica-placement.md). A restore needs one machine that can hold
+  all records.
 - The number of partitions is fixed when the cluster is created. Partitions do not split or merge.
-- Give all nodes the same amount of memory. A leader checks only its own memory, so it can accept
-  more data than a smaller follower can hold.
+- Give all nodes the same amount of memory. Without a replication factor, a leader checks only its
+  own memory, so it can accept more data than a smaller follower can hold.
 - A restart replays the log entries after the last snapshots, and its duration grows with their
   number. [Benchmarks](benchmarks.md) has the time per million entries.
 - An indexed label that changes often is the most expensive write in PostgreSQL, because each change
