@@ -30,6 +30,8 @@ export interface SimulatedClusterMembership {
 
 /** Receives the placement that one process reads together with the member list. */
 export interface PlacementFollower {
+  /** Called before each read of the placement. */
+  onReading(): void;
   onPlacement(placement: PlacementRecord): Promise<void>;
   /** Called on the leader of `term` when its latest configuration equals an unsettled target. */
   onTargetReached(placement: PlacementRecord, term: Term): Promise<void>;
@@ -142,6 +144,7 @@ export class SimulatedMembershipReconciler {
     const everyMs = group.records.pollIntervalMs();
     const next = (): void => {
       const term = this.termLed(node);
+      this.placementFollower?.onReading();
       group
         .consult(this.self)
         .then(async (roster) => {

@@ -3,7 +3,7 @@ import type { ConfState } from '../../../core/index.js';
 import { isJointConfiguration } from '../../../core/membership/configuration.js';
 import type { RaftState } from '../../../core/state/raft-state.js';
 import type { LeaderPlacement } from '../../../node/leadership/preferred-leaders.js';
-import type { RaftNode } from '../../../node/raft-node-port.js';
+import type { PartitionStatus, RaftNode } from '../../../node/raft-node-port.js';
 import type { SimulatedDisk } from '../../simulated-disk.js';
 import type { PlacementPlan } from '../faults/plan.js';
 import type { PlantedBug } from '../faults/planted-bugs.js';
@@ -111,7 +111,11 @@ export class SimulatedPlacement {
       this.count('deletedReplicas');
     });
     let generation = -1;
+    let beforeRead: PartitionStatus | null = null;
     return {
+      onReading: () => {
+        beforeRead = node.status(partition);
+      },
       onPlacement: async (placement) => {
         if (host.life !== life) return;
         if (placement.generation !== generation) {
@@ -119,7 +123,7 @@ export class SimulatedPlacement {
           this.leaders = { voters: new Map([[partition, placement.target.voters]]), zones: NO_ZONES };
           if (!placement.isSettled) this.aimPowerFailure(life, 'target');
         }
-        await this.openOrDelete(process, placement, life);
+        await this.openOrDelete(process, placement, beforeRead, life);
       },
       onTargetReached: (placement, term) => this.settle(node, placement, term, life),
     };
@@ -128,6 +132,7 @@ export class SimulatedPlacement {
   private async openOrDelete(
     { node, bootstrap, isNewcomer, onOpening }: PlacedProcess,
     { holders, target, settledIndex }: PlacementRecord,
+    beforeRead: PartitionStatus | null,
     life: number,
   ): Promise<void> {
     const { partition, sabotage } = this;
@@ -141,7 +146,13 @@ export class SimulatedPlacement {
       await node.openPartition(partition, bootstrap, isNewcomer);
     } else if (node.storedPartitions().includes(partition)) {
       this.aimPowerFailure(life, 'deletion');
-      const index = sabotage?.trustsStalePlacement === true ? LAST_INDEX : settledIndex;
+      // An entry that was stored before the placement was read cannot come from a newer placement,
+      // so it must not prevent the deletion.
+      const now = node.status(partition);
+      const isUnchanged =
+        now?.lastIndex === beforeRead?.lastIndex && now?.lastTerm === beforeRead?.lastTerm;
+      const trustsLog = isUnchanged || sabotage?.trustsStalePlacement === true;
+      const index = asLogIndex(Math.max(settledIndex, trustsLog ? (now?.lastIndex ?? 0) : 0));
       if (!(await node.deletePartition(partition, index))) this.count('rejectedDeletions');
     }
   }
@@ -173,4 +184,3 @@ export class SimulatedPlacement {
 }
 
 const NO_ZONES: LeaderPlacement['zones'] = new Map();
-const LAST_INDEX = asLogIndex(Number.MAX_SAFE_INTEGER);

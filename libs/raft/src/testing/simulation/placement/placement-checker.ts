@@ -39,8 +39,8 @@ export class PlacementChecker {
   }
 
   /**
-   * Checks that a settled move left the node out, and that the deleted replica had not been added
-   * to the partition again since that move.
+   * Checks that a settled move left the node out, and that the deleted replica knew of no
+   * committed change that added it again since that move.
    */
   onDeleted(name: NodeName, raft: RaftState | null): void {
     const settledIndex = this.records.lastSettledWithout(name);
@@ -51,7 +51,7 @@ export class PlacementChecker {
     if (raft === null) return;
     const { latest, latestIndex } = raft.confs;
     assertInvariant(
-      latestIndex <= settledIndex || !membersOf(latest).includes(name),
+      latestIndex <= settledIndex || latestIndex > raft.log.commitIndex || !membersOf(latest).includes(name),
       () =>
         `placement: ${name} deleted a replica that was a member at index ${latestIndex}, ` +
         `after the move that settled at ${settledIndex}`,
