@@ -32,6 +32,7 @@ import type { NatsConnection } from '@nats-io/transport-node';
 import type { Configuration } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { watchNodeSecretFile } from '../common/node-secret-file.js';
+import { createLeaderPlacementReader } from './leader-placement.js';
 import { LogArchiveReader } from './log/archive-reader.js';
 import type { RaftNodeResources } from './opened-raft.js';
 import type { PeerAdminClient } from './membership/peer-admin.js';
@@ -133,6 +134,7 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
     turns: setImmediateScheduler,
     members,
     coreUse: coreUseOf(options),
+    leaderPlacement: createLeaderPlacementReader(() => machines.system.state()),
     onFatal,
     onPartitionStopped: (partition, error) => handlePartitionStop(options, partition, error),
     onForgotten: (partitions, reason) =>
