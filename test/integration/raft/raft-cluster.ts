@@ -8,6 +8,7 @@ import {
 import {
   createRaftNode,
   type ConfState,
+  type LeaderPlacement,
   type NodeLimits,
   type NodeWriteAheadLog,
   type RaftNode,
@@ -46,6 +47,9 @@ export interface ClusterOptions {
   transport(self: NodeName): Promise<Transport>;
   /** Returns a node's CPU usage in cores. By default nodes report no usage. */
   coreUse?(self: NodeName): number;
+  /** Returns the nodes that hold a partition. By default every node holds every partition. */
+  votersOf?(partition: PartitionId): readonly NodeName[];
+  readonly leaderPlacement?: () => LeaderPlacement | null;
   /** Creates a node's log. The default is an in-memory log. */
   log?(self: NodeName, content: MemoryLogContent): NodeWriteAheadLog | Promise<NodeWriteAheadLog>;
   snapshots?(self: NodeName): SnapshotStore;
@@ -113,6 +117,7 @@ export class RaftCluster {
       onPartitionStopped: (partition) => stopped.push(partition),
       members: () => this.running,
       coreUse: coreUse && (() => coreUse(name)),
+      leaderPlacement: this.options.leaderPlacement,
       ...(this.options.replayer && { replayer: this.options.replayer(name, log) }),
       ...(this.options.retention && { retention: this.options.retention(name) }),
       onReplayed: (_partition, fault) => this.options.onReplayed?.(fault),
@@ -121,7 +126,9 @@ export class RaftCluster {
     this.members.set(name, { node, log, transport, machines, stopped, fatal });
     await node.start();
     for (const partition of this.partitions) {
-      await node.openPartition(partition, this.conf, isNewcomer);
+      const voters = this.options.votersOf?.(partition);
+      if (voters?.includes(name) === false) continue;
+      await node.openPartition(partition, { ...this.conf, ...(voters && { voters }) }, isNewcomer);
     }
     return node;
   }
