@@ -104,6 +104,13 @@ export class AppliedEntryRingBuffer {
     this.tails.set(partition, { partition, entries: [], skipped: 0, last: index });
   }
 
+  /** Discards a partition's buffered entries and its head after its replica has been deleted. */
+  remove(partition: PartitionId): void {
+    // Empty the list, because the slots of the ring buffer refer to it until they are reused.
+    this.tails.get(partition)?.entries.splice(0);
+    this.tails.delete(partition);
+  }
+
   /**
    * Returns up to `entriesMax` entries that follow index `after`, or null if the first of them is
    * not in the buffer.

@@ -1,5 +1,6 @@
-import type { AppliedEntry } from '@metad/eventsourcing';
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
+import type { LogIndex, LogTime, PartitionId, Term } from '@metad/foundation';
+import type { ChangeSelection } from './change-selection.js';
 import type { RetentionHorizon } from './replay-ports.js';
 
 /**
@@ -37,6 +38,30 @@ export interface LogReader {
    * entries that were applied a moment ago. The table writer always has this right.
    */
   readonly mayReadBeforeHorizon?: boolean;
+  /**
+   * The changes that the reader needs. A replica on another node may then omit all other changes,
+   * and every entry without a selected change except the last entry of a read. A reader without a
+   * selection gets complete, consecutive entries.
+   */
+  readonly selection?: ChangeSelection;
+}
+
+/** Returns true if the reader may read entries before the retention horizon while they exist. */
+export const isExemptFromHorizon = (reader?: LogReader): boolean =>
+  reader?.readerType === 'tables' || reader?.mayReadBeforeHorizon === true;
+
+/** The records of a partition at one log index. */
+export interface PartitionImage {
+  readonly index: LogIndex;
+  readonly term: Term;
+  readonly time: LogTime;
+  /**
+   * The records, which can be iterated once. If they come from another node that stops answering,
+   * the iteration throws NO_LEADER.
+   */
+  readonly records: Iterable<StoredRecord> | AsyncIterable<StoredRecord>;
+  /** Frees an image whose records will not be iterated. The end of an iteration also frees it. */
+  close?(): void;
 }
 
 /**
@@ -92,6 +117,29 @@ export interface AppliedLogEntrySource {
    * gets its reply. Missed entries are not delivered later. The listener must not throw.
    */
   onApplied(listener: (entry: AppliedEntry) => void): () => void;
+}
+
+/** Provides the applied entries of every partition, including those that only other nodes hold. */
+export interface AllPartitionsEntrySource extends Omit<
+  AppliedLogEntrySource,
+  'onApplied' | 'checkHorizon'
+> {
+  /** Returns true if the partition's new entries come from a replica on this node. */
+  isLocal(partition: PartitionId): boolean;
+  /**
+   * Fetches the head and the horizon of those partitions that are not local. Without this call or
+   * `follow`, both are only lower bounds. Throws NO_LEADER if no replica of a partition answers.
+   */
+  refresh(partitions: readonly PartitionId[]): Promise<void>;
+  /**
+   * Fetches a partition's new entries and calls the `onAdvance` listeners, whenever the partition
+   * is not local, until `reader` is released. Call it again after the reader's selection changes.
+   */
+  follow(partition: PartitionId, reader: LogReader): void;
+  /** Returns the followed partitions of which no replica has answered for at least `ms`. */
+  unreachableFor(ms: number): readonly PartitionId[];
+  /** Rejects with `PositionCompacted` if the horizon forbids `reader` to read after `after`. */
+  checkHorizon?(partition: PartitionId, after: LogIndex, reader: LogReader): Promise<void>;
 }
 
 /**

@@ -41,6 +41,10 @@ export class HorizonTracker {
     return tracked;
   }
 
+  removed(partition: PartitionId): void {
+    this.partitions.delete(partition);
+  }
+
   /**
    * Returns an empty entry that takes a reader from `after` to the horizon, or null if the entries
    * in between may have had events.

@@ -5,6 +5,7 @@ import { LogReaderPositionTracker } from './reader-positions.js';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import {
+  isExemptFromHorizon,
   LOG_READER_TYPES,
   PositionCompacted,
   type AppliedLogEntrySource,
@@ -83,8 +84,20 @@ export class BufferedLogEntrySource implements AppliedLogEntrySource {
     this.announce(partition);
   }
 
+  /** Frees the buffered entries and the cached replays of a replica that has been deleted. */
+  removed(partition: PartitionId): void {
+    this.ring.remove(partition);
+    this.horizons.removed(partition);
+    this.replayer.dropReplaysOfPartition(partition);
+  }
+
   head(partition: PartitionId): LogIndex {
     return this.ring.head(partition);
+  }
+
+  /** Returns the lowest position from which a reader can be served without a replay. */
+  lowestBufferedCursor(partition: PartitionId): LogIndex {
+    return this.ring.lowestCursor(partition);
   }
 
   /** Returns the retention horizon that this node's replica of the partition has applied. */
@@ -125,14 +138,22 @@ export class BufferedLogEntrySource implements AppliedLogEntrySource {
     }
   }
 
+  /** Returns entries from memory, or null if reading them would need a replay. */
+  readBuffered(
+    partition: PartitionId,
+    after: LogIndex,
+    entriesMax: number,
+  ): readonly AppliedEntry[] | null {
+    return this.ring.read(partition, after, entriesMax);
+  }
+
   checkHorizon(partition: PartitionId, after: LogIndex, reader: LogReader): void {
     if (this.isBarred(partition, after, reader)) this.skipToHorizon(partition, after, reader);
   }
 
   /** Returns true if `after` is before the horizon and the reader may not read such entries. */
   private isBarred(partition: PartitionId, after: LogIndex, reader?: LogReader): boolean {
-    const isExempt = reader?.readerType === 'tables' || reader?.mayReadBeforeHorizon === true;
-    return !isExempt && after < this.horizon(partition).index;
+    return !isExemptFromHorizon(reader) && after < this.horizon(partition).index;
   }
 
   /** Serves a reader whose position is before the horizon, or throws if it would miss events. */
@@ -156,6 +177,12 @@ export class BufferedLogEntrySource implements AppliedLogEntrySource {
 
   release(reader: LogReader, partition?: PartitionId): void {
     this.positions.delete(reader, partition);
+  }
+
+  /** Releases a reader that will not read again, and frees the replay that is cached for it. */
+  forget(reader: LogReader): void {
+    this.release(reader);
+    this.replayer.dropReplaysOfOwner(reader);
   }
 
   async lowestCursor(partition: PartitionId): Promise<LogIndex> {

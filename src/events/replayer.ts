@@ -73,6 +73,14 @@ export class LaggingReaderLogReplayer {
     return entries;
   }
 
+  dropReplaysOfPartition(partition: PartitionId): void {
+    this.kept = this.kept.filter((one) => one.partition !== partition);
+  }
+
+  dropReplaysOfOwner(owner: LogReader | string): void {
+    this.kept = this.kept.filter((one) => one.owner !== owner);
+  }
+
   /**
    * Finds a cached log replay that can supply the entries after `index`, removes it from the cache
    * and returns it. Prefers a replay that has stopped exactly at `index`.
@@ -90,7 +98,7 @@ export class LaggingReaderLogReplayer {
 
   private keep(kept: CachedReplay): void {
     const { owner } = kept;
-    if (owner !== null) this.kept = this.kept.filter((one) => one.owner !== owner);
+    if (owner !== null) this.dropReplaysOfOwner(owner);
     this.kept.push(kept);
     if (this.kept.length > this.replaysMax) this.kept.shift();
   }

@@ -1,0 +1,40 @@
+import type { PartitionId } from '@metad/foundation';
+import type { PartitionImage } from './event-source.js';
+import type { ReplayedPartitionRecords } from './replay.js';
+
+/** What the entry sources need to know about replicas, and how they reach those on other nodes. */
+export interface ReplicaAccess {
+  /** The name of this node. */
+  readonly self: string;
+  /** Returns true if this node has a replica of the partition that may serve reads. */
+  isLocal(partition: PartitionId): boolean;
+  /**
+   * Returns true if this node has a replica with the partition's history. A new replica has the
+   * history only once its move has settled.
+   */
+  hasHistory(partition: PartitionId): boolean;
+  /** Calls `listener` when the result of `isLocal` may have changed for a partition. */
+  onLocalChange(listener: (partition: PartitionId) => void): void;
+  /** Calls `listener` when this node's replica of a partition has been deleted. */
+  onRemoved(listener: (partition: PartitionId) => void): void;
+  /** Returns the other nodes that have a replica of the partition, best first. */
+  replicasOf(partition: PartitionId): readonly string[];
+  /**
+   * Sends `entries.<verb>` to a node. Throws the node's error, or NO_LEADER if the node does not
+   * reply or replies from a disk or an incarnation that is not the member's.
+   */
+  ask<Reply>(node: string, verb: string, body: object, timeoutMs: number): Promise<Reply>;
+  /** Returns the current records of this node's replica. A null namespace or kind selects all. */
+  currentRecords(
+    partition: PartitionId,
+    namespace: string | null,
+    kind: string | null,
+  ): ReplayedPartitionRecords & Pick<PartitionImage, 'close'>;
+  /** Returns the generation of the kind declarations that this node knows. */
+  kindsGeneration(): number;
+  /** Waits until this node knows the kinds of `generation`. Throws NO_LEADER if it cannot. */
+  awaitKinds(generation: number): Promise<void>;
+}
+
+/** Injection token for `ReplicaAccess`. */
+export const REPLICA_ACCESS = Symbol('ReplicaAccess');
