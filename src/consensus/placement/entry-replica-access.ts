@@ -1,0 +1,87 @@
+import { Injectable } from '@nestjs/common';
+import { MetadError } from '@metad/contract';
+import { asNodeName, type PartitionId } from '@metad/foundation';
+import { placementOf } from '@metad/state-machine';
+import type { ReplicaAccess } from '../../events/replica-ports.js';
+import { KindDeclarationRefresher } from '../kinds/kinds-refresher.js';
+import { RaftNodeResources } from '../opened-raft.js';
+import { ClusterTopologyCache } from '../partition-directory.js';
+import { PartitionStateMachines } from '../partition-machines.js';
+import { ReplicaLocator } from './replica-locator.js';
+import { noLocalReplicaError } from './replica-requests.js';
+
+/** Connects the entry sources to this node's replicas and to those on other nodes. */
+@Injectable()
+export class EntryReplicaAccess implements ReplicaAccess {
+  constructor(
+    private readonly locator: ReplicaLocator,
+    private readonly machines: PartitionStateMachines,
+    private readonly directory: ClusterTopologyCache,
+    private readonly kinds: KindDeclarationRefresher,
+    private readonly raft: RaftNodeResources,
+  ) {}
+
+  get self(): string {
+    return this.raft.node.self;
+  }
+
+  isLocal(partition: PartitionId): boolean {
+    return this.locator.isLocal(partition);
+  }
+
+  hasHistory(partition: PartitionId): boolean {
+    const placement = this.directory.known ? placementOf(this.directory.cluster(), partition) : null;
+    if (placement === null) return this.isLocal(partition);
+    return this.machines.has(partition) && placement.settled.includes(this.self);
+  }
+
+  onLocalChange(listener: (partition: PartitionId) => void): void {
+    this.locator.onLocalChange(listener);
+  }
+
+  onRemoved(listener: (partition: PartitionId) => void): void {
+    this.machines.onRemoved(listener);
+  }
+
+  replicasOf(partition: PartitionId): readonly string[] {
+    return this.locator.replicasOf(partition);
+  }
+
+  ask<Reply>(node: string, verb: string, body: object, timeoutMs: number): Promise<Reply> {
+    return this.locator.askNode(asNodeName(node), null, 'entries', verb, body, timeoutMs);
+  }
+
+  currentRecords(
+    partition: PartitionId,
+    namespace: string | null,
+    kind: string | null,
+  ): ReturnType<ReplicaAccess['currentRecords']> {
+    if (!this.machines.has(partition)) throw noLocalReplicaError(partition);
+    const machine = this.machines.user(partition);
+    const records = machine.records.records(kind, namespace);
+    return {
+      index: machine.appliedIndex(),
+      term: machine.appliedTerm(),
+      time: machine.logTime(),
+      records,
+      close: () => {
+        // The generator releases the image in a `finally` block, which runs only once it has begun.
+        const iterator = records[Symbol.iterator]();
+        iterator.next();
+        iterator.return?.();
+      },
+    };
+  }
+
+  kindsGeneration(): number {
+    return this.kinds.known.now.generation;
+  }
+
+  async awaitKinds(generation: number): Promise<void> {
+    if (this.kindsGeneration() < generation) await this.kinds.refresh();
+    if (this.kindsGeneration() >= generation) return;
+    throw new MetadError('NO_LEADER', 'this node has not yet learned the newest kind declarations', {
+      retryAfterMs: 250,
+    });
+  }
+}
