@@ -12,6 +12,7 @@ import { RecordKindAdminOperations } from './kind.operations.js';
 import { LogLevelOperations } from './log-level.operations.js';
 import { BackupOperations } from './log/backup.operations.js';
 import { HistoryReplicaRouter } from './log/history-replica-router.js';
+import { EntryStreamOperations } from './log/entry-stream.operations.js';
 import { HistoryOperations } from './log/history.operations.js';
 import { RaftLogAdminOperations } from './log/log.operations.js';
 import { ClusterMemberAdminService } from './members/member-administration.js';
@@ -48,6 +49,7 @@ import { SystemPartitionLeaderRouter } from './system-leader.js';
     PartitionLeadershipTransfer,
     SystemPartitionLeaderRouter,
     RaftLogAdminOperations,
+    EntryStreamOperations,
     HistoryOperations,
     HistoryReplicaRouter,
     LogLevelOperations,

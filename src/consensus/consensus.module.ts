@@ -12,8 +12,10 @@ import {
   COMPILED_RECORD_KINDS_TOKEN,
 } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
+import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import { BufferedLogEntrySource } from '../events/live-event-source.js';
 import { LOG_REPLAY_DEPENDENCIES } from '../events/replay-ports.js';
+import { REPLICA_ACCESS } from '../events/replica-ports.js';
 import { ClockSkewMonitor } from './comparison/clock-skew-monitor.js';
 import { ReplicaDivergenceDetector } from './comparison/replica-divergence-detector.js';
 import { ConsensusLifecycle } from './consensus-lifecycle.js';
@@ -40,6 +42,7 @@ import { openRaftNode } from './open-raft.js';
 import { RaftNodeResources, RAFT_NODE } from './opened-raft.js';
 import { ClusterTopologyCache } from './partition-directory.js';
 import { PartitionStateMachines } from './partition-machines.js';
+import { EntryReplicaAccess } from './placement/entry-replica-access.js';
 import { RemotePartitions } from './placement/remote-partitions.js';
 import { ReplicaLagEstimator } from './placement/replica-lag.js';
 import { ReplicaLocator } from './placement/replica-locator.js';
@@ -95,6 +98,8 @@ const exported: Provider[] = [
   LocalReplicas,
   FeatureLevelRaiser,
   BufferedLogEntrySource,
+  ClusterEntrySource,
+  { provide: REPLICA_ACCESS, useClass: EntryReplicaAccess },
   MembershipReconciler,
   ClusterTopologyCache,
   PartitionStateMachines,
