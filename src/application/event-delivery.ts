@@ -30,7 +30,7 @@ import { RaftNodeResources } from '../consensus/opened-raft.js';
 import { ClusterTopologyCache } from '../consensus/partition-directory.js';
 import { ApplicationEventHandlers } from '../events/application-handlers.js';
 import { PositionCompacted } from '../events/event-source.js';
-import { BufferedLogEntrySource } from '../events/live-event-source.js';
+import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import { ProjectionService, type ConnectedReadModel } from '../projection/projection.service.js';
 import { EventDeliveryCursorStore, eventDeliveryCursorLeaseMs } from './event-cursors.js';
 
@@ -69,7 +69,7 @@ export class CommittedEventDeliveryService implements OnApplicationBootstrap {
   constructor(
     private readonly eventBus: EventBus,
     private readonly handlers: ApplicationEventHandlers,
-    private readonly source: BufferedLogEntrySource,
+    private readonly source: ClusterEntrySource,
     private readonly directory: ClusterTopologyCache,
     private readonly raft: RaftNodeResources,
     private readonly hooks: LifecycleHooks,

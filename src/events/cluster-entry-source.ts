@@ -41,12 +41,14 @@ export class ClusterEntrySource implements AllPartitionsEntrySource, OnModuleDes
       logger.error({ err: error }, 'failed to fetch new log entries from another node'),
     );
     local.onAdvance((partition) => this.notify(partition));
-    access.onLocalChange((partition) => this.localChanged(partition));
+    access.onLocalChange((partition) => {
+      this.rememberLocalLog(partition);
+      this.follower.localChanged(partition);
+    });
     access.onRemoved((partition) => {
       this.removals.set(partition, (this.removals.get(partition) ?? 0) + 1);
-      this.remote.learn(partition, local.head(partition), local.horizon(partition));
+      this.rememberLocalLog(partition);
       local.removed(partition);
-      this.localChanged(partition);
     });
   }
 
@@ -213,9 +215,10 @@ export class ClusterEntrySource implements AllPartitionsEntrySource, OnModuleDes
     return readRemote();
   }
 
-  private localChanged(partition: PartitionId): void {
-    this.follower.localChanged(partition);
-    this.announce(partition);
+  /** Keeps the head and horizon of a local replica, so that neither decreases when it is deleted. */
+  private rememberLocalLog(partition: PartitionId): void {
+    const head = this.local.head(partition);
+    if (head > 0) this.remote.learn(partition, head, this.local.horizon(partition));
   }
 
   private announce(partition: PartitionId): void {

@@ -13,6 +13,8 @@ export interface ReplicaAccess {
    * history only once its move has settled.
    */
   hasHistory(partition: PartitionId): boolean;
+  /** Returns true if this node's replica of the partition knows a leader. */
+  hasLeader(partition: PartitionId): boolean;
   /** Calls `listener` when the result of `isLocal` may have changed for a partition. */
   onLocalChange(listener: (partition: PartitionId) => void): void;
   /** Calls `listener` when this node's replica of a partition has been deleted. */

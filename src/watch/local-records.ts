@@ -1,21 +1,15 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import type { StoredRecord } from '@metad/eventsourcing';
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import type { PartitionId } from '@metad/foundation';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { ClusterTopologyCache } from '../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../consensus/partition-machines.js';
 import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
+import { ClusterEntrySource } from '../events/cluster-entry-source.js';
+import type { PartitionImage } from '../events/event-source.js';
 import { recordToJson } from '@metad/state-machine';
 import { withFieldDefaults } from '@metad/kinds/rules';
 
-/** A snapshot of a partition's records at one log index. */
-export interface PartitionRecordSnapshot {
-  readonly index: LogIndex;
-  /** The records in the snapshot. They can be iterated only once. */
-  readonly records: Iterable<StoredRecord>;
-}
-
-/** Gives watches read access to the partitions and records on this node. */
+/** Gives watches read access to the cluster's partitions and records. */
 @Injectable()
 export class LocalRecordReader {
   /** Returns a record as JSON, in the form that clients receive. */
@@ -26,7 +20,7 @@ export class LocalRecordReader {
     );
 
   constructor(
-    private readonly machines: PartitionStateMachines,
+    private readonly source: ClusterEntrySource,
     private readonly directory: ClusterTopologyCache,
     @Inject(NodeRecordKindCatalog) private readonly kinds: Pick<NodeRecordKindCatalog, 'now'>,
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
@@ -40,12 +34,9 @@ export class LocalRecordReader {
     return this.directory.cluster().incarnation;
   }
 
-  /**
-   * Returns, in order, the partitions of which this node has a replica, without the system
-   * partition.
-   */
+  /** Returns all data partitions in order, or none until this node has loaded partition 0. */
   partitions(): readonly PartitionId[] {
-    return this.machines.localPartitions();
+    return this.directory.known ? this.directory.map().partitions() : [];
   }
 
   /**
@@ -72,8 +63,7 @@ export class LocalRecordReader {
     partition: PartitionId,
     namespace: string | null,
     kind: string | null,
-  ): PartitionRecordSnapshot {
-    const machine = this.machines.user(partition);
-    return { index: machine.appliedIndex(), records: machine.records.records(kind, namespace) };
+  ): Promise<Pick<PartitionImage, 'index' | 'records'>> {
+    return this.source.currentRecords(partition, namespace, kind);
   }
 }

@@ -8,7 +8,7 @@ import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
 import {
   PositionCompacted,
-  type AppliedLogEntrySource,
+  type AllPartitionsEntrySource,
   type LogReader,
 } from '../events/event-source.js';
 import {
@@ -18,7 +18,7 @@ import {
   type WatchFilter,
 } from '@metad/kinds/queries';
 import { horizonDetails } from '../events/horizon-details.js';
-import { BufferedLogEntrySource } from '../events/live-event-source.js';
+import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import { ReadEventsQuery } from '../query/queries.js';
 import { BrokerLimits } from '../transport/nats/broker-limits.js';
 import { LocalRecordReader } from './local-records.js';
@@ -50,7 +50,7 @@ interface Page {
 @QueryHandler(ReadEventsQuery)
 export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
   constructor(
-    @Inject(BufferedLogEntrySource) private readonly source: AppliedLogEntrySource,
+    @Inject(ClusterEntrySource) private readonly source: AllPartitionsEntrySource,
     @Inject(LocalRecordReader) private readonly partitions: WatchPartitionStatusSource,
     private readonly messages: WatchMessageEncoder,
     @Inject(NodeRecordKindCatalog) private readonly kinds: Pick<NodeRecordKindCatalog, 'now'>,
@@ -60,8 +60,8 @@ export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
   ) {}
 
   /**
-   * Returns one page of events. Throws INVALID_ARGUMENT, INCARNATION_CHANGED, POSITION_COMPACTED or
-   * OVERLOADED.
+   * Returns one page of events. Throws INVALID_ARGUMENT, INCARNATION_CHANGED, POSITION_COMPACTED,
+   * OVERLOADED, or NO_LEADER if no replica of a partition answers.
    */
   async execute({ namespace, request }: ReadEventsQuery): Promise<QueryReply> {
     const {
@@ -73,7 +73,11 @@ export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
     if (after === undefined) throw invalidFieldError('params.after', 'is required');
     const start = parseWatchStart(cursor ?? after, this.partitions.incarnation());
     const filter = this.adapter.watchFilter(namespace, wanted, this.kinds);
-    const reader: LogReader = { readerType: 'catchup', replayOwner: filter.namespace ?? '*' };
+    const reader: LogReader = {
+      readerType: 'catchup',
+      replayOwner: filter.namespace ?? '*',
+      selection: [{ namespace: filter.namespace, kind: filter.kind }],
+    };
     const page: Page = {
       reader,
       items: [],
@@ -84,6 +88,7 @@ export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
       scanned: 0,
     };
     const partitions = partitionsForFilter(filter, this.partitions);
+    await this.source.refresh(partitions);
     const read = async (): Promise<boolean> => {
       let complete = true;
       for (const partition of partitions) {
@@ -128,7 +133,8 @@ export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
           page.items.push(JSON.parse(text.toString()) as Record<string, unknown>);
         }
         page.bytes += bytes;
-        page.scanned += 1;
+        // A replica on another node omits the entries that have no selected change.
+        page.scanned += this.source.isLocal(partition) ? 1 : entry.index - index;
         index = entry.index;
         page.reached.set(partition, index);
       }

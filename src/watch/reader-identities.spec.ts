@@ -42,7 +42,8 @@ describe("the table writer's entries stay in memory", () => {
     const { source, replayed, apply } = createSource();
     const partitions = new FakeWatchLog(1);
     const messages = new WatchMessageEncoder(partitions);
-    new WatchEventDispatcher(source, partitions, messages, {} as Logger).start();
+    const local = Object.assign(source, { isLocal: () => true });
+    new WatchEventDispatcher(local, partitions, messages, {} as Logger).start();
     source.keepAfter(one, asLogIndex(0), writer);
     for (let after = 0; after < 300; after += 60) {
       await apply(5);

@@ -122,13 +122,15 @@ export class WatchMessageEncoder {
 /**
  * The reason why a watch ended. After SLOW_CONSUMER, NODE_STOPPING or CONNECTION_LOST, the consumer
  * can resume from its last position. After MESSAGE_TOO_LARGE, it can do so once the broker's
- * `max_payload` has been raised. After the other reasons it must start from a snapshot.
+ * `max_payload` has been raised, and after PARTITION_UNAVAILABLE once a replica of each watched
+ * partition answers. After the other reasons it must start from a snapshot.
  */
 export type WatchResetReason =
   | 'SLOW_CONSUMER'
   | 'NODE_STOPPING'
   | 'CONNECTION_LOST'
   | 'MESSAGE_TOO_LARGE'
+  | 'PARTITION_UNAVAILABLE'
   | 'POSITION_COMPACTED'
   | 'INCARNATION_CHANGED';
 

@@ -1,6 +1,6 @@
 import type { LocalRecordReader } from './local-records.js';
 
-/** The information about this node's partitions that watches need. */
+/** The information about the cluster's partitions that watches need. */
 export type WatchPartitionStatusSource = Pick<
   LocalRecordReader,
   'incarnation' | 'partitions' | 'partitionOf' | 'onChange'

@@ -82,10 +82,11 @@ export class WatchService implements OnModuleInit {
 
   /** Opens a watch that delivers its messages to the caller's sink. Throws MetadError. */
   open(namespace: string, filter: unknown, from: string, sink: WatchSink): Promise<Watcher> {
-    return this.kinds.withRefresh(() => {
+    return this.kinds.withRefresh(async () => {
       requireValidName('namespace', namespace);
       const start = parseWatchStart(from, this.partitions.incarnation());
       const parsed = this.adapter.watchFilter(namespace, filter, this.kinds.known);
+      await this.sessions.prepare(parsed);
       return this.sessions.open(parsed, start, sink);
     });
   }
@@ -99,13 +100,14 @@ export class WatchService implements OnModuleInit {
     this.sessions.close(watcher);
   }
 
-  private openInbox(namespace: string, value: Readonly<Record<string, unknown>>): object {
+  private async openInbox(namespace: string, value: Readonly<Record<string, unknown>>): Promise<object> {
     const incarnation = this.partitions.incarnation();
     const { node } = this.configuration;
     const request = parseOpenWatchRequest(namespace, value, incarnation, this.places, (filter) =>
       this.adapter.watchFilter(namespace, filter, this.kinds.known),
     );
     const { watchId, inbox, filter, from } = request;
+    await this.sessions.prepare(filter);
     const watcher = this.inboxes.open(namespace, watchId, inbox, (sink) =>
       this.sessions.open(filter, from, sink),
     );

@@ -35,6 +35,10 @@ export class EntryReplicaAccess implements ReplicaAccess {
     return this.machines.has(partition) && placement.settled.includes(this.self);
   }
 
+  hasLeader(partition: PartitionId): boolean {
+    return this.raft.node.leaderOf(partition) !== null;
+  }
+
   onLocalChange(listener: (partition: PartitionId) => void): void {
     this.locator.onLocalChange(listener);
   }

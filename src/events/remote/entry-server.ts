@@ -18,6 +18,8 @@ import { SlotQueue } from './slot-queue.js';
 
 /** Maximum number of entries that one read or poll examines in a partition. */
 export const scannedEntriesMax = 1_024;
+/** A batch of entries ends with the entry whose JSON text reaches this total length. */
+export const batchBytesMax = 2 * 1024 * 1024;
 /** Maximum number of reads for other nodes that replay the log at once. The others wait. */
 export const peerReplaysMax = 2;
 /**
@@ -73,6 +75,8 @@ export class ReplicaEntryServer {
   private readonly images = new SlotQueue(peerImagesMax);
   /** For each node with an open poll, the function that answers the poll at once. */
   private readonly polls = new Map<string, () => void>();
+  /** The partitions of each node's latest poll, by the reader that represents the node's polls. */
+  private readonly polled = new WeakMap<LogReader, readonly PartitionId[]>();
   /** The number of times that this node's replica of each partition has been deleted. */
   private readonly removals = new Map<PartitionId, number>();
 
@@ -82,13 +86,14 @@ export class ReplicaEntryServer {
     private readonly clock: Pick<Clock, 'after'>,
   ) {
     this.readers = new PeerReaderRegistry(clock, (reader) => local.forget(reader));
+    access.onLocalChange(() => this.finishPolls());
     access.onRemoved((partition) => {
       this.removals.set(partition, (this.removals.get(partition) ?? 0) + 1);
     });
   }
 
-  /** Yields the values that answer a request. Throws NO_LEADER if this node cannot serve it. */
-  async *answer(caller: string, request: EntryRequest, signal: AbortSignal): AsyncGenerator {
+  /** Yields the lines that answer a request. Throws NO_LEADER if this node cannot serve it. */
+  async *answer(caller: string, request: EntryRequest, signal: AbortSignal): AsyncGenerator<string> {
     try {
       if (request.type === 'heads') yield* this.heads(request.partitions);
       else if (request.type === 'poll') yield* await this.poll(caller, request);
@@ -98,16 +103,20 @@ export class ReplicaEntryServer {
     } catch (error) {
       if (!(error instanceof PositionCompacted)) throw error;
       const { partition, after, horizon } = error;
-      yield { compacted: { partition, after, horizon } } satisfies CompactedAnswer;
+      yield JSON.stringify({ compacted: { partition, after, horizon } } satisfies CompactedAnswer);
     }
   }
 
   stop(): void {
-    for (const finish of [...this.polls.values()]) finish();
+    this.finishPolls();
     this.readers.forgetAll();
   }
 
-  private heads(partitions: readonly PartitionId[]): EntryBatch[] {
+  private finishPolls(): void {
+    for (const finish of [...this.polls.values()]) finish();
+  }
+
+  private heads(partitions: readonly PartitionId[]): string[] {
     return partitions
       .filter((partition) => this.access.isLocal(partition))
       .map((partition) => this.batch(partition, new EntryScan(this.local.head(partition), null)));
@@ -118,12 +127,11 @@ export class ReplicaEntryServer {
    * `pollWaitMs`. A poll never replays the log: if a position is no longer in memory, the poll
    * reports the head at once, and the caller reads the entries before the head separately.
    */
-  private async poll(caller: string, { groups }: RequestOf<'poll'>): Promise<EntryBatch[]> {
+  private async poll(caller: string, { groups }: RequestOf<'poll'>): Promise<string[]> {
     const { local, access } = this;
     const reader = this.readers.use(caller, { readerType: 'watch', mayReadBeforeHorizon: true });
     const scans = new Map<PartitionId, EntryScan>();
     let isDue = false;
-    local.release(reader);
     for (const { selection, positions } of groups) {
       for (const [partition, position] of positions) {
         const isServed = access.isLocal(partition);
@@ -135,6 +143,10 @@ export class ReplicaEntryServer {
         local.keepAfter(partition, after, reader);
       }
     }
+    for (const partition of this.polled.get(reader) ?? []) {
+      if (!scans.has(partition)) local.release(reader, partition);
+    }
+    this.polled.set(reader, [...scans.keys()]);
 
     let changes = 0;
     /** Examines a partition's new entries, and returns true if the poll should be answered. */
@@ -178,7 +190,7 @@ export class ReplicaEntryServer {
     caller: string,
     request: RequestOf<'read'>,
     signal: AbortSignal,
-  ): Promise<EntryBatch> {
+  ): Promise<string> {
     const { local } = this;
     const { partition, after, selection } = request;
     const reader = this.readerOf(caller, request.reader);
@@ -205,23 +217,26 @@ export class ReplicaEntryServer {
     return this.readers.use(`${caller} ${id}`, reader);
   }
 
-  private lowestCursor(partition: PartitionId): Promise<LogIndex> {
-    return this.withReplica(partition, true, () => this.local.lowestCursor(partition));
+  private async lowestCursor(partition: PartitionId): Promise<string> {
+    return String(await this.withReplica(partition, true, () => this.local.lowestCursor(partition)));
   }
 
-  private async *image(request: ImageRequest, signal: AbortSignal): AsyncGenerator {
+  private async *image(request: ImageRequest, signal: AbortSignal): AsyncGenerator<string> {
     const { partition } = request;
     const isReplayed = request.type !== 'currentRecords';
     const release = isReplayed ? await this.images.take(signal) : null;
     let image: PartitionImage | null = null;
     try {
       image = await this.withReplica(partition, isReplayed, () => this.openImage(request));
-      if (image === null) return yield null;
+      if (image === null) {
+        yield 'null';
+        return;
+      }
       const { index, term, time } = image;
       const horizon = this.local.horizon(partition);
       const kinds = this.access.kindsGeneration();
-      yield { index, term, time, horizon, kinds } satisfies ImageHeader;
-      yield* image.records;
+      yield JSON.stringify({ index, term, time, horizon, kinds } satisfies ImageHeader);
+      for await (const record of image.records) yield JSON.stringify(record);
     } finally {
       image?.close?.();
       release?.();
@@ -266,16 +281,26 @@ export class ReplicaEntryServer {
     return work().finally(check);
   }
 
-  private batch(partition: PartitionId, scan: EntryScan): EntryBatch {
-    const { local } = this;
-    return {
+  /** Encodes an `EntryBatch` with as many of the scanned entries as fit into `batchBytesMax`. */
+  private batch(partition: PartitionId, scan: EntryScan): string {
+    const { local, access } = this;
+    const entries: string[] = [];
+    let bytes = 0;
+    for (const entry of scan.entries()) {
+      if (bytes >= batchBytesMax) break;
+      const text = JSON.stringify(entry);
+      entries.push(text);
+      bytes += text.length;
+    }
+    const state = JSON.stringify({
       partition,
       head: local.head(partition),
       horizon: local.horizon(partition),
       buffered: local.lowestBufferedCursor(partition),
-      kinds: this.access.kindsGeneration(),
+      kinds: access.kindsGeneration(),
+      hasLeader: access.hasLeader(partition),
       after: scan.after,
-      entries: scan.entries(),
-    };
+    } satisfies Omit<EntryBatch, 'entries'>);
+    return `${state.slice(0, -1)},"entries":[${entries.join()}]}`;
   }
 }

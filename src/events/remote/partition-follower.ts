@@ -14,6 +14,8 @@ interface FollowedPartition {
   readonly readers: Set<LogReader>;
   /** The index up to which polls have fetched the log, or null to start at the replica's head. */
   cursor: LogIndex | null;
+  /** The node that answered the last poll. It keeps the entries after `cursor` in memory. */
+  node: string | undefined;
   /** The open poll that covers the partition, if there is one. */
   poll: Poll | null;
   /** The nodes whose polls have failed since the last one that succeeded. */
@@ -51,6 +53,7 @@ export class RemotePartitionFollower {
       partition,
       readers: new Set(),
       cursor: null,
+      node: undefined,
       poll: null,
       failedNodes: new Set(),
       unreachableSince: null,
@@ -107,7 +110,7 @@ export class RemotePartitionFollower {
       if (this.access.isLocal(followed.partition)) this.noteSuccess(followed);
       else if (!isCovered(followed)) {
         followed.poll = null;
-        const [node] = this.remote.chooser.candidates(followed.partition);
+        const [node] = this.remote.chooser.candidates(followed.partition, followed.node);
         if (node === undefined && followed.retryAt <= now) this.noteFailure(followed, null);
         if (node === undefined || followed.retryAt > now) {
           retryAt = Math.min(retryAt, followed.retryAt);
@@ -147,6 +150,7 @@ export class RemotePartitionFollower {
       const batch = byPartition.get(followed.partition);
       if (batch === undefined) this.noteFailure(followed, node);
       else {
+        followed.node = node;
         followed.cursor = batch.entries.at(-1)?.index ?? batch.after;
         this.noteSuccess(followed);
       }
@@ -168,7 +172,7 @@ export class RemotePartitionFollower {
       failedNodes.add(node);
       this.remote.chooser.noteFailure(node, partition);
     }
-    const [next] = this.remote.chooser.candidates(partition);
+    const [next] = this.remote.chooser.candidates(partition, followed.node);
     if (next !== undefined && !failedNodes.has(next)) return;
     followed.unreachableSince ??= now;
     followed.retryAt = now + unreachablePauseMs;

@@ -99,6 +99,8 @@ export interface EntryBatch {
   readonly buffered: LogIndex;
   /** The generation of the kind declarations that the replica's node knows. */
   readonly kinds: number;
+  /** False if the replica knows no leader, in which case another replica may be further ahead. */
+  readonly hasLeader: boolean;
   /** The position that `entries` follow. */
   readonly after: LogIndex;
   readonly entries: readonly AppliedEntry[];

@@ -189,6 +189,7 @@ export class RemoteEntrySource {
         this.cache.add({ partition, after, entries, selection, bytes: line.length });
       }
       this.learn(partition, batch.head, batch.horizon).buffered = batch.buffered;
+      if (!batch.hasLeader) this.chooser.noteFailure(node, partition);
       batches.push(batch);
     }
     return batches;
@@ -236,7 +237,11 @@ export class RemoteEntrySource {
   }
 
   private sessionOf(reader: LogReader): ReaderSession {
-    const session = this.sessions.get(reader) ?? { id: randomUUID(), nodes: new Map() };
+    // Readers with the same owner, such as the pages of `Catchup`, are one reader to a replica.
+    const session = this.sessions.get(reader) ?? {
+      id: reader.replayOwner ? `${reader.readerType} ${reader.replayOwner}` : randomUUID(),
+      nodes: new Map(),
+    };
     this.sessions.set(reader, session);
     return session;
   }

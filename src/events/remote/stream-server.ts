@@ -12,22 +12,22 @@ export const openStreamsMax = 1_024;
  */
 const bytesPerCharMax = 3;
 
-/** Produces the values of an answer. The signal is aborted when the caller has gone. */
-export type Answer = (signal: AbortSignal) => AsyncIterator<unknown>;
+/** Produces the lines of an answer. The signal is aborted when the caller has gone. */
+export type Answer = (signal: AbortSignal) => AsyncIterator<string>;
 
-/** One answer that is being cut into pages. Values are produced only while a page is wanted. */
+/** One answer that is being cut into pages. Lines are produced only while a page is wanted. */
 class OpenStream {
   /** The number of pages that have been requested. */
   pages = 0;
   cancelExpiry: () => void = () => undefined;
   private readonly closing = new AbortController();
-  private readonly values: AsyncIterator<unknown>;
+  private readonly lines: AsyncIterator<string>;
   private text = '';
   private isExhausted = false;
   private filling: Promise<void> | null = null;
 
   constructor(answer: Answer) {
-    this.values = answer(this.closing.signal);
+    this.lines = answer(this.closing.signal);
   }
 
   get isFinished(): boolean {
@@ -48,16 +48,16 @@ class OpenStream {
     this.cancelExpiry();
     if (this.isExhausted) return;
     this.closing.abort();
-    this.values.return?.().catch(() => undefined);
+    this.lines.return?.().catch(() => undefined);
   }
 
   private async fill(charsMax: number): Promise<void> {
     while (!this.isExhausted && this.text.length < charsMax) {
-      const next = await this.values.next();
+      const next = await this.lines.next();
       // An answer that was closed early must not look complete to a request that is still waiting.
       if (this.closing.signal.aborted) throw expiredError();
       if (next.done) this.isExhausted = true;
-      else this.text += `${JSON.stringify(next.value)}\n`;
+      else this.text += `${next.value}\n`;
     }
   }
 }

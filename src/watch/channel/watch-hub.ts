@@ -1,17 +1,19 @@
 import { Inject, Injectable } from '@nestjs/common';
+import { MetadError } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
+import { coversSelection, mergeSelectors, type ChangeSelection } from '../../events/change-selection.js';
 import {
   PositionCompacted,
-  type AppliedLogEntrySource,
+  type AllPartitionsEntrySource,
   type LogReader,
 } from '../../events/event-source.js';
 import { WatcherGroupIndex } from './channel-index.js';
 import { SameFilterWatcherGroup } from './watch-channel.js';
 import { partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
 import { LOGGER } from '../../common/tokens.js';
-import { BufferedLogEntrySource } from '../../events/live-event-source.js';
+import { ClusterEntrySource } from '../../events/cluster-entry-source.js';
 import type { JsonEncodedRecordChange } from '../encoded-change.js';
 import { LocalRecordReader } from '../local-records.js';
 import { WatchMessageEncoder } from '../watch-message.js';
@@ -23,27 +25,33 @@ const entriesPerRead = 256;
 /**
  * Reads each partition's new log entries once for all up-to-date watchers, and passes every event
  * to the watchers whose filters match. While there are no watchers, it only tracks the end of the
- * log and reads nothing.
+ * log and reads nothing. While there are watchers, it follows the partitions on other nodes too, and
+ * fetches only the namespaces and kinds that are watched.
  */
 @Injectable()
 export class WatchEventDispatcher {
   /** The dispatcher reads all partitions concurrently, so it may need several cached replays. */
-  private readonly reader: LogReader = {
+  private readonly reader: LogReader & { selection: ChangeSelection } = {
     readerType: 'watch',
     replayOwner: null,
     mayReadBeforeHorizon: true,
+    selection: [],
   };
   private readonly cursors = new Map<PartitionId, number>();
+  /** The partitions that were found on other nodes. Their cursors are set once a head is known. */
+  private readonly seenRemote = new Set<PartitionId>();
   private readonly pumping = new Set<PartitionId>();
   private readonly channels = new Map<string, SameFilterWatcherGroup>();
   private readonly index = new WatcherGroupIndex();
   private stopListening: (() => void) | null = null;
   private history = 0;
+  /** True if a group of watchers has been removed since the reader's selection was computed. */
+  private isSelectionStale = false;
   /** Called when a watcher has fallen behind. The catch-up reader sets this callback. */
   onBehind: (watcher: Watcher) => void = () => {};
 
   constructor(
-    @Inject(BufferedLogEntrySource) private readonly source: AppliedLogEntrySource,
+    @Inject(ClusterEntrySource) private readonly source: AllPartitionsEntrySource,
     @Inject(LocalRecordReader) private readonly partitions: WatchPartitionStatusSource,
     private readonly messages: WatchMessageEncoder,
     @Inject(LOGGER) private readonly logger: Logger,
@@ -62,12 +70,13 @@ export class WatchEventDispatcher {
   /**
    * Returns the log index up to which a partition's events have been sent to the watchers that have
    * finished catching up. For a partition that was added while watches were open, this index starts
-   * before the partition's first entry.
+   * before the partition's first entry. A partition on another node starts at its known head.
    */
   cursorOf(partition: PartitionId): number {
     let cursor = this.cursors.get(partition);
     if (cursor === undefined) {
-      cursor = this.index.isEmpty ? this.source.head(partition) : 0;
+      const startsAtHead = this.index.isEmpty || this.seenRemote.has(partition);
+      cursor = startsAtHead ? this.source.head(partition) : 0;
       this.cursors.set(partition, cursor);
     }
     return cursor;
@@ -98,13 +107,22 @@ export class WatchEventDispatcher {
     if (!channel?.members.delete(watcher) || channel.members.size > 0) return;
     this.channels.delete(watcher.filter.key);
     this.index.remove(channel);
-    if (this.index.isEmpty) this.source.release(this.reader);
+    this.isSelectionStale = true;
+    if (!this.index.isEmpty) return;
+    this.source.release(this.reader);
+    this.reader.selection = [];
+  }
+
+  /** Stops fetching the changes that nobody watches any more. Call it about once per second. */
+  sweep(): void {
+    if (this.isSelectionStale && !this.index.isEmpty) this.updateSelection();
   }
 
   /** Starts to read the log of every partition that has been added since the last call. */
   trackAll(): void {
     for (const partition of this.partitions.partitions()) {
-      if (!this.cursors.has(partition)) this.advance(partition);
+      if (!this.source.isLocal(partition)) this.seenRemote.add(partition);
+      else if (!this.cursors.has(partition)) this.advance(partition);
     }
   }
 
@@ -121,16 +139,36 @@ export class WatchEventDispatcher {
   private channelOf(filter: WatchFilter): SameFilterWatcherGroup {
     let channel = this.channels.get(filter.key);
     if (channel === undefined) {
+      if (this.index.isEmpty) this.forgetRemoteCursors();
       this.trackAll();
       const onBehind = (watcher: Watcher): void => this.onBehind(watcher);
       channel = new SameFilterWatcherGroup(filter, this.cursors, this.messages, onBehind);
       this.channels.set(filter.key, channel);
       this.index.add(channel);
+      if (!coversSelection(this.reader.selection, [filter])) this.updateSelection();
       if (this.channels.size === 1) {
         for (const partition of this.cursors.keys()) this.reportPosition(partition);
       }
     }
     return channel;
+  }
+
+  /** Drops the cursors of partitions on other nodes, whose heads were not followed meanwhile. */
+  private forgetRemoteCursors(): void {
+    for (const partition of this.cursors.keys()) {
+      if (!this.source.isLocal(partition)) this.cursors.delete(partition);
+    }
+  }
+
+  private updateSelection(): void {
+    this.isSelectionStale = false;
+    this.reader.selection = mergeSelectors(
+      Array.from(this.channels.values(), ({ filter }) => filter),
+    );
+    // Follow local partitions too, because a replica can leave this node at any time.
+    for (const partition of this.partitions.partitions()) {
+      this.source.follow(partition, this.reader);
+    }
   }
 
   private advance(partition: PartitionId): void {
@@ -166,15 +204,18 @@ export class WatchEventDispatcher {
    */
   private async pump(partition: PartitionId): Promise<void> {
     const { history } = this;
-    while (this.isBehind(partition)) {
+    while (!this.index.isEmpty && this.isBehind(partition)) {
       const after = asLogIndex(this.cursorOf(partition));
+      const { selection } = this.reader;
       try {
         const entries = await this.source.read(partition, after, entriesPerRead, this.reader);
         if (entries.length === 0)
           throw new Error(
             'reading the log for watches returned no entries, although newer entries have been applied',
           );
-        if (history !== this.history) return;
+        if (history !== this.history || after !== this.cursors.get(partition)) return;
+        // Read again if a watcher has joined whose changes a replica may have filtered out.
+        if (!coversSelection(selection, this.reader.selection)) continue;
         for (const entry of entries) this.dispatch(entry);
       } catch (error) {
         this.loseTrack(partition, after, error);
@@ -218,7 +259,7 @@ export class WatchEventDispatcher {
   }
 
   private loseTrack(partition: PartitionId, after: LogIndex, error: unknown): void {
-    if (!(error instanceof PositionCompacted)) {
+    if (!(error instanceof PositionCompacted || error instanceof MetadError)) {
       this.logger.error(
         { err: error, partition },
         'failed to read applied log entries for watches',

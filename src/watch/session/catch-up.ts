@@ -1,6 +1,6 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, type PartitionId } from '@metad/foundation';
-import type { AppliedLogEntrySource } from '../../events/event-source.js';
+import type { AllPartitionsEntrySource } from '../../events/event-source.js';
 import { encodeLogEntryWatchMessages } from '../channel/watch-channel.js';
 import { changeMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
 import type { WatchEventDispatcher } from '../channel/watch-hub.js';
@@ -31,7 +31,7 @@ export class WatchCatchUpReader {
    */
   constructor(
     private readonly hub: WatchEventDispatcher,
-    private readonly source: AppliedLogEntrySource,
+    private readonly source: AllPartitionsEntrySource,
     private readonly messages: WatchMessageEncoder,
     now: () => number,
     replays: ConcurrencyLimiter,
@@ -68,8 +68,8 @@ export class WatchCatchUpReader {
     try {
       // Check all partitions before any event is sent. A client of an earlier release takes a
       // snapshot only after several resets in a row, and each event restarts its count.
-      for (const [partition, { cursor }] of watcher.behind) {
-        this.source.checkHorizon?.(partition, asLogIndex(cursor), watcher);
+      for (const [partition, { cursor }] of [...watcher.behind]) {
+        await this.source.checkHorizon?.(partition, asLogIndex(cursor), watcher);
       }
       while (!watcher.ended && watcher.behind.size > 0) {
         await watcher.untilRoom();

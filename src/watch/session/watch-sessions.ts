@@ -1,12 +1,12 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import type { Clock } from '@metad/foundation';
 import { MetadError } from '@metad/contract';
-import { PositionCompacted, type AppliedLogEntrySource } from '../../events/event-source.js';
+import { PositionCompacted, type AllPartitionsEntrySource } from '../../events/event-source.js';
 import { WatchCatchUpReader } from './catch-up.js';
 import { partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
-import { BufferedLogEntrySource } from '../../events/live-event-source.js';
+import { ClusterEntrySource } from '../../events/cluster-entry-source.js';
 import { WatchEventDispatcher } from '../channel/watch-hub.js';
 import { LocalRecordReader } from '../local-records.js';
 import { WatchMessageEncoder, type WatchResetReason } from '../watch-message.js';
@@ -27,10 +27,18 @@ export const defaultWatchSessionLimits = {
    * A watch is ended with a reset message if its client takes this long to acknowledge a message.
    */
   silenceMs: 15_000,
+  /** A watch is ended if no replica of one of its partitions has answered for this long. */
+  unreachableMs: 5_000,
   window: defaultFlowControlLimits,
 };
 
 export type WatchSessionLimits = Readonly<typeof defaultWatchSessionLimits>;
+
+const RESUMABLE_REASONS: ReadonlySet<WatchResetReason> = new Set([
+  'SLOW_CONSUMER',
+  'NODE_STOPPING',
+  'PARTITION_UNAVAILABLE',
+]);
 
 /** Manages this node's open watches: starts them, sends progress messages, and ends them. */
 @Injectable()
@@ -43,7 +51,7 @@ export class WatchSessions {
 
   constructor(
     private readonly hub: WatchEventDispatcher,
-    @Inject(BufferedLogEntrySource) source: AppliedLogEntrySource,
+    @Inject(ClusterEntrySource) private readonly source: AllPartitionsEntrySource,
     @Inject(LocalRecordReader) private readonly partitions: WatchPartitionStatusSource,
     @Inject(LocalRecordReader) private readonly records: WatchRecordSource,
     private readonly messages: WatchMessageEncoder,
@@ -69,8 +77,16 @@ export class WatchSessions {
   }
 
   /**
+   * Fetches the heads of the watched partitions that are on other nodes. Call this method before
+   * `open`. Throws NO_LEADER if no replica of such a partition answers.
+   */
+  prepare(filter: WatchFilter): Promise<void> {
+    return this.source.refresh(partitionsForFilter(filter, this.partitions));
+  }
+
+  /**
    * Opens a watch. Throws OVERLOADED if the namespace or the node has reached its limit of watches,
-   * or NO_LEADER if this node does not hold the partitions yet.
+   * or NO_LEADER if this node does not know the partitions yet.
    */
   open(filter: WatchFilter, from: WatchStartPosition, sink: WatchSink): Watcher {
     const { partitions, shares, clock, limits } = this;
@@ -101,6 +117,8 @@ export class WatchSessions {
     const { hub, messages } = this;
     const now = this.clock.monotonic();
     this.catchUp.sweep();
+    hub.sweep();
+    this.resetUnreachable();
     let shared: string | null = null;
     for (const watcher of this.watchers) {
       if (watcher.silenceMs() >= this.limits.silenceMs) this.reset(watcher, 'SLOW_CONSUMER');
@@ -129,14 +147,26 @@ export class WatchSessions {
   }
 
   private begin(watcher: Watcher, from: WatchStartPosition): void {
-    const { hub, partitions } = this;
+    const { hub, partitions, source } = this;
     for (const partition of partitionsForFilter(watcher.filter, partitions)) {
-      const index = watchStartIndex(partition, from);
+      // The dispatcher's cursor in a partition on another node can lag behind the fetched head.
+      const now = source.isLocal(partition) ? null : source.head(partition);
+      const index = watchStartIndex(partition, from) ?? now;
       if (index === null) hub.cursorOf(partition);
       else watcher.behind.set(partition, { cursor: index, previous: index });
     }
     hub.join(watcher);
     this.catchUp.begin(watcher);
+  }
+
+  /** Ends the watches that cover a partition of which no replica answers. */
+  private resetUnreachable(): void {
+    const unreachable = new Set(this.source.unreachableFor(this.limits.unreachableMs));
+    if (unreachable.size === 0) return;
+    for (const watcher of [...this.watchers]) {
+      const covered = partitionsForFilter(watcher.filter, this.partitions);
+      if (covered.some((one) => unreachable.has(one))) this.reset(watcher, 'PARTITION_UNAVAILABLE');
+    }
   }
 
   private async beginWithSnapshot(watcher: Watcher): Promise<void> {
@@ -155,6 +185,9 @@ export class WatchSessions {
 
   private fail(watcher: Watcher, error: unknown): void {
     if (error instanceof PositionCompacted) return this.reset(watcher, 'POSITION_COMPACTED', error);
+    if (error instanceof MetadError && error.code === 'NO_LEADER') {
+      return this.reset(watcher, 'PARTITION_UNAVAILABLE');
+    }
     this.logger.error({ err: error }, 'a watch failed unexpectedly');
     this.reset(watcher, 'SLOW_CONSUMER');
   }
@@ -164,8 +197,7 @@ export class WatchSessions {
     this.resets.set(reason, (this.resets.get(reason) ?? 0) + 1);
     // Report a position to resume from only if the client has received all messages so far. After a
     // lost connection, for example, this node cannot know which messages arrived.
-    const resumable = reason === 'SLOW_CONSUMER' || reason === 'NODE_STOPPING';
-    const available = resumable ? this.positionOf(watcher) : null;
+    const available = RESUMABLE_REASONS.has(reason) ? this.positionOf(watcher) : null;
     this.finish(watcher, this.messages.reset(reason, available, cause));
   }
 
@@ -190,6 +222,6 @@ export class WatchSessions {
 }
 
 const starting = (): MetadError =>
-  new MetadError('NO_LEADER', 'this node has no replica of the watched partition yet; retry', {
+  new MetadError('NO_LEADER', 'this node does not know the cluster\'s partitions yet; retry', {
     retryAfterMs: 250,
   });

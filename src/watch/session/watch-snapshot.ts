@@ -19,17 +19,18 @@ export async function sendWatchSnapshot(
   const { filter } = watcher;
   const reached = new Map<PartitionId, LogIndex>();
   for (const partition of partitionsForFilter(filter, partitions)) {
-    const image = records.capture(partition, filter.namespace, filter.kind);
+    const image = await records.capture(partition, filter.namespace, filter.kind);
     let sinceYield = 0;
-    for (const record of image.records) {
+    for await (const record of image.records) {
+      if (watcher.ended) return;
       if (filter.id !== null && record.key !== filter.id) continue;
       if (!recordMatchesFilter(filter, record)) continue;
       if (!watcher.hasRoom) await watcher.untilRoom();
-      if (watcher.ended) return;
       watcher.send(messages.snapshot(record, partition, image.index));
       sinceYield += 1;
       if (sinceYield % recordsPerSlice === 0) await turn();
     }
+    if (watcher.ended) return;
     watcher.behind.set(partition, { cursor: image.index, previous: image.index });
     reached.set(partition, image.index);
   }

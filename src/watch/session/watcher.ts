@@ -1,6 +1,7 @@
 import { ALL_NAMESPACES } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import type { WatchFilter } from '@metad/kinds/queries';
+import type { ChangeSelection } from '../../events/change-selection.js';
 import type { WatchSink } from '../watch-ports.js';
 import { FlowControlWindow, type FlowControlLimits } from './watch-window.js';
 
@@ -24,6 +25,7 @@ export interface CatchUpPosition {
 export class Watcher {
   /** A watcher that has fallen behind reads the log as a reader of its own. */
   readonly readerType = 'watch';
+  readonly selection: ChangeSelection;
   readonly behind = new Map<PartitionId, CatchUpPosition>();
   /**
    * The last log index that this watcher has read, for each partition in which it is ahead of the
@@ -51,6 +53,7 @@ export class Watcher {
     private readonly now: () => number,
     limits?: FlowControlLimits,
   ) {
+    this.selection = [{ namespace: filter.namespace, kind: filter.kind }];
     this.window = new FlowControlWindow(limits);
     this.progressAt = now();
   }

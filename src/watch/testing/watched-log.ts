@@ -2,12 +2,12 @@ import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourc
 import { asLogIndex, asPartitionId, type LogIndex, type PartitionId } from '@metad/foundation';
 import {
   PositionCompacted,
+  type AllPartitionsEntrySource,
   type AppliedLogEntrySource,
   type LogReader,
 } from '../../events/event-source.js';
 import { LaggingReaderLogReplayer } from '../../events/replayer.js';
 import type { LogReplayDependencies } from '../../events/replay-ports.js';
-import type { PartitionRecordSnapshot } from '../local-records.js';
 import type { WatchPartitionStatusSource, WatchRecordSource } from '../watch-ports.js';
 
 const PLAIN = { kind: 'command', data: new Uint8Array(), change: null } as const;
@@ -24,7 +24,7 @@ interface TestChange {
 
 /** An in-memory fake of a node's partitions, records and applied entries, for watch tests. */
 export class FakeWatchLog
-  implements AppliedLogEntrySource, WatchPartitionStatusSource, WatchRecordSource
+  implements Omit<AppliedLogEntrySource, 'checkHorizon'>, AllPartitionsEntrySource, WatchPartitionStatusSource, WatchRecordSource
 {
   private readonly logs = new Map<PartitionId, AppliedEntry[]>();
   private readonly stored = new Map<string, StoredRecord & { partition: PartitionId }>();
@@ -119,6 +119,18 @@ export class FakeWatchLog
     return after < (this.replayed.get(partition) ?? 0);
   }
 
+  isLocal(): boolean {
+    return true;
+  }
+
+  async refresh(): Promise<void> {}
+
+  follow(): void {}
+
+  unreachableFor(): readonly PartitionId[] {
+    return [];
+  }
+
   keepAfter(): void {}
 
   release(): void {}
@@ -151,11 +163,11 @@ export class FakeWatchLog
     listener();
   }
 
-  capture(
+  async capture(
     partition: PartitionId,
     namespace: string | null,
     kind: string | null,
-  ): PartitionRecordSnapshot {
+  ): ReturnType<WatchRecordSource['capture']> {
     const records = [...this.stored.values()].filter(
       (record) =>
         record.partition === partition &&
