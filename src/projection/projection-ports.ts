@@ -22,23 +22,45 @@ export interface ProjectionSet {
   readonly generation: number;
 }
 
+/** Describes where the replicas of each partition are. */
+export interface ReplicaPlacementView {
+  /** The entries of this node's own replicas, from which the live tables are written. */
+  readonly localSource: ProjectionLogEntrySource;
+  /** Returns true if this node has a replica that may serve reads. */
+  isLocal(partition: PartitionId): boolean;
+  /** Returns true if this node has a replica that has no history left to copy from other nodes. */
+  hasHistory(partition: PartitionId): boolean;
+  isMoving(partition: PartitionId): boolean;
+  /**
+   * Returns the nodes that may write a partition's rows in place of its leader, best first. Returns
+   * null if every node holds the partition.
+   */
+  standIns(partition: PartitionId): readonly string[] | null;
+}
+
 /** The services that the read model needs from its node. */
 export interface ProjectionEngineDependencies {
+  /** The entries and records of every partition, from a local replica or from another node. */
   readonly source: ProjectionLogEntrySource & RebuildRecordSource;
+  /** If omitted, every node holds every partition. */
+  readonly placement?: ReplicaPlacementView;
   readonly clock: Clock;
   /**
    * Returns the cluster ID and incarnation that identify the Raft log, or null until this node has
    * applied the cluster's bootstrap entry.
    */
   history(): ClusterLogIdentity | null;
-  /** Returns this node's partitions in ascending order, without the system partition. */
+  /** Returns the cluster's partitions in ascending order, without the system partition. */
   partitions(): readonly PartitionId[];
   /** Returns a partition's commit index in the cluster, or null if it cannot be determined now. */
   committed(partition: PartitionId): Promise<LogIndex | null>;
   /** Returns the partition's leader, or null if there is none or this node cannot reach it. */
   leaderOf(partition: PartitionId): string | null;
-  /** Returns this node's current records of a kind, or of all kinds if `kind` is null. */
-  present(partition: PartitionId, kind: string | null): PartitionRecordsAtLogIndex;
+  /** Returns a partition's current records of a kind, or of all kinds if `kind` is null. */
+  present(
+    partition: PartitionId,
+    kind: string | null,
+  ): PartitionRecordsAtLogIndex | Promise<PartitionRecordsAtLogIndex>;
   /** This node's name, which is stored as the owner of the jobs that it runs. */
   readonly node: string;
   /** Sends and receives notifications among the nodes that write to the same PostgreSQL schema. */
@@ -65,7 +87,7 @@ export interface ProjectionEngineDependencies {
 }
 
 export interface PeerNodeAdminClient {
-  /** Returns the sorted names of all nodes that hold partitions. */
+  /** Returns the sorted names of all members of the cluster. */
   names(): readonly string[];
   /**
    * Sends an admin request to a node. Throws the node's error, or NO_LEADER if it does not reply.

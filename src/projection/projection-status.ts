@@ -1,6 +1,8 @@
 import { formatLogPosition } from '@metad/contract';
-import type { LiveProjectionProcessor, ProjectionStopReason } from '@metad/projection';
+import type { PartitionId } from '@metad/foundation';
+import type { ProjectionStopReason } from '@metad/projection';
 import type { ProjectionEngineDependencies } from './projection-ports.js';
+import type { ProjectionRuntime } from './running-projections.js';
 
 /** The error that has stopped one projection. */
 export interface ProjectionFailure {
@@ -28,7 +30,10 @@ export interface ProjectionStatus {
     /** The node has not yet connected to the projection database. */
     | 'connecting'
     | 'live'
-    /** The database is unreachable or a table is locked. `reason` has the details. */
+    /**
+     * The database is unreachable, a table is locked, or no replica of a partition is connected to
+     * the database. `reason` has the details.
+     */
     | 'waiting'
     /** The projection stopped because its handler failed or its rows were rejected. No event is skipped. */
     | 'halted'
@@ -101,7 +106,7 @@ function failureOf(
  */
 export function getProjectionStatus(
   name: string,
-  processor: LiveProjectionProcessor | null,
+  running: Pick<ProjectionRuntime, 'processor' | 'remoteLag' | 'register'> | null,
   ports: Pick<ProjectionEngineDependencies, 'partitions' | 'clock' | 'source' | 'history'>,
   waiting: string | null,
   buildError: string | null,
@@ -110,22 +115,31 @@ export function getProjectionStatus(
     buildError === null
       ? null
       : { message: buildError, sqlState: null, record: null, position: null };
-  const version = processor?.versions.find((found) => found.name === name);
+  const version = running?.processor.versions.find((found) => found.name === name);
   const partitions = ports.partitions();
-  if (!processor || !version) {
+  if (!running || !version) {
     const lagEntries = partitions.reduce((sum, p) => sum + ports.source.head(p), 0);
     const nothing = { version: 0, checkpoints: [], lagEntries, lagMs: 0, heartbeatAgeMs: 0 };
-    const state = processor ? 'detached' : 'connecting';
-    const reason = waiting ?? processor?.reason ?? INITIAL_BUILD_STATUS_MESSAGE;
+    const state = running ? 'detached' : 'connecting';
+    const reason = waiting ?? running?.processor.reason ?? INITIAL_BUILD_STATUS_MESSAGE;
     return { name, state, ...nothing, reason, failure: buildFailure };
   }
+  const { processor, remoteLag, register } = running;
   const { fault } = version;
   const lag = processor.lag(name);
-  const state = fault ? FAULT_STATES[fault.kind] : PROCESSOR_STATES[processor.state];
+  const lagEntriesOf = (partition: PartitionId): number =>
+    Math.max(lag?.lagEntries([partition]) ?? 0, remoteLag.lagEntries(name, partition));
+  const unwritten = partitions.map((one) => register.whyUnwritten(one)).find(Boolean) ?? null;
+  const ownState = fault ? FAULT_STATES[fault.kind] : PROCESSOR_STATES[processor.state];
+  const state = ownState === 'live' && unwritten !== null ? 'waiting' : ownState;
+  const unmeasured =
+    remoteLag.unanswered.length === 0
+      ? null
+      : `the lag may be higher, because no leader answered for partition ${remoteLag.unanswered.join(', ')}`;
   const why =
     state === 'detached' && fault && waiting !== null
       ? `${fault.reason}; ${waiting}`
-      : (fault?.reason ?? processor.reason);
+      : (fault?.reason ?? processor.reason ?? unwritten ?? unmeasured);
   const incarnation = ports.history()?.incarnation ?? '';
   return {
     name,
@@ -139,8 +153,8 @@ export function getProjectionStatus(
       rows: checkpoint.digest.rows,
       position: formatLogPosition(incarnation, partition, checkpoint.index),
     })),
-    lagEntries: lag?.lagEntries(partitions) ?? 0,
-    lagMs: Math.round(lag?.lagMs() ?? 0),
+    lagEntries: partitions.reduce((sum, partition) => sum + lagEntriesOf(partition), 0),
+    lagMs: Math.round(Math.max(lag?.lagMs() ?? 0, remoteLag.lagMs(name))),
     heartbeatAgeMs: Math.round(ports.clock.monotonic() - processor.heartbeat),
     ...(why === null ? {} : { reason: why }),
     failure: failureOf(fault, incarnation) ?? buildFailure,

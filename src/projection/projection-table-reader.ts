@@ -9,6 +9,7 @@ import {
   type LiveProjectionProcessor,
   type ProjectionVersion,
   PreparedStatementNames,
+  type RemoteLagMonitor,
   type SqlSession,
   type SqlStatement,
 } from '@metad/projection';
@@ -18,7 +19,10 @@ import { isMissingSchemaObjectError } from './schema/read-model-schema.js';
 export interface TableReaderDependencies {
   readonly queries: SqlSession;
   readonly processor: LiveProjectionProcessor;
+  readonly remoteLag: RemoteLagMonitor;
   readonly incarnation: string;
+  /** Returns why no node can write a partition's rows, or null if some node can. */
+  whyUnwritten(partition: PartitionId): string | null;
   /**
    * Returns false while the SQL views may not yet match the latest declarations of the record
    * kinds.
@@ -109,7 +113,7 @@ export class ProjectionTableReader {
 
   /**
    * Waits up to `timeoutMs` for the projection to reach `index`, without querying the database.
-   * Throws RESTORING if the tables are behind because the database is unusable, and
+   * Throws RESTORING if the tables are behind because no replica can use the database, and
    * POSITION_NOT_REACHED if the projection is still stopped at the end. Both name the cause.
    */
   async awaitAbsorbed(
@@ -129,6 +133,8 @@ export class ProjectionTableReader {
       if (processor.state === 'waiting' && processor.reason !== null) {
         throw restoring(processor.reason);
       }
+      const unwritten = serving.whyUnwritten(partition);
+      if (unwritten !== null) throw restoring(unwritten);
       leftMs -= waitMs;
       if (leftMs <= 0 && version.fault) {
         const absorbed = watermark.at(partition);
@@ -139,8 +145,17 @@ export class ProjectionTableReader {
     } while (leftMs > 0);
   }
 
+  /** Returns how far a projection's tables lag behind the replicas on this node. */
   lagMs(projection: string): number {
     return this.mustServe().processor.lag(projection)?.lagMs() ?? 0;
+  }
+
+  /**
+   * Returns an upper bound on a projection's lag in those of the given partitions that have no
+   * local replica or are being moved. Returns Infinity if no bound has been measured yet.
+   */
+  remoteLagMs(projection: string, partitions: readonly PartitionId[]): number {
+    return this.mustServe().remoteLag.lagBoundMs(projection, partitions);
   }
 
   private mustServe(): TableReaderDependencies {

@@ -51,6 +51,8 @@ export interface ConnectedReadModel {
 
 /** Interval between checks of whether a kind's table is ready. */
 const pollIntervalMs = 20;
+/** Maximum time for which a status request waits for the leaders and the database. */
+const measureMsMax = 500;
 
 /**
  * Manages this node's read model: it connects to the database, keeps the tables up to date with the
@@ -131,7 +133,7 @@ export class ProjectionService {
   async flush(timeoutMs: number): Promise<void> {
     const processor = this.running?.processor;
     if (processor?.state !== 'running') return;
-    const { source } = this.ports;
+    const source = this.ports.placement?.localSource ?? this.ports.source;
     const heads = this.ports
       .partitions()
       .map((partition) => ({ partition, head: source.head(partition) }));
@@ -154,15 +156,26 @@ export class ProjectionService {
     return readTrimmedThrough(this.session.database, partition);
   }
 
+  /**
+   * Measures the lag in the partitions that have no local replica, which `list` otherwise reports
+   * as of the last periodic measurement. Returns after `measureMsMax` at the latest.
+   */
+  measureLag(): Promise<void> {
+    const measured = this.running?.remoteLag.measure() ?? Promise.resolve();
+    return new Promise((resolve) => {
+      const cancel = this.ports.clock.after(measureMsMax, resolve);
+      void measured.finally(cancel).then(resolve);
+    });
+  }
+
   /** Returns the status of every projection, for the `projection.list` operation. */
   list(): readonly ProjectionStatus[] {
-    const processor = this.running?.processor ?? null;
     const { running, reason, ports } = this;
     const { definitions } = this.projected();
     return definitions.map(({ name }) =>
       getProjectionStatus(
         name,
-        processor,
+        running,
         ports,
         running ? running.whyWaiting(name) : reason,
         running?.buildFailure(name) ?? null,
@@ -347,6 +360,8 @@ export class ProjectionService {
     this.tables.open({
       queries: open.queries,
       processor: running.processor,
+      remoteLag: running.remoteLag,
+      whyUnwritten: (partition) => running.register.whyUnwritten(partition),
       incarnation: history.incarnation,
       isSettled: () => running.kinds.isSettled,
       whyAbsent: (projection) => running.whyWaiting(projection) ?? INITIAL_BUILD_STATUS_MESSAGE,

@@ -1,3 +1,4 @@
+import { MetadError } from '@metad/contract';
 import type { PartitionId, PeriodicTask } from '@metad/foundation';
 import {
   DatabaseWentBack,
@@ -6,6 +7,7 @@ import {
   openLiveProjectionVersions,
   retireForeignVersions,
   LiveProjectionProcessor,
+  RemoteLagMonitor,
   type ProjectionVersion,
 } from '@metad/projection';
 import { PositionCompacted } from '../events/event-source.js';
@@ -53,6 +55,7 @@ export class ProjectionRuntime {
     readonly jobs: ProjectionJobRunner,
     readonly letters: DeadLetterManager,
     readonly kinds: KindTableSynchronizer,
+    readonly remoteLag: RemoteLagMonitor,
     private readonly watchers: BackgroundTasks,
     private readonly loss: ReopenSignal,
   ) {}
@@ -104,7 +107,7 @@ export class ProjectionRuntime {
     ports: ProjectionEngineDependencies,
   ): Promise<ProjectionRuntime> {
     const { database } = open;
-    const { source, clock } = ports;
+    const { source, clock, placement } = ports;
     const loss = new ReopenSignal();
     const leaderOf = (partition: PartitionId) => ports.leaderOf(partition);
     const definitions = () => projected().definitions;
@@ -113,6 +116,7 @@ export class ProjectionRuntime {
       node: ports.node,
       clock,
       leaderOf,
+      placement,
       onLost: loss.declare,
       onTrouble: (reason, error) => ports.onTrouble(reason, error),
       brings: opened.map(({ name }) => name),
@@ -133,6 +137,9 @@ export class ProjectionRuntime {
       partitions: () => ports.partitions(),
       committed: (partition: PartitionId) => ports.committed(partition),
       present: (partition: PartitionId, kind: string | null) => ports.present(partition, kind),
+      isRemote: (partition: PartitionId) => placement?.isLocal(partition) === false,
+      hasHistory: (partition: PartitionId) => placement?.hasHistory(partition) !== false,
+      isUnreachable: (error: unknown) => error instanceof MetadError && error.retryable,
       isCompacted: (error: unknown) => error instanceof PositionCompacted,
       onTrouble: (reason: string, error: unknown) => {
         ports.onTrouble(reason, error);
@@ -149,6 +156,7 @@ export class ProjectionRuntime {
     const processor = new LiveProjectionProcessor(
       {
         ...shared,
+        source: placement?.localSource ?? source,
         ...(ports.onWritten && { onWritten: ports.onWritten }),
         inspect: (version, incarnations) => supervisor.inspect(version, incarnations),
       },
@@ -171,7 +179,16 @@ export class ProjectionRuntime {
     const followed = { ...shared, projected, processor, jobs, supervisor, needed, pause };
     const kinds = new KindTableSynchronizer(followed, opened);
     supervisor.start(processor, jobs, definitions, (definition) => kinds.open(definition));
-    const freshness = startProjectionLagReporting({ ...shared, processor });
+    const remoteLag = new RemoteLagMonitor({
+      ...shared,
+      processor,
+      // A local replica that is being moved away may already receive no entries.
+      partitions: () =>
+        placement
+          ? ports.partitions().filter((one) => !placement.isLocal(one) || placement.isMoving(one))
+          : [],
+    });
+    const freshness = startProjectionLagReporting({ ...shared, processor, remoteLag });
     const retention = new HistoryRetention({
       ...shared,
       processor,
@@ -180,7 +197,7 @@ export class ProjectionRuntime {
     });
     retention.start();
     const watchers = { supervisor, freshness, register, retention };
-    return new ProjectionRuntime(processor, jobs, letters, kinds, watchers, loss);
+    return new ProjectionRuntime(processor, jobs, letters, kinds, remoteLag, watchers, loss);
   }
 
   /**

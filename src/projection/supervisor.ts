@@ -1,5 +1,5 @@
 import { MetadError } from '@metad/contract';
-import { PeriodicTask } from '@metad/foundation';
+import { PeriodicTask, type PartitionId } from '@metad/foundation';
 import {
   listProjectionVersions,
   describeFailure,
@@ -337,28 +337,33 @@ export class ProjectionSupervisor {
    * index, because its rows must then come from a different log.
    */
   private async findAhead(processor: LiveProjectionProcessor): Promise<void> {
-    for (const partition of this.ports.partitions()) {
-      // Check only the partitions whose rows this node writes. If another node writes the rows, the
-      // checkpoint can legitimately be ahead of this node's log.
-      if (!this.register.writes(partition)) continue;
+    const { register } = this;
+    // The node that writes a partition's rows checks them. Without such a node, every node does.
+    const checked = this.ports
+      .partitions()
+      .filter((one) => register.writes(one) || register.whyUnwritten(one) !== null);
+    const check = async (partition: PartitionId): Promise<void> => {
       const head = this.ports.source.head(partition);
       // Read the checkpoint from the table version and not from the processor's cached position
       // (watermark). Just after a switch to rebuilt tables, the cached position still describes the
       // old tables.
       const at = (version: ProjectionVersion) => version.cursors.get(partition)?.index ?? 0;
-      const ahead = processor.versions.filter((v) => !v.fault && at(v) > head);
-      if (ahead.length === 0) continue;
+      // The checkpoints are taken before the commit index, because they can advance meanwhile.
+      const ahead = processor.versions
+        .map((version) => ({ version, index: at(version) }))
+        .filter(({ version, index }) => !version.fault && index > head);
+      if (ahead.length === 0) return;
       const committed = await this.ports.committed(partition);
-      if (committed === null) continue;
-      for (const version of ahead) {
-        const index = at(version);
+      if (committed === null) return;
+      for (const { version, index } of ahead) {
         if (index <= committed) continue;
         const rows = `the tables hold rows up to index ${index} of partition ${partition}`;
         const reason = `${rows}, but the Raft log ends at index ${committed}, so the rows come from a different log`;
         version.fault = { kind: 'foreign', reason };
         this.ports.onTrouble(`projection ${version.name}: ${reason}`, null);
       }
-    }
+    };
+    await Promise.all(checked.map(check));
   }
 
   /**

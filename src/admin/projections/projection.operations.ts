@@ -35,8 +35,9 @@ export class ProjectionOperations {
   ) {}
 
   @ReadOnlyAdminOperation('projection.list', listBody)
-  list({ name }: z.infer<typeof listBody>): object {
+  async list({ name }: z.infer<typeof listBody>): Promise<object> {
     const { projections } = this;
+    await projections?.measureLag();
     const wanted = name === undefined ? null : this.resolve(name);
     const items = (projections?.list() ?? []).filter(
       (one) => wanted === null || one.name === wanted,

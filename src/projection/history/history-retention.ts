@@ -22,6 +22,8 @@ interface HistoryRetentionDependencies extends Pick<
   readonly jobs: ProjectionJobRunner;
   /** Returns true if this node writes the partition's rows. */
   writes(partition: PartitionId): boolean;
+  /** Returns false while this node's replica may still receive the base from another replica. */
+  hasHistory(partition: PartitionId): boolean;
   trimPoint?(partition: PartitionId): number;
 }
 
@@ -63,7 +65,8 @@ export class HistoryRetention {
           return (await ports.source.recordsAt(partition, index)).records;
         } catch (error) {
           const hasMoved = ports.source.horizon(partition).index > index;
-          if (error instanceof PositionCompacted && !hasMoved) return null;
+          const isLost = !hasMoved && ports.hasHistory(partition);
+          if (error instanceof PositionCompacted && isLost) return null;
           throw error;
         }
       },

@@ -3,7 +3,7 @@ import type { ProjectionEngineDependencies } from '../projection-ports.js';
 
 export interface ProjectionJobDependencies extends Omit<
   ProjectionEngineDependencies,
-  'history' | 'hold'
+  'history' | 'hold' | 'placement'
 > {
   readonly database: SqlDatabase;
   readonly processor: LiveProjectionProcessor;

@@ -428,6 +428,7 @@ export class ProjectionJobRunner {
   private async work(run: RunningProjectionJob): Promise<void> {
     const { job } = run;
     const ended = await this.perform(run);
+    run.run?.release();
     if (ended === null) return;
     if (ended.state === 'done') run.complete();
     else run.measure();
@@ -472,9 +473,11 @@ export class ProjectionJobRunner {
     const { source, activate, isAutomatic = false } = job.options;
     const horizonOf = (partition: PartitionId) => this.ports.source.horizon(partition).index;
     const lost = live
-      ? await run.withRetry(() =>
-          countLostHistoryRows(this.ports.database, live, run.version, source, pace, horizonOf),
-        )
+      ? await run.withRetry(async () => {
+          const { database } = this.ports;
+          await this.ports.source.refresh?.(this.ports.partitions());
+          return countLostHistoryRows(database, live, run.version, source, pace, horizonOf);
+        })
       : null;
     await run.checkForLostCommits();
     const found = { verification, ...(lost !== null && { lostHistoryRows: lost }) };

@@ -22,7 +22,7 @@ const KEY = 'incarnation, partition, valid_from_index, step, kind, namespace, re
 
 interface RetainedHistoryDependencies {
   readonly database: SqlDatabase;
-  readonly source: Pick<RebuildRecordSource, 'horizon'>;
+  readonly source: Pick<RebuildRecordSource, 'horizon' | 'refresh'>;
   readonly incarnation: string;
 }
 
@@ -65,7 +65,9 @@ export async function retainHistoryRows(
   let count = 0;
   for await (const range of indexRangesOf(database, replaced)) {
     await turn();
-    const { index, at } = source.horizon(asPartitionId(range[0]));
+    const partition = asPartitionId(range[0]);
+    await source.refresh?.([partition]);
+    const { index, at } = source.horizon(partition);
     const values = [...range, HISTORY_START_EVENT_TYPE, versions.replaced, incarnation, index, at];
     const copy = async (session: SqlSession): Promise<number> => {
       if ((await session.run({ text: `${lacking} LIMIT 1`, values })).rows.length === 0) return 0;

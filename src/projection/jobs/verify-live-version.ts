@@ -16,8 +16,8 @@ const pollIntervalMs = 500;
 const longest = 6;
 
 /**
- * Verifies a projection's live tables. First waits until they contain every log entry that this
- * node has applied, because otherwise tables that lack the newest entries would pass. If the
+ * Verifies a projection's live tables. First waits until they contain every log entry that the
+ * replicas have applied, because otherwise tables that lack the newest entries would pass. If the
  * projection is stopped, its tables are verified at their current checkpoint. Throws
  * `DatabaseWentBack` if the database has lost rows that were written.
  */
@@ -30,6 +30,7 @@ export async function verifyLiveProjectionTables(
   pace: ProjectionJobThrottle,
 ): Promise<VerificationReport> {
   const { partitions, source, processor } = ports;
+  await source.refresh?.(partitions());
   const heads = partitions().map((one): [PartitionId, LogIndex] => [one, source.head(one)]);
   const isMoving = (): boolean => live().fault === null;
   for (const [partition, head] of heads) {
@@ -40,12 +41,13 @@ export async function verifyLiveProjectionTables(
   const { database, clock } = ports;
   const turn = (): Promise<void> => pace.turn();
   const version = live();
-  // Another node that shares the tables may have written rows for log entries that this node has
-  // not applied yet. Wait until this node has applied those entries.
+  // Another node that shares the tables may have written rows for log entries that this node
+  // cannot read yet. Wait until those entries are readable.
   const recordsAt = async (
     partition: PartitionId,
     index: LogIndex,
   ): Promise<PartitionRecordsAtLogIndex> => {
+    await source.refresh?.([partition]);
     while (source.head(partition) < index) {
       // If the tables were built from a different Raft log, this node may never reach the log index
       // in their checkpoint, so stop waiting. The tables are rebuilt after this job ends.
@@ -53,9 +55,10 @@ export async function verifyLiveProjectionTables(
       if (fault?.kind === 'foreign')
         throw new Error(`cannot verify the projection: ${fault.reason}`);
       await pace.turn().then(() => sleepBeforeRetry(clock, 0));
+      await source.refresh?.([partition]);
     }
     if (source.head(partition) === index) {
-      const present = ports.present(partition, live().definition.handler.kind ?? null);
+      const present = await ports.present(partition, live().definition.handler.kind ?? null);
       if (present.index === index) return present;
     }
     return source.recordsAt(partition, index);

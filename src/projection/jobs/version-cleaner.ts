@@ -19,7 +19,7 @@ export class ProjectionVersionCleaner {
   constructor(
     private readonly ports: {
       readonly database: SqlDatabase;
-      readonly source: Pick<RebuildRecordSource, 'horizon'>;
+      readonly source: Pick<RebuildRecordSource, 'horizon' | 'refresh'>;
       readonly incarnation: string;
       onTrouble(reason: string, error: unknown): void;
     },

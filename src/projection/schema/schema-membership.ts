@@ -8,7 +8,7 @@ import {
 import { supersedes } from '@metad/raft';
 import { Not } from 'typeorm/find-options/operator/Not.js';
 import { Raw } from 'typeorm/find-options/operator/Raw.js';
-import type { ProjectionSettings } from '../projection-ports.js';
+import type { ProjectionSettings, ReplicaPlacementView } from '../projection-ports.js';
 import { ProjectionPauseEntity } from './projection-pause.entity.js';
 import { newerReleaseRequiredBySchema } from './read-model-schema.js';
 import { NodeHeartbeatEntity } from './schema-node.entity.js';
@@ -48,6 +48,8 @@ interface RegisterPorts {
   readonly node: string;
   readonly clock: Clock;
   leaderOf(partition: PartitionId): string | null;
+  /** If omitted, every node holds every partition. */
+  readonly placement?: Pick<ReplicaPlacementView, 'isLocal' | 'standIns'> | undefined;
   /** Names of the projections that are defined in this node's code. */
   readonly brings: readonly string[];
   onTrouble(reason: string, error: unknown): void;
@@ -75,8 +77,9 @@ const HEARTBEAT_TIMEOUT = "interval '5 seconds'";
  * paused. Every node writes its heartbeat and reads this state once per second.
  *
  * The state determines which node should write a partition's rows. That is the partition's leader
- * if the leader uses this schema, and otherwise the first node by name. Nodes may disagree briefly.
- * That is safe, because the compare-and-set on the checkpoints admits only one writer.
+ * if the leader uses this schema, and otherwise the first node that holds a replica and uses the
+ * schema. Nodes may disagree briefly. That is safe, because the compare-and-set on the checkpoints
+ * admits only one writer.
  *
  * During a rolling upgrade, old and new nodes may define a table differently. The existing tables
  * are then written only by the nodes whose definitions match them, and are not rebuilt until the
@@ -163,12 +166,21 @@ export class SharedSchemaWriterCoordinator {
 
   /** Whether this node should write the rows of a partition. */
   writes(partition: PartitionId): boolean {
-    if (this.isKept) return false;
-    const { node } = this.ports;
+    const { node, placement } = this.ports;
+    if (this.isKept || placement?.isLocal(partition) === false) return false;
     const leader = this.ports.leaderOf(partition);
     if (leader === node) return true;
-    const writers = this.nodes.filter((one) => one === node || this.others.get(one) === this.fits);
-    return writers[0] === node && (leader === null || !writers.includes(leader));
+    const canWrite = (one: string): boolean => one === node || this.others.get(one) === this.fits;
+    if (leader !== null && canWrite(leader)) return false;
+    return (placement?.standIns(partition) ?? this.nodes).find(canWrite) === node;
+  }
+
+  /** Returns why no node can write a partition's rows, or null if some node can. */
+  whyUnwritten(partition: PartitionId): string | null {
+    const replicas = this.ports.placement?.standIns(partition) ?? null;
+    if (replicas === null || replicas.some((one) => one === this.ports.node || this.others.has(one)))
+      return null;
+    return `the rows of partition ${partition} are not being written, because no node that holds the partition (${replicas.toSorted().join(', ')}) is connected to this PostgreSQL schema`;
   }
 
   isPaused(projection: string): boolean {

@@ -1,10 +1,12 @@
 import { PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
 import type { LiveProjectionProcessor } from '../processor/processor.js';
 import type { SqlDatabase } from '../postgres/sql-database.js';
+import type { RemoteLagMonitor } from '../shared/remote-lag-monitor.js';
 
 interface FreshnessPorts {
   readonly database: SqlDatabase;
   readonly processor: LiveProjectionProcessor;
+  readonly remoteLag: RemoteLagMonitor;
   readonly clock: Clock;
   partitions(): readonly PartitionId[];
   /** Returns the partition's leader, or null if there is none or this node cannot reach it. */
@@ -18,7 +20,7 @@ const reportIntervalMs = 1_000;
  * Starts a task that updates the table `projection_freshness` once per second with the time up to
  * which each projection is up to date. Clients that query PostgreSQL directly read that table to
  * learn the lag. The task also runs while there are no changes, so that idle tables do not look
- * stale.
+ * stale. Each run first measures the lag in the partitions that have no local replica.
  */
 export function startProjectionLagReporting(ports: FreshnessPorts): PeriodicTask {
   const rounds = new PeriodicTask(
@@ -39,11 +41,16 @@ export function startProjectionLagReporting(ports: FreshnessPorts): PeriodicTask
  * wrote, because the database may have lost commits.
  */
 async function recordFreshness(ports: FreshnessPorts): Promise<void> {
-  const { database, processor, clock } = ports;
+  const { database, processor, remoteLag, clock } = ports;
+  await remoteLag.measure();
   const isCutOff = ports.partitions().some((partition) => ports.leaderOf(partition) === null);
   if (isCutOff || processor.state !== 'running') return;
   const now = clock.now();
-  const healthy = processor.versions.filter(({ fault }) => fault === null);
+  const lagMs = (name: string): number =>
+    Math.max(processor.lag(name)?.lagMs() ?? 0, remoteLag.lagBoundMs(name));
+  const healthy = processor.versions.filter(
+    ({ name, fault }) => fault === null && Number.isFinite(lagMs(name)),
+  );
   await database.run({
     name: 'note freshness',
     text: `INSERT INTO projection_freshness AS f (projection, version, current_at)
@@ -60,7 +67,7 @@ async function recordFreshness(ports: FreshnessPorts): Promise<void> {
       healthy.map(({ name }) =>
         processor.durable(name).reduce((sum, { checkpoint }) => sum + checkpoint.index, 0),
       ),
-      healthy.map(({ name }) => Math.floor(now - (processor.lag(name)?.lagMs() ?? 0))),
+      healthy.map(({ name }) => Math.floor(now - lagMs(name))),
     ],
   });
 }

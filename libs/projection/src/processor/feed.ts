@@ -66,6 +66,8 @@ export interface BatchReadLimits {
  */
 export type ReadEndIndexGetter = (partition: PartitionId) => LogIndex;
 
+export type EntryReader = Pick<ProjectionLogEntrySource, 'read' | 'keepAfter'>;
+
 /**
  * Reads log entries of one partition into `batch`, until the batch is full or the log index given
  * by `limits.limit` is reached. Each projection receives only the entries that it has not processed
@@ -73,7 +75,7 @@ export type ReadEndIndexGetter = (partition: PartitionId) => LogIndex;
  * any entries were read.
  */
 export async function readPartitionIntoBatch(
-  source: ProjectionLogEntrySource,
+  source: EntryReader,
   partition: PartitionId,
   versions: readonly ProjectionVersion[],
   batch: ProjectionWriteBatch,

@@ -8,6 +8,7 @@ import type { ProjectionVersion } from './projection-version.js';
 import type { SharedTableHintBroadcaster } from '../shared/table-hints.js';
 
 export interface ProjectionProcessorDependencies {
+  /** The entries of this node's own replicas. The head of any other partition is 0. */
   readonly source: ProjectionLogEntrySource;
   readonly eventBus: ProjectionEventBus;
   readonly database: SqlDatabase;
@@ -19,6 +20,11 @@ export interface ProjectionProcessorDependencies {
    * If this callback is omitted, this node writes all partitions.
    */
   writes?(partition: PartitionId): boolean;
+  /**
+   * Returns false if this node's replica of a partition is gone, or is still copying the history of
+   * other replicas. Entries that such a replica lacks are not lost. Defaults to true.
+   */
+  hasHistory?(partition: PartitionId): boolean;
   /** Notifications between nodes that share the tables. Without them, nodes rely on polling. */
   readonly hints?: SharedTableHintBroadcaster;
   /**

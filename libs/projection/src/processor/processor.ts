@@ -179,6 +179,11 @@ export class LiveProjectionProcessor {
     return this.written.lag(projection);
   }
 
+  /** Reads the stored checkpoints of those of the given partitions that other nodes write. */
+  pollCheckpoints(partitions: readonly PartitionId[]): Promise<void> {
+    return this.shared.follow(partitions.filter((partition) => !this.shared.isMine(partition)));
+  }
+
   /**
    * Runs `work` while the processor is paused between two write batches. At that point no
    * transaction is open, and the in-memory positions equal the stored checkpoints. The processor
@@ -419,10 +424,18 @@ export class LiveProjectionProcessor {
       this.reload ||= this.ports.partitions().includes(partition);
       return false;
     }
+    const hadHistory = this.ports.hasHistory?.(partition) !== false;
     try {
       return await readPartitionIntoBatch(this.ports.source, partition, this.live, batch, limits);
     } catch (error) {
-      if (this.ports.isCompacted?.(error) !== true) throw error;
+      if (error instanceof HandlerFailure) throw error;
+      const isCompacted = this.ports.isCompacted?.(error) === true;
+      const isIncomplete = !hadHistory || this.ports.hasHistory?.(partition) === false;
+      if (isIncomplete && (isCompacted || this.ports.writes?.(partition) === false)) {
+        this.shared.postpone(partition);
+        return false;
+      }
+      if (!isCompacted) throw error;
       const reason = describeFailure(error);
       for (const version of slowestProjectionVersions(partition, this.live)) {
         version.fault = { kind: 'compacted', reason };

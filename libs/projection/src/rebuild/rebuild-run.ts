@@ -16,8 +16,8 @@ import {
   writeBatchWithRetry,
   describeFailure,
 } from '../processor/delivery.js';
-import type { ProjectionLogEntrySource } from '../processor/entry-source.js';
-import { readPartitionIntoBatch, HandlerFailure } from '../processor/feed.js';
+import type { ProjectionLogEntrySource, ProjectionLogReader } from '../processor/entry-source.js';
+import { readPartitionIntoBatch, HandlerFailure, type EntryReader } from '../processor/feed.js';
 import type { LiveProjectionProcessor } from '../processor/processor.js';
 import { recordKey, ProjectionVersion } from '../processor/projection-version.js';
 import {
@@ -52,13 +52,27 @@ interface RebuildPorts {
   partitions(): readonly PartitionId[];
   /** Returns a partition's commit index in the cluster, or null if it cannot be determined now. */
   committed(partition: PartitionId): Promise<LogIndex | null>;
-  /** Returns this node's current records of a kind, or of all kinds if `kind` is null. */
-  present(partition: PartitionId, kind: string | null): PartitionRecordsAtLogIndex;
+  /** Returns a partition's current records of a kind, or of all kinds if `kind` is null. */
+  present(
+    partition: PartitionId,
+    kind: string | null,
+  ): PartitionRecordsAtLogIndex | Promise<PartitionRecordsAtLogIndex>;
+  /** Returns true if the partition's entries come from another node. Defaults to false. */
+  isRemote?(partition: PartitionId): boolean;
+  /** Returns true if a read failed because no replica of the partition could answer. */
+  isUnreachable?(error: unknown): boolean;
   /** Returns true if a read failed because the log entries have been compacted. */
   isCompacted?(error: unknown): boolean;
 }
 
 export interface RebuildRecordSource extends StateMachineRecordSource {
+  /**
+   * Makes the head and the horizon of partitions current. Without this call, both are only lower
+   * bounds for a partition that has no local replica.
+   */
+  refresh?(partitions: readonly PartitionId[]): Promise<void>;
+  /** Frees the entries and replays that are kept for a reader. */
+  release?(reader: ProjectionLogReader): void;
   /** Returns the partition's replicated horizon, up to which history is given up. */
   horizon(partition: PartitionId): HistoryHorizon;
   /** Returns the records in the partition's newest snapshot, or null if there is no snapshot. */
@@ -149,6 +163,8 @@ const maxPolls = 500;
  * tables. The limit is low because the switch blocks all writers of the live tables.
  */
 const maxPollsWhileBlocking = 25;
+/** Maximum time for which the switch to rebuilt tables waits for one reply of another node. */
+const replyWhileBlockingMsMax = 2_000;
 /** Maximum number of times that a rebuild reloads its checkpoints after a write conflict. */
 const fencedMax = 10;
 /**
@@ -216,9 +232,15 @@ export class ProjectionRebuilder {
   async build(): Promise<void> {
     await this.withRetry(async () => {
       await this.load();
+      await this.ports.source.refresh?.(this.ports.partitions());
       await this.applyEntries();
       await analyzeTables(this.ports.database, this.version.tables);
     });
+  }
+
+  /** Frees the log entries that are kept for the rebuild. Call this method when the job has ended. */
+  release(): void {
+    this.ports.source.release?.(this.reader);
   }
 
   private async applyEntries(): Promise<void> {
@@ -248,7 +270,7 @@ export class ProjectionRebuilder {
       horizon: () => this.ports.source.horizon(partition),
       timeAfter: async (index) => {
         const [next] = await this.ports.source.read(partition, index, 1, this.reader);
-        return (next ?? this.ports.present(partition, null)).time;
+        return (next ?? (await this.ports.present(partition, null))).time;
       },
       createBatch: () => this.ports.processor.createBatch(),
       write: (batch) => this.write(batch),
@@ -299,7 +321,7 @@ export class ProjectionRebuilder {
 
   /**
    * Prepares the verification of the rebuilt tables. For each partition, computes the expected
-   * checksum of the rows from this node's current records. Then advances the rebuilt tables to the
+   * checksum of the rows from the current records. Then advances the rebuilt tables to the
    * log index at which those records were read, so that verification need not replay the log again.
    */
   private async machineDigests(
@@ -308,7 +330,7 @@ export class ProjectionRebuilder {
     const { handler } = this.version.definition;
     const digests = new Map<PartitionId, { index: LogIndex; digest: RowDigest }>();
     for (const partition of handler.rowsOf ? this.ports.partitions() : []) {
-      const { index, records } = this.ports.present(partition, handler.kind ?? null);
+      const { index, records } = await this.ports.present(partition, handler.kind ?? null);
       digests.set(partition, { index, digest: await digestRecords(ports, this.version, records) });
       await this.catchUpTo(index, partition);
     }
@@ -442,7 +464,7 @@ export class ProjectionRebuilder {
    * Returns a function that supplies the records from which each partition's rebuild starts.
    *
    * A rebuild from the log starts at the base, or with empty tables if the whole log exists. Any
-   * other rebuild normally starts with the records in the newest snapshot. This node's current records are used
+   * other rebuild normally starts with the records in the newest snapshot. The current records are used
    * instead if the tables hold no history and will not be compared with the live tables. For a
    * comparison, the rebuilt tables must not get ahead of the live tables, and the current records
    * may already be ahead.
@@ -467,19 +489,27 @@ export class ProjectionRebuilder {
     if (this.options.compareWithLive !== false || !handler.rowsOf) {
       return (partition) => ports.source.atSnapshot(partition);
     }
-    // An earlier record kind may have had the same name. Wait until this node has caught up with
-    // the log, so that the deleted records of that kind are not loaded.
+    // An earlier record kind may have had the same name. Wait until the replicas have caught up
+    // with the log, so that the deleted records of that kind are not loaded.
     const partitions = applied ? ports.partitions() : [];
-    await Promise.all(partitions.map((partition) => this.untilCurrent(partition)));
-    return async (partition) => ports.present(partition, handler.kind ?? null);
+    const committed = new Map(
+      await Promise.all(partitions.map(async (p) => [p, await this.untilCurrent(p)] as const)),
+    );
+    return async (partition) => {
+      const present = await ports.present(partition, handler.kind ?? null);
+      // The records of a remote partition can come from another replica than its head did.
+      if (present.index >= (committed.get(partition) ?? 0)) return present;
+      throw new NodeBehindError(`partition ${partition}`);
+    };
   }
 
-  /** Waits until this node has applied every entry that was committed before the call. */
-  private async untilCurrent(partition: PartitionId): Promise<void> {
+  /** Waits until every entry that was committed before the call is readable. Returns its index. */
+  private async untilCurrent(partition: PartitionId): Promise<LogIndex> {
     let committed: LogIndex | null = null;
-    while (committed === null || this.ports.source.head(partition) < committed) {
+    for (;;) {
       committed ??= await this.ports.committed(partition);
-      if (committed !== null && this.ports.source.head(partition) >= committed) return;
+      await this.ports.source.refresh?.([partition]);
+      if (committed !== null && this.ports.source.head(partition) >= committed) return committed;
       this.waiting = `waiting for partition ${partition}: this node is behind, or the partition has no leader`;
       await delay(this.ports.clock, pollIntervalMs);
       await this.pace.turn();
@@ -513,7 +543,9 @@ export class ProjectionRebuilder {
     const { source } = this.ports;
     for (let restarts = 0; ; restarts += 1) {
       try {
-        if (restarts > 0) {
+        // Rows without a checkpoint are left over from a load that was interrupted.
+        const cursor = this.version.cursors.get(partition);
+        if (restarts > 0 || (paced && cursor?.index === 0 && cursor.digest.rows > 0)) {
           const from = restarts > baseRestartsMax ? 'atSnapshot' : 'atOldestSnapshot';
           await this.start(partition, async () =>
             this.withKeptHistory(partition, await source[from](partition)),
@@ -531,13 +563,19 @@ export class ProjectionRebuilder {
 
   private async replay(partition: PartitionId, paced: boolean): Promise<void> {
     let writing: Promise<void> = Promise.resolve();
-    // Another node may have written rows to the live tables for log entries that this node has not
-    // applied yet. Wait until this node has applied them.
+    if (paced && this.ports.isRemote?.(partition) === true) {
+      await this.ports.processor.pollCheckpoints([partition]);
+      await this.refreshHead(partition);
+    }
+    // Another node may have written rows to the live tables for log entries that this node cannot
+    // read yet. Wait until those entries are readable.
     for (let looks = 0; this.ports.source.head(partition) < this.limit(partition); looks += 1) {
       if (!paced && looks === maxPollsWhileBlocking)
         throw new NodeBehindError(`partition ${partition}`);
-      await delay(this.ports.clock, pollIntervalMs);
+      const isHeadStale = looks === 0 && this.ports.isRemote?.(partition) === true;
+      if (!isHeadStale) await delay(this.ports.clock, pollIntervalMs);
       if (paced) await this.pace.turn();
+      await this.refreshHead(partition);
     }
     try {
       for (;;) {
@@ -555,6 +593,25 @@ export class ProjectionRebuilder {
     }
   }
 
+  private async refreshHead(partition: PartitionId): Promise<void> {
+    const refreshed = this.ports.source.refresh?.([partition]);
+    if (refreshed) await this.limitWhileBlocking(partition, refreshed);
+  }
+
+  /**
+   * Waits for a request about a partition. While the writers of the live tables are blocked, throws
+   * `NodeBehindError` if another node does not reply in time.
+   */
+  private limitWhileBlocking<T>(partition: PartitionId, reply: Promise<T>): Promise<T> {
+    if (this.held === null || this.ports.isRemote?.(partition) !== true) return reply;
+    return new Promise((resolve, reject) => {
+      const cancel = this.ports.clock.after(replyWhileBlockingMsMax, () =>
+        reject(new NodeBehindError(`no replica of partition ${partition} replied in time`)),
+      );
+      reply.finally(cancel).then(resolve, reject);
+    });
+  }
+
   /**
    * Reads log entries into the next write batch. `writing` is the pending write of the previous
    * batch. If a handler fails, this method waits for that write and then reloads the checkpoints.
@@ -565,22 +622,17 @@ export class ProjectionRebuilder {
   ): Promise<ProjectionWriteBatch> {
     const changesMax = this.options.changesMax ?? 2_000;
     const limit = (): LogIndex => this.limit(partition);
+    const { ports, version, reader } = this;
+    const source: EntryReader = {
+      read: (...args) => this.limitWhileBlocking(partition, ports.source.read(...args)),
+      keepAfter: (...args) => ports.source.keepAfter?.(...args),
+    };
     for (;;) {
       const batch = this.ports.processor.createBatch();
       try {
         const limits = { changesMax, readEntriesMax: 512, limit };
         while (!batch.erasure && batch.changes < changesMax && batch.entries < changesMax * 4) {
-          const { ports, version, reader } = this;
-          if (
-            !(await readPartitionIntoBatch(
-              ports.source,
-              partition,
-              [version],
-              batch,
-              limits,
-              reader,
-            ))
-          )
+          if (!(await readPartitionIntoBatch(source, partition, [version], batch, limits, reader)))
             break;
         }
         return batch;
@@ -636,8 +688,8 @@ export class ProjectionRebuilder {
    * Runs `work`, and retries it while the database is unreachable or a lock is unavailable. After a
    * write conflict, which can also mean that the database has lost commits, the rebuild's
    * checkpoints are reloaded before the retry. The same holds if the horizon has passed an index
-   * that `work` needed. Pausing or cancelling the job interrupts the
-   * retries.
+   * that `work` needed, or if no replica could supply a partition's entries. Pausing or cancelling
+   * the job interrupts the retries.
    */
   async withRetry<T>(work: () => Promise<T>): Promise<T> {
     for (let attempt = 0; ; attempt += 1) {
@@ -650,16 +702,18 @@ export class ProjectionRebuilder {
         const isOvertaken =
           this.ports.isCompacted?.(error) === true && this.compacted < overtakenMax;
         const isTransient = classifySqlError(error) === 'unavailable' && isRetryableError(error);
-        if (!isFenced && !isOvertaken && !isTransient) throw error;
+        const isUnread =
+          error instanceof NodeBehindError || this.ports.isUnreachable?.(error) === true;
+        if (!isFenced && !isOvertaken && !isTransient && !isUnread) throw error;
         if (isOvertaken) this.compacted += 1;
         this.waiting = describeFailure(error);
         await sleepBeforeRetry(this.ports.clock, attempt);
         await this.pace.turn();
         if (isFenced) this.fenced += 1;
-        // The horizon does not cause a reload of the live tables, on which a verification job runs,
-        // because only the processor may change their cursors.
-        if (isFenced || (isOvertaken && !this.ports.processor.versions.includes(this.version)))
-          await this.load();
+        // A failed read discards a batch that may have advanced the cursors. The live tables, on
+        // which a verification job runs, are not reloaded: only the processor changes their cursors.
+        const isLive = this.ports.processor.versions.includes(this.version);
+        if (isFenced || ((isOvertaken || isUnread) && !isLive)) await this.load();
       }
     }
   }
@@ -667,10 +721,9 @@ export class ProjectionRebuilder {
 
 /**
  * Returns true if a rebuild should retry after the error: it comes from the database or its
- * connection, or is a `NodeBehindError`. The rebuild's other errors have no error code, and without
- * this check they would be mistaken for a lost connection.
+ * connection. The rebuild's own errors have no error code, and without this check they would be
+ * mistaken for a lost connection.
  */
 const isRetryableError = (error: unknown): boolean =>
-  error instanceof NodeBehindError ||
   typeof (error as { readonly code?: unknown }).code === 'string' ||
   /connect|terminat|timeout/i.test((error as Error).message);

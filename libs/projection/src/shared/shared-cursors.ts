@@ -32,7 +32,8 @@ interface SharedPorts extends ProjectionProcessorDependencies {
  * - When this node becomes a partition's writer, or loses a write conflict, it reloads the
  *   partition's cursors from the database before it writes.
  * - While another node is the writer, this node polls the partition's checkpoints, so that local
- *   queries learn when the rows that they wait for have arrived.
+ *   queries learn when the rows that they wait for have arrived. A partition without a local
+ *   replica is polled only on request, or while a query waits for its rows.
  */
 export class MultiWriterCheckpointTracker {
   /**
@@ -147,6 +148,15 @@ export class MultiWriterCheckpointTracker {
     this.mine.delete(partition);
   }
 
+  /**
+   * Stops writing a partition whose entries cannot be read now. If this node is still the
+   * partition's writer, the next call of `takeOver` takes the partition over again.
+   */
+  postpone(partition: PartitionId): void {
+    this.mine.delete(partition);
+    this.behind.add(partition);
+  }
+
   /** Notifies the other nodes that this node has written rows of the given partitions. */
   wrote(partitions: ReadonlySet<PartitionId>): void {
     if (partitions.size > 0) {
@@ -183,7 +193,7 @@ export class MultiWriterCheckpointTracker {
   }
 
   /** Polls the checkpoints of partitions that other nodes write. */
-  private async follow(partitions: readonly PartitionId[]): Promise<void> {
+  async follow(partitions: readonly PartitionId[]): Promise<void> {
     if (this.isLoading) return;
     try {
       await this.read(partitions);
