@@ -9,7 +9,6 @@ import {
   type LogIndex,
   type PartitionId,
 } from '@metad/foundation';
-import type { PartitionRecordsAtLogIndex } from '@metad/projection';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { z } from 'zod';
 import type { Logger } from '../common/logger.js';
@@ -25,10 +24,10 @@ import { PARTITIONS_MAX, type Configuration } from '../config/configuration.js';
 import { ConsensusService } from '../consensus/consensus.js';
 import { PeerAdminClient } from '../consensus/membership/peer-admin.js';
 import { ClusterTopologyCache } from '../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../consensus/partition-machines.js';
-import { BufferedLogEntrySource } from '../events/live-event-source.js';
+import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import type { CommandTracer } from '../telemetry/tracing/tracing.js';
 import { BestEffortBroadcaster } from '../transport/nats/node-hints.js';
+import { NodeReplicaPlacement } from './node-replica-placement.js';
 import type { ProjectionEngineDependencies } from './projection-ports.js';
 
 const readIndexMs = 2_000;
@@ -48,11 +47,11 @@ const hintSchema = z.object({
 @Injectable()
 export class ProjectionEngineDependencyProvider {
   constructor(
-    private readonly source: BufferedLogEntrySource,
+    private readonly source: ClusterEntrySource,
+    private readonly placement: NodeReplicaPlacement,
     private readonly eventBus: EventBus,
     private readonly consensus: ConsensusService,
     private readonly directory: ClusterTopologyCache,
-    private readonly machines: PartitionStateMachines,
     private readonly peerAdmin: PeerAdminClient,
     @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Configuration,
     @Inject(NATS_CONNECTION) private readonly connection: NatsConnection,
@@ -71,6 +70,7 @@ export class ProjectionEngineDependencyProvider {
     const { node, cluster } = this.configuration;
     return {
       source: this.source,
+      placement: this.placement,
       eventBus: this.eventBus,
       clock: this.clock,
       node,
@@ -78,7 +78,7 @@ export class ProjectionEngineDependencyProvider {
       partitions: () => (directory.known ? directory.map().partitions() : []),
       committed: (partition) => this.commitIndex(partition),
       leaderOf: (partition) => consensus.leaderOf(partition),
-      present: (partition, kind) => this.currentRecords(partition, kind),
+      present: (partition, kind) => this.source.currentRecords(partition, null, kind),
       hints: new BestEffortBroadcaster(
         this.connection,
         this.subjects.hints(cluster, schema),
@@ -109,15 +109,5 @@ export class ProjectionEngineDependencyProvider {
   private trimPoint(partition: PartitionId): LogIndex {
     const { horizon, base, removedThrough } = this.consensus.node.retentionStatus(partition);
     return removedThrough >= horizon ? horizon : asLogIndex(Math.min(base, horizon));
-  }
-
-  private currentRecords(partition: PartitionId, kind: string | null): PartitionRecordsAtLogIndex {
-    const machine = this.machines.user(partition);
-    return {
-      index: machine.appliedIndex(),
-      term: machine.appliedTerm(),
-      time: machine.logTime(),
-      records: machine.records.records(kind),
-    };
   }
 }

@@ -9,6 +9,7 @@ import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
 import { ClusterTopologyCache } from '../consensus/partition-directory.js';
 import { EventBusModule } from '../events/event-bus.module.js';
 import { ProjectionEngineDependencyProvider } from './node-projection-ports.js';
+import { NodeReplicaPlacement } from './node-replica-placement.js';
 import { BUILT_IN_PROJECTIONS, ProjectionDefinitionProvider } from './projected-kinds.js';
 import { defaultProjectionSettings } from './projection-ports.js';
 import { ProjectionService } from './projection.service.js';
@@ -61,6 +62,7 @@ function createProjectionService(
   providers: [
     ...BUILT_IN_PROJECTIONS,
     ProjectionRegistry,
+    NodeReplicaPlacement,
     ProjectionEngineDependencyProvider,
     {
       provide: ProjectionService,

@@ -64,6 +64,7 @@ export type { PgDatabaseOptions } from './postgres/pg-database.js';
 export { ProjectionRebuilder, VerificationFailed } from './rebuild/rebuild-run.js';
 export type { RebuildRecordSource, RebuildOptions } from './rebuild/rebuild-run.js';
 export type { InheritedRows } from './rebuild/snapshot-load.js';
+export { receiveRecords } from './rebuild/record-pages.js';
 export { readAppendedRows } from './rebuild/row-scan.js';
 export { ProjectionJobEntity } from './rebuild/job.entity.js';
 export type {

@@ -4,6 +4,7 @@ import {
   describeFailure,
   FencedError,
   HistoryTrimmer,
+  receiveRecords,
   sqlStateOf,
   type ProjectionVersion,
   type Row,
@@ -62,7 +63,7 @@ export class HistoryRetention {
       ...ports,
       baseAt: async (partition, index) => {
         try {
-          return (await ports.source.recordsAt(partition, index)).records;
+          return await receiveRecords((await ports.source.recordsAt(partition, index)).records);
         } catch (error) {
           const hasMoved = ports.source.horizon(partition).index > index;
           const isLost = !hasMoved && ports.hasHistory(partition);

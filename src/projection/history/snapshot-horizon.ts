@@ -49,12 +49,17 @@ export async function publishSnapshotHorizon(
     values: [partition, HISTORY_START_EVENT_TYPE],
   });
   const [first] = changes;
+  const hasSnapshot = async (): Promise<boolean> => {
+    const snapshot = await source.atSnapshot(partition);
+    snapshot?.close?.();
+    return snapshot !== null;
+  };
   // Versions are counted per partition, so a complete history begins with version 1. Without a
   // snapshot, the rebuild has replayed the whole log.
   const isComplete = first
     ? first.version === 1
     : (await database.run({ text: `SELECT ${rowsOfPartition} LIMIT 1`, values: [partition] })).rows
-        .length === 0 && (await source.atSnapshot(partition)) === null;
+        .length === 0 && !(await hasSnapshot());
   const index = first ? first.index - 1 : checkpoint.index;
   const at = Math.min(first?.at ?? Infinity, checkpoint.activated);
   const horizon = isComplete ? NO_HORIZON : { index, at };

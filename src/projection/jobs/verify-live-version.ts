@@ -60,6 +60,7 @@ export async function verifyLiveProjectionTables(
     if (source.head(partition) === index) {
       const present = await ports.present(partition, live().definition.handler.kind ?? null);
       if (present.index === index) return present;
+      present.close?.();
     }
     return source.recordsAt(partition, index);
   };

@@ -178,8 +178,10 @@ export class SharedSchemaWriterCoordinator {
   /** Returns why no node can write a partition's rows, or null if some node can. */
   whyUnwritten(partition: PartitionId): string | null {
     const replicas = this.ports.placement?.standIns(partition) ?? null;
-    if (replicas === null || replicas.some((one) => one === this.ports.node || this.others.has(one)))
-      return null;
+    if (replicas === null) return null;
+    const isConnected = (one: string | null): boolean =>
+      one === this.ports.node || (one !== null && this.others.has(one));
+    if (replicas.some(isConnected) || isConnected(this.ports.leaderOf(partition))) return null;
     return `the rows of partition ${partition} are not being written, because no node that holds the partition (${replicas.toSorted().join(', ')}) is connected to this PostgreSQL schema`;
   }
 

@@ -29,6 +29,7 @@ import {
 import type { RowDigest } from '../table/row-digest.js';
 import { analyzeTables } from '../table/table-statistics.js';
 import type { ProjectionJobThrottle } from './job-throttle.js';
+import { receiveRecords } from './record-pages.js';
 import { countDifferingRows, type TableSwitch } from './replaced-rows.js';
 import { loadPartitionRows, type InheritedRows, type RebuildStart } from './snapshot-load.js';
 import { activateProjectionVersion } from './version-catalog.js';
@@ -185,6 +186,8 @@ export class ProjectionRebuilder {
   /** True if the rebuild has copied rows from the live table, because it could not replay them. */
   hasCopiedRows = false;
   private readonly reader = { readerType: 'rebuild', replayOwner: null } as const;
+  /** The partitions whose load has begun and has not been completed. */
+  private readonly incompleteLoads = new Set<PartitionId>();
   private rows = 0;
   private waiting: string | null = null;
   private fenced = 0;
@@ -264,18 +267,30 @@ export class ProjectionRebuilder {
     partition: PartitionId,
     findStart: () => Promise<RebuildStart | null>,
   ): Promise<void> {
+    // A replica discards records that are read too slowly, which a low rate limit can cause. A
+    // repeated load therefore receives all the records before it writes any.
+    const isRepeated = this.incompleteLoads.has(partition);
+    this.incompleteLoads.add(partition);
     await loadPartitionRows(this.ports.database, this.version, partition, {
       changesMax: this.options.changesMax ?? 2_000,
-      findStart,
+      findStart: async () => {
+        const start = await findStart();
+        if (!isRepeated || start === null || 'rows' in start) return start;
+        return { ...start, records: await receiveRecords(start.records) };
+      },
       horizon: () => this.ports.source.horizon(partition),
       timeAfter: async (index) => {
         const [next] = await this.ports.source.read(partition, index, 1, this.reader);
-        return (next ?? (await this.ports.present(partition, null))).time;
+        if (next) return next.time;
+        const present = await this.ports.present(partition, null);
+        present.close?.();
+        return present.time;
       },
       createBatch: () => this.ports.processor.createBatch(),
       write: (batch) => this.write(batch),
       turn: () => this.pace.turn(),
     });
+    this.incompleteLoads.delete(partition);
   }
 
   /** Returns the start of a rebuild from `state`, with the live history that cannot be replayed. */
@@ -283,10 +298,13 @@ export class ProjectionRebuilder {
     partition: PartitionId,
     state: PartitionRecordsAtLogIndex | null,
   ): Promise<RebuildStart | null> {
+    await this.ports.source.refresh?.([partition]);
     if (state === null || state.index <= this.ports.source.horizon(partition).index) return state;
     const kept = (await this.options.keepHistory?.(partition, state)) ?? null;
-    this.hasCopiedRows ||= kept !== null;
-    return kept ?? state;
+    if (kept === null) return state;
+    state.close?.();
+    this.hasCopiedRows = true;
+    return kept;
   }
 
   /**
@@ -499,6 +517,7 @@ export class ProjectionRebuilder {
       const present = await ports.present(partition, handler.kind ?? null);
       // The records of a remote partition can come from another replica than its head did.
       if (present.index >= (committed.get(partition) ?? 0)) return present;
+      present.close?.();
       throw new NodeBehindError(`partition ${partition}`);
     };
   }

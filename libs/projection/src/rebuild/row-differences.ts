@@ -1,4 +1,3 @@
-import type { StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { ProjectionCursor } from '../checkpoint/checkpoint.js';
 import type { SqlSession } from '../postgres/sql-database.js';
@@ -7,6 +6,7 @@ import type { EventLoopTimeSlicer } from '../processor/time-slicer.js';
 import { rowHash } from '../table/row-digest.js';
 import { RowSumAccumulator } from '../table/sums.js';
 import { rowKeyOf, type Row, type ProjectionTableDefinition } from '../table/table-shape.js';
+import { recordPages, type RecordStream } from './record-pages.js';
 import { scanTableRows } from './row-scan.js';
 
 export interface RowDifference {
@@ -49,14 +49,15 @@ export function createExpectedRowIterator(
  */
 export async function forEachProjectedRow(
   version: ProjectionVersion,
-  records: Iterable<StoredRecord>,
+  records: RecordStream,
   slices: EventLoopTimeSlicer,
   visit: (table: VersionedTable, row: Row) => void,
 ): Promise<void> {
   const { handler } = version.definition;
   const summed = version.tables.filter(({ shape }) => shape.writes === 'sum');
   const sums = new Map(summed.map((table) => [table, new RowSumAccumulator(table.shape)]));
-  for (const record of records) {
+  for await (const page of recordPages(records)) {
+ for (const record of page) {
     for (const { table: shape, rows } of handler.rowsOf?.(record) ?? []) {
       const table = version.tableOf(shape);
       const added = sums.get(table);
@@ -67,6 +68,7 @@ export async function forEachProjectedRow(
     }
     if (slices.isOver) await slices.next();
   }
+  }
   for (const [table, added] of sums) for (const row of added.rows()) visit(table, row);
 }
 
@@ -74,7 +76,7 @@ interface RecordSource {
   recordsAt(
     partition: PartitionId,
     index: LogIndex,
-  ): Promise<{ readonly records: Iterable<StoredRecord> }>;
+  ): Promise<{ readonly records: RecordStream }>;
 }
 
 /**

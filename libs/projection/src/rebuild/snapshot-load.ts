@@ -13,6 +13,7 @@ import type { ProjectionVersion } from '../processor/projection-version.js';
 import { RowDigest } from '../table/row-digest.js';
 import { quoteIdentifier } from '../table/statements.js';
 import type { ProjectionTableDefinition, Row } from '../table/table-shape.js';
+import { recordPages } from './record-pages.js';
 import type { PartitionRecordsAtLogIndex } from './verification.js';
 
 /** Existing rows of an append-only table that stand for a partition's log up to `index`. */
@@ -73,9 +74,11 @@ export async function loadPartitionRows(
       if (batch.changes >= ports.changesMax) await flush();
     }
   } else {
-    for (const record of start.records) {
-      batch.load(version, cursor, record);
-      if (batch.changes >= ports.changesMax) await flush();
+    for await (const page of recordPages(start.records)) {
+      for (const record of page) {
+        batch.load(version, cursor, record);
+        if (batch.changes >= ports.changesMax) await flush();
+      }
     }
   }
   batch.touch(cursor);

@@ -1,4 +1,3 @@
-import type { StoredRecord } from '@metad/eventsourcing';
 import {
   asLogIndex,
   type Clock,
@@ -22,6 +21,7 @@ import {
   type RowDifference,
 } from './row-differences.js';
 import { findMissingTableIndexes } from './missing-indexes.js';
+import type { RecordStream } from './record-pages.js';
 import { digestStoredRows } from './row-scan.js';
 import type { Row } from '../table/table-shape.js';
 
@@ -34,7 +34,9 @@ export interface PartitionRecordsAtLogIndex {
    * An iterator over the records. It can be used only once, and the caller may yield the event loop
    * between records.
    */
-  readonly records: Iterable<StoredRecord>;
+  readonly records: RecordStream;
+  /** Frees the records at the node that sends them. Call this method if they will not be read. */
+  close?(): void;
 }
 
 /** Supplies the state machine's records, with which verification compares the tables. */
@@ -240,7 +242,7 @@ async function machineDigest(
 export async function digestRecords(
   ports: Pick<VerificationDependencies, 'clock' | 'turn'>,
   version: ProjectionVersion,
-  records: Iterable<StoredRecord>,
+  records: RecordStream,
 ): Promise<RowDigest> {
   const digest = new RowDigest();
   const add = (table: VersionedTable, row: Row): void => digest.include(table, row);
