@@ -38,6 +38,7 @@ export { RecordProjection } from './handler/record-projection.js';
 export { ProjectionRegistry, sortAndValidateProjections } from './handler/projection-registry.js';
 export type { ProjectionLogEntrySource } from './processor/entry-source.js';
 export type { SharedTableChangeHint, SharedTableHintBroadcaster } from './shared/table-hints.js';
+export { RemoteLagMonitor } from './shared/remote-lag-monitor.js';
 export { LiveProjectionProcessor } from './processor/processor.js';
 export { ProjectionVersion } from './processor/projection-version.js';
 export { PendingTableSchemaChange } from './processor/pending-table-declaration.js';
@@ -63,6 +64,7 @@ export type { PgDatabaseOptions } from './postgres/pg-database.js';
 export { ProjectionRebuilder, VerificationFailed } from './rebuild/rebuild-run.js';
 export type { RebuildRecordSource, RebuildOptions } from './rebuild/rebuild-run.js';
 export type { InheritedRows } from './rebuild/snapshot-load.js';
+export { receiveRecords } from './rebuild/record-pages.js';
 export { readAppendedRows } from './rebuild/row-scan.js';
 export { ProjectionJobEntity } from './rebuild/job.entity.js';
 export type {

@@ -4,6 +4,7 @@ import {
   describeFailure,
   FencedError,
   HistoryTrimmer,
+  receiveRecords,
   sqlStateOf,
   type ProjectionVersion,
   type Row,
@@ -22,6 +23,8 @@ interface HistoryRetentionDependencies extends Pick<
   readonly jobs: ProjectionJobRunner;
   /** Returns true if this node writes the partition's rows. */
   writes(partition: PartitionId): boolean;
+  /** Returns false while this node's replica may still receive the base from another replica. */
+  hasHistory(partition: PartitionId): boolean;
   trimPoint?(partition: PartitionId): number;
 }
 
@@ -60,10 +63,11 @@ export class HistoryRetention {
       ...ports,
       baseAt: async (partition, index) => {
         try {
-          return (await ports.source.recordsAt(partition, index)).records;
+          return await receiveRecords((await ports.source.recordsAt(partition, index)).records);
         } catch (error) {
           const hasMoved = ports.source.horizon(partition).index > index;
-          if (error instanceof PositionCompacted && !hasMoved) return null;
+          const isLost = !hasMoved && ports.hasHistory(partition);
+          if (error instanceof PositionCompacted && isLost) return null;
           throw error;
         }
       },
