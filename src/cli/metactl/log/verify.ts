@@ -55,6 +55,9 @@ function printVerdict(printer: CliOutputPrinter, verdict: DataDirectoryReport): 
     verdict.partitions.map((each) => ({ ...each })),
     PARTITION_COLUMNS,
   );
+  if (verdict.deletedPartitions.length > 0) {
+    printer.text(`partitions whose replica was deleted: ${verdict.deletedPartitions.join(', ')}`);
+  }
   for (const finding of verdict.findings) printer.text(`found: ${finding}`);
   for (const action of verdict.actions) printer.text(`a start would: ${action}`);
   for (const step of verdict.advice) printer.text(`to do: ${step}`);
