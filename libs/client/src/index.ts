@@ -9,6 +9,8 @@ export type {
   RetentionCheckReply,
   RetentionPolicyReply,
   RetentionReply,
+  ClusterReplicasReply,
+  PartitionReplicasReply,
   RetentionTarget,
   TrimmedHistory,
   TrimReply,
