@@ -40,10 +40,11 @@ export function planPlacement(
   const returning = members
     .filter(({ disk, leaving }) => disk === null || leaving === 'toReturn')
     .map(({ node }) => node);
+  const absent = [...returning, ...without(active, available)];
   const slots = placement.partitions.map((current, at): ReplicaSlots => {
     const pinned = state.pinned?.[at + 1] ?? [];
     const kept = [...current.target, ...(current.reserved ?? [])].filter(
-      (node) => active.includes(node) || (returning.includes(node) && hasHeld(current, node)),
+      (node) => available.includes(node) || (absent.includes(node) && hasHeld(current, node)),
     );
     return { nodes: new Set([...kept, ...pinned]), pinned, holders: current.holders };
   });
@@ -191,8 +192,8 @@ class GreedyLayout {
 }
 
 /**
- * Returns true if a replica of the partition may be reserved for the node. Reserving a replica that
- * was never complete would remove the replica that it was meant to replace.
+ * Returns true if the node has had a complete replica of the partition. Only such a node keeps its
+ * place while it is unreachable or being replaced; a move to any other absent node is redirected.
  */
 const hasHeld = ({ settled, reserved = [] }: PartitionPlacement, node: string): boolean =>
   settled.includes(node) || reserved.includes(node);

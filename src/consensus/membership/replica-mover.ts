@@ -7,7 +7,7 @@ import {
   type PartitionId,
   type Term,
 } from '@metad/foundation';
-import type { ConfState, DesiredReplicaSet, MembershipChangeStep } from '@metad/raft';
+import type { ConfState, DesiredReplicaSet, RaftNode } from '@metad/raft';
 import {
   activeMemberNames,
   areSameNodes,
@@ -30,6 +30,8 @@ import { without } from './placement-plan.js';
 const confirmMs = 1_000;
 /** Pause after a check that found a new replica incomplete, or that failed. */
 const recheckMs = 500;
+
+type MembershipChangeStep = NonNullable<Awaited<ReturnType<RaftNode['moveTowards']>>>;
 
 export type SettledReport = Omit<Extract<SystemCommand, { type: 'Settled' }>, 'type'>;
 
