@@ -100,7 +100,10 @@ export class WatchService implements OnModuleInit {
     this.sessions.close(watcher);
   }
 
-  private async openInbox(namespace: string, value: Readonly<Record<string, unknown>>): Promise<object> {
+  private async openInbox(
+    namespace: string,
+    value: Readonly<Record<string, unknown>>,
+  ): Promise<object> {
     const incarnation = this.partitions.incarnation();
     const { node } = this.configuration;
     const request = parseOpenWatchRequest(namespace, value, incarnation, this.places, (filter) =>

@@ -30,7 +30,9 @@ export class EntryReplicaAccess implements ReplicaAccess {
   }
 
   hasHistory(partition: PartitionId): boolean {
-    const placement = this.directory.known ? placementOf(this.directory.cluster(), partition) : null;
+    const placement = this.directory.known
+      ? placementOf(this.directory.cluster(), partition)
+      : null;
     if (placement === null) return this.isLocal(partition);
     return this.machines.has(partition) && placement.settled.includes(this.self);
   }
@@ -84,8 +86,12 @@ export class EntryReplicaAccess implements ReplicaAccess {
   async awaitKinds(generation: number): Promise<void> {
     if (this.kindsGeneration() < generation) await this.kinds.refresh();
     if (this.kindsGeneration() >= generation) return;
-    throw new MetadError('NO_LEADER', 'this node has not yet learned the newest kind declarations', {
-      retryAfterMs: 250,
-    });
+    throw new MetadError(
+      'NO_LEADER',
+      'this node has not yet learned the newest kind declarations',
+      {
+        retryAfterMs: 250,
+      },
+    );
   }
 }

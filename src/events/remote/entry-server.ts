@@ -93,7 +93,11 @@ export class ReplicaEntryServer {
   }
 
   /** Yields the lines that answer a request. Throws NO_LEADER if this node cannot serve it. */
-  async *answer(caller: string, request: EntryRequest, signal: AbortSignal): AsyncGenerator<string> {
+  async *answer(
+    caller: string,
+    request: EntryRequest,
+    signal: AbortSignal,
+  ): AsyncGenerator<string> {
     try {
       if (request.type === 'heads') yield* this.heads(request.partitions);
       else if (request.type === 'poll') yield* await this.poll(caller, request);
@@ -218,7 +222,9 @@ export class ReplicaEntryServer {
   }
 
   private async lowestCursor(partition: PartitionId): Promise<string> {
-    return String(await this.withReplica(partition, true, () => this.local.lowestCursor(partition)));
+    return String(
+      await this.withReplica(partition, true, () => this.local.lowestCursor(partition)),
+    );
   }
 
   private async *image(request: ImageRequest, signal: AbortSignal): AsyncGenerator<string> {

@@ -156,7 +156,10 @@ export class RemoteEntrySource {
         if (header === null) return null;
         const { index, term, time, horizon, kinds } = header;
         if (index < minimumIndex) {
-          throw partitionUnavailableError(partition, `node ${node} lags behind index ${minimumIndex}`);
+          throw partitionUnavailableError(
+            partition,
+            `node ${node} lags behind index ${minimumIndex}`,
+          );
         }
         await this.access.awaitKinds(kinds);
         this.learn(partition, index, horizon);

@@ -3,7 +3,11 @@ import { MetadError } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
-import { coversSelection, mergeSelectors, type ChangeSelection } from '../../events/change-selection.js';
+import {
+  coversSelection,
+  mergeSelectors,
+  type ChangeSelection,
+} from '../../events/change-selection.js';
 import {
   PositionCompacted,
   type AllPartitionsEntrySource,

@@ -222,6 +222,6 @@ export class WatchSessions {
 }
 
 const starting = (): MetadError =>
-  new MetadError('NO_LEADER', 'this node does not know the cluster\'s partitions yet; retry', {
+  new MetadError('NO_LEADER', "this node does not know the cluster's partitions yet; retry", {
     retryAfterMs: 250,
   });

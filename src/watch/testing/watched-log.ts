@@ -24,7 +24,11 @@ interface TestChange {
 
 /** An in-memory fake of a node's partitions, records and applied entries, for watch tests. */
 export class FakeWatchLog
-  implements Omit<AppliedLogEntrySource, 'checkHorizon'>, AllPartitionsEntrySource, WatchPartitionStatusSource, WatchRecordSource
+  implements
+    Omit<AppliedLogEntrySource, 'checkHorizon'>,
+    AllPartitionsEntrySource,
+    WatchPartitionStatusSource,
+    WatchRecordSource
 {
   private readonly logs = new Map<PartitionId, AppliedEntry[]>();
   private readonly stored = new Map<string, StoredRecord & { partition: PartitionId }>();

@@ -5,6 +5,7 @@ import type { Logger } from '../../common/logger.js';
 import { NamespaceLimiters } from '../../limits/namespace-limiters.js';
 import { systemClock } from '@metad/client';
 import { NodeRecordKindCatalog } from '../../consensus/known-kinds.js';
+import type { AllPartitionsEntrySource } from '../../events/event-source.js';
 import { ReadEventsHandler } from '../read-events.handler.js';
 import { CommittedEventNatsPublisher } from '../channel/event-feed.js';
 import { WatchEventDispatcher } from '../channel/watch-hub.js';
@@ -72,6 +73,7 @@ export class WatchTestNode {
     readonly log: FakeWatchLog,
     limits: Partial<WatchSessionLimits> = {},
     quota: Partial<NamespaceQuota> = {},
+    source: AllPartitionsEntrySource = log,
   ) {
     const own = { ...DEFAULT_NAMESPACE_QUOTA, ...quota };
     const shares = new WatchConcurrencyLimits(
@@ -99,10 +101,10 @@ export class WatchTestNode {
       subjects,
       logger,
     );
-    this.catchup = new ReadEventsHandler(log, log, messages, this.kinds, shares);
-    this.hub = new WatchEventDispatcher(log, log, messages, logger);
+    this.catchup = new ReadEventsHandler(source, log, messages, this.kinds, shares);
+    this.hub = new WatchEventDispatcher(source, log, messages, logger);
     const clock = { monotonic: () => this.now };
-    this.sessions = new WatchSessions(this.hub, log, log, log, messages, shares, clock, logger, {
+    this.sessions = new WatchSessions(this.hub, source, log, log, messages, shares, clock, logger, {
       ...defaultWatchSessionLimits,
       ...limits,
     });

@@ -1,0 +1,111 @@
+import { describe, expect, it } from '@jest/globals';
+import { parseLogPosition } from '@metad/contract';
+import { asPartitionId, seededRandom } from '@metad/foundation';
+import { assigned, placed } from '../../test/fixtures/projection/applied-log.js';
+import { PlacedLog, type PlacedNode } from '../../test/fixtures/projection/placed-log.js';
+import { parseWatchFilter } from '@metad/kinds/queries';
+import { ReadEventsQuery } from '../query/queries.js';
+import { FakeWatchLog } from './testing/watched-log.js';
+import { WatchTestNode, type TestWatchConsumer } from './testing/watched-node.js';
+
+const [one, two] = [asPartitionId(1), asPartitionId(2)];
+
+/** Creates the watch components of a node over that node's entry source. */
+function serveWatches(cluster: PlacedLog, { source }: PlacedNode) {
+  const log = Object.assign(new FakeWatchLog(cluster.log.partitions.length), {
+    capture: source.currentRecords.bind(source),
+  });
+  const node = new WatchTestNode(log, {}, {}, source);
+  const open = async (from: string, filter = {}) => {
+    await cluster.finish(node.sessions.prepare(parseWatchFilter('prod', filter, node.kinds)));
+    return node.watch(from, filter);
+  };
+  return { node, open };
+}
+
+const changesIn = (consumer: TestWatchConsumer, partition: number) =>
+  consumer
+    .all('change', 'position')
+    .flatMap(
+      (position) => parseLogPosition(position as string).indexes.get(partition as never) ?? [],
+    );
+
+describe('a watch on a node without replicas', () => {
+  it('starts now, although the poll of an earlier watch has skipped its kind', async () => {
+    const cluster = new PlacedLog(2);
+    const { open } = serveWatches(cluster, cluster.nodes[3]);
+    await open('now', { kind: 'tenant' });
+    await cluster.run();
+    cluster.append(one, assigned('acme', 'before', 'n1'));
+    const resources = await open('now', { kind: 'resource' });
+    cluster.append(one, assigned('acme', 'after', 'n1'));
+    cluster.append(two, assigned('zeta', 'after', 'n1'));
+    await cluster.run();
+    expect(resources.all('change', 'id').sort()).toEqual(['acme/after', 'zeta/after']);
+  });
+
+  it('is reset with its position, and cannot be reopened, while no replica answers', async () => {
+    const cluster = new PlacedLog(2);
+    const { node, open } = serveWatches(cluster, cluster.nodes[3]);
+    const consumer = await open('now');
+    cluster.append(one, placed('acme', 'c1'));
+    await cluster.run();
+    for (const holder of cluster.nodes.slice(0, 3)) holder.isDown = true;
+    await cluster.run(12_000);
+    node.sessions.sweep();
+    const reset = { event: 'reset', reason: 'PARTITION_UNAVAILABLE', available: 'm1.aa.1.1,2.0' };
+    expect(consumer.received.at(-1)).toEqual(reset);
+    await expect(open('now')).rejects.toMatchObject({ code: 'NO_LEADER' });
+    const catchup = node.catchup.execute(new ReadEventsQuery('prod', { params: { after: 'now' } }));
+    await expect(cluster.finish(catchup)).rejects.toMatchObject({ code: 'NO_LEADER' });
+  });
+});
+
+describe('watches while replicas move and nodes fail', () => {
+  it.each([1, 2, 3, 4, 5, 6])('get every change once and in order (seed %i)', async (seed) => {
+    const random = seededRandom(seed);
+    const cluster = new PlacedLog(2, 30);
+    const { log, nodes } = cluster;
+    const servers = nodes.map((node) => serveWatches(cluster, node));
+    const watches: { consumer: TestWatchConsumer; kind: string; start: string | null }[] = [];
+    const pick = <Item>(items: readonly Item[]) => items[random.below(items.length)] as Item;
+
+    for (let step = 0; step < 150; step += 1) {
+      const partition = pick(log.partitions);
+      const action = random.below(20);
+      if (action === 0) {
+        const leaver = pick(nodes.filter(({ held }) => held.has(partition)));
+        nodes.find(({ held }) => !held.has(partition))?.receive(partition);
+        leaver.delete(partition);
+      } else if (action === 1) {
+        const failing = pick(nodes);
+        for (const node of nodes) node.isDown = node === failing;
+      } else if (action < 4) {
+        const { node, open } = pick(servers);
+        const kind = pick(['tenant', 'resource']);
+        const consumer = await open(pick(['now', 'snapshot', 'm1.aa.1.0,2.0']), { kind });
+        watches.push({ consumer, kind, start: node.sessions.positionOf(consumer.watcher!) });
+      } else if (action === 4) await cluster.run(1_000);
+      else if (action < 12) await new Promise(setImmediate);
+      for (let count = random.below(6); count > 0; count -= 1) {
+        const tenant = `t${partition}-${step}`;
+        cluster.append(partition, pick([placed(tenant, 'c'), assigned(tenant, 'r', 'n1')]));
+      }
+    }
+    await cluster.run(12_000);
+
+    expect(watches).not.toEqual([]);
+    for (const { consumer, kind, start } of watches) {
+      const from = start ?? (consumer.all('snapshot-end', 'position')[0] as string | undefined);
+      // A snapshot is cut off if its replica fails. The client then takes another one.
+      const resets = from === undefined ? ['PARTITION_UNAVAILABLE'] : [];
+      expect(consumer.all('reset', 'reason')).toEqual(resets);
+      for (const [partition, index] of from ? parseLogPosition(from).indexes : []) {
+        const later = await log.read(partition, index, Infinity);
+        const expected = later.filter(({ changes }) => changes[0]?.kind === kind);
+        expect(changesIn(consumer, partition)).toEqual(expected.map((entry) => entry.index));
+      }
+    }
+    expect([cluster.errors, ...servers.map(({ node }) => node.unexpected)].flat()).toEqual([]);
+  });
+});
