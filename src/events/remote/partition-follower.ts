@@ -29,6 +29,8 @@ interface FollowedPartition {
 /** An open poll, with the selection that it sent for each of its partitions. */
 type Poll = Map<FollowedPartition, ChangeSelection | null>;
 
+type PollGroup = RequestOf<'poll'>['groups'][number];
+
 /**
  * Fetches the new entries of followed partitions that this node does not hold. One long poll per
  * node covers all partitions that are read from that node. A new poll replaces the open one when a
@@ -196,10 +198,10 @@ function selectionOf(readers: ReadonlySet<LogReader>): ChangeSelection | null {
 
 /** Builds a poll request in which partitions with equal selections share one group. */
 function requestOf(poll: Poll): RequestOf<'poll'> {
-  const groups = new Map<string, RequestOf<'poll'>['groups'][number]>();
+  const groups = new Map<string, PollGroup>();
   for (const [{ partition, cursor }, selection] of poll) {
     const key = JSON.stringify(selection);
-    const group = groups.get(key) ?? { selection, positions: [] };
+    const group: PollGroup = groups.get(key) ?? { selection, positions: [] };
     group.positions.push([partition, cursor]);
     groups.set(key, group);
   }
