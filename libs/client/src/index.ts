@@ -2,7 +2,6 @@ export { MetadClient } from './metad-client.js';
 export type {
   AdminOperations,
   AdminOptions,
-  ClusterReplicasReply,
   EraseReply,
   JobReply,
   ProjectionStatusReply,
