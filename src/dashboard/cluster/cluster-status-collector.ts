@@ -41,7 +41,7 @@ export class ClusterStatusCollector {
   /** The last observed state of each node, and the time at which it entered that state. */
   private readonly known = new Map<string, Pick<NodeView, 'state' | 'since'>>();
   private readonly measured = new Map<string, { readonly value: number; readonly at: number }>();
-  /** The latest reply to `cluster.replicas`, or null if the latest request failed. */
+  /** The latest reply to `cluster.placement`, or null if the latest request failed. */
   private placementReply: ClusterReplicasReply | null = null;
   private isAskingForPlacement = false;
 
@@ -109,7 +109,7 @@ export class ClusterStatusCollector {
   private async askForPlacement(): Promise<void> {
     this.isAskingForPlacement = true;
     this.placementReply = await this.peers
-      .ask<ClusterReplicasReply>(this.own.node, 'cluster', 'replicas', {}, placementTimeoutMs)
+      .ask<ClusterReplicasReply>(this.own.node, 'cluster', 'placement', {}, placementTimeoutMs)
       .catch(() => null);
     this.isAskingForPlacement = false;
   }

@@ -1,3 +1,4 @@
+import { rm } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { ClusterReplicasReply, MetadClient, WatchMessage } from '@metad/client';
 import { runMetactl, startMetactl } from '../../fixtures/cli/metactl.js';
@@ -172,39 +173,41 @@ describeWith(missing, 'a cluster with a replication factor', () => {
   });
 
   it('shows a stuck move everywhere, and waits until the move has settled', async () => {
-    const [holder = ''] = holders;
-    await cluster.nodes.stop(outsider);
-    await outputOf('cluster replicas 5');
-    const waiting = startMetactl(cluster.nodes.broker.url, ['cluster', 'replicas', '--wait']);
+    const [holder = '', lost = ''] = holders;
+    const start = (line: string) => startMetactl(cluster.nodes.broker.url, line.split(' '));
+    await cluster.nodes.stop(lost);
+    await rm(cluster.nodes.disk(lost), { recursive: true });
+    await outputOf(`member replace ${lost}`);
+    const waiting = start('cluster replicas --wait');
     await eventually('the wait names its cause', () =>
-      waiting.text.err.includes(`partition 1 (+${outsider})`),
+      waiting.text.err.includes(`partition 1 (+${lost}): awaiting replacement, waiting for ${lost}`),
     );
-    expect((await metactl('cluster status')).out).toContain('factor: 5 (1 partition moving)');
+    expect((await metactl('cluster status')).out).toContain('factor: 3 (1 partition moving)');
     await eventually('the move has a metric', () =>
       metric(holder, 'metad_placement_moving{partition="1"').then((value) => value === 1),
     );
+    const oldWait = cluster.tryMetactl(release, `member add ${lost} --wait`);
     const browser = await WatchedPage.open(await httpOf(holder), { token: '' });
     try {
       const page = await browser.show('partitions');
       const moves = page.getByRole('region', { name: 'Moving replicas' });
-      await moves.locator('td[data-label=Change]', { hasText: `+${outsider}` }).waitFor();
-      await moves.locator('td[data-label="Waiting for"]', { hasText: outsider }).waitFor();
+      await moves.locator('td[data-label=Change]', { hasText: `+${lost}` }).waitFor();
+      await moves.locator('td[data-label="Waiting for"]', { hasText: lost }).waitFor();
       expect(await accessibilityFaults(page)).toEqual([]);
-      await cluster.restart(outsider);
+      await cluster.restart(lost);
       await moves.waitFor({ state: 'detached' });
       expect(browser.faults).toEqual([]);
     } finally {
       await browser.close();
     }
     const { code, out } = await waiting.ended;
-    expect([code, out]).toEqual([0, expect.stringContaining(names.join())]);
-    expect(await metric(outsider, 'metad_records{')).toBe(2);
+    expect([code, out]).toEqual([0, expect.stringContaining(holders.join())]);
+    expect(await oldWait).toMatchObject({ code: 0 });
+    expect(await metric(lost, 'metad_records{')).toBe(2);
   });
 
   it('waits until a removed member has handed over its replicas', async () => {
-    await outputOf('cluster replicas 3 --wait');
-    const before = await cluster.metactl<ClusterReplicasReply>(currentBuild, 'cluster replicas');
-    const leaving = before.items[0]?.replicas[0] ?? '';
+    const [leaving = ''] = holders;
     await outputOf(`member remove ${leaving} --wait`);
     const after = JSON.parse(await outputOf('cluster replicas -o json')) as unknown;
     const replicas = names.filter((name) => name !== leaving);

@@ -16,8 +16,10 @@ import { fetchClusterOverview } from './overview.js';
 import { explainMoves, requestPlacement, waitForMoves } from './placement.js';
 
 const pollMs = 250;
-const COLUMNS = [
-  ...fieldColumns('node', 'state', 'zone', 'votes', 'learns', 'behind'),
+const memberColumns = (isPlaced: boolean) => [
+  ...fieldColumns('node', 'state', 'zone'),
+  ...(isPlaced ? [fieldColumn('partitions', 'replicas')] : fieldColumns('votes', 'learns')),
+  fieldColumn('behind'),
   markColumnToTruncateFirst(fieldColumn('disk')),
 ];
 
@@ -27,6 +29,8 @@ interface MemberRow extends OutputTableRow {
   readonly votes?: number;
   readonly learns?: number;
   readonly toVote?: number;
+  /** Number of user partitions on the node. Present only with a replication factor. */
+  readonly replicas?: number;
 }
 
 /** A membership change, named as in the title of its progress line. */
@@ -41,7 +45,7 @@ export const listMembers = subcommandWithRequestTimeout({}, async (session) => {
   const behind = (node: string): unknown => nodes.find((one) => one['node'] === node)?.['lag'];
   session.printer.rows(
     rows.map((row) => ({ ...row, behind: behind(row.node) })),
-    COLUMNS,
+    memberColumns(rows.some(({ replicas }) => replicas !== undefined)),
   );
   const asker = rows.find(({ state }) => state === 'asks');
   if (asker !== undefined) {

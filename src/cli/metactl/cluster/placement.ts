@@ -18,12 +18,8 @@ const pollsBeforeExplanation = 6;
 /** Maximum number of moves that one explanation of a wait describes. */
 const explainedMovesMax = 5;
 
-/** Sends `cluster.replicas`. With an empty request, the operation changes nothing. */
-export const requestPlacement = async (
-  session: MetactlSession,
-  request: object = {},
-): Promise<ClusterReplicasReply> =>
-  (await session.admin('_any', 'cluster', 'replicas', request)) as unknown as ClusterReplicasReply;
+export const requestPlacement = async (session: MetactlSession): Promise<ClusterReplicasReply> =>
+  (await session.admin('_any', 'cluster', 'placement')) as unknown as ClusterReplicasReply;
 
 const formatProgress = ({ progress }: ReplicaMoveView): string | null =>
   progress === undefined ? null : `${progress.done}/${progress.total}`;

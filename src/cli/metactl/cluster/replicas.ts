@@ -40,7 +40,7 @@ export const showOrSetReplicationFactor = subcommandWithRequestTimeout(
     }
     if (dryRun && wait) throw new UsageError('--dry-run and --wait cannot be combined');
     const { printer } = session;
-    let reply = await requestPlacement(session, { factor, dryRun });
+    let reply = factor === undefined ? await requestPlacement(session) : ((await session.admin('_any', 'cluster', 'replicas', { factor, dryRun })) as unknown as ClusterReplicasReply);
     if (factor !== undefined) warnAboutFaultTolerance(printer, factor, reply);
     if (wait) reply = await waitUntilSettled(session, reply);
     if (printer.format !== 'table') return printer.value(reply);
