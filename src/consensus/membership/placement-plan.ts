@@ -46,7 +46,9 @@ export function planPlacement(
     const kept = [...current.target, ...(current.reserved ?? [])].filter(
       (node) => available.includes(node) || (absent.includes(node) && hasHeld(current, node)),
     );
-    return { nodes: new Set([...kept, ...pinned]), pinned, holders: current.holders };
+    // A partition cannot consist of reserved replicas alone.
+    const nodes = kept.some((node) => active.includes(node)) ? [...kept, ...pinned] : pinned;
+    return { nodes: new Set(nodes), pinned, holders: current.holders };
   });
   const layout = new GreedyLayout(slots, zonesOf(state), active, available);
   for (const one of slots) layout.shrink(one, factor);
