@@ -102,7 +102,7 @@ describe('the replicas of a running cluster', () => {
   it('return to a replaced node, which must use the shared tables', async () => {
     const before = await settledWith(even);
     await nodes.kill('n3');
-    expect(await nodes.admin('n1', 'member.remove', { node: 'n2' })).toMatchObject({
+    expect(await nodes.admin('n1', 'partition.pin', { partition: 1, voters: ['n3'] })).toMatchObject({
       error: { details: { rule: 'cluster-keeps-quorum' } },
     });
     await rm(nodes.disk('n3'), { recursive: true });
