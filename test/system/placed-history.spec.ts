@@ -137,7 +137,7 @@ describe('a cluster with a replication factor', () => {
   it('checks the records of every partition before it changes a kind', async () => {
     const apply = (max: number) =>
       nodes.admin(outsider, 'kind.apply', {
-        written: { kind: 'pool', about: 'Pools', key: ['name'], fields: { size: { type: 'int', max } } },
+        written: { kind: 'pool', about: 'Pools', key: ['name'], fields: { size: { type: 'integer', max } } },
       });
     expect(await apply(9)).not.toHaveProperty('error');
     for (let at = 0; at < 12; at += 1) await nodes.client.command('PutPool', { name: `p${at}`, size: 7 });

@@ -76,7 +76,7 @@ it('names the original command of a carried entry in log.read', () => {
   const data = encodeCarriedEntry({ ...cause, time: 1, rejected: null, changes: [], commands: [] });
   const raft = { node: { readCommitted: () => [{ index: 1, term: 1, kind: 'command', data }] } };
   const operations = new RaftLogAdminOperations(raft as never, null as never, null as never);
-  expect(operations.read({ partition, from, limit: 1 })).toMatchObject({
+  expect(operations.readHere({ partition, from, limit: 1 })).toMatchObject({
     items: [{ type: 'carried', commandId: 'id', command: 'PlaceTenant' }],
   });
 });
