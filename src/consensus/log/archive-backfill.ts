@@ -27,6 +27,8 @@ import { HistorySurveyor, logSourceSchema } from './history-surveyor.js';
 const surveyEveryMs = 5_000;
 /** A large cluster is surveyed less often: this much time passes for each replica in it. */
 const surveyMsPerReplica = 2;
+/** Minimum interval between two surveys while a move is waiting for this node's copy. */
+const moveSurveyMs = 1_000;
 const firstSurveyMs = 1_000;
 const pollMs = 250;
 const askMs = 5_000;
@@ -106,6 +108,7 @@ export class ArchiveBackfill {
   /** The latest survey, if no round of copying has used it yet. */
   private pending: HistorySurvey | null = null;
   private nextSurveyAt = -Infinity;
+  private nextMoveCheckAt = -Infinity;
   private isStopped = false;
 
   constructor(
@@ -122,10 +125,14 @@ export class ArchiveBackfill {
       const replicas = this.pending.partitions.length * this.pending.members.length;
       this.nextSurveyAt = clock.monotonic() + replicas * surveyMsPerReplica;
     };
-    this.surveys = new PeriodicTask(clock, surveyEveryMs, survey, (err) =>
-      logger.debug({ err }, 'failed to count the copies of the history; retrying'),
-    );
+    const onSurveyError = (err: unknown): void =>
+      logger.debug({ err }, 'failed to count the copies of the history; retrying');
+    this.surveys = new PeriodicTask(clock, surveyEveryMs, survey, onSurveyError);
     const copy = async (): Promise<void> => {
+      if (this.pending === null && clock.monotonic() >= this.nextMoveCheckAt) {
+        if (surveyor.hasArrivingReplica()) await survey().catch(onSurveyError);
+        this.nextMoveCheckAt = clock.monotonic() + moveSurveyMs;
+      }
       const { pending } = this;
       this.pending = null;
       if (pending !== null) await this.fill(pending);

@@ -69,7 +69,7 @@ export class HistorySurveyor {
     @Inject(NODE_CONFIGURATION_TOKEN) { archive }: Pick<Configuration, 'archive'>,
     private readonly raft: RaftNodeResources,
     @Inject(ClusterTopologyCache)
-    private readonly directory: Pick<ClusterTopologyCache, 'cluster' | 'map'>,
+    private readonly directory: Pick<ClusterTopologyCache, 'known' | 'cluster' | 'map'>,
     @Inject(PeerAdminClient) private readonly peers: Pick<PeerAdminClient, 'askOrNull'>,
   ) {
     this.retentionMs = archive === 'keep' ? Infinity : archive === 'off' ? 0 : archive;
@@ -92,6 +92,14 @@ export class HistorySurveyor {
       horizon,
       base,
     };
+  }
+
+  /** Returns true if a move is waiting for this node to complete a new replica. */
+  hasArrivingReplica(): boolean {
+    if (!this.directory.known) return false;
+    const { self } = this.raft.node;
+    const partitions = this.directory.cluster().placement?.partitions ?? [];
+    return partitions.some(({ target, settled }) => target.includes(self) && !settled.includes(self));
   }
 
   /** Records that the entries up to `index` are older than this node's retention period. */
