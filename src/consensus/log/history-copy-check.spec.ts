@@ -60,6 +60,14 @@ describe('the history of a moved replica', () => {
     expect(check(withoutBase, withoutBase).isComplete).toBe(true);
   });
 
+  it('includes only a base that exists, if the target has no archive', () => {
+    const off = { retentionMs: 0, horizon: 40 };
+    const added = holding(91, { ...off, expiredThrough: 90 });
+    const old = (base: number) => holding(31, { ...off, base, expiredThrough: 30 });
+    expect(check(old(40), added).isComplete).toBe(false);
+    expect(check(old(30), added).isComplete).toBe(true);
+  });
+
   it('includes the base before the oldest archive file of a limited archive', () => {
     const limited = { retentionMs: dayMs, expiredThrough: 40 };
     const old = holding(41, { ...limited, base: 40 });

@@ -122,6 +122,11 @@ const hasBase = (holdings: ReplicaHoldings): boolean =>
  * a replica whose base is at the same index, which includes a replica whose horizon is still ahead.
  */
 function lacksAvailableBase(own: ReplicaHoldings, answers: readonly ReplicaHoldings[]): boolean {
+  // Without an archive, a replica loses its base whenever it compacts its log beyond the horizon.
+  // Such a replica waits only for a base that already exists.
+  if (own.retentionMs === 0) {
+    return !hasBase(own) && answers.some(({ base }) => base === own.horizon);
+  }
   const canSupply = (other: ReplicaHoldings): boolean =>
     hasBase(other) &&
     (baseIndexOf(other) === baseIndexOf(own) || (other.horizon ?? 0) > (own.horizon ?? 0));
