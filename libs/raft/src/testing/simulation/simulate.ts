@@ -6,7 +6,7 @@
 import type { NodeName } from '@metad/foundation';
 import type { RetentionStatus } from '../../node/raft-node-port.js';
 import { FaultInjector } from './faults/fault-injector.js';
-import type { DiskFaults, SimulationPlan } from './faults/plan.js';
+import { adaptToPlacement, type DiskFaults, type SimulationPlan } from './faults/plan.js';
 import type { PlantedBug } from './faults/planted-bugs.js';
 import { SimulatedMemberRegistry } from './members/member-records.js';
 import { SimulatedOperator } from './members/operator.js';
@@ -340,9 +340,7 @@ export async function runSimulation(
   level: SimulationDetailLevel,
   sabotage: PlantedBug | null = null,
 ): Promise<SimulationReport> {
-  // A placed partition starts with three voters, and the other nodes are members without a replica.
-  const sizes = level === 'placement' ? { voters: 3, spares: plan.placement.nodes - 3 } : {};
-  return new Run({ ...plan, ...sizes }, level, sabotage).run();
+  return new Run(level === 'placement' ? adaptToPlacement(plan) : plan, level, sabotage).run();
 }
 
 export { Violation };

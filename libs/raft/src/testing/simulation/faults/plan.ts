@@ -68,7 +68,7 @@ export interface RetentionPlan {
 export interface PlacementPlan {
   /** Number of initial members. The partition starts with replicas on three of them. */
   readonly nodes: number;
-  /** Mean time between two changes of the partition's target, in milliseconds. */
+  /** Mean time between two chances to change the partition's target, in milliseconds. */
   readonly moveEveryMs: number;
   /** If true, the simulated operator also adds, removes and replaces nodes. */
   readonly changesMembers: boolean;
@@ -174,10 +174,10 @@ const drawRetention = (random: Random): RetentionPlan => ({
 
 const drawPlacement = (random: Random): PlacementPlan => ({
   nodes: 4 + random.below(3),
-  moveEveryMs: 150 * 2 ** (random.fraction() * 3),
+  moveEveryMs: 60 * 2 ** (random.fraction() * 3),
   changesMembers: withProbability(random, 0.25),
   trims: withProbability(random, 0.4),
-  staleViewRate: withProbability(random, 0.6) ? random.fraction() * 0.2 : 0,
+  staleViewRate: withProbability(random, 0.6) ? random.fraction() * 0.08 : 0,
   powerFailureRate: withProbability(random, 0.7) ? random.fraction() * 0.3 : 0,
 });
 
@@ -213,6 +213,20 @@ export function generateSimulationPlan(seed: number, faultsMs = 6_000): Simulati
     placement: drawPlacement(seededRandom(seed ^ 0x91ac)),
   };
 }
+
+/**
+ * Adapts a plan to level `placement`. The partition starts with three voters, and the other nodes
+ * are members without a replica. A move needs a leader for several round trips, so faults are
+ * rarer and disks are faster than at the other levels, and the run is longer.
+ */
+export const adaptToPlacement = (plan: SimulationPlan): SimulationPlan => ({
+  ...plan,
+  voters: 3,
+  spares: plan.placement.nodes - 3,
+  mischiefEveryMs: plan.mischiefEveryMs + 300,
+  disk: { ...plan.disk, syncMs: Math.ceil(plan.disk.syncMs / 4) },
+  faultsMs: plan.faultsMs * 1.5,
+});
 
 const NO_FAULTS: EnabledFaults = {
   splits: false,

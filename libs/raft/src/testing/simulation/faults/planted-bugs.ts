@@ -453,7 +453,7 @@ const RETENTION: readonly PlantedBug[] = [
 
 const PLACEMENT_BUG_PLAN = {
   nodes: 5,
-  moveEveryMs: 400,
+  moveEveryMs: 100,
   changesMembers: false,
   trims: false,
   staleViewRate: 0,
@@ -470,11 +470,18 @@ const PLACEMENT: readonly PlantedBug[] = [
   {
     name: 'returning-founder',
     bug: 'a replica that returns after its deletion votes as a founder',
-    focus: { mischief: ['splits'], settings: { ...PLACEMENT_BUG_SETTINGS, faultsMs: 15_000 } },
+    focus: { mischief: ['splits'], settings: PLACEMENT_BUG_SETTINGS },
     levels: ['placement'],
     spoil(log) {
+      // A deleted replica is created again with a record of damage, which keeps it from voting.
       const create = log.create.bind(log);
-      log.create = (partition, beginning) => create(partition, beginning, null);
+      const damageOf = log.damageOf.bind(log);
+      let hasReturned = false;
+      log.create = (partition, beginning, damage) => {
+        hasReturned = log.tombstones().length > 0 && damage === null;
+        create(partition, beginning, damage);
+      };
+      log.damageOf = (partition) => (hasReturned ? null : damageOf(partition));
     },
   },
   {

@@ -79,10 +79,11 @@ export class SimulatedMemberRegistry {
     this.publish(members, placement.target.voters, placement);
   }
 
-  /** Changes the target of a placed partition at random, even if a move is in progress. */
+  /** Changes the target of a placed partition at random, and sometimes in the middle of a move. */
   move(): void {
     if (this.latest?.placement === undefined) return;
     const { members, placement } = this.latest;
+    if (!placement.isSettled && this.random.below(8) > 0) return;
     const target = drawTarget(placement.target, activeMemberNames(members), this.random);
     this.publish(members, target.voters, withTarget(placement, target));
   }
@@ -112,7 +113,8 @@ export class SimulatedMemberRegistry {
 
   /** Picks a random interval at which a node polls the member records, so that some nodes lag. */
   pollIntervalMs(): number {
-    return 20 * 2 ** this.random.below(7);
+    // A move takes about five polls of the leader, and a run should complete several moves.
+    return this.placedOn === null ? 20 * 2 ** this.random.below(7) : 15 * 2 ** this.random.below(4);
   }
 
   find(node: NodeName): Member | null {

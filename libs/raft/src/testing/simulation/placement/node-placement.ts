@@ -47,6 +47,9 @@ export class SimulatedPlacement {
   /** The last observed state of the node's replica, or null if the node has none. */
   raft: RaftState | null = null;
   deletions = 0;
+  /** The last state of an open replica. A deletion is reported after the replica has closed. */
+  private lastOpenRaft: RaftState | null = null;
+  private leaders: LeaderPlacement | null = null;
   private injectsFaults = false;
   private disk: SimulatedDisk | null = null;
 
@@ -66,12 +69,12 @@ export class SimulatedPlacement {
   }
 
   readonly leaderPlacement = (): LeaderPlacement | null => this.leaders;
-  private leaders: LeaderPlacement | null = null;
 
   /** Records the state of the running process's replica. Called after every simulation event. */
   observe(node: RaftNode): void {
     const replica = findPrivateRaftPartition(node, this.partition)?.replica;
     this.raft = replica === undefined ? null : getInternalRaftState(replica);
+    this.lastOpenRaft = this.raft ?? this.lastOpenRaft;
   }
 
   /** Observes a starting process, and returns the callbacks for its copies of the placement. */
@@ -105,7 +108,7 @@ export class SimulatedPlacement {
     });
     node.onPartitionDeleted(() => {
       if (host.life !== life) return;
-      check(() => checker.onDeleted(name, this.raft));
+      check(() => checker.onDeleted(name, this.lastOpenRaft));
       this.raft = null;
       this.deletions += 1;
       this.count('deletedReplicas');

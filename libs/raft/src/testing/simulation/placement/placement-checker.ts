@@ -80,9 +80,16 @@ export class PlacementChecker {
   }
 }
 
-/** Returns the snapshot and archive files of a partition, including unsynced removals. */
+/**
+ * Returns the files that hold data of a partition, now or after a power failure: its snapshots, its
+ * archive, and any file that contains a client's write.
+ */
 export function filesOfPartition(disk: SimulatedDisk, partition: PartitionId): string[] {
-  const pattern = new RegExp(`/(snapshots|archive)/p0*${partition}\\.`);
-  const paths = new Set([...disk.paths(), ...disk.synced().paths()]);
-  return [...paths].filter((path) => pattern.test(path));
+  const ownName = new RegExp(`/(snapshots|archive)/p0*${partition}\\.`);
+  const found = [disk, disk.synced()].flatMap((files) =>
+    files
+      .paths()
+      .filter((path) => ownName.test(path) || Buffer.from(files.bytesOf(path)).includes(' set r')),
+  );
+  return [...new Set(found)];
 }
