@@ -215,6 +215,20 @@ describe('following partitions without a local replica', () => {
     expect(await source.read(one, zero, 500)).toEqual(await wholeLog());
   });
 
+  it('fetches the selected changes of partitions whose selections all differ', async () => {
+    const { source } = start(0, { partitions: 8 });
+    const readers = cluster.log.partitions.map((partition) => {
+      const own = { ...reader, selection: [{ namespace: `ns${partition}`, kind: null }] };
+      source.follow(partition, own);
+      return own;
+    });
+    await cluster.run();
+    const wanted = cluster.append(one, { ...placed('acme', 'c1'), namespace: 'ns1' });
+    await cluster.run();
+    expect(source.head(one)).toBe(1);
+    expect(await source.read(one, zero, 100, readers[0])).toEqual([wanted]);
+  });
+
   it('leaves a replica that has no leader', async () => {
     const { n1, source } = start(0);
     source.follow(one, reader);

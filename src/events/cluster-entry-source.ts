@@ -118,7 +118,11 @@ export class ClusterEntrySource implements AllPartitionsEntrySource, OnModuleDes
     const isAheadOfLocal = index > this.local.head(partition) && !this.isLocal(partition);
     const image = await (isAheadOfLocal
       ? readRemote()
-      : this.fromHistory<PartitionImage | null>(partition, () => this.local.recordsAt(partition, index), readRemote));
+      : this.fromHistory<PartitionImage | null>(
+          partition,
+          () => this.local.recordsAt(partition, index),
+          readRemote,
+        ));
     invariant(image !== null, 'a replica has an image at every index that it can replay');
     return image;
   }

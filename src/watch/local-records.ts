@@ -47,6 +47,11 @@ export class LocalRecordReader {
     return this.directory.partitionOf(key, true);
   }
 
+  /** Returns the generation of the kind declarations, on which the partitions of a filter depend. */
+  kindsGeneration(): number {
+    return this.kinds.now.generation;
+  }
+
   /**
    * Calls `listener` whenever the set of partitions or the cluster's incarnation may have changed.
    * Also calls it immediately if both are already known.

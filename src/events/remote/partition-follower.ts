@@ -9,6 +9,9 @@ import type { RemoteEntrySource } from './remote-entry-source.js';
 /** Pause between two polls of a partition once every replica has failed. */
 const unreachablePauseMs = 1_000;
 
+/** Maximum number of different selections in a poll, which limits the size of the request. */
+const selectionsMax = 4;
+
 interface FollowedPartition {
   readonly partition: PartitionId;
   readonly readers: Set<LogReader>;
@@ -131,6 +134,7 @@ export class RemotePartitionFollower {
       (one) => one.poll === replaced && one.readers.size > 0 && !this.access.isLocal(one.partition),
     );
     const poll: Poll = new Map([...kept, ...added].map((one) => [one, selectionOf(one.readers)]));
+    limitSelections(poll);
     const selections = new Map(Array.from(poll, ([one, selection]) => [one.partition, selection]));
     for (const followed of poll.keys()) followed.poll = poll;
     this.polls.set(node, poll);
@@ -194,6 +198,14 @@ function selectionOf(readers: ReadonlySet<LogReader>): ChangeSelection | null {
   if (!selections.every((selection) => selection !== undefined)) return null;
   const [first = [], ...others] = selections.filter((selection) => selection.length > 0);
   return others.length === 0 ? first : mergeSelectors(selections.flat());
+}
+
+/** Replaces the selections of a poll by one wider selection if too many of them differ. */
+function limitSelections(poll: Poll): void {
+  const selections = [...poll.values()].filter((selection) => selection !== null);
+  if (new Set(selections.map((one) => JSON.stringify(one))).size <= selectionsMax) return;
+  const merged = mergeSelectors(selections.flat());
+  for (const [followed, selection] of poll) if (selection !== null) poll.set(followed, merged);
 }
 
 /** Builds a poll request in which partitions with equal selections share one group. */

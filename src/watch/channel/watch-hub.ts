@@ -3,17 +3,10 @@ import { MetadError } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
-import {
-  coversSelection,
-  mergeSelectors,
-  type ChangeSelection,
-} from '../../events/change-selection.js';
-import {
-  PositionCompacted,
-  type AllPartitionsEntrySource,
-  type LogReader,
-} from '../../events/event-source.js';
+import { coversSelection } from '../../events/change-selection.js';
+import { PositionCompacted, type AllPartitionsEntrySource } from '../../events/event-source.js';
 import { WatcherGroupIndex } from './channel-index.js';
+import { WatchedPartitionReaders } from './partition-readers.js';
 import { SameFilterWatcherGroup } from './watch-channel.js';
 import { partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
 import { LOGGER } from '../../common/tokens.js';
@@ -29,18 +22,11 @@ const entriesPerRead = 256;
 /**
  * Reads each partition's new log entries once for all up-to-date watchers, and passes every event
  * to the watchers whose filters match. While there are no watchers, it only tracks the end of the
- * log and reads nothing. While there are watchers, it follows the partitions on other nodes too, and
- * fetches only the namespaces and kinds that are watched.
+ * log and reads nothing.
  */
 @Injectable()
 export class WatchEventDispatcher {
-  /** The dispatcher reads all partitions concurrently, so it may need several cached replays. */
-  private readonly reader: LogReader & { selection: ChangeSelection } = {
-    readerType: 'watch',
-    replayOwner: null,
-    mayReadBeforeHorizon: true,
-    selection: [],
-  };
+  private readonly readers: WatchedPartitionReaders;
   private readonly cursors = new Map<PartitionId, number>();
   /** The partitions that were found on other nodes. Their cursors are set once a head is known. */
   private readonly seenRemote = new Set<PartitionId>();
@@ -49,8 +35,6 @@ export class WatchEventDispatcher {
   private readonly index = new WatcherGroupIndex();
   private stopListening: (() => void) | null = null;
   private history = 0;
-  /** True if a group of watchers has been removed since the reader's selection was computed. */
-  private isSelectionStale = false;
   /** Called when a watcher has fallen behind. The catch-up reader sets this callback. */
   onBehind: (watcher: Watcher) => void = () => {};
 
@@ -59,7 +43,9 @@ export class WatchEventDispatcher {
     @Inject(LocalRecordReader) private readonly partitions: WatchPartitionStatusSource,
     private readonly messages: WatchMessageEncoder,
     @Inject(LOGGER) private readonly logger: Logger,
-  ) {}
+  ) {
+    this.readers = new WatchedPartitionReaders(source, partitions);
+  }
 
   start(): void {
     this.stopListening = this.source.onAdvance((partition) => this.advance(partition));
@@ -111,15 +97,12 @@ export class WatchEventDispatcher {
     if (!channel?.members.delete(watcher) || channel.members.size > 0) return;
     this.channels.delete(watcher.filter.key);
     this.index.remove(channel);
-    this.isSelectionStale = true;
-    if (!this.index.isEmpty) return;
-    this.source.release(this.reader);
-    this.reader.selection = [];
+    this.readers.remove(channel.filter);
   }
 
   /** Stops fetching the changes that nobody watches any more. Call it about once per second. */
   sweep(): void {
-    if (this.isSelectionStale && !this.index.isEmpty) this.updateSelection();
+    this.readers.sweep();
   }
 
   /** Starts to read the log of every partition that has been added since the last call. */
@@ -149,7 +132,7 @@ export class WatchEventDispatcher {
       channel = new SameFilterWatcherGroup(filter, this.cursors, this.messages, onBehind);
       this.channels.set(filter.key, channel);
       this.index.add(channel);
-      if (!coversSelection(this.reader.selection, [filter])) this.updateSelection();
+      this.readers.add(filter);
       if (this.channels.size === 1) {
         for (const partition of this.cursors.keys()) this.reportPosition(partition);
       }
@@ -161,17 +144,6 @@ export class WatchEventDispatcher {
   private forgetRemoteCursors(): void {
     for (const partition of this.cursors.keys()) {
       if (!this.source.isLocal(partition)) this.cursors.delete(partition);
-    }
-  }
-
-  private updateSelection(): void {
-    this.isSelectionStale = false;
-    this.reader.selection = mergeSelectors(
-      Array.from(this.channels.values(), ({ filter }) => filter),
-    );
-    // Follow local partitions too, because a replica can leave this node at any time.
-    for (const partition of this.partitions.partitions()) {
-      this.source.follow(partition, this.reader);
     }
   }
 
@@ -193,8 +165,9 @@ export class WatchEventDispatcher {
 
   /** Keeps the entries that have not been dispatched in memory, if there are watchers. */
   private reportPosition(partition: PartitionId): void {
-    if (this.index.isEmpty) this.source.release(this.reader, partition);
-    else this.source.keepAfter(partition, asLogIndex(this.cursorOf(partition)), this.reader);
+    const reader = this.readers.of(partition);
+    if (this.index.isEmpty) this.source.release(reader, partition);
+    else this.source.keepAfter(partition, asLogIndex(this.cursorOf(partition)), reader);
   }
 
   private isBehind(partition: PartitionId): boolean {
@@ -210,16 +183,17 @@ export class WatchEventDispatcher {
     const { history } = this;
     while (!this.index.isEmpty && this.isBehind(partition)) {
       const after = asLogIndex(this.cursorOf(partition));
-      const { selection } = this.reader;
+      const reader = this.readers.of(partition);
+      const { selection } = reader;
       try {
-        const entries = await this.source.read(partition, after, entriesPerRead, this.reader);
+        const entries = await this.source.read(partition, after, entriesPerRead, reader);
         if (entries.length === 0)
           throw new Error(
             'reading the log for watches returned no entries, although newer entries have been applied',
           );
         if (history !== this.history || after !== this.cursors.get(partition)) return;
-        // Read again if a watcher has joined whose changes a replica may have filtered out.
-        if (!coversSelection(selection, this.reader.selection)) continue;
+        // Read again if a replica may have filtered out changes that are now being watched.
+        if (!coversSelection(selection, this.readers.of(partition).selection)) continue;
         for (const entry of entries) this.dispatch(entry);
       } catch (error) {
         this.loseTrack(partition, after, error);

@@ -162,6 +162,10 @@ export class FakeWatchLog
     return asPartitionId(1);
   }
 
+  kindsGeneration(): number {
+    return 0;
+  }
+
   onChange(listener: () => void): void {
     this.changed.push(listener);
     listener();

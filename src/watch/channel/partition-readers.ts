@@ -1,0 +1,86 @@
+import type { PartitionId } from '@metad/foundation';
+import { partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
+import {
+  coversSelection,
+  mergeSelectors,
+  type ChangeSelection,
+} from '../../events/change-selection.js';
+import type { AllPartitionsEntrySource, LogReader } from '../../events/event-source.js';
+import type { WatchPartitionStatusSource } from '../watch-ports.js';
+
+type SelectingReader = LogReader & { selection: ChangeSelection };
+
+/**
+ * Holds the dispatcher's log reader of each partition, whose selection covers the filters that can
+ * match in that partition. A node therefore fetches from other nodes only what is being watched.
+ *
+ * While there are filters, every partition is followed: a local replica can leave at any time, and
+ * a change of the kinds can extend a filter to further partitions.
+ */
+export class WatchedPartitionReaders {
+  private readonly readers = new Map<PartitionId, SelectingReader>();
+  private readonly filters = new Set<WatchFilter>();
+  /** The generation of the kinds with which all selections were last computed. */
+  private generation = 0;
+  private hasRemovedFilters = false;
+
+  constructor(
+    private readonly source: Pick<AllPartitionsEntrySource, 'follow' | 'release'>,
+    private readonly partitions: WatchPartitionStatusSource,
+  ) {}
+
+  /** Returns a partition's reader, with a selection that is valid for the current kinds. */
+  of(partition: PartitionId): SelectingReader {
+    if (this.filters.size > 0 && this.generation !== this.partitions.kindsGeneration()) {
+      this.recompute();
+    }
+    let reader = this.readers.get(partition);
+    if (reader === undefined) {
+      reader = { readerType: 'watch', mayReadBeforeHorizon: true, selection: [] };
+      this.readers.set(partition, reader);
+    }
+    return reader;
+  }
+
+  add(filter: WatchFilter): void {
+    this.filters.add(filter);
+    if (this.filters.size === 1) return this.recompute();
+    for (const partition of partitionsForFilter(filter, this.partitions)) {
+      const { selection } = this.of(partition);
+      if (!coversSelection(selection, [filter])) this.select(partition, [...selection, filter]);
+    }
+  }
+
+  remove(filter: WatchFilter): void {
+    this.filters.delete(filter);
+    this.hasRemovedFilters = true;
+    if (this.filters.size > 0) return;
+    for (const [partition, reader] of this.readers) this.source.release(reader, partition);
+  }
+
+  /** Narrows the selections after filters have been removed. Call it about once per second. */
+  sweep(): void {
+    if (this.hasRemovedFilters && this.filters.size > 0) this.recompute();
+  }
+
+  private recompute(): void {
+    this.generation = this.partitions.kindsGeneration();
+    this.hasRemovedFilters = false;
+    const everywhere: WatchFilter[] = [];
+    const narrow = new Map(this.partitions.partitions().map((one) => [one, [] as WatchFilter[]]));
+    for (const filter of this.filters) {
+      if (filter.partitionKeys === null) everywhere.push(filter);
+      for (const key of filter.partitionKeys ?? []) {
+        narrow.get(this.partitions.partitionOf(key))?.push(filter);
+      }
+    }
+    const shared = mergeSelectors(everywhere);
+    for (const [partition, filters] of narrow) this.select(partition, [...shared, ...filters]);
+  }
+
+  private select(partition: PartitionId, selectors: ChangeSelection): void {
+    const reader = this.of(partition);
+    reader.selection = mergeSelectors(selectors);
+    this.source.follow(partition, reader);
+  }
+}
