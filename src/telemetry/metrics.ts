@@ -114,6 +114,8 @@ export class MetricsRegistry {
         ...options,
         collect: () => {
           gauge.reset();
+          // A reset sets a gauge without labels to 0, but a metric without rows must be absent.
+          if (labelNames.length === 0) gauge.remove();
           eachRow((labels, value) => gauge.set(labels, value));
         },
       });
