@@ -42,9 +42,20 @@ export function buildPartitionViews(reports: readonly NodeReport[]): PartitionVi
     }
   }
   const answering = new Set(reports.map(({ node }) => node));
+  const members = byPartition.get(0)?.[0]?.membership;
+  const memberCount = members === undefined ? 0 : members.voters.length + members.learners.length;
   return [...byPartition]
     .sort(([a], [b]) => a - b)
-    .map(([partition, reported]) => viewOf(partition, reported, answering, placed[partition - 1]?.replicas));
+    .map(([partition, reported]) => {
+      const settled = placed[partition - 1]?.replicas;
+      const view = viewOf(partition, reported, answering, settled);
+      const lacksVoters = settled !== undefined && view.voters.length < 3 && memberCount >= 3;
+      if (!lacksVoters) return view;
+      const problems = PARTITION_PROBLEMS.filter(
+        (problem) => problem === 'too-few-voters' || view.problems.includes(problem),
+      );
+      return { ...view, problems };
+    });
 }
 
 /** `settled` lists the nodes with a complete replica. It is undefined without a placement. */

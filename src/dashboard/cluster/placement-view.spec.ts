@@ -83,6 +83,20 @@ describe('a placed partition', () => {
     expect(problemsWith()).toEqual(['replica-away']);
   });
 
+  it('has too few voters while a replaced member is missing', () => {
+    const pair = ['n1', 'n2'];
+    const reports = pair.map((node, at) => {
+      const role = at === 0 ? 'leader' : 'follower';
+      const user = sampleReplica(role).with(7, 1) as unknown as NodeReport['replicas'][number];
+      return sampleNodeReport(node, {
+        placement: placementOf(placed(pair)),
+        memberships: [voters, pair].map((nodes) => ({ voters: nodes, learners: [] })),
+        replicas: [sampleReplica(role, { partition: 0 }), user],
+      });
+    });
+    expect(buildPartitionViews(reports)[1]?.problems).toEqual(['too-few-voters']);
+  });
+
   it('ignores the configuration of a replica that has moved away', () => {
     const settled = ['n2', 'n3', 'n4'];
     const [view] = buildPartitionViews([

@@ -81,6 +81,7 @@ export const PARTITION_PROBLEMS = [
   'no-leader',
   'replica-stopped',
   'no-quorum-margin',
+  'too-few-voters',
   'replica-away',
   'replica-installing',
   'lagging',

@@ -183,6 +183,9 @@ describeWith(missing, 'a cluster with a replication factor', () => {
       waiting.text.err.includes(`partition 1 (+${lost}): awaiting replacement, waiting for ${lost}`),
     );
     expect((await metactl('cluster status')).out).toContain('factor: 3 (1 partition moving)');
+    await eventually('the health check names the partition', async () =>
+      (await metactl('check health')).out.includes('partition 1 has too few voters'),
+    );
     await eventually('the move has a metric', () =>
       metric(holder, 'metad_placement_moving{partition="1"').then((value) => value === 1),
     );

@@ -40,8 +40,11 @@ export function findHealthProblems({
   const starting = nodes.filter(({ state }) => state === 'starting');
   const faults = away.map((node) => `${node} is not reachable`);
   for (const { node } of starting) faults.push(`${String(node)} is still starting`);
-  for (const { partition, leader, replicas } of partitions) {
+  for (const { partition, leader, voters, replicas, problems } of partitions) {
     if (leader === null) faults.push(`partition ${partition} has no leader`);
+    if (problems.includes('too-few-voters')) {
+      faults.push(`partition ${partition} has too few voters to survive a failure (${voters.join(', ')})`);
+    }
     const ill = replicas.filter(({ state }) => state === 'corrupt' || state === 'stopped');
     faults.push(...ill.map(({ node, state }) => `partition ${partition} is ${state} on ${node}`));
   }

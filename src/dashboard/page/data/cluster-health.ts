@@ -15,6 +15,7 @@ export const PARTITION_PROBLEM_LABELS = {
   'no-leader': ['bad', 'No leader', 'commands wait until a leader is elected'],
   'replica-stopped': ['bad', 'Replica stopped', 'a replica has stopped and no longer votes'],
   'no-quorum-margin': ['warn', 'No margin', 'if one more node fails, quorum is lost'],
+  'too-few-voters': ['warn', 'Too few voters', 'the failure of one replica loses the quorum'],
   'replica-away': ['warn', 'Replica unreachable', 'the node of a replica does not respond'],
   'replica-installing': ['warn', 'Restoring', 'a replica is installing a snapshot'],
   lagging: ['warn', 'Lagging', 'a replica is far behind the commit index'],
@@ -41,12 +42,12 @@ interface ClusterProblem {
 }
 
 /** Returns all problems in the cluster that need attention, most severe first. */
-export const findClusterProblems = ({ nodes, comers, partitions, projections }: DashboardState): ClusterProblem[] =>
+export const findClusterProblems = ({ nodes, comers, partitions, placement, projections }: DashboardState): ClusterProblem[] =>
   [
     ...comers.map(joiningNodeProblem),
     ...partitionProblems(partitions),
     ...nodes.flatMap(nodeProblems),
-    ...historyProblems(nodes),
+    ...historyProblems(nodes, placement !== null),
     ...projections.flatMap(projectionProblems),
   ].sort((a, b) => Number(b.tone === 'bad') - Number(a.tone === 'bad'));
 
@@ -66,10 +67,13 @@ function partitionProblems(partitions: readonly PartitionView[]): ClusterProblem
  * Warns if the history has too few copies. A copy that is missing only because its node is down is
  * not mentioned, because the node is listed as a problem already.
  */
-function historyProblems(nodes: readonly NodeView[]): ClusterProblem[] {
+function historyProblems(nodes: readonly NodeView[], isPlaced: boolean): ClusterProblem[] {
   const counts = nodes.flatMap(({ figures }) => figures?.history ?? []);
   const best = counts.sort((a, b) => b.copies - a.copies)[0];
-  if (best === undefined || best.copies >= Math.min(best.wanted, counts.length)) return [];
+  if (best === undefined) return [];
+  // With a replication factor, any node that is down may hold one of the wanted copies.
+  const down = isPlaced ? nodes.filter(({ state }) => state !== 'up').length : 0;
+  if (best.copies >= Math.min(best.wanted - down, counts.length)) return [];
   const text = `Part of the history has only ${best.copies} of ${best.wanted} copies.`;
   return [{ tone: 'warn', text, href: '#/overview' }];
 }
