@@ -216,4 +216,16 @@ describeWith(missing, 'a cluster with a replication factor', () => {
     const replicas = names.filter((name) => name !== leaving);
     expect(after).toMatchObject({ settled: true, items: [{ replicas }] });
   });
+
+  it('shows the last known placement without a quorum', async () => {
+    const replicas = names.filter((name) => name !== holders[0]);
+    await cluster.nodes.stop(holders[0] ?? '');
+    for (const name of replicas.slice(1)) await cluster.nodes.kill(name);
+    const { out, err } = await eventually('a warning', async () => {
+      const run = await metactl('cluster replicas --timeout 10000');
+      return run.code === 7 && run;
+    });
+    expect(err).toContain('may be outdated');
+    expect(out).toContain(replicas.join());
+  });
 });

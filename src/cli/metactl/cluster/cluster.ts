@@ -21,7 +21,7 @@ import {
   fetchPlacementSummary,
   type ClusterOverview,
 } from './overview.js';
-import { describeFactor, printPlacementTable } from './placement.js';
+import { describeFactor, printPlacementTable, requestReportedPlacement } from './placement.js';
 
 const REPLICA_COLUMNS = [
   ...fieldColumns('partition', 'node', 'role', 'term'),
@@ -120,11 +120,21 @@ export const listPartitions = subcommandWithRequestTimeout({}, async (session) =
   session.printer.rows(partitionRows(session, await fetchClusterOverview(session))),
 );
 
+/** Returns the nodes that hold a partition or are receiving it. */
+async function holdersOf(session: MetactlSession, partition: number): Promise<string[]> {
+  // A user who may not read the status report can still ask all nodes.
+  const placement = await requestReportedPlacement(session).catch(() => null);
+  const placed = placement?.items[partition - 1];
+  if (placed === undefined) return session.nodes();
+  return [...new Set([...placed.replicas, ...placed.target])].sort();
+}
+
 export const describePartition = subcommandWithRequestTimeout(
   { node: NODE_FLAG },
   async (session, { node }, text) => {
     const partition = parsePartitionNumber(text);
-    const answers = await session.each(node, 'partition', 'describe', { partition });
+    const holders = node === undefined ? await holdersOf(session, partition) : [node];
+    const answers = await session.among(holders, 'partition', 'describe', { partition });
     session.printer.rows(nodeRepliesToTableRows(answers), REPLICA_COLUMNS);
   },
 );

@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { nodeReportSchema } from '../../../dashboard/node/node-report.js';
 import { CliRejectedError, isTransientError, UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout, type SubcommandAction } from '../action.js';
 import { stringFlag, booleanFlag } from '../flags.js';
@@ -13,7 +12,7 @@ import {
 import { replyItemsToTableRows, type MetactlSession } from '../session/session.js';
 import { parsePartitionNumber } from './admin.js';
 import { fetchClusterOverview } from './overview.js';
-import { explainMoves, requestPlacement, waitForMoves } from './placement.js';
+import { explainMoves, requestPlacement, requestReportedPlacement, waitForMoves } from './placement.js';
 
 const pollMs = 250;
 const memberColumns = (isPlaced: boolean) => [
@@ -121,13 +120,11 @@ async function waitForMember(
   title: MemberChange,
   countDone: (row: MemberRow, partitions: number) => number,
 ): Promise<void> {
-  let report = null;
-  while (report === null) {
-    report = await session.admin('_any', 'node', 'report').catch(ignoreTransientError);
-    if (report === null) await sleep(pollMs);
+  for (; ; await sleep(pollMs)) {
+    const isPlaced = await requestReportedPlacement(session).then(Boolean, ignoreTransientError);
+    if (isPlaced === null) continue;
+    return isPlaced ? followMoves(session, node, title) : follow(session, node, title, countDone);
   }
-  if (nodeReportSchema.parse(report).placement === null) await follow(session, node, title, countDone);
-  else await followMoves(session, node, title);
 }
 
 function ignoreTransientError(error: unknown): null {

@@ -1,6 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterReplicasReply } from '@metad/client';
+import { reportedPlacement } from '../../../dashboard/cluster/placement-view.js';
 import type { ReplicaMoveView } from '../../../dashboard/cluster/snapshot.js';
+import { nodeReportSchema } from '../../../dashboard/node/node-report.js';
 import {
   describeMoveChange,
   describeMoveStep,
@@ -21,6 +23,15 @@ const explainedMovesMax = 5;
 export const requestPlacement = async (session: MetactlSession): Promise<ClusterReplicasReply> =>
   (await session.admin('_any', 'cluster', 'placement')) as unknown as ClusterReplicasReply;
 
+/**
+ * Returns the placement as one node last saw it, or null if every node holds every partition. The
+ * request needs no quorum, and nodes of older releases answer it too.
+ */
+export async function requestReportedPlacement(session: MetactlSession): Promise<ClusterReplicasReply | null> {
+  const report = await session.admin('_any', 'node', 'report');
+  return reportedPlacement([nodeReportSchema.parse(report)]);
+}
+
 const formatProgress = ({ progress }: ReplicaMoveView): string | null =>
   progress === undefined ? null : `${progress.done}/${progress.total}`;
 
@@ -30,8 +41,9 @@ const moveColumn = (title: string, of: (move: ReplicaMoveView) => unknown): Outp
 });
 
 const PLACEMENT_COLUMNS = fieldColumns('partition', 'leader', 'replicas');
+const CHANGE_COLUMN = moveColumn('change', (move) => describeMoveChange(move) || null);
 const MOVE_COLUMNS = [
-  moveColumn('change', (move) => describeMoveChange(move) || null),
+  CHANGE_COLUMN,
   moveColumn('step', describeMoveStep),
   moveColumn('waiting for', ({ waitingFor }) => waitingFor),
   moveColumn('entries', formatProgress),
@@ -48,6 +60,13 @@ export function printPlacementTable(
     [...PLACEMENT_COLUMNS, ...moveColumns],
   );
 }
+
+/** Prints the moves of a dry run as a table. */
+export const printPlannedMoves = (printer: CliOutputPrinter, moves: readonly ReplicaMoveView[]): void =>
+  printer.rows(
+    moves.map((move) => ({ ...move })),
+    [...fieldColumns('partition', 'replicas', 'target'), CHANGE_COLUMN],
+  );
 
 export const formatPartitionCount = (count: number): string =>
   `${count} ${count === 1 ? 'partition' : 'partitions'}`;

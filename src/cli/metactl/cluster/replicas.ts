@@ -1,5 +1,5 @@
 import type { ClusterReplicasReply } from '@metad/client';
-import { CliRejectedError, UsageError } from '../../errors.js';
+import { CliRejectedError, EXIT_CODES, isTransientError, UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag } from '../flags.js';
 import type { CliOutputPrinter } from '../output/printer.js';
@@ -9,7 +9,9 @@ import {
   explainMoves,
   formatPartitionCount,
   printPlacementTable,
+  printPlannedMoves,
   requestPlacement,
+  requestReportedPlacement,
   waitForMoves,
 } from './placement.js';
 
@@ -40,7 +42,8 @@ export const showOrSetReplicationFactor = subcommandWithRequestTimeout(
     }
     if (dryRun && wait) throw new UsageError('--dry-run and --wait cannot be combined');
     const { printer } = session;
-    let reply = factor === undefined ? await requestPlacement(session) : ((await session.admin('_any', 'cluster', 'replicas', { factor, dryRun })) as unknown as ClusterReplicasReply);
+    const show = wait ? requestPlacement : placementOrLastKnown;
+    let reply = factor === undefined ? await show(session) : ((await session.admin('_any', 'cluster', 'replicas', { factor, dryRun })) as unknown as ClusterReplicasReply);
     if (factor !== undefined) warnAboutFaultTolerance(printer, factor, reply);
     if (wait) reply = await waitUntilSettled(session, reply);
     if (printer.format !== 'table') return printer.value(reply);
@@ -52,12 +55,30 @@ export const showOrSetReplicationFactor = subcommandWithRequestTimeout(
     const shown = dryRun ? moves : reply.items;
     if (shown.length === 0) return;
     printer.text('');
-    printPlacementTable(printer, shown);
+    (dryRun ? printPlannedMoves : printPlacementTable)(printer, shown);
     if (factor !== undefined && !dryRun && !reply.settled) {
       printer.note('to follow the moves, run: metactl cluster replicas --wait');
     }
   },
 );
+
+/**
+ * Returns the placement. If partition 0 has no leader, returns one node's copy and sets exit code 7,
+ * so that the operator can see which nodes a partition needs.
+ */
+async function placementOrLastKnown(session: MetactlSession): Promise<ClusterReplicasReply> {
+  try {
+    return await requestPlacement(session);
+  } catch (error) {
+    const reported = isTransientError(error) ? await requestReportedPlacement(session) : null;
+    if (reported === null) throw error;
+    session.printer.note(
+      'warning: the leader of partition 0 did not answer; the placement below may be outdated',
+    );
+    process.exitCode = EXIT_CODES.degraded;
+    return reported;
+  }
+}
 
 function warnAboutFaultTolerance(
   printer: CliOutputPrinter,
