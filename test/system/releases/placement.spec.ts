@@ -183,6 +183,9 @@ describeWith(missing, 'a cluster with a replication factor', () => {
       waiting.text.err.includes(`partition 1 (+${lost}): awaiting replacement, waiting for ${lost}`),
     );
     expect((await metactl('cluster status')).out).toContain('factor: 3 (1 partition moving)');
+    await eventually('the health check names the partition', async () =>
+      (await metactl('check health')).out.includes('partition 1 has too few voters'),
+    );
     await eventually('the move has a metric', () =>
       metric(holder, 'metad_placement_moving{partition="1"').then((value) => value === 1),
     );
@@ -212,5 +215,17 @@ describeWith(missing, 'a cluster with a replication factor', () => {
     const after = JSON.parse(await outputOf('cluster replicas -o json')) as unknown;
     const replicas = names.filter((name) => name !== leaving);
     expect(after).toMatchObject({ settled: true, items: [{ replicas }] });
+  });
+
+  it('shows the last known placement without a quorum', async () => {
+    const replicas = names.filter((name) => name !== holders[0]);
+    await cluster.nodes.stop(holders[0] ?? '');
+    for (const name of replicas.slice(1)) await cluster.nodes.kill(name);
+    const { out, err } = await eventually('a warning', async () => {
+      const run = await metactl('cluster replicas --timeout 10000');
+      return run.code === 7 && run;
+    });
+    expect(err).toContain('may be outdated');
+    expect(out).toContain(replicas.join());
   });
 });
