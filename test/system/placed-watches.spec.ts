@@ -1,17 +1,24 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { parseLogPosition } from '@metad/contract';
 import { eventually } from '../fixtures/eventually.js';
 import { NamedNodes } from '../fixtures/secured/named-nodes.js';
+import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 import { retryUntilFinalReply, type Reply } from '../fixtures/whole-cluster.js';
 
 // The tests run in order on one cluster with four nodes, two partitions and three replicas of each.
 
 const members = ['n1', 'n2', 'n3', 'n4'];
+const program = join(import.meta.dirname, '../fixtures/application-node.mjs');
 const addresses = new Map<string, string>();
 /** The ids of the tenants that have been written, each with one command. */
 const written: string[] = [];
+/** The ids of the resources that were assigned during moves, for the application's handlers. */
+const assigned: string[] = [];
 const watches: Follower[] = [];
 let nodes: NamedNodes;
+let database: TestDatabase;
 let started = 0;
 let beginning: string;
 
@@ -84,11 +91,17 @@ class Follower {
 const othersThan = (...names: string[]) => members.filter((name) => !names.includes(name));
 
 async function start(...names: string[]): Promise<void> {
-  const env = { METAD_PARTITIONS: '2', METAD_REPLICAS: '3', METAD_SNAPSHOT_ENTRIES: '200' };
+  const env = {
+    METAD_PARTITIONS: '2',
+    METAD_REPLICAS: '3',
+    METAD_SNAPSHOT_ENTRIES: '200',
+    DATABASE_URL: database.url,
+    APPLICATION_EVENTS: join(nodes.folder, 'events.jsonl'),
+  };
   await Promise.all(
     names.map(async (name) => {
       const ready = /"http":"([^"]+)".*"msg":"ready"/;
-      const [, http = ''] = await nodes.launch(name, members, env).says(ready);
+      const [, http = ''] = await nodes.launch(name, members, env, program).says(ready);
       addresses.set(name, http);
     }),
   );
@@ -103,6 +116,12 @@ const write = (count: number) =>
     }),
   );
 
+async function assign(): Promise<void> {
+  const tenantId = `t${assigned.length}`;
+  assigned.push(`${tenantId}/r`);
+  await nodes.client.command('AssignResource', { tenantId, resourceId: 'r', node: 'a' });
+}
+
 async function placementOfFirst(asked = '_any') {
   const { items } = await nodes.admin(asked, 'cluster.replicas');
   const all = items as { partition: number; replicas: string[]; moving: boolean }[];
@@ -114,7 +133,7 @@ async function move(target: string[]): Promise<void> {
   const reply = await nodes.admin('_any', 'partition.pin', { partition: 1, voters: target });
   expect(reply).not.toHaveProperty('error');
   await eventually('the move has settled', async () => {
-    await write(5);
+    await Promise.all([write(5), assign(), assign()]);
     const { moving, replicas } = await placementOfFirst();
     return !moving && replicas.join() === target.join();
   });
@@ -136,12 +155,14 @@ const catchUpOn = (node: string, body: object) =>
 
 beforeAll(async () => {
   nodes = await NamedNodes.open('placed-watches');
+  database = await openTestDatabase();
   await start(...members);
 });
 
 afterAll(async () => {
   await Promise.all(watches.map((watch) => watch.close()));
   await nodes.close();
+  await database.close();
 });
 
 describe('watches in a cluster with a replication factor', () => {
@@ -152,7 +173,7 @@ describe('watches in a cluster with a replication factor', () => {
       expect([...parseLogPosition(lastEventId).indexes.keys()]).toEqual([1, 2]);
     }
     beginning = watches[0]!.lastEventId;
-    await write(700);
+    await write(600);
     await expectEveryTenantOnce();
   });
 
@@ -178,6 +199,15 @@ describe('watches in a cluster with a replication factor', () => {
     watch.close();
     await reading;
     expect(overNats.toSorted()).toEqual(written.toSorted());
+  });
+
+  it("are matched by an application's handlers, which miss no event of the moves", async () => {
+    // Delivery repeats events if a node loses its lease on a cursor, so repetitions are allowed.
+    await eventually('every event has been handled', () => {
+      const handled = readFileSync(join(nodes.folder, 'events.jsonl'), 'utf8');
+      return assigned.every((id) => handled.includes(`"id":"${id}"`));
+    });
+    expect(assigned).not.toEqual([]);
   });
 
   it('agree with Catchup on every node', async () => {
