@@ -106,6 +106,7 @@ describe('a node with an empty disk', () => {
     [{ cluster: 'other' }, 'METAD_CLUSTER is metad on this node but other on n2'],
     [{ members: ['n1', 'n2'] }, 'METAD_MEMBERS is n1,n2,n3 on this node but n1,n2 on n2'],
     [{ partitions: 16 }, 'METAD_PARTITIONS is 8 on this node but 16 on n2'],
+    [{ replicas: 3 }, 'METAD_REPLICAS is all on this node but 3 on n2'],
   ])(
     'rejects a peer with a different configuration, and names the setting: %j',
     (fields, about) => {
