@@ -91,6 +91,14 @@ describe('the replicas of a running cluster', () => {
     await settledWith(even);
   });
 
+  it('are not served by a member that restarts with its own tables', async () => {
+    await nodes.stop('n4');
+    const misconfigured = launch('n4', { METAD_TABLES: 'own' });
+    await misconfigured.says(/replicas-need-shared-tables/);
+    expect(await misconfigured.exited()).toBe(1);
+    await launch('n4').says(/"msg":"ready"/);
+  });
+
   it('are described and led through a node that does not hold them', async () => {
     const { partition, replicas: voters } = (await replicas()).items.find(
       (item) => !item.replicas.includes('n1'),

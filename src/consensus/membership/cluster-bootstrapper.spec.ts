@@ -10,7 +10,7 @@ import type { DiskIdentity } from '@metad/raft';
 /**
  * Creates a node that may lead partition 0. `isBorn` is true once partition 0 has been initialized.
  */
-function newBirth(isLeader: boolean, partitions = 8) {
+function newBirth(isLeader: boolean, partitions = 8, replicas: 'all' | 3 = 'all') {
   const fatal: string[] = [];
   const proposed: SystemCommand[] = [];
   const waiting = new Set<() => void>();
@@ -31,7 +31,7 @@ function newBirth(isLeader: boolean, partitions = 8) {
     },
   };
   const birth = new ClusterBootstrapper(
-    { cluster: 'metad', partitions } as Configuration,
+    { cluster: 'metad', partitions, replicas } as Configuration,
     consensus as unknown as ConsensusService,
     {
       program: { fingerprint: { pool: 'rules 1' } },
@@ -41,6 +41,7 @@ function newBirth(isLeader: boolean, partitions = 8) {
     clock,
     { debug: () => undefined, info: () => undefined } as unknown as Logger,
     { report: ({ message }) => fatal.push(message) } as never,
+    { hello: () => ({ node: 'n1', zone: 'x' }), greetAll: async () => [{ node: 'n2' }] } as never,
   );
   /** Runs the next round to completion. Returns false if no round was scheduled. */
   const round = async (): Promise<boolean> => {
@@ -82,6 +83,14 @@ describe('the bootstrap of a cluster', () => {
     birth.rounds.start(0);
     expect([await round(), await round()]).toEqual([true, false]);
     expect([proposed, fatal]).toEqual([[], errors]);
+  });
+
+  it('records the replication factor and the zones of the members', async () => {
+    const { birth, proposed, round } = newBirth(true, 8, 3);
+    birth.rounds.start(0);
+    await round();
+    const began = { disks: { n1: 'a', n2: 'b' }, partitions: 8, replicas: 3, zones: { n1: 'x' } };
+    expect(proposed).toEqual([expect.objectContaining({ began })]);
   });
 
   it('is not proposed by a follower', async () => {
