@@ -1,3 +1,4 @@
+import { MetadError } from '@metad/contract';
 import { BackupFault } from '../../../backup/manifest.js';
 import {
   describeMissingReplicas,
@@ -47,6 +48,20 @@ async function describeCluster(session: MetactlSession, by = '_any') {
   };
 }
 
+/**
+ * Lists the cluster's partitions for `recover inspect`. That command also works for a caller without
+ * the operator role and on a node that cannot read partition 0, and the list is then empty.
+ */
+async function listPartitions(session: MetactlSession, by?: string): Promise<readonly ClusterPartition[]> {
+  try {
+    return (await describeCluster(session, by)).partitions;
+  } catch (error) {
+    if (!(error instanceof MetadError)) throw error;
+    session.printer.note(`only partitions that a responding node holds were checked: ${error.message}`);
+    return [];
+  }
+}
+
 const COLUMNS = [
   ...fieldColumns('partition', 'majority', 'node', 'state'),
   ...['last', 'commit'].map((name) => fieldColumn(name, `${name}Index`)),
@@ -57,8 +72,7 @@ export const inspectSurvivors = subcommandWithRequestTimeout({ node }, async (se
   const { printer } = session;
   const reports = await survey(session, values.node);
   const { lost, silent } = findUnresponsiveVoters(reports);
-  const { partitions } = await describeCluster(session, values.node);
-  const missing = partitionsWithoutReplica(reports, partitions);
+  const missing = partitionsWithoutReplica(reports, await listPartitions(session, values.node));
   const rows = [...reports]
     .sort((a, b) => a.partition - b.partition || (a.node < b.node ? -1 : 1))
     .map((one) => ({ ...one, majority: lost.includes(one.partition) ? 'lost' : 'there' }));
