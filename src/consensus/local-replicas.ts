@@ -74,7 +74,9 @@ export class LocalReplicas {
     const state = this.directory.cluster();
     const { node } = this.raft;
     if (placementOf(state, partition) === null) return true;
-    return isSteadyHolder(state, partition, node.self) && node.status(partition)?.state !== 'joining';
+    return (
+      isSteadyHolder(state, partition, node.self) && node.status(partition)?.state !== 'joining'
+    );
   }
 
   /**
@@ -176,7 +178,8 @@ export class LocalReplicas {
         return finish();
       }
     } catch (err) {
-      if (!this.isStopped) this.logger.warn({ partition, err }, 'failed to delete a replica; retrying');
+      if (!this.isStopped)
+        this.logger.warn({ partition, err }, 'failed to delete a replica; retrying');
     }
     if (!this.isStopped) this.clock.after(deletionRetryMs, finish);
   }

@@ -77,7 +77,7 @@ const compactBeyond = (index: number) =>
 const filesOn = (node: string) =>
   ['snapshots', 'archive']
     .flatMap((folder) => readdirSync(join(nodes.disk(node), folder)))
-    .filter((name) => name.startsWith("p1."));
+    .filter((name) => name.startsWith('p1.'));
 
 /** Moves partition 1 to `target`, and runs `meanwhile` repeatedly until the move has settled. */
 async function move(target: string[], meanwhile: () => Promise<unknown>): Promise<void> {
@@ -137,10 +137,16 @@ describe('a cluster with a replication factor', () => {
   it('checks the records of every partition before it changes a kind', async () => {
     const apply = (max: number) =>
       nodes.admin(outsider, 'kind.apply', {
-        written: { kind: 'pool', about: 'Pools', key: ['name'], fields: { size: { type: 'integer', max } } },
+        written: {
+          kind: 'pool',
+          about: 'Pools',
+          key: ['name'],
+          fields: { size: { type: 'integer', max } },
+        },
       });
     expect(await apply(9)).not.toHaveProperty('error');
-    for (let at = 0; at < 12; at += 1) await nodes.client.command('PutPool', { name: `p${at}`, size: 7 });
+    for (let at = 0; at < 12; at += 1)
+      await nodes.client.command('PutPool', { name: `p${at}`, size: 7 });
     expect(JSON.stringify(await apply(5))).toMatch(/records? stands? in the way/);
     expect(await apply(8)).not.toHaveProperty('error');
   });
@@ -153,7 +159,9 @@ describe('a cluster with a replication factor', () => {
     await metactl(`backup create ${backup}`);
     expect(filesOn(leaver)).not.toEqual([]);
     await nodes.stop(leaver);
-    await move(othersThan(leaver), () => Promise.all([write(2), metactl(`backup create ${backup}`)]));
+    await move(othersThan(leaver), () =>
+      Promise.all([write(2), metactl(`backup create ${backup}`)]),
+    );
     await expectRetainedHistoryOn(outsider);
     await metactl(`backup verify ${backup} --replay`);
 
@@ -186,7 +194,9 @@ describe('a cluster with a replication factor', () => {
     await nodes.admin(survivor, 'backup.mark', { partition: 1 });
     await nodes.admin(outsider, 'backup.mark', { partition: 2 });
     await Promise.all(first.map((name) => nodes.kill(name)));
-    const lost = new RegExp(`no surviving node has a replica of partition 1 \\(placed on ${first.join(', ')}\\)`);
+    const lost = new RegExp(
+      `no surviving node has a replica of partition 1 \\(placed on ${first.join(', ')}\\)`,
+    );
     await metactl(`recover inspect --node ${outsider}`, lost);
     await metactl(`recover plan --node ${outsider} --dead ${first.join()}`, lost);
 

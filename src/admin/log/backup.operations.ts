@@ -197,7 +197,11 @@ export class BackupOperations {
   }
 
   @PeerOperation('backup.chunks-here', chunksBody)
-  async chunksHere({ partition: id, index, first }: z.infer<typeof chunksBody>): Promise<ChunksReply> {
+  async chunksHere({
+    partition: id,
+    index,
+    first,
+  }: z.infer<typeof chunksBody>): Promise<ChunksReply> {
     const found: string[] = [];
     for (let chars = 0; chars < replyCharsWanted; chars += found.at(-1)?.length ?? 0) {
       const bytes = await this.raft.snapshots.readChunk(id, index, first + found.length);

@@ -12,7 +12,10 @@ import { partitionNumberSchema } from '../schemas.js';
 
 const holdingsBody = z.strictObject({
   /** The partitions to describe. By default, all partitions on the node are described. */
-  partitions: z.array(partitionNumberSchema.transform(asPartitionId)).max(partitionsPerRequestMax).optional(),
+  partitions: z
+    .array(partitionNumberSchema.transform(asPartitionId))
+    .max(partitionsPerRequestMax)
+    .optional(),
 });
 
 /** Reports how many copies of the history exist, through admin operations and metrics. */

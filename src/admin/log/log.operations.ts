@@ -99,7 +99,8 @@ export class RaftLogAdminOperations {
     const { node, readArchived } = this.raft;
     const id = asPartitionId(partition);
     const first = asLogIndex(from);
-    if (!unconfirmed && node.status(id) === null && this.isPlacedElsewhere(id)) return this.reply([], 0);
+    if (!unconfirmed && node.status(id) === null && this.isPlacedElsewhere(id))
+      return this.reply([], 0);
     const kept = unconfirmed
       ? node.readStored(id, first, entriesBytesMax)
       : node.readCommitted(id, first, entriesBytesMax);

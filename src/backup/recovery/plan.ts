@@ -86,7 +86,9 @@ export const partitionsWithoutReplica = (
 /** Explains that partitions have no surviving replica, and what the operator can do. */
 export function describeMissingReplicas(missing: readonly ClusterPartition[]): string {
   const places = missing.map(({ partition, replicas }) =>
-    replicas === undefined ? `partition ${partition}` : `partition ${partition} (placed on ${replicas.join(', ')})`,
+    replicas === undefined
+      ? `partition ${partition}`
+      : `partition ${partition} (placed on ${replicas.join(', ')})`,
   );
   return (
     `no surviving node has a replica of ${places.join(', ')}. Recovery needs a replica of every ` +
@@ -106,7 +108,9 @@ export function partitionsWithoutMajority(
   const holders = new Map(all.map(({ partition, replicas }) => [partition, replicas]));
   return idsOf(reports).filter((id) => {
     const { voters } = newestOf(reports.filter(({ partition }) => partition === id));
-    const alive = voters.filter((voter) => !dead.includes(voter) && holders.get(id)?.includes(voter) !== false);
+    const alive = voters.filter(
+      (voter) => !dead.includes(voter) && holders.get(id)?.includes(voter) !== false,
+    );
     return alive.length * 2 <= voters.length;
   });
 }

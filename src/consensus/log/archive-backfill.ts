@@ -156,7 +156,9 @@ export class ArchiveBackfill {
     const failures = new Map<string, { partition: number; err: unknown }>();
     for (const partition of survey.partitions.map(asPartitionId)) {
       if (survey.holders?.get(partition)?.includes(self) === false) continue;
-      const sources = holdersOf(survey, partition).filter((one) => one.hasAnswered && one.node !== self);
+      const sources = holdersOf(survey, partition).filter(
+        (one) => one.hasAnswered && one.node !== self,
+      );
       for (const source of sources) {
         if (this.isStopped) return;
         try {

@@ -71,7 +71,9 @@ export class LogArchiveReader {
 
   /** Closes the readers of pruned files, whose disk space is not freed while they are open. */
   closeDeleted(): Promise<void> {
-    return this.closeWhere(({ partition, next }) => next - 1 <= this.archive.prunedThrough(partition));
+    return this.closeWhere(
+      ({ partition, next }) => next - 1 <= this.archive.prunedThrough(partition),
+    );
   }
 
   /** Closes the readers of a partition whose replica has been deleted. */

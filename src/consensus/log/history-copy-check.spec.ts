@@ -1,6 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import type { IndexRange } from './history-copies.js';
-import { checkHistoryCopy, type CheckedReplica, type ReplicaHoldings } from './history-copy-check.js';
+import {
+  checkHistoryCopy,
+  type CheckedReplica,
+  type ReplicaHoldings,
+} from './history-copy-check.js';
 
 const configurationIndex = 100;
 const dayMs = 86_400_000;
@@ -94,7 +98,10 @@ describe('the history of a moved replica', () => {
     const [whole, partial] = [holding(1), holding(41)];
     expect(check(null, whole, [whole, whole]).isComplete).toBe(true);
     const { isComplete, progress } = check(null, partial, [partial, partial]);
-    expect([isComplete, progress.at(-1)]).toMatchObject([false, { node: 'old', hasAnswered: false }]);
+    expect([isComplete, progress.at(-1)]).toMatchObject([
+      false,
+      { node: 'old', hasAnswered: false },
+    ]);
     expect(check(null, partial, [partial, partial], true).isComplete).toBe(true);
   });
 });

@@ -48,7 +48,13 @@ function readHoldings(reply: HoldingsReply): NodeHoldings {
     partitions: new Map(
       reply.partitions.map(([partition, compactedThrough, expiredThrough, ranges]) => [
         partition,
-        { compactedThrough, expiredThrough, ranges, horizon: horizons.get(partition) ?? 0, base: bases.get(partition) ?? 0 },
+        {
+          compactedThrough,
+          expiredThrough,
+          ranges,
+          horizon: horizons.get(partition) ?? 0,
+          base: bases.get(partition) ?? 0,
+        },
       ]),
     ),
   };
@@ -99,7 +105,9 @@ export class HistorySurveyor {
     if (!this.directory.known) return false;
     const { self } = this.raft.node;
     const partitions = this.directory.cluster().placement?.partitions ?? [];
-    return partitions.some(({ target, settled }) => target.includes(self) && !settled.includes(self));
+    return partitions.some(
+      ({ target, settled }) => target.includes(self) && !settled.includes(self),
+    );
   }
 
   /** Records that the entries up to `index` are older than this node's retention period. */
@@ -162,9 +170,18 @@ export class HistorySurveyor {
   }
 
   /** Returns null if the member does not answer from its registered disk, or runs an old release. */
-  private async ask(node: string, partitions?: readonly PartitionId[]): Promise<NodeHoldings | null> {
+  private async ask(
+    node: string,
+    partitions?: readonly PartitionId[],
+  ): Promise<NodeHoldings | null> {
     if (node === this.raft.node.self) return readHoldings(this.describe(partitions));
-    const reply = await this.peers.askOrNull<unknown>(node, 'log', 'holdings', { partitions }, askMs);
+    const reply = await this.peers.askOrNull<unknown>(
+      node,
+      'log',
+      'holdings',
+      { partitions },
+      askMs,
+    );
     const { data } = holdingsReply.safeParse(reply);
     return data && this.raft.isMemberSource(node, data.source) ? readHoldings(data) : null;
   }

@@ -57,7 +57,10 @@ export class ReplicaCompleteness {
         holdings: await this.surveyor.askAbout(node, partition),
       };
     });
-    const { isComplete, progress } = checkHistoryCopy(await Promise.all(replicas), configurationIndex);
+    const { isComplete, progress } = checkHistoryCopy(
+      await Promise.all(replicas),
+      configurationIndex,
+    );
     if (isComplete) incomplete.delete(partition);
     else incomplete.set(partition, { progress, endedAt: clock.monotonic() });
     return isComplete;

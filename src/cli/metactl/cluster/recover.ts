@@ -52,12 +52,17 @@ async function describeCluster(session: MetactlSession, by = '_any') {
  * Lists the cluster's partitions for `recover inspect`. That command also works for a caller without
  * the operator role and on a node that cannot read partition 0, and the list is then empty.
  */
-async function listPartitions(session: MetactlSession, by?: string): Promise<readonly ClusterPartition[]> {
+async function listPartitions(
+  session: MetactlSession,
+  by?: string,
+): Promise<readonly ClusterPartition[]> {
   try {
     return (await describeCluster(session, by)).partitions;
   } catch (error) {
     if (!(error instanceof MetadError)) throw error;
-    session.printer.note(`only partitions that a responding node holds were checked: ${error.message}`);
+    session.printer.note(
+      `only partitions that a responding node holds were checked: ${error.message}`,
+    );
     return [];
   }
 }
