@@ -5,7 +5,9 @@ describe('readRunOptions', () => {
   it.each([
     ['--faults', 'kill,spilt', 'unknown fault "spilt"'],
     ['--faults', '', 'unknown fault ""'],
-    ['--nodes', '4', '--nodes must be 3 or 5'],
+    ['--nodes', '2', '--nodes must be an integer of at least 3'],
+    ['--nodes', '9', '--nodes must be at most 8'],
+    ['--replicas', '2', '--replicas must be all, 3 or 5'],
     ['--seed', 'abc', '--seed must be an integer'],
     ['--partitions', '0', '--partitions must be an integer of at least 1'],
     ['--minutes', 'soon', '--minutes must be a positive number'],

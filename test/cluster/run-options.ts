@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util';
 import { BASIC_FAULT_KINDS, FAULT_KINDS, type FaultKind } from './nemesis/fault.js';
 
+export const NODES_MAX = 8;
 export const PLANTS = ['none', 'no-fsync', 'double-apply', 'early-preconditions'] as const;
 export type Plant = (typeof PLANTS)[number];
 
@@ -8,7 +9,11 @@ export interface RunOptions {
   readonly seed: number;
   readonly minutes: number;
   readonly faultMsMax: number;
-  readonly nodes: 3 | 5;
+  readonly nodes: number;
+  /** The replication factor. Any factor other than `all` makes the nodes share one schema. */
+  readonly replicas: 'all' | 3 | 5;
+  /** If true, members are removed and added again throughout the run. */
+  readonly changeMembers: boolean;
   readonly partitions: number;
   readonly plant: Plant;
   /** If true, runs once with each planted bug and expects every run to fail. */
@@ -27,7 +32,10 @@ export const usage = `usage: npm run test:cluster -- [options]
   --seed N             the same seed generates the same faults and operations (default: random)
   --profile ci|nightly 1.5 minutes and faults up to 8 s, or 30 minutes and up to 60 s
   --minutes N          override the profile's duration
-  --nodes 3|5          --partitions N (8)
+  --nodes N (3)        3 to ${NODES_MAX}
+  --partitions N (8)
+  --replicas all|3|5   the replication factor (all)
+  --change-members     remove members and add them again during the faults; needs 4 nodes or more
   --faults a,b         inject only these kinds of fault; older-database, read-only-database
                        and reject-rows are otherwise injected only by the nightly profile
   --teeth              three short runs with planted bugs, each of which must be detected
@@ -43,6 +51,8 @@ export function readRunOptions(args: readonly string[]): RunOptions {
       profile: { type: 'string', default: 'ci' },
       minutes: { type: 'string' },
       nodes: { type: 'string', default: '3' },
+      replicas: { type: 'string', default: 'all' },
+      'change-members': { type: 'boolean', default: false },
       partitions: { type: 'string', default: '8' },
       faults: { type: 'string' },
       plant: { type: 'string', default: 'none' },
@@ -53,7 +63,11 @@ export function readRunOptions(args: readonly string[]): RunOptions {
   if (!profile) throw new Error('--profile must be ci or nightly');
   if (!PLANTS.includes(values.plant as Plant))
     throw new Error(`--plant must be one of: ${PLANTS.join(', ')}`);
-  if (values.nodes !== '3' && values.nodes !== '5') throw new Error('--nodes must be 3 or 5');
+  const changeMembers = values['change-members'];
+  const nodes = parseInteger('--nodes', values.nodes, changeMembers ? 4 : 3);
+  if (nodes > NODES_MAX) throw new Error(`--nodes must be at most ${NODES_MAX}`);
+  const replicas = (['all', 3, 5] as const).find((factor) => String(factor) === values.replicas);
+  if (replicas === undefined) throw new Error('--replicas must be all, 3 or 5');
   const minutes = Number(values.minutes ?? profile.minutes);
   if (!Number.isFinite(minutes) || minutes <= 0)
     throw new Error('--minutes must be a positive number');
@@ -64,7 +78,9 @@ export function readRunOptions(args: readonly string[]): RunOptions {
         : parseInteger('--seed', values.seed, 0),
     minutes,
     faultMsMax: profile.faultMsMax,
-    nodes: values.nodes === '5' ? 5 : 3,
+    nodes,
+    replicas,
+    changeMembers,
     partitions: parseInteger('--partitions', values.partitions, 1),
     plant: values.plant as Plant,
     teeth: values.teeth,

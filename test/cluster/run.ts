@@ -6,6 +6,7 @@ import { loadKeyHashFunction, PartitionMap } from '@metad/contract';
 import { checkLeases } from './check/leases.js';
 import type { Findings } from './check/verdict.js';
 import { DATABASE_FAULT_KINDS, FAULT_KINDS } from './nemesis/fault.js';
+import { MemberChanges } from './nemesis/member-changes.js';
 import { Nemesis, unsupportedFaults } from './nemesis/nemesis.js';
 import { planFaults } from './nemesis/plan.js';
 import type { RunOptions } from './run-options.js';
@@ -17,11 +18,14 @@ import { checkHistory, checkLogs, type LogCheckResult } from './verify/check-his
 import { checkLists } from './verify/lists.js';
 import { LogCollector } from './verify/log-collector.js';
 import { loseADisk } from './verify/lost-disk.js';
+import { awaitEvenPlacement } from './verify/placement.js';
 import { rebuildAll } from './verify/rebuild.js';
 import { awaitConvergence } from './verify/settled.js';
 import { checkTables, projectionsCaughtUp } from './verify/tables.js';
+import { checkWatches } from './verify/watches.js';
 import { LeaseWorkload, leaseTtlMs } from './workload/lease-workload.js';
 import { ALL_KINDS } from './workload/subject.js';
+import { WatchWorkload } from './workload/watch-workload.js';
 import { Workload } from './workload/workload.js';
 
 const workers = 10;
@@ -39,6 +43,7 @@ export async function runCluster(
   await loadKeyHashFunction();
   const cluster = await Cluster.start({
     nodes: options.nodes,
+    replicas: options.replicas,
     partitions: options.partitions,
     directory,
     imports: ['power-loss', 'mutate'].map(plantModule),
@@ -51,7 +56,7 @@ export async function runCluster(
   });
   try {
     const urls = cluster.brokers.map((broker) => broker.url);
-    const administration = await Administration.connect(urls);
+    const administration = await Administration.connect(urls, options.partitions);
     const findings = await exercise(cluster, administration, options, say);
     await administration.close();
     return findings;
@@ -77,16 +82,21 @@ async function exercise(
     pauseMsMax,
     timeoutMs,
   });
+  const watches = new WatchWorkload();
+  await watches.start(cluster.brokers.map((broker) => broker.url));
   const logs = new LogCollector(administration, options.nodes, partitions);
   logs.start();
   workload.start();
   const leases = new LeaseWorkload(cluster.brokers.map((broker) => broker.url));
   leases.start();
   const nemesis = new Nemesis(cluster, administration, say);
+  const members = new MemberChanges(cluster, administration, seededRandom(seed + 1), say);
+  if (options.changeMembers) members.start();
   const faults = nemesis.carryOut(plan(cluster, options, say));
   await Promise.all([faults, sleep(options.minutes * 60_000)]);
+  const violations = await members.stop();
+  if (options.changeMembers) say(`members removed and added again ${members.completed}`);
   say('healing');
-  const violations: string[] = [];
   try {
     // Healing restarts stopped nodes, but a node must survive a database fault without a restart.
     if (options.faults.some((kind) => DATABASE_FAULT_KINDS.includes(kind)))
@@ -94,6 +104,8 @@ async function exercise(
     await cluster.heal();
     await nemesis.resumeProjections();
     await Promise.all([workload.stop(), leases.stop()]);
+    if (options.replicas !== 'all')
+      await awaitEvenPlacement(administration, options, options.replicas);
     // Wait for leases to expire. Expiry writes log entries, and a leader change adds a grace period.
     await sleep(2 * leaseTtlMs + leaseEndMs);
     violations.push(
@@ -113,6 +125,13 @@ async function exercise(
   if (violations.length === 0) {
     violations.push(...(await checkProjections(cluster, administration, options, folded.records)));
   }
+  if (violations.length === 0) {
+    violations.push(...(await checkWatches(cluster, watches.logs)));
+    say(
+      `changes received by each watch ${watches.logs.map(({ changes }) => changes.length).join(', ')}`,
+    );
+  }
+  await watches.stop();
   if (violations.length === 0) {
     say('cutting power to all nodes and erasing one disk');
     violations.push(...(await loseADisk(cluster, administration, workload.history.acknowledged)));
@@ -134,13 +153,13 @@ async function checkProjections(
   try {
     await projectionsCaughtUp(administration, nodes);
     const faults = [
-      ...(await checkTables(cluster.database.url, nodes, records)),
+      ...(await checkTables(cluster, records)),
       ...(await checkLists(administration, nodes, records)),
     ];
     if (faults.length > 0) return faults;
     // Tables maintained during the faults must equal tables rebuilt from the log.
     const rebuilt = await rebuildAll(administration, 0);
-    return [...rebuilt, ...(await checkTables(cluster.database.url, nodes, records))];
+    return [...rebuilt, ...(await checkTables(cluster, records))];
   } catch (error) {
     return [`projections: ${String(error)}`];
   }

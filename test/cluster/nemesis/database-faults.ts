@@ -103,7 +103,7 @@ export class DatabaseFaults {
           : 'alter database postgres reset default_transaction_read_only',
       );
       for (const [node, faults] of this.rejecting) {
-        const schema = `metad_n${node + 1}`;
+        const schema = this.cluster.schemaOf(node);
         await dropConstraints(client, schema);
         if (faults === 0) continue;
         for (const view of PROJECTIONS) await addConstraint(client, schema, view);

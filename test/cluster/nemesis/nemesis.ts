@@ -127,7 +127,7 @@ export class Nemesis {
   /** Restarts nodes that exited unexpectedly. Such an exit is an error unless a disk was full. */
   lookForTheDead(): void {
     for (const node of this.cluster.nodes) {
-      if (!node.endedByItself) continue;
+      if (!node.endedByItself || this.cluster.leaving.has(node)) continue;
       if (this.diskWasFull) this.say(`${node.name} ended by itself, on a disk that was full`);
       else this.troubles.push(`${node.name} ended by itself: ${node.tail()}`);
       node.launch();

@@ -113,6 +113,7 @@ export async function eventually<T>(
   what: string,
   probe: () => Promise<T | null | undefined | false>,
   timeoutMs = 30_000,
+  pauseMs = 50,
 ): Promise<T> {
   const until = performance.now() + timeoutMs;
   let reason = '';
@@ -123,7 +124,7 @@ export async function eventually<T>(
     } catch (error) {
       reason = `: ${String(error)}`;
     }
-    await sleep(50);
+    await sleep(pauseMs);
   }
   throw new Error(`timed out after ${timeoutMs} ms waiting for ${what}${reason}`);
 }

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { MetadNode } from '../process/metad-node.js';
 import { NatsServer } from '../process/nats-server.js';
 import { PostgresServer } from '../process/postgres-server.js';
+import { NODES_MAX, type RunOptions } from '../run-options.js';
 import { SteppedClock } from './clock.js';
 import { LinkProxy } from './link-proxy.js';
 import { SmallDisk } from './small-disk.js';
@@ -14,7 +15,8 @@ const smallDiskMegabytes = 512;
 const healMsMax = 180_000;
 
 export interface ClusterOptions {
-  readonly nodes: 3 | 5;
+  readonly nodes: number;
+  readonly replicas: RunOptions['replicas'];
   readonly partitions: number;
   readonly directory: string;
   /** Modules loaded into every node with `--import`: planted bugs and the power-loss simulation. */
@@ -32,11 +34,14 @@ interface Route {
 
 /**
  * The topology of the cluster test: real nodes with one nats-server each, proxied routes between
- * the servers, and one PostgreSQL with a schema per node. Node i connects only to server i, so
+ * the servers, and one PostgreSQL, with a schema per node unless replicas are placed. Node i connects only to server i, so
  * cutting routes partitions the nodes. If mounting is permitted, the last node stores its data on a
  * small disk.
  */
 export class Cluster {
+  /** The nodes that are being removed from the cluster, and that may therefore exit. */
+  readonly leaving = new Set<MetadNode>();
+
   private constructor(
     readonly nodes: readonly MetadNode[],
     readonly brokers: readonly NatsServer[],
@@ -44,6 +49,7 @@ export class Cluster {
     readonly database: PostgresServer,
     readonly clocks: readonly SteppedClock[],
     readonly disk: SmallDisk | null,
+    private readonly options: ClusterOptions,
   ) {}
 
   static async start(options: ClusterOptions): Promise<Cluster> {
@@ -61,7 +67,7 @@ export class Cluster {
       : [];
     const disk = SmallDisk.mount(join(directory, 'small-disk'), smallDiskMegabytes);
     const nodes = makeNodes(options, brokers, database, clocks, disk);
-    const cluster = new Cluster(nodes, brokers, routes, database, clocks, disk);
+    const cluster = new Cluster(nodes, brokers, routes, database, clocks, disk, options);
     try {
       await Promise.all(nodes.map((node) => node.start()));
     } catch (error) {
@@ -69,6 +75,11 @@ export class Cluster {
       throw error;
     }
     return cluster;
+  }
+
+  /** Returns the schema that holds the tables of a node, which is numbered from 0. */
+  schemaOf(node: number): string {
+    return schemaOf(this.options, node);
   }
 
   /** Ends all faults, restarts stopped nodes, and waits until every node is ready. */
@@ -92,12 +103,15 @@ export class Cluster {
   }
 }
 
+const schemaOf = ({ replicas }: ClusterOptions, node: number): string =>
+  replicas === 'all' ? `metad_n${node + 1}` : 'metad';
+
 interface Ports {
   readonly clients: readonly number[];
   readonly clusters: readonly number[];
   readonly http: readonly number[];
   readonly database: number;
-  /** The first of up to ten consecutive proxy ports. */
+  /** The first of the consecutive proxy ports, one for each pair of brokers. */
   readonly proxies: number;
 }
 
@@ -105,10 +119,10 @@ function portsOf(count: number): Ports {
   const run = (from: number): number[] => Array.from({ length: count }, (_, at) => from + at);
   return {
     clients: run(basePort),
-    clusters: run(basePort + 5),
-    http: run(basePort + 10),
-    database: basePort + 15,
-    proxies: basePort + 20,
+    clusters: run(basePort + NODES_MAX),
+    http: run(basePort + 2 * NODES_MAX),
+    database: basePort + 3 * NODES_MAX,
+    proxies: basePort + 3 * NODES_MAX + 1,
   };
 }
 
@@ -168,7 +182,12 @@ function makeNodes(
       databaseUrl: database.url,
       partitions: options.partitions,
       httpPort: http[at] as number,
-      environment: { ...options.environment, ...clocks[at]?.environment },
+      environment: {
+        METAD_REPLICAS: String(options.replicas),
+        DATABASE_SCHEMA: schemaOf(options, at),
+        ...options.environment,
+        ...clocks[at]?.environment,
+      },
       program: options.program,
       nodeFlags: options.imports.flatMap((module) => ['--import', module]),
       ...(onSmallDisk ? { dataDirectory: join(disk.folder, name) } : {}),

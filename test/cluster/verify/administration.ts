@@ -16,16 +16,19 @@ export interface PartitionDescription {
 
 /** Sends admin requests and queries to individual nodes, each through that node's own broker. */
 export class Administration {
-  private constructor(private readonly connections: readonly NatsConnection[]) {}
+  private constructor(
+    private readonly connections: readonly NatsConnection[],
+    private readonly partitions: number,
+  ) {}
 
-  static async connect(urls: readonly string[]): Promise<Administration> {
+  static async connect(urls: readonly string[], partitions: number): Promise<Administration> {
     const options = {
       maxReconnectAttempts: -1,
       reconnectTimeWait: 200,
       ignoreClusterUpdates: true,
     };
     const connections = urls.map((servers) => connect({ servers, ...options }));
-    return new Administration(await Promise.all(connections));
+    return new Administration(await Promise.all(connections), partitions);
   }
 
   /** Sends an admin request. Throws on timeout, or with the error code if the node rejects it. */
@@ -44,8 +47,8 @@ export class Administration {
   private async request<T>(node: number, subject: string, name: string, body: object): Promise<T> {
     const connection = this.connections[node] as NatsConnection;
     const reply = await connection.request(subject, JSON.stringify(body), { timeout: 3_000 });
-    const answer = reply.json<T & { error?: { code: string } }>();
-    if (answer.error) throw new Error(`${name}: ${answer.error.code}`);
+    const answer = reply.json<T & { error?: { code: string; message: string } }>();
+    if (answer.error) throw new Error(`${name}: ${answer.error.code}: ${answer.error.message}`);
     return answer;
   }
 
@@ -63,7 +66,7 @@ export class Administration {
     const answers = await Promise.allSettled(this.connections.map((_, at) => this.describe(at)));
     const node = answers.findIndex(({ status }) => status === 'fulfilled');
     if (node === -1) throw new Error('no node is reachable');
-    for (const { partition } of await this.describe(node)) {
+    for (let partition = 0; partition <= this.partitions; partition += 1) {
       await this.ask(node, 'partition', 'pin', { partition, voters });
     }
   }

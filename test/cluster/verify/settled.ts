@@ -51,14 +51,18 @@ function whoIsBehind(all: Descriptions, acknowledged: ReadonlyMap<number, number
 
 function compareDigests(all: Descriptions): string[] {
   const faults: string[] = [];
-  const first = new Map((all[0] ?? []).map((one) => [one.partition, one]));
+  const first = new Map<
+    number,
+    Pick<PartitionDescription, 'digest' | 'appliedIndex'> & { node: number }
+  >();
   all.forEach((descriptions, node) => {
     for (const { partition, digest, appliedIndex } of descriptions) {
       const other = first.get(partition);
+      if (!other) first.set(partition, { digest, appliedIndex, node });
       if (!other || other.appliedIndex !== appliedIndex || other.digest === digest) continue;
       faults.push(
         `partition ${partition} at ${appliedIndex}: digest ${digest} on n${node + 1}, ` +
-          `${other.digest} on n1`,
+          `${other.digest} on n${other.node + 1}`,
       );
     }
   });

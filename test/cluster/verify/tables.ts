@@ -3,6 +3,7 @@ import { canonical } from '../check/json.js';
 import { UNDETERMINED_RECORD } from '../check/fold.js';
 import type { RecordState } from '../check/record-model.js';
 import { eventually } from '../process/child.js';
+import type { Cluster } from '../topology/cluster.js';
 import { namespace } from '../workload/subject.js';
 import type { Administration } from './administration.js';
 
@@ -48,31 +49,33 @@ export async function projectionsCaughtUp(
 
 /** Compares the nodes' tables with each other and with the model's replay of the log. */
 export async function checkTables(
-  databaseUrl: string,
-  nodes: number,
+  cluster: Cluster,
   records: ReadonlyMap<string, RecordState>,
 ): Promise<string[]> {
-  const client = new pg.Client({ connectionString: databaseUrl });
+  const schemas = [...new Set(cluster.nodes.map((_, node) => cluster.schemaOf(node)))];
+  const client = new pg.Client({ connectionString: cluster.database.url });
   await client.connect();
   try {
     const faults: string[] = [];
-    for (const view of VIEWS) faults.push(...(await compareNodes(client, view, nodes)));
-    for (let node = 1; node <= nodes; node += 1) {
-      faults.push(...(await compareFold(client, `metad_n${node}`, records)));
-    }
+    for (const view of VIEWS) faults.push(...(await compareNodes(client, view, schemas)));
+    for (const schema of schemas) faults.push(...(await compareFold(client, schema, records)));
     return faults;
   } finally {
     await client.end();
   }
 }
 
-async function compareNodes(client: pg.Client, view: string, nodes: number): Promise<string[]> {
+async function compareNodes(
+  client: pg.Client,
+  view: string,
+  schemas: readonly string[],
+): Promise<string[]> {
   const sums: string[] = [];
-  for (let node = 1; node <= nodes; node += 1) {
+  for (const schema of schemas) {
     const text =
       "select count(*) || ' rows ' || " +
       "coalesce(md5(string_agg(r::text, ',' order by r::text)), '') " +
-      `as sum from metad_n${node}.${view} r`;
+      `as sum from ${schema}.${view} r`;
     sums.push(String((await client.query<{ sum: string }>(text)).rows[0]?.sum));
   }
   if (sums.every((sum) => sum === sums[0])) return [];
