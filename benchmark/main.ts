@@ -12,10 +12,11 @@ import { idle } from './measures/idle.js';
 import { lookUps } from './measures/look-ups.js';
 import { measurePeer } from './measures/peer-alone.js';
 import { ownKind } from './measures/own-kind.js';
+import { placement } from './measures/placement.js';
 import { profile } from './measures/profile.js';
 import { projection } from './measures/projection.js';
 import { rebuild } from './measures/rebuild.js';
-import { retention } from './measures/retention/retention.js';
+import { retention, trimming } from './measures/retention/retention.js';
 import { backup } from './measures/lifecycle/backup.js';
 import { recovery } from './measures/lifecycle/recovery.js';
 import { members } from './measures/lifecycle/members.js';
@@ -42,7 +43,9 @@ const usage = `usage: npm run bench -- <what> [options]
   selectors               label selectors, ranges and sorting, compared with an equality filter
   own-kind                a dynamic kind compared with a built-in kind
   backup                  throughput during a backup of a million records, and the restore time
-  retention               disk use over ten retention periods, and throughput while trimming
+  retention               disk use over ten retention periods
+  trimming                throughput with a retention policy, compared with none
+  placement               memory and CPU per node: six nodes with three replicas against three nodes
   members                 latency while growing to five nodes, shrinking to three and killing nodes
   tenants                 one tenant's commands while another floods the same nodes
   coordination            handover of locks and shards, and lock throughput compared with etcd
@@ -62,7 +65,7 @@ options
   --quick                 one load (commands@256), within 100 s; nothing is saved
   --no-projections        metad without SQL
   --partitions N          user partitions of metad (8)
-  --rounds N              rounds in versus, coordination and retention (3),
+  --rounds N              rounds in versus, coordination and placement (3) and trimming (6),
                           kills in failover and take-over (20)
   --node PATH             the \`node\` binary that runs metad (24 or newer, if available)`;
 
@@ -85,6 +88,8 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   'own-kind': ownKind,
   backup,
   retention,
+  trimming,
+  placement,
   recovery,
   members,
   tenants,

@@ -193,6 +193,35 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'retention',
+    title: 'Disk use with a retention policy',
+    method:
+      'One partition, whose deduplication table is already full, gets 1,000 updates per second to ' +
+      '10,000 records. The retention period is 30 s. Disk use is averaged over each period, and ' +
+      "growth compares the last three of ten periods with the first three. PostgreSQL's " +
+      'write-ahead log is not counted.',
+    figures: [
+      ['node, last periods', 'Disk use of a node', 'MiB'],
+      ['node, growth with trimming', 'Node, growth per period', 'MiB'],
+      ['node, growth without trimming', 'Node, growth per period without a policy', 'MiB'],
+      ['PostgreSQL, last periods', 'Size of the database', 'MiB'],
+      ['PostgreSQL, growth with trimming', 'Database, growth per period', 'MiB'],
+      [
+        'PostgreSQL, growth without trimming',
+        'Database, growth per period without a policy',
+        'MiB',
+      ],
+    ],
+  },
+  {
+    what: 'trimming',
+    title: 'Cost of trimming',
+    method:
+      'Updates go to 10,000 records, with tables and 256 commands outstanding, in six paired ' +
+      'rounds. The retention period is 8 s, the shortest that a policy allows.',
+    figures: [['relative throughput with trimming', 'Throughput, relative to no policy', '']],
+  },
+  {
     what: 'backup',
     title: 'Backup and restore',
     method: 'The cluster holds 1,000,000 records and has 256 commands outstanding, without tables.',

@@ -6,8 +6,6 @@ import { SystemUnderTest } from '../../load/side.js';
 import { startMetad, type MetadServers } from '../../peers/metad/servers.js';
 import type { VersusOptions } from '../versus.js';
 
-/** The retention period of the benchmark. It is the shortest that a policy allows. */
-export const periodSeconds = 8;
 export const records = 10_000;
 export const valueBytes = 256;
 const trimMsMax = 120_000;
@@ -44,8 +42,9 @@ export class RetentionCluster {
     return this.side.run({ operation: 'put', arrival, records, valueBytes, ...timing });
   }
 
-  async setTrimming(isTrimming: boolean): Promise<void> {
-    await this.admin('set', { keepMs: isTrimming ? periodSeconds * 1_000 : null });
+  /** Sets the retention period. Null keeps history forever. */
+  async keep(seconds: number | null): Promise<void> {
+    await this.admin('set', { keepMs: seconds === null ? null : seconds * 1_000 });
   }
 
   /** Removes all history and waits for the cleanup, so that no work is left for the next round. */

@@ -5,10 +5,12 @@ import { DEFAULT_STATE_MACHINE_SETTINGS } from '@metad/state-machine';
 import { formatLoadResult } from '../../load/rounds.js';
 import type { Figure } from '../../report/report.js';
 import type { VersusOptions } from '../versus.js';
-import { periodSeconds, RetentionCluster } from './cluster.js';
+import { RetentionCluster } from './cluster.js';
 
-/** About half of the peak rate with tables, so that the load is steady. */
-const updatesPerSecond = 2_500;
+/** A busy node pauses between trims. With a much shorter period, one pause would span several. */
+export const periodSeconds = 30;
+/** Well below the peak rate with tables, so that the load is steady. */
+const updatesPerSecond = 1_000;
 const updatesPerSecondQuick = 500;
 const measuredPeriods = 10;
 /** Number of periods that are averaged at each end of the measurement. */
@@ -28,7 +30,7 @@ export function measureDiskUse(options: VersusOptions): Promise<Figure[]> {
   return RetentionCluster.use('disk-use', { ...options, partitions: 1 }, async (cluster) => {
     const perSecond = options.quick ? updatesPerSecondQuick : updatesPerSecond;
     const arrival = { kind: 'open', perSecond, outstandingMax: 1_024 } as const;
-    await cluster.setTrimming(true);
+    await cluster.keep(periodSeconds);
     const warmupCommands = options.quick ? 1 : DEFAULT_STATE_MACHINE_SETTINGS.commandsRememberedMax;
     for (let sent = 0; sent < warmupCommands;) {
       const result = await cluster.update(arrival, periodSeconds);
@@ -50,7 +52,7 @@ export function measureDiskUse(options: VersusOptions): Promise<Figure[]> {
       return periods;
     };
     const trimmed = await measurePeriods('trimmed period');
-    await cluster.setTrimming(false);
+    await cluster.keep(null);
     await cluster.compactDatabase();
     const untrimmed = await measurePeriods('untrimmed period');
     const places = options.projections ? (['node', 'PostgreSQL'] as const) : (['node'] as const);

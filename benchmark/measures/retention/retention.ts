@@ -1,14 +1,25 @@
 import { describeMachine } from '../../report/machine.js';
 import type { FigureReport } from '../../report/report.js';
 import type { VersusOptions } from '../versus.js';
-import { periodSeconds, records, valueBytes } from './cluster.js';
-import { measureDiskUse } from './disk-use.js';
-import { measureThroughput } from './throughput.js';
+import { records, valueBytes } from './cluster.js';
+import { measureDiskUse, periodSeconds as diskPeriodSeconds } from './disk-use.js';
+import { measureThroughput, periodSeconds as throughputPeriodSeconds } from './throughput.js';
 
-/** Measures disk use over ten retention periods, and the effect of trimming on throughput. */
+/** Measures disk use over ten retention periods. */
 export async function retention(options: VersusOptions): Promise<FigureReport> {
-  const rows = [...(await measureDiskUse(options)), ...(await measureThroughput(options))];
-  const tables = options.projections ? 'with tables' : 'without tables';
-  const note = `updates to ${records} records of ${valueBytes} bytes, a retention period of ${periodSeconds} s, ${tables}`;
+  const rows = await measureDiskUse(options);
+  const note = describeLoad(options, diskPeriodSeconds);
   return { what: 'retention', machine: describeMachine(), note, rows };
+}
+
+/** Measures the effect of trimming on throughput. */
+export async function trimming(options: VersusOptions): Promise<FigureReport> {
+  const rows = await measureThroughput(options);
+  const note = describeLoad(options, throughputPeriodSeconds);
+  return { what: 'trimming', machine: describeMachine(), note, rows };
+}
+
+function describeLoad({ projections }: VersusOptions, periodSeconds: number): string {
+  const tables = projections ? 'with tables' : 'without tables';
+  return `updates to ${records} records of ${valueBytes} bytes, a retention period of ${periodSeconds} s, ${tables}`;
 }

@@ -2,8 +2,10 @@ import type { LoadResult } from '../../load/load-plan.js';
 import { formatLoadResult, medians, medianThroughputRatio } from '../../load/rounds.js';
 import type { Figure } from '../../report/report.js';
 import type { VersusOptions } from '../versus.js';
-import { periodSeconds, RetentionCluster } from './cluster.js';
+import { RetentionCluster } from './cluster.js';
 
+/** The shortest period that a policy allows. It has the most trims per command. */
+export const periodSeconds = 8;
 const arrival = { kind: 'closed', outstanding: 256 } as const;
 const defaultRounds = 6;
 /** Trimming begins after one period, so a round with trimming warms up for longer than that. */
@@ -20,7 +22,7 @@ export function measureThroughput(options: VersusOptions): Promise<Figure[]> {
     const rounds = options.rounds ?? (options.quick ? 1 : defaultRounds);
     for (let round = 1; round <= rounds; round += 1) {
       for (const mode of order) {
-        await cluster.setTrimming(mode === 'trimmed');
+        await cluster.keep(mode === 'trimmed' ? periodSeconds : null);
         await cluster.removeHistory();
         const result = await cluster.update(arrival, periodSeconds, warmupSeconds[mode]);
         results[mode].push(result);

@@ -16,7 +16,6 @@ const portsEach = 20;
 const brokerPort = 20540;
 const databasePort = 20535;
 const httpPort = 20541;
-const allNames = ['n1', 'n2', 'n3'];
 const pidsOf = (nodes: readonly MetadNode[]): number[] => nodes.map((node) => node.pid);
 
 export interface MetadOptions extends PeerOptions {
@@ -54,7 +53,7 @@ export interface MetadServers extends PeerServers {
 
 export async function startMetad(options: MetadOptions): Promise<MetadServers> {
   const { directory, partitions, tables, kind = 'item', binary = await deployedNode() } = options;
-  const names = allNames.slice(0, options.members);
+  const names = Array.from({ length: options.members ?? 3 }, (_, at) => `n${at + 1}`);
   const shift = (options.place ?? 0) * portsEach;
   const clientPort = brokerPort + shift;
   const broker = await NatsServer.start({ name: 'nats', directory, clientPort });
