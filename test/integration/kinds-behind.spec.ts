@@ -3,6 +3,7 @@ import { encodeJsonLogEntry, type SystemCommand } from '@metad/state-machine';
 import type { NodeName, PartitionId } from '@metad/foundation';
 import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/custom';
 import type { MemoryNetwork } from '@metad/raft/testing';
+import { ClusterRecords } from '../../src/admin/cluster-records.js';
 import { RecordKindAdminService } from '../../src/admin/kind-administration.js';
 import { SystemPartitionLeaderRouter } from '../../src/admin/system-leader.js';
 import { LeaderWaitQueue } from '../../src/command/leader-search.js';
@@ -137,6 +138,7 @@ describe('a node that was stalled while a kind changed', () => {
     );
     node.consensus = consensus;
     node.check = new KindRecordValidator(consensus, machines, uptake, directory, clock);
+    const allLocal = { runOnReplica: (_id: number, _ask: unknown, local: () => unknown) => local() };
     node.administration = new RecordKindAdminService(
       consensus,
       kinds,
@@ -147,7 +149,7 @@ describe('a node that was stalled while a kind changed', () => {
       leader,
       null,
       clock,
-      machines,
+      new ClusterRecords(machines, directory, allLocal as never, new LeaderWaitQueue(clock), null as never),
     );
     changes.rounds.start();
   }
