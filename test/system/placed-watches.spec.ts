@@ -201,7 +201,7 @@ describe('watches in a cluster with a replication factor', () => {
     expect(overNats.toSorted()).toEqual(written.toSorted());
   });
 
-  it("are matched by an application's handlers, which miss no event of the moves", async () => {
+  it("run beside an application's handlers, which miss no event during moves", async () => {
     // Delivery repeats events if a node loses its lease on a cursor, so repetitions are allowed.
     await eventually('every event has been handled', () => {
       const handled = readFileSync(join(nodes.folder, 'events.jsonl'), 'utf8');
@@ -234,7 +234,6 @@ describe('watches in a cluster with a replication factor', () => {
     await expectEveryTenantOnce(watches.filter(({ node }) => node !== first));
 
     const stranded = watches.filter(({ node }) => node === outsider);
-    for (const { resets } of stranded) resets.length = 0;
     await Promise.all(others.map((node) => nodes.kill(node)));
     await eventually('the watches are reset', () =>
       stranded.every(({ resets }) => resets.includes('PARTITION_UNAVAILABLE')),
