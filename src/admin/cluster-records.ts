@@ -65,6 +65,7 @@ export class ClusterRecords {
   /** Returns the usage of the namespaces whose names follow `after`, in the order of the names. */
   @PeerOperation('replica.usage', usageBody)
   usagePage(body: z.infer<typeof usageBody>): UsagePage {
+    this.locator.requireStarted();
     const { shares } = requireLocalMachine(this.machines, body.partition).records;
     const count = Math.max(1, Math.floor(this.broker.pageBytesMax / usageEntryBytesMax));
     const rest = [...shares].filter(([name]) => name > body.after).sort(([a], [b]) => (a < b ? -1 : 1));
@@ -73,7 +74,12 @@ export class ClusterRecords {
   }
 
   @PeerOperation('replica.records-exist', existBody)
-  exist(body: z.infer<typeof existBody>): { items: boolean[] } {
+  existForPeer(body: z.infer<typeof existBody>): { items: boolean[] } {
+    this.locator.requireStarted();
+    return this.exist(body);
+  }
+
+  private exist(body: z.infer<typeof existBody>): { items: boolean[] } {
     const { records } = requireLocalMachine(this.machines, body.partition);
     return { items: body.records.map(({ namespace, id }) => records.get(body.kind, namespace, id) !== null) };
   }

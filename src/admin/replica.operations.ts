@@ -58,6 +58,7 @@ export class ReplicaOperations {
   /** Adds the lag of a projection to the status. A node that cannot read the tables reports nothing. */
   @PeerOperation('replica.tables', tablesBody)
   tables(body: z.infer<typeof tablesBody>): PartitionsReply<TablesReport> {
+    this.locator.requireStarted();
     const tablesLagMs = this.tablesLagMs(body.projection);
     if (tablesLagMs === null) return { items: [] };
     return { items: this.status(body).items.map((item) => item && { ...item, tablesLagMs }) };
@@ -65,6 +66,7 @@ export class ReplicaOperations {
 
   @PeerOperation('replica.look-up', lookUpBody)
   lookUp({ partition, namespace, name, request }: z.infer<typeof lookUpBody>): Promise<object> {
+    this.locator.requireStarted();
     return this.queryBus.execute(new LookUpForPeerQuery(partition, namespace, name, request));
   }
 

@@ -57,6 +57,8 @@ export class RemoteReplicaReader {
     const mayWaitLong = consistency === 'bounded' || position !== undefined;
     const timeoutMs = (mayWaitLong ? waitMs : leaderMs) + replyMs;
     const body = { partition, namespace, name, request };
+    // Asking for the leader keeps the known leader current, and the leader is asked first.
+    this.consensus.leaderOf(partition);
     try {
       return await this.locator.ask<QueryReply>(partition, 'replica', 'look-up', body, timeoutMs);
     } catch (error) {

@@ -56,7 +56,7 @@ export class HistoryInspector {
 
   /** Returns the horizon that one replica has applied. No leader is needed. */
   horizonOf(partition: PartitionId): Promise<Horizon> {
-    return this.run('horizon', { partition }, (body) => this.localHorizon(body));
+    return this.run('horizon', { partition }, () => requireLocalMachine(this.machines, partition).horizon());
   }
 
   /**
@@ -80,7 +80,8 @@ export class HistoryInspector {
   }
 
   @PeerOperation('retention.horizon', horizonBody)
-  localHorizon({ partition }: HorizonBody): Horizon {
+  horizonForPeer({ partition }: HorizonBody): Horizon {
+    this.locator.requireStarted();
     return requireLocalMachine(this.machines, partition).horizon();
   }
 

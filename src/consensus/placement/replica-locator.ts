@@ -7,6 +7,7 @@ import {
   replicaHolders,
   settledReplicas,
 } from '@metad/state-machine';
+import { LocalNodeIdentityAndState } from '../../common/local-node-info.js';
 import { CLOCK } from '../../common/tokens.js';
 import { PeerAdminClient } from '../membership/peer-admin.js';
 import { RaftNodeResources } from '../opened-raft.js';
@@ -44,6 +45,7 @@ export class ReplicaLocator implements OnApplicationShutdown {
     private readonly directory: ClusterTopologyCache,
     private readonly peers: PeerAdminClient,
     @Inject(CLOCK) private readonly clock: Clock,
+    private readonly identity: LocalNodeIdentityAndState,
   ) {
     this.local = new LocalReplicaTracker(raft.node, directory, clock);
     this.local.onChange((partition) => this.noteLeader(partition, raft.node.leaderOf(partition)));
@@ -65,6 +67,16 @@ export class ReplicaLocator implements OnApplicationShutdown {
   /** Throws a retryable error unless this node has a replica that may serve reads. */
   requireLocal(partition: PartitionId): void {
     if (!this.isLocal(partition)) throw noLocalReplicaError(partition);
+  }
+
+  /**
+   * Throws a retryable error while this node is starting. Other nodes can reach a starting node,
+   * whose replicas may still be replaying their logs, so reads without a read index must check.
+   */
+  requireStarted(): void {
+    if (this.identity.state !== 'starting') return;
+    const message = `node ${this.raft.node.self} is still starting`;
+    throw new MetadError('NO_LEADER', message, { leader: null, retryAfterMs: 100 });
   }
 
   /** Returns the partitions for which `isLocal` is false, in ascending order. */
@@ -230,7 +242,7 @@ export class ReplicaLocator implements OnApplicationShutdown {
     const own = this.raft.source();
     if (disk !== own.disk || incarnation !== own.incarnation) {
       const message = `node ${this.raft.node.self} runs with another disk or incarnation than the request names`;
-      throw new MetadError('NO_LEADER', message, { partition, retryAfterMs: 100 });
+      throw new MetadError('NO_LEADER', message, { partition, leader: null, retryAfterMs: 100 });
     }
     if (partition !== undefined) this.requireLocal(partition as PartitionId);
   }

@@ -50,7 +50,7 @@ export const noLocalReplicaError = (partition: PartitionId): MetadError =>
   new MetadError(
     'NO_LEADER',
     `this node has no replica of partition ${partition} that can serve reads; retry`,
-    { partition, retryAfterMs: 100 },
+    { partition, leader: null, retryAfterMs: 100 },
   );
 
 export function noReplicaAnswersError(
@@ -61,5 +61,5 @@ export function noReplicaAnswersError(
   const nodes = asked.length === 0 ? '' : ` (asked ${asked.join(', ')})`;
   const cause = reason === undefined ? '' : `: ${reason}`;
   const message = `no replica of partition ${partition} can answer${nodes}${cause}`;
-  return new MetadError('NO_LEADER', message, { partition, retryAfterMs: 100 });
+  return new MetadError('NO_LEADER', message, { partition, leader: null, retryAfterMs: 100 });
 }
