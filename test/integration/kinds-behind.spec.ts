@@ -138,7 +138,9 @@ describe('a node that was stalled while a kind changed', () => {
     );
     node.consensus = consensus;
     node.check = new KindRecordValidator(consensus, machines, uptake, directory, clock);
-    const allLocal = { runOnReplica: (_id: number, _ask: unknown, local: () => unknown) => local() };
+    const allLocal = {
+      runOnReplica: (_id: number, _ask: unknown, local: () => unknown) => local(),
+    };
     node.administration = new RecordKindAdminService(
       consensus,
       kinds,
@@ -149,7 +151,13 @@ describe('a node that was stalled while a kind changed', () => {
       leader,
       null,
       clock,
-      new ClusterRecords(machines, directory, allLocal as never, new LeaderWaitQueue(clock), null as never),
+      new ClusterRecords(
+        machines,
+        directory,
+        allLocal as never,
+        new LeaderWaitQueue(clock),
+        null as never,
+      ),
     );
     changes.rounds.start();
   }

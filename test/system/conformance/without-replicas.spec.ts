@@ -58,7 +58,7 @@ beforeAll(async () => {
   wires = cluster.http.map((address) => new NodeWire(nats, address));
   wire = wires[3] as NodeWire;
   written = await writeSample(wire);
-  for (const tenantId of TENANTS) await wire.done('PlaceTenant', { tenantId, cell: 'a' }, {}, 'placed');
+  await placeTenants();
 });
 
 afterAll(async () => {
@@ -67,6 +67,18 @@ afterAll(async () => {
 });
 
 const itemsOf = (reply: Fields): Fields[] => reply['items'] as Fields[];
+
+async function placeTenants(): Promise<void> {
+  for (const tenantId of TENANTS) await wire.done('PlaceTenant', { tenantId, cell: 'a' }, {}, 'placed');
+}
+
+async function untilCarriedOut(targets: unknown): Promise<void> {
+  await eventually('all nodes have removed the history', async () => {
+    const check = await wire.admin('_any', 'retention.check', { targets });
+    if (check['done'] !== true) throw new Error(JSON.stringify(check));
+    return true;
+  });
+}
 
 async function heldBy(node: string): Promise<unknown[]> {
   const described = await wire.admin(node, 'partition.describe');
@@ -122,6 +134,17 @@ describe('nodes that each lack a partition', () => {
     expect(error?.code).toBe('UNKNOWN_COMMAND');
   });
 
+  it('overwrite a record through the leader of its partition', async () => {
+    for (const [at, node] of wires.entries()) {
+      for (const tenantId of TENANTS.slice(0, 8)) {
+        const data = { tenantId, cell: `set-${at}` };
+        const record = { kind: 'tenant', id: tenantId, data };
+        const setting = { namespace: 'placed', commandId: randomUUID(), data: record };
+        expect(await node.admin('_any', 'record.set', setting)).toMatchObject({ record: { data } });
+      }
+    }
+  });
+
   it('keep answering while replicas move', async () => {
     for (const partition of PARTITIONS) {
       await wire.admin('_any', 'partition.pin', { partition, voters: HOLDERS });
@@ -135,6 +158,14 @@ describe('nodes that each lack a partition', () => {
 });
 
 describe('a node that holds nothing', () => {
+  it('erases a namespace, and confirms the erasure on all nodes', async () => {
+    for (const tenantId of TENANTS) await wire.done('EvictTenant', { tenantId }, {}, 'placed');
+    const request = { namespace: 'placed' };
+    const { targets } = await wire.admin('_any', 'record.erase', request);
+    expect(targets).toHaveLength(partitions);
+    await untilCarriedOut(targets);
+  });
+
   const bench = () => ({ wire, written }) as unknown as Bench;
   listsChapter(bench);
   lookUpsChapter(bench);
@@ -151,18 +182,18 @@ describe('a node that holds nothing', () => {
     expect(shown['refused']).toMatchObject({ records: [{ namespace: 'prod', id: 'eu/a' }] });
   });
 
-  it('erases a namespace, and confirms the erasure on all nodes', async () => {
-    const tenantId = 'erased';
-    await wire.done('PlaceTenant', { tenantId, cell: 'a' }, {}, 'gone');
-    await wire.done('RemoveTenant', { tenantId }, {}, 'gone');
-    const { targets } = await wire.admin('_any', 'record.erase', { namespace: 'gone', now: true });
-    expect(targets).toHaveLength(partitions);
-    await eventually('the erasure is complete', async () => {
-      const check = await wire.admin('_any', 'retention.check', { targets });
-      if (check['done'] !== true) throw new Error(JSON.stringify(check));
-      return true;
-    });
+  it('trims the history of all partitions', async () => {
+    const { targets } = await wire.admin('_any', 'retention.trim', { before: 'now' });
+    await untilCarriedOut(targets);
+    for (const { horizon, nodes } of itemsOf(await wire.admin('_any', 'retention.show'))) {
+      expect(horizon).toBeGreaterThan(0);
+      expect((nodes as Fields[]).map(({ node }) => node)).toEqual(HOLDERS);
+    }
   });
+});
+
+describe('a node that holds nothing, while other nodes are unresponsive', () => {
+  beforeAll(placeTenants);
 
   it('answers while the node of a replica is unresponsive', async () => {
     cluster.signal('n1', 'SIGSTOP');
