@@ -145,7 +145,8 @@ function findNegativeCycle(edges: readonly Edge[]): Edge[] | null {
   // An edge that is still relaxed in the last round is reachable from a negative cycle.
   const path: Edge[] = [];
   let edge = relaxed && incoming.get(relaxed.to);
-  for (; edge !== undefined && !path.includes(edge); edge = incoming.get(edge.from)) path.push(edge);
+  for (; edge !== undefined && !path.includes(edge); edge = incoming.get(edge.from))
+    path.push(edge);
   return edge === undefined ? null : path.slice(path.indexOf(edge));
 }
 

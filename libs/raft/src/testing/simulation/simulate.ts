@@ -10,7 +10,11 @@ import { adaptToPlacement, type DiskFaults, type SimulationPlan } from './faults
 import type { PlantedBug } from './faults/planted-bugs.js';
 import { SimulatedMemberRegistry } from './members/member-records.js';
 import { SimulatedOperator } from './members/operator.js';
-import { createRaftCoreOnlyNodes, createSimulatedProductionNodes, namesOf } from './nodes/create-nodes.js';
+import {
+  createRaftCoreOnlyNodes,
+  createSimulatedProductionNodes,
+  namesOf,
+} from './nodes/create-nodes.js';
 import type { SimulatedProductionNode } from './nodes/full-node.js';
 import type { SimulatedNode } from './nodes/sim-node.js';
 import { RaftInvariantChecker, type ObservedNodeState } from './oracle/oracle.js';

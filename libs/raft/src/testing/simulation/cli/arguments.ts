@@ -19,7 +19,9 @@ export function parseArguments(args: readonly string[]): {
 }
 
 export const parseSimulationDetailLevel = (text: string | undefined): SimulationDetailLevel =>
-  text === 'core' || text === 'members' || text === 'retention' || text === 'placement' ? text : 'whole';
+  text === 'core' || text === 'members' || text === 'retention' || text === 'placement'
+    ? text
+    : 'whole';
 
 /** Returns the shell command that replays one simulation run. */
 export const shellCommandToReplaySeed = (level: SimulationDetailLevel, seed: number): string =>

@@ -74,7 +74,7 @@ export interface PlacementPlan {
   readonly changesMembers: boolean;
   /** If true, horizons move as at level `retention`. */
   readonly trims: boolean;
-  /** Probability that a node acts on a copy of the placement that is up to 2 seconds old. */
+  /** Probability that a follower acts on a copy of the placement that is up to 2 seconds old. */
   readonly staleViewRate: number;
   /** Probability that the power fails during a step of a move. */
   readonly powerFailureRate: number;
@@ -177,7 +177,7 @@ const drawPlacement = (random: Random): PlacementPlan => ({
   moveEveryMs: 60 * 2 ** (random.fraction() * 3),
   changesMembers: withProbability(random, 0.25),
   trims: withProbability(random, 0.4),
-  staleViewRate: withProbability(random, 0.6) ? random.fraction() * 0.08 : 0,
+  staleViewRate: withProbability(random, 0.6) ? random.fraction() * 0.3 : 0,
   powerFailureRate: withProbability(random, 0.7) ? random.fraction() * 0.3 : 0,
 });
 

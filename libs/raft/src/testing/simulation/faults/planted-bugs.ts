@@ -499,7 +499,7 @@ const PLACEMENT: readonly PlantedBug[] = [
       mischief: [],
       settings: {
         ...PLACEMENT_BUG_SETTINGS,
-        placement: { ...PLACEMENT_BUG_PLAN, staleViewRate: 0.2 },
+        placement: { ...PLACEMENT_BUG_PLAN, staleViewRate: 0.3 },
       },
     },
     levels: ['placement'],

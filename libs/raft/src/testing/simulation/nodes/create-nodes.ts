@@ -150,7 +150,9 @@ function createSharedMembership(
       const delay = (): number => world.random.fraction() * 20;
       host?.later(delay(), () => {
         const { latest } = records;
-        const isStale = placement && world.random.fraction() < placement.plan.staleViewRate;
+        // A leader's view is stale less often, because the leader makes no move while it waits.
+        const odds = nodes.get(from)?.status()?.role === 'leader' ? 20 : 1;
+        const isStale = placement && world.random.fraction() * odds < placement.plan.staleViewRate;
         host.later(delay() * (isStale === true ? 100 : 1), () => resolve(latest));
       });
     });

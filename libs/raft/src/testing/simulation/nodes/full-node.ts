@@ -118,8 +118,13 @@ export class SimulatedProductionNode implements SimulatedNode {
       );
     this.placement =
       group.placement &&
-      new SimulatedPlacement(host, PARTITION, group.placement, group.sabotage, this.random, (kind) =>
-        this.count(kind),
+      new SimulatedPlacement(
+        host,
+        PARTITION,
+        group.placement,
+        group.sabotage,
+        this.random,
+        (kind) => this.count(kind),
       );
   }
 
@@ -163,6 +168,7 @@ export class SimulatedProductionNode implements SimulatedNode {
   get damaged(): boolean {
     if (this.shelf.isRemoved) return true;
     if (this.running !== null && this.shelf.isUnaware(this.running.log)) return true;
+    if (this.damagedIn === null) return false;
     const isWhole = this.damagedIn !== this.host.life && this.partition() !== null;
     if (isWhole) this.damagedIn = null;
     return this.damagedIn !== null;
@@ -420,7 +426,6 @@ export class SimulatedProductionNode implements SimulatedNode {
     const isNewcomer = watch.isNewcomer && group.sabotage?.newcomersVote !== true;
     if (this.placement === null) await node.openPartition(PARTITION, group.bootstrap, isNewcomer);
     else {
-      node.onPartitionDeleted(() => this.retention?.onDeleted(life));
       watch.placementFollower = this.placement.attach({
         node,
         disk,

@@ -123,7 +123,10 @@ export class SimulatedPlacement {
         if (host.life !== life) return;
         if (placement.generation !== generation) {
           generation = placement.generation;
-          this.leaders = { voters: new Map([[partition, placement.target.voters]]), zones: NO_ZONES };
+          this.leaders = {
+            voters: new Map([[partition, placement.target.voters]]),
+            zones: NO_ZONES,
+          };
           if (!placement.isSettled) this.aimPowerFailure(life, 'target');
         }
         await this.openOrDelete(process, placement, beforeRead, life);

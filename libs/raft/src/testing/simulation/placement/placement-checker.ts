@@ -51,7 +51,9 @@ export class PlacementChecker {
     if (raft === null) return;
     const { latest, latestIndex } = raft.confs;
     assertInvariant(
-      latestIndex <= settledIndex || latestIndex > raft.log.commitIndex || !membersOf(latest).includes(name),
+      latestIndex <= settledIndex ||
+        latestIndex > raft.log.commitIndex ||
+        !membersOf(latest).includes(name),
       () =>
         `placement: ${name} deleted a replica that was a member at index ${latestIndex}, ` +
         `after the move that settled at ${settledIndex}`,
@@ -61,7 +63,8 @@ export class PlacementChecker {
   /** Checks that every majority of the voters includes a copy of the newest applied entry. */
   checkCopies(copies: readonly LogCopy[]): void {
     for (const { raft, isDamaged } of copies) {
-      if (raft === null || isDamaged || raft.log.appliedIndex <= (this.newest?.index ?? 0)) continue;
+      if (raft === null || isDamaged || raft.log.appliedIndex <= (this.newest?.index ?? 0))
+        continue;
       this.newest = { index: raft.log.appliedIndex, voters: raft.confs.applied.voters };
     }
     if (this.newest === null) return;

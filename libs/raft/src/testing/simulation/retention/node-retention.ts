@@ -37,8 +37,6 @@ export class SimulatedRetention {
   private stores: NodeStores | null = null;
   /** The run number (`SimulatedHost.life`) of the last process whose disk was full. */
   private fullIn: number | null = null;
-  /** The run number of the process whose replica has been deleted and has not returned, or null. */
-  private deletedIn: number | null = null;
 
   constructor(
     private readonly host: SimulatedHost,
@@ -97,14 +95,8 @@ export class SimulatedRetention {
     this.checker.allowGap(disk);
   }
 
-  /** Suspends the checks of a process that has begun to delete its replica. */
-  onDeleted(life: number): void {
-    if (this.host.life === life) this.deletedIn = life;
-  }
-
   /** Notes that an empty replica is being created on `disk`. */
   onCreated(disk: SimulatedDisk): void {
-    this.deletedIn = null;
     this.checker.allowGap(disk);
   }
 
@@ -176,7 +168,9 @@ export class SimulatedRetention {
   /** Runs a check for a live process. A violation ends the run, even if the node would catch it. */
   private check(life: number, check: () => void): void {
     const disk = this.stores?.disk;
-    if (this.host.life !== life || this.deletedIn === life || disk === undefined) return;
+    if (this.host.life !== life || disk === undefined) return;
+    // The deletion of a replica removes all of its history.
+    if (this.stores?.log.partitions().includes(this.partition) !== true) return;
     const mayGiveUpBase = this.fullIn === life || disk.capacityBytes === 0;
     if (mayGiveUpBase) this.onFull(disk);
     try {
