@@ -52,7 +52,9 @@ describe('the configuration', () => {
   it('accepts a replication factor of 3 or 5, and only with shared tables', () => {
     expect(readConfiguration(least).replicas).toBe('all');
     expect(readConfiguration({ ...least, METAD_REPLICAS: '5' }).replicas).toBe(5);
-    expect(reasonsOf({ ...least, METAD_REPLICAS: '4' })).toEqual(['METAD_REPLICAS must be all, 3 or 5']);
+    expect(reasonsOf({ ...least, METAD_REPLICAS: '4' })).toEqual([
+      'METAD_REPLICAS must be all, 3 or 5',
+    ]);
     for (const own of [{ METAD_TABLES: 'own' }, { METAD_FORM: 'flat' }]) {
       expect(faultsOf({ ...least, ...own, METAD_REPLICAS: '3' })).toEqual(['METAD_REPLICAS']);
     }

@@ -51,7 +51,10 @@ const settledWith = (loads: Record<string, number>) =>
       const placed = items.filter((item) => item.replicas.includes(node));
       const open = (await nodes.admin(node, 'partition.describe')).items as { partition: number }[];
       expect(placed).toHaveLength(load);
-      expect(open.map(({ partition }) => partition)).toEqual([0, ...placed.map((one) => one.partition)]);
+      expect(open.map(({ partition }) => partition)).toEqual([
+        0,
+        ...placed.map((one) => one.partition),
+      ]);
     }
     return items.map((item) => item.replicas);
   });
@@ -110,7 +113,9 @@ describe('the replicas of a running cluster', () => {
   it('return to a replaced node, which must use the shared tables', async () => {
     const before = await settledWith(even);
     await nodes.kill('n3');
-    expect(await nodes.admin('n1', 'partition.pin', { partition: 1, voters: ['n3'] })).toMatchObject({
+    expect(
+      await nodes.admin('n1', 'partition.pin', { partition: 1, voters: ['n3'] }),
+    ).toMatchObject({
       error: { details: { rule: 'cluster-keeps-quorum' } },
     });
     await rm(nodes.disk('n3'), { recursive: true });

@@ -106,7 +106,9 @@ export class ClusterMemberAdminService {
     await leader.caughtUp();
     if (command.type === 'PinVoters') return this.replicas(command.partition as PartitionId);
     const { node } = command;
-    const [row] = await this.describe(this.state().members.filter((member) => member.node === node));
+    const [row] = await this.describe(
+      this.state().members.filter((member) => member.node === node),
+    );
     return row ?? { node, state: 'gone' };
   }
 

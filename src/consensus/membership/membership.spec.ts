@@ -116,7 +116,13 @@ describe('the members, as managed by a leader', () => {
       ports.faults,
       ports.clock,
       ports.logger,
-      new ReplicaMover(ports.consensus as never, {} as never, {} as never, ports.clock, ports.logger),
+      new ReplicaMover(
+        ports.consensus as never,
+        {} as never,
+        {} as never,
+        ports.clock,
+        ports.logger,
+      ),
       { advance: async () => undefined },
       { check: async () => undefined },
     );

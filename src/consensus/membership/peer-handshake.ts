@@ -152,7 +152,8 @@ export class PeerHandshake {
       helloTimeoutMs,
     );
     if (reply === null) return null;
-    if (reply.hasFactor === true && own.tables === 'own' && !own.hasLog) throw ownTablesError(own.node);
+    if (reply.hasFactor === true && own.tables === 'own' && !own.hasLog)
+      throw ownTablesError(own.node);
     this.noteIncarnation(reply);
     // A node with data cannot follow a newer incarnation. If it adopted that member list, it would
     // report the newer incarnation as its own.

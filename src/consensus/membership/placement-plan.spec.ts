@@ -107,7 +107,11 @@ describe('the plan of a placement', () => {
       actions: fc.array(action, { maxLength: 16, size: 'max' }),
     });
     const property = fc.property(scenario, ({ zones, hasZones, partitions, factor, actions }) => {
-      const cluster = new PlacedCluster(hasZones ? zones : unzoned(zones.length), partitions, factor);
+      const cluster = new PlacedCluster(
+        hasZones ? zones : unzoned(zones.length),
+        partitions,
+        factor,
+      );
       for (const [at, { type, pick, zone: chosen }] of actions.entries()) {
         const active = activeMemberNames(cluster.state);
         const node = active[pick % active.length]!;
@@ -117,7 +121,10 @@ describe('the plan of a placement', () => {
         else if (type === 'settle') cluster.settleMoves((one) => (one + pick) % 3 > 0);
         else if (type === 'pin') cluster.apply({ type: 'PinVoters', partition, voters: [node] });
         else if (type === 'factor') {
-          cluster.apply({ type: 'SetReplicationFactor', factor: ([3, 5, 'all'] as const)[pick % 3]! });
+          cluster.apply({
+            type: 'SetReplicationFactor',
+            factor: ([3, 5, 'all'] as const)[pick % 3]!,
+          });
         } else cluster.apply({ type: 'DismissMember', node, returns: type === 'replace' });
       }
       cluster.converge();

@@ -42,11 +42,14 @@ function leaderOf(cluster: PlacedCluster) {
 const nodes = (count: number) => Array<undefined>(count).fill(undefined);
 
 describe('the leader of partition 0', () => {
-  it.each([undefined, 3 as const])('sends nothing in a settled cluster (factor %s)', async (factor) => {
-    const { seen, run } = leaderOf(new PlacedCluster(nodes(6), 8, factor));
-    await run(60_000);
-    expect([seen.greetings, seen.entries]).toEqual([0, 0]);
-  });
+  it.each([undefined, 3 as const])(
+    'sends nothing in a settled cluster (factor %s)',
+    async (factor) => {
+      const { seen, run } = leaderOf(new PlacedCluster(nodes(6), 8, factor));
+      await run(60_000);
+      expect([seen.greetings, seen.entries]).toEqual([0, 0]);
+    },
+  );
 
   it('limits the copies to a node, but does not let stuck copies use up the limit', async () => {
     const cluster = new PlacedCluster(nodes(3), 32, 3);
@@ -69,6 +72,8 @@ describe('the leader of partition 0', () => {
     await run(unreachableAfterMs + 5_000);
     const { partitions } = cluster.state.placement!;
     expect(copiesTo(destination)).toBe(0);
-    expect(partitions.filter(({ target }) => target.includes('n1') || target.length < 3)).toEqual([]);
+    expect(partitions.filter(({ target }) => target.includes('n1') || target.length < 3)).toEqual(
+      [],
+    );
   });
 });

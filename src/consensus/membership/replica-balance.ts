@@ -62,7 +62,10 @@ class TransferGraph {
     private readonly nodes: readonly string[],
   ) {
     for (const from of nodes) {
-      this.edges.set(from, new Map(nodes.map((to) => [to, { free: new Set(), costly: new Set() }])));
+      this.edges.set(
+        from,
+        new Map(nodes.map((to) => [to, { free: new Set(), costly: new Set() }])),
+      );
     }
     for (const slots of all) this.index(slots, 'add');
   }

@@ -13,7 +13,12 @@ function movingLeader() {
   const target = ['n1', 'n2', 'n4'];
   cluster.apply({ type: 'MoveReplicas', moves: [{ partition: 1, from: [0, 0], target }] });
   const raft = {
-    conf: { voters: ['n1', 'n2', 'n3'], learners: [], votersOutgoing: [], learnersNext: [] } as object,
+    conf: {
+      voters: ['n1', 'n2', 'n3'],
+      learners: [],
+      votersOutgoing: [],
+      learnersNext: [],
+    } as object,
     term: 1,
     match: 10,
     readIndex: 10,

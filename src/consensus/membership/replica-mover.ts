@@ -241,4 +241,11 @@ export class ReplicaMover {
 export const membersOf = (conf: ConfState | undefined): readonly string[] =>
   conf === undefined
     ? []
-    : [...new Set([...conf.voters, ...conf.votersOutgoing, ...conf.learners, ...conf.learnersNext])];
+    : [
+        ...new Set([
+          ...conf.voters,
+          ...conf.votersOutgoing,
+          ...conf.learners,
+          ...conf.learnersNext,
+        ]),
+      ];

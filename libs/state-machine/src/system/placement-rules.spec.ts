@@ -44,7 +44,10 @@ const settled = (generation: number): SystemCommand => ({
   generation,
   index: 7,
 });
-const factor = (value: 'all' | 3): SystemCommand => ({ type: 'SetReplicationFactor', factor: value });
+const factor = (value: 'all' | 3): SystemCommand => ({
+  type: 'SetReplicationFactor',
+  factor: value,
+});
 
 describe('the placement in partition 0', () => {
   it('is absent by default, and needs feature level 3', () => {
@@ -64,7 +67,10 @@ describe('the placement in partition 0', () => {
 
   it('keeps every holder until the current generation has settled', () => {
     const moving = after(placed, move([0, 0], 'n1', 'n2', 'n4'), move([1, 0], 'n1', 'n2', 'n3'));
-    expect([isMoving(moving, one), replicaHolders(moving, one)]).toEqual([true, Object.keys(disks)]);
+    expect([isMoving(moving, one), replicaHolders(moving, one)]).toEqual([
+      true,
+      Object.keys(disks),
+    ]);
     expect(ruleOf(moving, settled(1))).toBe('placement-moved-on');
     const holders = ['n1', 'n2', 'n3'];
     expect(placementOf(after(moving, settled(2)), one)).toMatchObject({ holders, settledIndex: 7 });
@@ -88,7 +94,10 @@ describe('the placement in partition 0', () => {
 
   it('ends only when every member holds everything, and never reuses a generation', () => {
     const returning = after(placed, factor('all'), move([0, 0], ...Object.keys(disks)));
-    expect([requestedReplicationFactor(returning), replicationFactor(returning)]).toEqual(['all', 3]);
+    expect([requestedReplicationFactor(returning), replicationFactor(returning)]).toEqual([
+      'all',
+      3,
+    ]);
     const ended = after(returning, settled(1));
     expect(replicationFactor(ended)).toBe('all');
     expect(ruleOf(after(ended, factor(3)), settled(1))).toBe('placement-moved-on');

@@ -18,7 +18,9 @@ export type PlacementView = Pick<SystemState, 'members' | 'pinned' | 'placement'
  * Returns the replication factor in force. The result is `all` only if every member holds every
  * partition. While replicas are still being copied after a change to `all`, the result is 3.
  */
-export function replicationFactor({ placement }: Pick<SystemState, 'placement'>): ReplicationFactor {
+export function replicationFactor({
+  placement,
+}: Pick<SystemState, 'placement'>): ReplicationFactor {
   if (placement === undefined) return 'all';
   return placement.factor === 'all' ? 3 : placement.factor;
 }
@@ -88,7 +90,10 @@ export function assignRoles(
   nodes: readonly string[],
 ): DesiredReplicaSet {
   const holding = members.filter(({ node }) => nodes.includes(node));
-  const places = holding.map(({ node, zone }): VoterCandidate => ({ node: asNodeName(node), zone }));
+  const places = holding.map(({ node, zone }): VoterCandidate => ({
+    node: asNodeName(node),
+    zone,
+  }));
   const pins = pinned?.[of]?.map(asNodeName);
   if (pins?.every((node) => nodes.includes(node)) === true) return divided(places, pins);
   // Leaving members vote only if the partition would otherwise have fewer than three voters.

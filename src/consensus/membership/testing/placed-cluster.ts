@@ -16,7 +16,9 @@ export class PlacedCluster {
   constructor(zones: readonly (string | undefined)[], partitions: number, replicas?: 3 | 5) {
     const nodes = zones.map((zone, at) => ({ node: `n${at + 1}`, zone }));
     const disks = Object.fromEntries(nodes.map(({ node }) => [node, `disk-${node}`]));
-    const known = Object.fromEntries(nodes.flatMap(({ node, zone }) => (zone ? [[node, zone]] : [])));
+    const known = Object.fromEntries(
+      nodes.flatMap(({ node, zone }) => (zone ? [[node, zone]] : [])),
+    );
     const began = { disks, partitions, ...(replicas && { replicas, zones: known }) };
     const about = { clusterId: 'c', incarnation: 'i', featureLevel: 3, began };
     this.state = decideSystemCommand(null, { type: 'InitCluster', ...about }).state as SystemState;
@@ -53,7 +55,8 @@ export class PlacedCluster {
 
   settleMoves(isFinished: (partition: number) => boolean = () => true): void {
     this.state.placement?.partitions.forEach(({ generation }, at) => {
-      if (isFinished(at + 1)) this.apply({ type: 'Settled', partition: at + 1, generation, index: 9 });
+      if (isFinished(at + 1))
+        this.apply({ type: 'Settled', partition: at + 1, generation, index: 9 });
     });
     for (const { node, disk } of this.state.members) {
       if (disk !== null) this.apply({ type: 'ForgetDisk', node, disk });
