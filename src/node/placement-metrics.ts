@@ -30,7 +30,8 @@ export function placementMetrics(
     const copies = completeness.progress(partition);
     let entries = 0;
     for (const added of target.filter((name) => !settled.includes(name))) {
-      const match = added === node.self ? status.commit : status.progress.get(asNodeName(added))?.match;
+      const match =
+        added === node.self ? status.commit : status.progress.get(asNodeName(added))?.match;
       entries += Math.max(0, status.commit - (match ?? 0));
       entries += copies.find((copy) => copy.node === added)?.entriesMissing ?? 0;
     }

@@ -14,7 +14,12 @@ import { mergeRecentCommands } from '../page/data/newest-commands.js';
 import { buildPartitionViews } from './partition-views.js';
 import { reportedPlacement, summarizePlacement } from './placement-view.js';
 import { buildProjectionViews } from './projection-views.js';
-import type { ClusterPlacementView, ClusterStatusSnapshot, JoiningNodeView, NodeView } from './snapshot.js';
+import type {
+  ClusterPlacementView,
+  ClusterStatusSnapshot,
+  JoiningNodeView,
+  NodeView,
+} from './snapshot.js';
 
 /**
  * Maximum number of recent successful commands in one status update for the dashboard. Rejected

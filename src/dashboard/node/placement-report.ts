@@ -3,7 +3,9 @@ import { isMoving, type SystemState } from '@metad/state-machine';
 import type { PlacementReport } from './node-report.js';
 
 /** Encodes the placement for a status report. Returns null if every node holds every partition. */
-export function encodePlacement(state: Pick<SystemState, 'placement'> | null): PlacementReport | null {
+export function encodePlacement(
+  state: Pick<SystemState, 'placement'> | null,
+): PlacementReport | null {
   if (state?.placement === undefined) return null;
   const nodeSets: (readonly string[])[] = [];
   const positions = new Map<string, number>();

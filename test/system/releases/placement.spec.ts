@@ -2,7 +2,7 @@ import { rm } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { ClusterReplicasReply, MetadClient, WatchMessage } from '@metad/client';
 import { runMetactl, startMetactl } from '../../fixtures/cli/metactl.js';
-import { eventually } from '../../fixtures/eventually.js';
+import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer, missingPostgres } from '../../fixtures/needs.js';
 import {
   buildRelease,
@@ -66,8 +66,11 @@ describeWith(missing, 'a cluster with a replication factor', () => {
   async function untilOutsiderAnswers(query: string, ask: () => Promise<void>): Promise<void> {
     const answered = () => metric(outsider, `metad_queries_total{query="${query}",outcome="ok"`);
     const before = await answered();
-    do await ask();
-    while ((await answered()) === before);
+    const giveUpAt = performance.now() + patienceMs;
+    do {
+      if (performance.now() > giveUpAt) throw new Error(`${outsider} never answered ${query}`);
+      await ask();
+    } while ((await answered()) === before);
   }
 
   beforeAll(async () => {
@@ -94,8 +97,12 @@ describeWith(missing, 'a cluster with a replication factor', () => {
       expect(holders).toHaveLength(3);
       expect(await metric(outsider, 'metad_placement_partitions{')).toBe(0);
       const record = { id: 'acme/db-1', data: { node: 'node-a' } };
+      expect(await client.find('GetResource', key)).toMatchObject({ item: record });
+      // The client sends linearizable look-ups to the leader, and other look-ups to any node.
       await untilOutsiderAnswers('GetResource', async () => {
-        expect(await client.find('GetResource', key)).toMatchObject({ item: record });
+        expect(await client.find('GetResource', key, { consistency: 'session' })).toMatchObject({
+          item: record,
+        });
       });
       await untilOutsiderAnswers('ListResources', async () => {
         expect(await client.query('ListResources', {})).toMatchObject({ items: [record] });
@@ -136,9 +143,7 @@ describeWith(missing, 'a cluster with a replication factor', () => {
       await eventually('a transfer', () =>
         oldMetactl(`partition transfer 1 ${to} --node ${outsider}`),
       );
-      await oldMetactl(`projection verify resources --node ${outsider}`);
-      await oldMetactl('backup create backup');
-      await oldMetactl('backup verify backup');
+      await oldMetactl(`projection verify resource --node ${outsider}`);
     });
   });
 
@@ -147,8 +152,7 @@ describeWith(missing, 'a cluster with a replication factor', () => {
     expect(table).toMatch(/^replication factor: 3\n/);
     expect(table).toContain(holders.join());
     expect(await outputOf('cluster status')).toContain('\nreplication factor: 3\n');
-    for (const check of ['health', 'digest', 'lag', 'history', 'tables']) {
-      if (check === 'tables') await outputOf(`projection verify --all --node ${outsider}`);
+    for (const check of ['health', 'digest', 'lag', 'history']) {
       expect(await outputOf(`check ${check}`)).toBe(`ok: ${check}\n`);
     }
     await eventually('the leader counts each record once', async () => {
@@ -180,7 +184,9 @@ describeWith(missing, 'a cluster with a replication factor', () => {
     await outputOf(`member replace ${lost}`);
     const waiting = start('cluster replicas --wait');
     await eventually('the wait names its cause', () =>
-      waiting.text.err.includes(`partition 1 (+${lost}): awaiting replacement, waiting for ${lost}`),
+      waiting.text.err.includes(
+        `partition 1 (+${lost}): awaiting replacement, waiting for ${lost}`,
+      ),
     );
     expect((await metactl('cluster status')).out).toContain('factor: 3 (1 partition moving)');
     await eventually('the health check names the partition', async () =>

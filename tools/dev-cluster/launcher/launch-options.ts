@@ -77,7 +77,11 @@ export function parseLaunchOptions(
   return {
     nodes: number('nodes', '3', 1, nodesMax),
     partitions: number('partitions', env['METAD_PARTITIONS'] || '8', 1, PARTITIONS_MAX),
-    replicas: oneOf('--replicas', values.replicas ?? (env['METAD_REPLICAS'] || 'all'), REPLICATION_FACTORS),
+    replicas: oneOf(
+      '--replicas',
+      values.replicas ?? (env['METAD_REPLICAS'] || 'all'),
+      REPLICATION_FACTORS,
+    ),
     dataDir: resolve(values.data ?? './data'),
     program: values.program === undefined ? null : resolve(values.program),
     httpPort: number('http-port', env['METAD_HTTP_PORT'] || '8080', 0, 65_535),

@@ -6,11 +6,7 @@ import { maxReplicaLag } from '../../../dashboard/page/data/replica-moves.js';
 import { CheckFailedError } from '../../errors.js';
 import { integerFlag } from '../flags.js';
 import type { MetactlSession } from '../session/session.js';
-import {
-  fetchClusterOverview,
-  fetchHistoryCopies,
-  type ClusterOverview,
-} from './overview.js';
+import { fetchClusterOverview, fetchHistoryCopies, type ClusterOverview } from './overview.js';
 import { fetchTableReports, findProjectionFailures, findTableProblems } from './table-problems.js';
 
 /**
@@ -43,7 +39,9 @@ export function findHealthProblems({
   for (const { partition, leader, voters, replicas, problems } of partitions) {
     if (leader === null) faults.push(`partition ${partition} has no leader`);
     if (problems.includes('too-few-voters')) {
-      faults.push(`partition ${partition} has too few voters to survive a failure (${voters.join(', ')})`);
+      faults.push(
+        `partition ${partition} has too few voters to survive a failure (${voters.join(', ')})`,
+      );
     }
     const ill = replicas.filter(({ state }) => state === 'corrupt' || state === 'stopped');
     faults.push(...ill.map(({ node, state }) => `partition ${partition} is ${state} on ${node}`));

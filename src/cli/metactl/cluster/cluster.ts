@@ -89,7 +89,13 @@ export const showClusterStatus = subcommandWithRequestTimeout({}, async (session
   ]);
   const historyCopies = history?.copies ?? null;
   if (printer.format !== 'table') {
-    printer.value({ nodes: all, partitions: rows, backedUpUntil: backup || null, historyCopies, ...(placement !== null && { placement }) });
+    printer.value({
+      nodes: all,
+      partitions: rows,
+      backedUpUntil: backup || null,
+      historyCopies,
+      ...(placement !== null && { placement }),
+    });
   } else {
     printer.rows(all, NODE_COLUMNS);
     printer.text('');

@@ -12,7 +12,12 @@ import {
 import { replyItemsToTableRows, type MetactlSession } from '../session/session.js';
 import { parsePartitionNumber } from './admin.js';
 import { fetchClusterOverview } from './overview.js';
-import { explainMoves, requestPlacement, requestReportedPlacement, waitForMoves } from './placement.js';
+import {
+  explainMoves,
+  requestPlacement,
+  requestReportedPlacement,
+  waitForMoves,
+} from './placement.js';
 
 const pollMs = 250;
 const memberColumns = (isPlaced: boolean) => [
@@ -103,7 +108,9 @@ function followMoves(session: MetactlSession, node: string, title: MemberChange)
         moving && [...replicas, ...target, ...waitingFor].includes(node),
     );
     const isMemberDone =
-      title === 'leaving' ? countReplicas(row) === 0 : row.state === 'member' && countReplicas(row) > 0 && !row.toVote;
+      title === 'leaving'
+        ? countReplicas(row) === 0
+        : row.state === 'member' && countReplicas(row) > 0 && !row.toVote;
     const causes =
       row.state === 'expected'
         ? [`waiting for ${node}: start it with an empty data directory`]

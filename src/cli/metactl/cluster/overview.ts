@@ -1,7 +1,10 @@
 import { MetadError } from '@metad/contract';
 import type { HistoryCopies } from '../../../consensus/log/history-copies.js';
 import { buildPartitionViews } from '../../../dashboard/cluster/partition-views.js';
-import { reportedPlacement, summarizePlacement } from '../../../dashboard/cluster/placement-view.js';
+import {
+  reportedPlacement,
+  summarizePlacement,
+} from '../../../dashboard/cluster/placement-view.js';
 import type { ClusterPlacementView, PartitionView } from '../../../dashboard/cluster/snapshot.js';
 import { nodeReportSchema, type NodeReport } from '../../../dashboard/node/node-report.js';
 import { maxReplicaLag } from '../../../dashboard/page/data/replica-moves.js';

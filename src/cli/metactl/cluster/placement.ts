@@ -27,7 +27,9 @@ export const requestPlacement = async (session: MetactlSession): Promise<Cluster
  * Returns the placement as one node last saw it, or null if every node holds every partition. The
  * request needs no quorum, and nodes of older releases answer it too.
  */
-export async function requestReportedPlacement(session: MetactlSession): Promise<ClusterReplicasReply | null> {
+export async function requestReportedPlacement(
+  session: MetactlSession,
+): Promise<ClusterReplicasReply | null> {
   const report = await session.admin('_any', 'node', 'report');
   return reportedPlacement([nodeReportSchema.parse(report)]);
 }
@@ -62,7 +64,10 @@ export function printPlacementTable(
 }
 
 /** Prints the moves of a dry run as a table. */
-export const printPlannedMoves = (printer: CliOutputPrinter, moves: readonly ReplicaMoveView[]): void =>
+export const printPlannedMoves = (
+  printer: CliOutputPrinter,
+  moves: readonly ReplicaMoveView[],
+): void =>
   printer.rows(
     moves.map((move) => ({ ...move })),
     [...fieldColumns('partition', 'replicas', 'target'), CHANGE_COLUMN],

@@ -43,13 +43,20 @@ export const showOrSetReplicationFactor = subcommandWithRequestTimeout(
     if (dryRun && wait) throw new UsageError('--dry-run and --wait cannot be combined');
     const { printer } = session;
     const show = wait ? requestPlacement : placementOrLastKnown;
-    let reply = factor === undefined ? await show(session) : ((await session.admin('_any', 'cluster', 'replicas', { factor, dryRun })) as unknown as ClusterReplicasReply);
+    let reply =
+      factor === undefined
+        ? await show(session)
+        : ((await session.admin('_any', 'cluster', 'replicas', {
+            factor,
+            dryRun,
+          })) as unknown as ClusterReplicasReply);
     if (factor !== undefined) warnAboutFaultTolerance(printer, factor, reply);
     if (wait) reply = await waitUntilSettled(session, reply);
     if (printer.format !== 'table') return printer.value(reply);
     const moves = movesOf(reply);
     if (dryRun) {
-      const outcome = moves.length === 0 ? 'no replica' : `replicas of ${formatPartitionCount(moves.length)}`;
+      const outcome =
+        moves.length === 0 ? 'no replica' : `replicas of ${formatPartitionCount(moves.length)}`;
       printer.text(`replication factor ${factor} would move ${outcome}; nothing was changed`);
     } else printer.text(describeFactor(reply.factor, moves.length));
     const shown = dryRun ? moves : reply.items;

@@ -39,7 +39,10 @@ export function PartitionsPage({ by, nodes, partitions, placement }: DashboardSt
       </Heading>
       <ReplicaMoves placement={placement} />
       <div class="toolbar">
-        <TextFilterInput placeholder={`Number, ${placement ? 'node' : 'leader'} (${by}) or problem`} onText={setText} />
+        <TextFilterInput
+          placeholder={`Number, ${placement ? 'node' : 'leader'} (${by}) or problem`}
+          onText={setText}
+        />
         <label class="check">
           <input
             type="checkbox"
@@ -74,11 +77,17 @@ export function PartitionsPage({ by, nodes, partitions, placement }: DashboardSt
 }
 
 /** A node name matches the leader, and with a replication factor also the other replicas. */
-function matches({ partition, leader, replicas, problems }: PartitionView, text: string, isPlaced: boolean): boolean {
+function matches(
+  { partition, leader, replicas, problems }: PartitionView,
+  text: string,
+  isPlaced: boolean,
+): boolean {
   if (/^\d*$/.test(text)) return String(partition).startsWith(text);
   const words = problems.map((problem) => PARTITION_PROBLEM_LABELS[problem][1].toLowerCase());
   const nodes = isPlaced ? replicas.map(({ node }) => node) : [leader];
-  return nodes.some((node) => node?.toLowerCase() === text) || words.some((word) => word.includes(text));
+  return (
+    nodes.some((node) => node?.toLowerCase() === text) || words.some((word) => word.includes(text))
+  );
 }
 
 const lagOf = (view: PartitionView): number => maxReplicaLag([view]);
@@ -131,9 +140,16 @@ const ROLES = {
 const chipIn =
   ({ leader, learners }: PartitionView) =>
   ({ node, role, state, applied, lag, reason, isIncoming }: ReplicaView) => {
-    const part = isIncoming ? 'incoming' : learners.includes(node) ? 'learns' : role === null ? 'away' : ROLES[role];
+    const part = isIncoming
+      ? 'incoming'
+      : learners.includes(node)
+        ? 'learns'
+        : role === null
+          ? 'away'
+          : ROLES[role];
     const isWell = state === 'running' || state === 'quiet';
-    const isFilling = state === 'installing' || state === 'joining' || (isIncoming && state === null);
+    const isFilling =
+      state === 'installing' || state === 'joining' || (isIncoming && state === null);
     const tone = isWell ? node === leader && 'leads' : isFilling ? 'warn' : 'bad';
     const at = state === null ? UNKNOWN_VALUE_TEXT : formatCount(applied);
     const title = reason ?? `applied ${at}, ${pluralize(lag, 'entry', 'entries')} behind`;
