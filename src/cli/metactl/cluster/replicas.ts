@@ -42,16 +42,9 @@ export const showOrSetReplicationFactor = subcommandWithRequestTimeout(
     }
     if (dryRun && wait) throw new UsageError('--dry-run and --wait cannot be combined');
     const { printer } = session;
-    const show = wait ? requestPlacement : placementOrLastKnown;
-    let reply =
-      factor === undefined
-        ? await show(session)
-        : ((await session.admin('_any', 'cluster', 'replicas', {
-            factor,
-            dryRun,
-          })) as unknown as ClusterReplicasReply);
-    if (factor !== undefined) warnAboutFaultTolerance(printer, factor, reply);
-    if (wait) reply = await waitUntilSettled(session, reply);
+    let reply = factor === undefined ? null : await setFactor(session, factor, dryRun);
+    if (wait) reply = await waitUntilSettled(session, factor);
+    reply ??= await placementOrLastKnown(session);
     if (printer.format !== 'table') return printer.value(reply);
     const moves = movesOf(reply);
     if (dryRun) {
@@ -87,6 +80,17 @@ async function placementOrLastKnown(session: MetactlSession): Promise<ClusterRep
   }
 }
 
+async function setFactor(
+  session: MetactlSession,
+  factor: Factor,
+  dryRun = false,
+): Promise<ClusterReplicasReply> {
+  const answer = await session.admin('_any', 'cluster', 'replicas', { factor, dryRun });
+  const reply = answer as unknown as ClusterReplicasReply;
+  warnAboutFaultTolerance(session.printer, factor, reply);
+  return reply;
+}
+
 function warnAboutFaultTolerance(
   printer: CliOutputPrinter,
   factor: Factor,
@@ -104,17 +108,20 @@ function warnAboutFaultTolerance(
   }
 }
 
-/** Waits until no partition is moving. Throws if the factor is changed during the wait. */
+/**
+ * Waits until no partition is moving, and returns the final placement. Throws if the cluster's factor
+ * is changed from `wanted` during the wait.
+ */
 async function waitUntilSettled(
   session: MetactlSession,
-  first: ClusterReplicasReply,
-): Promise<ClusterReplicasReply> {
-  let latest = first;
+  wanted: Factor | undefined,
+): Promise<ClusterReplicasReply | null> {
+  let latest: ClusterReplicasReply | null = null;
   await waitForMoves('moving', async () => {
     latest = await requestPlacement(session);
-    if (latest.factor !== first.factor) {
+    if (wanted !== undefined && latest.factor !== wanted) {
       throw new CliRejectedError(
-        `stopped waiting: the replication factor was changed from ${first.factor} to ${latest.factor}`,
+        `stopped waiting: the replication factor was changed from ${wanted} to ${latest.factor}`,
       );
     }
     const moves = movesOf(latest);
