@@ -63,6 +63,50 @@ function lockRows(): Row[] {
   ];
 }
 
+function placementRows(): Row[] {
+  const planner = (name: string): number =>
+    sourceConstant('src/consensus/membership/placement-planner.ts', name);
+  const remote = (file: string, name: string): number =>
+    sourceConstant(`src/events/remote/${file}.ts`, name);
+  return [
+    [
+      'Replicas being copied to one node',
+      `${count(planner('copiesPerNodeMax'))}, not counting copies older than ${seconds(planner('copyCountedMs'))}`,
+      'Further moves wait',
+    ],
+    [
+      'Time for which a member does not answer',
+      seconds(planner('unreachableAfterMs')),
+      'New replicas go to other members if possible',
+    ],
+    [
+      'Reads of entries or records that a node serves to other nodes',
+      count(remote('stream-server', 'openStreamsMax')),
+      'The reading node asks another replica',
+    ],
+    [
+      'Log replays for other nodes',
+      count(remote('entry-server', 'peerReplaysMax')),
+      'Further reads wait',
+    ],
+    [
+      'Replayed copies of a partition held for other nodes',
+      count(remote('entry-server', 'peerImagesMax')),
+      'Further reads wait',
+    ],
+    [
+      'Time for which another node leaves such a copy unread',
+      seconds(remote('protocol', 'idleMsMax')),
+      `The copy is dropped, and its reader gets ${error('NO_LEADER')}`,
+    ],
+    [
+      'Time for which no replica of a watched partition answers',
+      seconds(sourceConstant('src/watch/session/watch-sessions.ts', 'unreachableMs')),
+      'The watch is reset with `PARTITION_UNAVAILABLE`',
+    ],
+  ];
+}
+
 function requestRows(): Row[] {
   const depth = sourceConstant('libs/contract/src/requests/request-body.ts', 'depthMax');
   const renewed = sourceConstant('libs/kinds/src/rules/instance.ts', 'renewedMax');
@@ -556,6 +600,12 @@ ${limitTable(nodeRows())}
 ## Cluster
 
 ${limitTable(clusterRows())}
+
+## Replica placement
+
+These limits apply only with a [replication factor](operations/replica-placement.md).
+
+${limitTable(placementRows())}
 
 ## Deduplication
 
