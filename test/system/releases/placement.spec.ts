@@ -178,17 +178,18 @@ describeWith(missing, 'a cluster with a replication factor', () => {
 
   it('shows a stuck move everywhere, and waits until the move has settled', async () => {
     const [holder = '', lost = ''] = holders;
-    const start = (line: string) => startMetactl(cluster.nodes.broker.url, line.split(' '));
     await cluster.nodes.stop(lost);
     await rm(cluster.nodes.disk(lost), { recursive: true });
     await outputOf(`member replace ${lost}`);
-    const waiting = start('cluster replicas --wait');
+    const waiting = startMetactl(cluster.nodes.broker.url, ['cluster', 'replicas', '--wait']);
     await eventually('the wait names its cause', () =>
       waiting.text.err.includes(
         `partition 1 (+${lost}): awaiting replacement, waiting for ${lost}`,
       ),
     );
-    expect((await metactl('cluster status')).out).toContain('factor: 3 (1 partition moving)');
+    await eventually('the status counts the move', async () =>
+      (await metactl('cluster status')).out.includes('factor: 3 (1 partition moving)'),
+    );
     await eventually('the health check names the partition', async () =>
       (await metactl('check health')).out.includes('partition 1 has too few voters'),
     );
