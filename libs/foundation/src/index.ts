@@ -37,3 +37,4 @@ export { parseLogLine, formatLogLine, formatLogMessage } from './log-line.js';
 export type { LogLine } from './log-line.js';
 export { requiresTls } from './requires-tls.js';
 export { closeStaleSockets } from './close-stale-sockets.js';
+export { RunningWrites } from './running-writes.js';

@@ -12,11 +12,16 @@
  *   replica or a tombstone, whose deletion the next start finishes.
  * - A replica that is opened from a tombstone is empty, and catches up before it campaigns.
  */
-import { asLogIndex, asRaftTerm, type LogIndex, type PartitionId } from '@metad/foundation';
+import {
+  RunningWrites,
+  asLogIndex,
+  asRaftTerm,
+  type LogIndex,
+  type PartitionId,
+} from '@metad/foundation';
 import type { ConfState } from '../../core/index.js';
 import { JOINING_REPLICA_NO_VOTE_REASON } from '../../storage/log-port.js';
 import type { RecoveredPartition, Tombstone } from '../../storage/log-port.js';
-import { RunningWrites } from '../../storage/running-writes.js';
 import type { RaftEngine } from '../engine.js';
 import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
 import { StartupStateMachineCatchUp } from '../snapshot/startup-replay.js';

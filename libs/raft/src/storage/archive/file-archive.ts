@@ -1,4 +1,4 @@
-import { invariant, asLogIndex } from '@metad/foundation';
+import { RunningWrites, invariant, asLogIndex } from '@metad/foundation';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
 import { ByteWriter } from '../../codec/index.js';
 import type { Entry } from '../../core/index.js';
@@ -11,7 +11,6 @@ import type {
 } from '../archive-port.js';
 import { realFileSystem } from '../disk/real-file-system.js';
 import type { DiskFile, FileSystem } from '../file-system-port.js';
-import { RunningWrites } from '../running-writes.js';
 import {
   parseArchiveFileName,
   encodeArchiveHeader,

@@ -1,8 +1,7 @@
-import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
+import { RunningWrites, asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { SnapshotMeta } from '../../core/index.js';
 import { realFileSystem } from '../disk/real-file-system.js';
 import type { FileSystem } from '../file-system-port.js';
-import { RunningWrites } from '../running-writes.js';
 import {
   SnapshotCorruption,
   type IncomingSnapshot,

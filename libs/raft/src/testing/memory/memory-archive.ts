@@ -1,4 +1,4 @@
-import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
+import { RunningWrites, asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { Entry } from '../../core/index.js';
 import {
   ArchiveGap,
@@ -7,7 +7,6 @@ import {
   type ArchiveFileRange,
   type ArchiveStats,
 } from '../../storage/archive-port.js';
-import { RunningWrites } from '../../storage/running-writes.js';
 
 const RUN_ENTRIES = 64;
 

@@ -1,6 +1,6 @@
+import { RunningWrites } from '@metad/foundation';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { SnapshotMeta } from '../../core/index.js';
-import { RunningWrites } from '../../storage/running-writes.js';
 import { checksum } from '../../storage/wal/format/checksum.js';
 import type {
   IncomingSnapshot,
