@@ -1,4 +1,4 @@
-import { MetadError } from '@metad/contract';
+import { ERROR_CODES, MetadError } from '@metad/contract';
 import type { PartitionId, PeriodicTask } from '@metad/foundation';
 import {
   DatabaseWentBack,
@@ -139,7 +139,8 @@ export class ProjectionRuntime {
       present: (partition: PartitionId, kind: string | null) => ports.present(partition, kind),
       isRemote: (partition: PartitionId) => placement?.isLocal(partition) === false,
       hasHistory: (partition: PartitionId) => placement?.hasHistory(partition) !== false,
-      isUnreachable: (error: unknown) => error instanceof MetadError && error.retryable,
+      isUnreachable: (error: unknown) =>
+        error instanceof MetadError && ERROR_CODES[error.code].retryable,
       isCompacted: (error: unknown) => error instanceof PositionCompacted,
       onTrouble: (reason: string, error: unknown) => {
         ports.onTrouble(reason, error);
