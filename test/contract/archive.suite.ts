@@ -45,6 +45,21 @@ export function describeArchive(name: string, start: () => Promise<ArchiveHarnes
     });
     afterEach(() => harness.dispose());
 
+    it('removes a partition, including a running write, and then accepts it again', async () => {
+      const p2 = asPartitionId(2);
+      const archive = harness.open();
+      for (const id of [p1, p2]) await archive.write(id, runs(entriesFrom(1, 20)));
+      await archive.removeThrough(p1, asLogIndex(10));
+      const writing = archive.write(p1, runs(entriesFrom(21, 50)));
+      await archive.removePartition(p1);
+      await writing;
+      expect([archive.ranges(p1), archive.prunedThrough(p1)]).toEqual([[], 0]);
+      expect(harness.open().ranges(p1)).toEqual([]);
+      expect(archive.ranges(p2)).toEqual([{ first: 1, last: 20 }]);
+      await archive.write(p1, runs(entriesFrom(1, 5)));
+      expect(await readAll(archive, 1)).toEqual({ entries: entriesFrom(1, 5), fault: null });
+    });
+
     it('returns the entries that were written, from the first or a later index', async () => {
       const archive = harness.open();
       await archive.write(p1, runs(entriesFrom(1, 100)));

@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { asLogIndex, asNodeName, asPartitionId, asRaftTerm } from '@metad/foundation';
 import { MemoryNodeLog } from '../../libs/raft/src/testing/memory/memory-node-log.js';
+import { JOINING_REPLICA_NO_VOTE_REASON } from '../../libs/raft/src/storage/log-port.js';
 import type { NodeWriteAheadLog, PartitionLogWrite } from '../../libs/raft/src/storage/log-port.js';
 import type { StoredLog } from '../../libs/raft/src/core/index.js';
 import { entry, everything, snapshotAt, write } from './log-material.js';
@@ -63,6 +64,49 @@ export function describeNodeLog(name: string, start: () => Promise<LogHarness>):
         expect(everything(log.partition(p2)).entries).toEqual(entries);
         await reopen();
       }
+    });
+
+    it('keeps only the term and vote of a deleted partition', async () => {
+      const hardState = { term: asRaftTerm(3), vote: asNodeName('n2'), commit: asLogIndex(1) };
+      for (const id of [p1, p2]) log.create(id, snapshotAt(0, 0));
+      await log.append([write(p1, [entry(1, 3)], hardState), write(p2, [entry(1, 1)])], true);
+      await reopen();
+      const tombstone = { partition: 1, hardState: { ...hardState, commit: 0 }, damage: null };
+      for (const stage of ['started', 'finished']) {
+        await (stage === 'started' ? log.startDeletion(p1) : log.finishDeletion(p1));
+        for (let opening = 0; opening < 2; opening += 1) {
+          expect(log.tombstones()).toEqual([{ ...tombstone, stage }]);
+          expect(log.partitions()).toEqual([2]);
+          expect(log.recovered().map(({ partition }) => partition)).toEqual([2]);
+          expect(() => log.partition(p1)).toThrow('created before it is used');
+          expect(everything(log.partition(p2)).entries).toEqual([entry(1, 1)]);
+          await reopen();
+        }
+      }
+    });
+
+    it('creates a deleted partition again as an empty, joining replica', async () => {
+      const hardState = { term: asRaftTerm(3), vote: asNodeName('n2'), commit: asLogIndex(0) };
+      log.create(p1, snapshotAt(0, 0));
+      await log.append([write(p1, [entry(1, 2), entry(2, 3)], hardState)], true);
+      await log.startDeletion(p1);
+      log.create(p1, snapshotAt(0, 0));
+      await log.append([write(p1, [entry(1, 1)])], true);
+      await reopen();
+      expect(log.tombstones()).toEqual([]);
+      expect(log.recovered()).toMatchObject([
+        { hardState, reason: JOINING_REPLICA_NO_VOTE_REASON },
+      ]);
+      expect(everything(log.partition(p1)).entries).toEqual([entry(1, 1)]);
+    });
+
+    it('remembers that a deleted partition was damaged', async () => {
+      log.create(p1, snapshotAt(0, 0));
+      await log.markCorrupt(p1, null, 'a record is damaged');
+      await log.startDeletion(p1);
+      await reopen();
+      log.create(p1, snapshotAt(0, 0), JOINING_REPLICA_NO_VOTE_REASON);
+      expect(log.damageOf(p1)).toBe('a record is damaged');
     });
 
     it('starts empty, and reports itself as fresh only the first time', async () => {

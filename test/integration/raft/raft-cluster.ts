@@ -39,6 +39,10 @@ interface Member {
 
 export interface ClusterOptions {
   readonly names?: readonly string[];
+  /** The voters of each partition's first configuration. The default is all nodes. */
+  readonly founders?: readonly string[];
+  /** Returns false if a node must not open a partition when it starts. */
+  opens?(self: NodeName, partition: PartitionId): boolean;
   readonly partitions?: number;
   readonly limits?: Partial<NodeLimits>;
   readonly time: TestTime;
@@ -74,7 +78,7 @@ export class RaftCluster {
     const count = options.partitions ?? 3;
     this.partitions = Array.from({ length: count }, (_, at) => asPartitionId(at + 1));
     const none = { votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-    this.conf = { voters: [...this.names].sort(), ...none };
+    this.conf = { voters: (options.founders ?? this.names).map(asNodeName).sort(), ...none };
   }
 
   async startAll(): Promise<void> {
@@ -126,6 +130,7 @@ export class RaftCluster {
     this.members.set(name, { node, log, transport, machines, stopped, fatal });
     await node.start();
     for (const partition of this.partitions) {
+      if (this.options.opens?.(name, partition) === false) continue;
       const voters = this.options.votersOf?.(partition);
       if (voters?.includes(name) === false) continue;
       await node.openPartition(partition, { ...this.conf, ...(voters && { voters }) }, isNewcomer);
