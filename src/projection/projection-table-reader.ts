@@ -9,7 +9,6 @@ import {
   type LiveProjectionProcessor,
   type ProjectionVersion,
   PreparedStatementNames,
-  type RemoteLagMonitor,
   type SqlSession,
   type SqlStatement,
 } from '@metad/projection';
@@ -19,7 +18,6 @@ import { isMissingSchemaObjectError } from './schema/read-model-schema.js';
 export interface TableReaderDependencies {
   readonly queries: SqlSession;
   readonly processor: LiveProjectionProcessor;
-  readonly remoteLag: RemoteLagMonitor;
   readonly incarnation: string;
   /** Returns why no node can write a partition's rows, or null if some node can. */
   whyUnwritten(partition: PartitionId): string | null;
@@ -148,14 +146,6 @@ export class ProjectionTableReader {
   /** Returns how far a projection's tables lag behind the replicas on this node. */
   lagMs(projection: string): number {
     return this.mustServe().processor.lag(projection)?.lagMs() ?? 0;
-  }
-
-  /**
-   * Returns an upper bound on a projection's lag in those of the given partitions that have no
-   * local replica or are being moved. Returns Infinity if no bound has been measured yet.
-   */
-  remoteLagMs(projection: string, partitions: readonly PartitionId[]): number {
-    return this.mustServe().remoteLag.lagBoundMs(projection, partitions);
   }
 
   private mustServe(): TableReaderDependencies {

@@ -360,7 +360,6 @@ export class ProjectionService {
     this.tables.open({
       queries: open.queries,
       processor: running.processor,
-      remoteLag: running.remoteLag,
       whyUnwritten: (partition) => running.register.whyUnwritten(partition),
       incarnation: history.incarnation,
       isSettled: () => running.kinds.isSettled,

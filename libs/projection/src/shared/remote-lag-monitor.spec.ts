@@ -56,6 +56,5 @@ describe('the lag in a partition without a local replica', () => {
     await measure(10, 10);
     expect(await measure(null, 10)).toEqual([0, 0, 1_000]);
     expect(monitor.unanswered).toEqual([partition]);
-    expect(monitor.lagBoundMs('resource', [asPartitionId(2)])).toBe(0);
   });
 });

@@ -65,15 +65,14 @@ export class RemoteLagMonitor {
   }
 
   /**
-   * Returns a guaranteed upper bound on a projection's lag in the monitored partitions, or in those
-   * of them that `among` lists. Returns Infinity if the tables were never seen to be current.
+   * Returns a guaranteed upper bound on a projection's lag in the monitored partitions. Returns
+   * Infinity if the tables were never seen to be current.
    */
-  lagBoundMs(projection: string, among?: readonly PartitionId[]): number {
+  lagBoundMs(projection: string): number {
     const now = this.ports.clock.monotonic();
     const backlogs = this.backlogs.get(projection);
     let oldest = now;
     for (const partition of this.ports.partitions()) {
-      if (among && !among.includes(partition)) continue;
       oldest = Math.min(oldest, backlogs?.get(partition)?.currentAt ?? -Infinity);
     }
     return now - oldest;
