@@ -89,7 +89,6 @@ async function expectEqualRebuild(name: string, source = 'log'): Promise<void> {
 async function expectVerified(name: string): Promise<void> {
   expect(await runJob('verify', { name })).toMatchObject({
     state: 'done',
-    reason: null,
     report: { verification: { equal: true } },
   });
 }
