@@ -75,7 +75,13 @@ export function PeerOperation<Body>(
   name: OperationName,
   schema: z.ZodType<Body>,
 ): OperationDecorator<Body> {
-  const metadata: OperationMetadata = { name, schema, changes: false, isPrivate: true, isPeerOnly: true };
+  const metadata: OperationMetadata = {
+    name,
+    schema,
+    changes: false,
+    isPrivate: true,
+    isPeerOnly: true,
+  };
   return SetMetadata(OPERATION, metadata);
 }
 

@@ -57,7 +57,9 @@ export class ClusterRecords {
     const names = records.map(({ namespace, id }) => ({ namespace, id }));
     const answers = await this.forEachPartition((id) => {
       const body = { partition: id, kind, records: names };
-      return this.locator.runOnReplica(id, ['replica', 'records-exist', body], () => this.exist(body));
+      return this.locator.runOnReplica(id, ['replica', 'records-exist', body], () =>
+        this.exist(body),
+      );
     });
     return records.filter((_, at) => answers.some(({ items }) => items[at]));
   }
@@ -68,8 +70,12 @@ export class ClusterRecords {
     this.locator.requireStarted();
     const { shares } = requireLocalMachine(this.machines, body.partition).records;
     const count = Math.max(1, Math.floor(this.broker.pageBytesMax / usageEntryBytesMax));
-    const rest = [...shares].filter(([name]) => name > body.after).sort(([a], [b]) => (a < b ? -1 : 1));
-    const items = rest.slice(0, count).map(([name, { records, bytes }]) => [name, { records, bytes }] as const);
+    const rest = [...shares]
+      .filter(([name]) => name > body.after)
+      .sort(([a], [b]) => (a < b ? -1 : 1));
+    const items = rest
+      .slice(0, count)
+      .map(([name, { records, bytes }]) => [name, { records, bytes }] as const);
     return { items, hasMore: rest.length > count };
   }
 
@@ -81,14 +87,21 @@ export class ClusterRecords {
 
   private exist(body: z.infer<typeof existBody>): { items: boolean[] } {
     const { records } = requireLocalMachine(this.machines, body.partition);
-    return { items: body.records.map(({ namespace, id }) => records.get(body.kind, namespace, id) !== null) };
+    return {
+      items: body.records.map(
+        ({ namespace, id }) => records.get(body.kind, namespace, id) !== null,
+      ),
+    };
   }
 
   private async usageOf(id: PartitionId): Promise<UsageByNamespace> {
     if (this.locator.isLocal(id)) return requireLocalMachine(this.machines, id).records.shares;
     const shares = new Map<string, NamespaceRecordUsage>();
-    for (let after = '', hasMore = true; hasMore; ) {
-      const page = await this.locator.ask<UsagePage>(id, 'replica', 'usage', { partition: id, after });
+    for (let after = '', hasMore = true; hasMore;) {
+      const page = await this.locator.ask<UsagePage>(id, 'replica', 'usage', {
+        partition: id,
+        after,
+      });
       for (const [namespace, usage] of page.items) shares.set(namespace, usage);
       after = page.items.at(-1)?.[0] ?? after;
       hasMore = page.hasMore;

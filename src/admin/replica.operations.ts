@@ -77,7 +77,9 @@ export class ReplicaOperations {
   }
 
   @PeerOperation('replica.read-index', readIndexBody)
-  async readIndexes(body: z.infer<typeof readIndexBody>): Promise<PartitionsReply<ReadIndexReport>> {
+  async readIndexes(
+    body: z.infer<typeof readIndexBody>,
+  ): Promise<PartitionsReply<ReadIndexReport>> {
     const { node, locator } = this;
     const items = body.partitions.map(async (partition) => {
       if (!locator.isLocal(partition)) return null;

@@ -74,7 +74,8 @@ export class RemotePartitions implements OnModuleInit, OnApplicationShutdown {
     const { node, directory, hints, locator } = this;
     node.onLeaderChange(({ partition, serving }) => {
       if (!serving || partition === SYSTEM_PARTITION || !directory.known) return;
-      if (directory.cluster().placement !== undefined) hints.publish({ partition, leader: node.self });
+      if (directory.cluster().placement !== undefined)
+        hints.publish({ partition, leader: node.self });
     });
     directory.onChange(({ placement }) => {
       if (placement === undefined || this.isStopped) return;
@@ -115,7 +116,13 @@ export class RemotePartitions implements OnModuleInit, OnApplicationShutdown {
   /** Returns the status of one replica of each partition. Omits a partition if none answers. */
   async reports(partitions: readonly PartitionId[]): Promise<Map<PartitionId, ReplicaReport>> {
     const { locator } = this;
-    const reports = await locator.askEach<ReplicaReport>(partitions, 'replica', 'status', {}, replyMs);
+    const reports = await locator.askEach<ReplicaReport>(
+      partitions,
+      'replica',
+      'status',
+      {},
+      replyMs,
+    );
     for (const id of partitions) locator.noteLeader(id, reports.get(id)?.leader ?? null);
     return reports;
   }
@@ -147,7 +154,13 @@ export class RemotePartitions implements OnModuleInit, OnApplicationShutdown {
         this.batch = null;
         const body = { waitMs: confirmMsMax };
         const timeoutMs = confirmMsMax + replyMs;
-        return this.locator.askEach<ReadIndexReport>([...partitions], 'replica', 'read-index', body, timeoutMs);
+        return this.locator.askEach<ReadIndexReport>(
+          [...partitions],
+          'replica',
+          'read-index',
+          body,
+          timeoutMs,
+        );
       });
       this.batch = { partitions, reports };
     }

@@ -157,7 +157,9 @@ export class ReplicaLocator implements OnApplicationShutdown {
     local: () => Reply | Promise<Reply>,
     timeoutMs = askMs,
   ): Promise<Reply> {
-    return this.isLocal(partition) ? local() : this.ask<Reply>(partition, noun, verb, body, timeoutMs);
+    return this.isLocal(partition)
+      ? local()
+      : this.ask<Reply>(partition, noun, verb, body, timeoutMs);
   }
 
   /**
@@ -177,7 +179,14 @@ export class ReplicaLocator implements OnApplicationShutdown {
     const askGroup = async (node: NodeName, group: PartitionId[]): Promise<void> => {
       const request = { ...body, partitions: group };
       try {
-        const reply = await this.askNode<PartitionsReply<Item>>(node, null, noun, verb, request, timeoutMs);
+        const reply = await this.askNode<PartitionsReply<Item>>(
+          node,
+          null,
+          noun,
+          verb,
+          request,
+          timeoutMs,
+        );
         group.forEach((partition, at) => {
           const item = reply.items[at] ?? null;
           if (item !== null) found.set(partition, item);

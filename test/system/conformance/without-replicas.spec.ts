@@ -21,7 +21,11 @@ const PREFIX = 'metad.v1';
 const HOLDERS = ['n1', 'n2', 'n3'];
 const PARTITIONS = Array.from({ length: partitions }, (_, at) => at + 1);
 const TENANTS = Array.from({ length: 24 }, (_, at) => `placed-${at}`);
-const ROUTES: Readonly<Record<string, string>> = { cmd: 'commands', query: 'queries', admin: 'admin' };
+const ROUTES: Readonly<Record<string, string>> = {
+  cmd: 'commands',
+  query: 'queries',
+  admin: 'admin',
+};
 
 /** Sends the requests that any node may answer to one node, through its HTTP API. */
 class NodeWire extends Wire {
@@ -69,7 +73,8 @@ afterAll(async () => {
 const itemsOf = (reply: Fields): Fields[] => reply['items'] as Fields[];
 
 async function placeTenants(): Promise<void> {
-  for (const tenantId of TENANTS) await wire.done('PlaceTenant', { tenantId, cell: 'a' }, {}, 'placed');
+  for (const tenantId of TENANTS)
+    await wire.done('PlaceTenant', { tenantId, cell: 'a' }, {}, 'placed');
 }
 
 async function untilCarriedOut(targets: unknown): Promise<void> {
@@ -91,7 +96,11 @@ async function expectChangeVisible(tenantId: string, through: readonly NodeWire[
   const { position } = await wire.done('PlaceTenant', { tenantId, cell }, { commandId }, 'placed');
   const checks = through.flatMap((node) =>
     CONSISTENCIES.map(async (consistency) => {
-      const options = { consistency, maxLagMs: 60_000, ...(consistency !== 'linearizable' && { position }) };
+      const options = {
+        consistency,
+        maxLagMs: 60_000,
+        ...(consistency !== 'linearizable' && { position }),
+      };
       const found = await node.query('GetTenant', { params: { tenantId }, ...options }, 'placed');
       expect(replyOf(found)['item']).toMatchObject({ data: { cell } });
       const listed = await node.list('ListTenants', {}, 'placed', options);
@@ -214,7 +223,10 @@ describe('a node that holds nothing, while other nodes are unresponsive', () => 
       const listed = await wire.list('ListTenants', {}, 'placed', { consistency: 'any' });
       expect(listed).toHaveLength(TENANTS.length);
       const { error } = await wire.askOnce('query.placed.ListTenants', { params: {} });
-      expect(error).toMatchObject({ code: 'NO_LEADER', details: { partition: expect.any(Number) } });
+      expect(error).toMatchObject({
+        code: 'NO_LEADER',
+        details: { partition: expect.any(Number) },
+      });
     } finally {
       for (const node of ['n1', 'n2']) cluster.signal(node, 'SIGCONT');
     }
