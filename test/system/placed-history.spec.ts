@@ -188,7 +188,12 @@ describe('a cluster with a replication factor', () => {
   });
 
   it('is recovered only if every partition has a surviving replica', async () => {
-    const second = await holdersOf(2);
+    // The moves of partition 1 can cause moves of partition 2 that even out the replicas.
+    const second = await eventually('partition 2 has stopped moving', async () => {
+      const { settled } = await nodes.admin(outsider, 'cluster.replicas');
+      const holders = await holdersOf(2);
+      return settled === true && holders.length === 3 && holders.includes(outsider) && holders;
+    });
     const survivor = othersThan(...second)[0]!;
     const dead = othersThan(outsider, survivor);
     await nodes.admin(survivor, 'backup.mark', { partition: 1 });
