@@ -41,8 +41,9 @@ export class SnapshotWriter {
     partition: PartitionId,
   ): SnapshotWriter {
     const file = fileSystem.open(`${directory}/${temporary}`, 'create');
-    file.write(encodeSnapshotHeader(partition), 0);
-    return new SnapshotWriter(fileSystem, directory, temporary, file);
+    const writer = new SnapshotWriter(fileSystem, directory, temporary, file);
+    writer.writeHeader(partition);
+    return writer;
   }
 
   /** Reopens a partly written snapshot file and keeps its chunks up to the first damaged one. */
@@ -53,10 +54,10 @@ export class SnapshotWriter {
     partition: PartitionId,
   ): SnapshotWriter {
     const file = fileSystem.open(`${directory}/${temporary}`, 'write');
+    const writer = new SnapshotWriter(fileSystem, directory, temporary, file);
     // Rewrite the file header, because a crash may have lost it even though later chunks reached
     // the disk.
-    file.write(encodeSnapshotHeader(partition), 0);
-    const writer = new SnapshotWriter(fileSystem, directory, temporary, file);
+    writer.writeHeader(partition);
     for (;;) {
       const chunk = readSnapshotChunkAt(file, writer.offset);
       if (chunk === null) break;
@@ -64,6 +65,16 @@ export class SnapshotWriter {
     }
     file.truncate(writer.offset);
     return writer;
+  }
+
+  /** Writes the file header. If the write fails, the file is closed and deleted. */
+  private writeHeader(partition: PartitionId): void {
+    try {
+      this.file.write(encodeSnapshotHeader(partition), 0);
+    } catch (error) {
+      this.abandon(false);
+      throw error;
+    }
   }
 
   get chunks(): number {
