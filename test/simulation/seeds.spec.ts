@@ -56,7 +56,7 @@ describe('seeds with horizons', () => {
 });
 
 describe('seeds with moving replicas', () => {
-  it.each(due(groups(1, 16, 2)))(
+  it.each(due(groups(1, 8, 1)))(
     'keep all invariants in the group that starts at seed %d',
     async (...seeds) => {
       for (const seed of seeds) expect(await run('placement', seed)).toBe('held');

@@ -472,6 +472,7 @@ const PLACEMENT: readonly PlantedBug[] = [
     bug: 'a replica that returns after its deletion votes as a founder',
     focus: { mischief: ['splits'], settings: PLACEMENT_BUG_SETTINGS },
     levels: ['placement'],
+    seedsMax: 30,
     spoil(log) {
       // A deleted replica is created again with a record of damage, which keeps it from voting.
       const create = log.create.bind(log);
@@ -503,6 +504,7 @@ const PLACEMENT: readonly PlantedBug[] = [
       },
     },
     levels: ['placement'],
+    seedsMax: 50,
     trustsStalePlacement: true,
   },
 ];

@@ -18,8 +18,17 @@ import type { SimulatedHost } from '../world/host.js';
 import type { PlacementChecker } from './placement-checker.js';
 import { replicasOf, type PlacementRecord } from './placement-record.js';
 
-/** For each step of a move, the number of disk operations among which a power failure is aimed. */
-const STEP_OPERATIONS = { target: 4, jointChange: 4, copy: 30, settle: 2, deletion: 16 };
+/**
+ * For each step of a move, the number of disk operations among which a power failure is aimed, and
+ * a factor for the failure's probability. Steps that many nodes observe have a lower factor.
+ */
+const STEPS = {
+  target: { operations: 4, weight: 0.2 },
+  jointChange: { operations: 4, weight: 0.5 },
+  copy: { operations: 30, weight: 1 },
+  settle: { operations: 2, weight: 1 },
+  deletion: { operations: 20, weight: 3 },
+};
 
 /** The placement state and settings that all nodes of a run share. */
 export interface SharedPlacement {
@@ -181,11 +190,12 @@ export class SimulatedPlacement {
     host.later(this.random.below(20), () => host.world.after(this.random.below(100), report));
   }
 
-  private aimPowerFailure(life: number, step: keyof typeof STEP_OPERATIONS): void {
+  private aimPowerFailure(life: number, step: keyof typeof STEPS): void {
     if (!this.injectsFaults || this.host.life !== life) return;
-    if (this.random.fraction() >= this.shared.plan.powerFailureRate) return;
+    const { operations, weight } = STEPS[step];
+    if (this.random.fraction() >= weight * this.shared.plan.powerFailureRate) return;
     this.count(`${step}PowerFailures`);
-    this.disk?.cutPowerAfter(this.random.below(STEP_OPERATIONS[step]));
+    this.disk?.cutPowerAfter(this.random.below(operations));
   }
 }
 
