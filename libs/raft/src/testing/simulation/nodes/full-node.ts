@@ -130,8 +130,11 @@ export class SimulatedProductionNode implements SimulatedNode {
 
   /** Returns this node's copy of the log, in a run with placed replicas. */
   logCopy(): LogCopy {
-    if (this.running !== null) this.placement?.observe(this.running.node);
-    return { name: this.name, raft: this.placement?.raft ?? null, isDamaged: this.damaged };
+    const { running, placement } = this;
+    if (running !== null) placement?.observe(running.node);
+    // A damaged replica that installs a snapshot does not report itself as corrupt meanwhile.
+    const isDamaged = this.damaged || placement?.isRepairing === true;
+    return { name: this.name, raft: placement?.raft ?? null, isDamaged };
   }
 
   /** Describes what the node still stores of the partition. The list is empty after a deletion. */

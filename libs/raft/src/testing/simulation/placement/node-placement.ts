@@ -55,6 +55,8 @@ interface PlacedProcess {
 export class SimulatedPlacement {
   /** The last observed state of the node's replica, or null if the node has none. */
   raft: RaftState | null = null;
+  /** True if the replica was recovering from data loss when it was last observed. */
+  isRepairing = false;
   deletions = 0;
   /** The last state of an open replica. A deletion is reported after the replica has closed. */
   private lastOpenRaft: RaftState | null = null;
@@ -81,7 +83,8 @@ export class SimulatedPlacement {
 
   /** Records the state of the running process's replica. Called after every simulation event. */
   observe(node: RaftNode): void {
-    const replica = findPrivateRaftPartition(node, this.partition)?.replica;
+    const { replica, refill } = findPrivateRaftPartition(node, this.partition) ?? {};
+    this.isRepairing = refill?.isNewcomer === false;
     this.raft = replica === undefined ? null : getInternalRaftState(replica);
     this.lastOpenRaft = this.raft ?? this.lastOpenRaft;
   }
