@@ -25,7 +25,8 @@ export class CommandAdmissionControl {
     @Inject(CLOCK) private readonly clock: Clock,
     private readonly memory: MemoryPressureDetector,
     private readonly quotas: NamespaceQuotaCache,
-    @Inject(PeerMemoryPressure) private readonly peerMemory: Pick<PeerMemoryPressure, 'fullReplicaOf'>,
+    @Inject(PeerMemoryPressure)
+    private readonly peerMemory: Pick<PeerMemoryPressure, 'fullReplicaOf'>,
   ) {}
 
   /**

@@ -19,7 +19,13 @@ function twoNodes() {
     members: () => NODES,
     onChange: (listener: (state: object) => void) => listener(cluster),
   };
-  const leader = new PeerMemoryPressure(null as never, directory as never, null as never, 'n1', clock);
+  const leader = new PeerMemoryPressure(
+    null as never,
+    directory as never,
+    null as never,
+    'n1',
+    clock,
+  );
   const peers = {
     ask: async (to: string, _noun: string, _verb: string, { node }: { node: string }) => {
       state.sent += 1;
@@ -27,7 +33,13 @@ function twoNodes() {
     },
   };
   const memory = { isFull: () => state.isFull };
-  new PeerMemoryPressure(memory as never, directory as never, peers as never, 'n4', clock).onModuleInit();
+  new PeerMemoryPressure(
+    memory as never,
+    directory as never,
+    peers as never,
+    'n4',
+    clock,
+  ).onModuleInit();
   return { clock, state, leader };
 }
 

@@ -70,5 +70,10 @@ export class PeerMemoryPressure implements OnModuleInit, OnModuleDestroy {
 
 export function replicaMemoryFullError(node: NodeName, partition: PartitionId): MetadError {
   const message = `the memory of node ${node}, which holds partition ${partition}, is nearly full: cannot add or enlarge records`;
-  return new MetadError('STORAGE_FULL', message, { limit: 'memory', node, partition, retryAfterMs: validMs });
+  return new MetadError('STORAGE_FULL', message, {
+    limit: 'memory',
+    node,
+    partition,
+    retryAfterMs: validMs,
+  });
 }

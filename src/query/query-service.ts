@@ -118,7 +118,8 @@ export class QueryService {
         return this.row(query, checked);
       case 'outcome':
         return this.outcome(query, checked, at, (partition) =>
- this.lookUpRemotely(partition, namespace, name, request));
+          this.lookUpRemotely(partition, namespace, name, request),
+        );
       case 'events':
         // Queries for events do not reach this service; `RunQueryHandler` sends them to the watch
         // module.
@@ -231,7 +232,10 @@ export class QueryService {
     throw missing;
   }
 
-  private async outcomeIn(partition: PartitionId, request: ValidatedQueryRequest): Promise<QueryReply> {
+  private async outcomeIn(
+    partition: PartitionId,
+    request: ValidatedQueryRequest,
+  ): Promise<QueryReply> {
     const { commandId, key } = request.params as { commandId: string; key: string };
     await this.freshness.memory(partition, request);
     const item = this.lookup.outcomeOf(partition, request.namespace, commandId);

@@ -97,7 +97,8 @@ export class ReadConsistencyEnforcer {
     await Promise.all(waits);
     const isRemote = (partition: PartitionId): boolean => this.remote?.isRemote(partition) === true;
     const local = partitions.filter((one) => !isRemote(one));
-    const enoughMs = request.consistency === 'bounded' ? (request.maxLagMs ?? 0) - model.lagMs(projection) : null;
+    const enoughMs =
+      request.consistency === 'bounded' ? (request.maxLagMs ?? 0) - model.lagMs(projection) : null;
     const [boundMs, remote] = await Promise.all([
       enoughMs === null ? 0 : this.nodeBoundMs(local, enoughMs),
       this.remoteHeads(model, projection, request, partitions.filter(isRemote), wanted, enoughMs),
@@ -132,7 +133,8 @@ export class ReadConsistencyEnforcer {
     }
     const heads = partitions.map(async (partition) => {
       const given = wanted.get(partition) ?? (0 as LogIndex);
-      const head = enoughMs === null ? { index: given, lagMs: 0 } : await remote.bound(partition, enoughMs);
+      const head =
+        enoughMs === null ? { index: given, lagMs: 0 } : await remote.bound(partition, enoughMs);
       if (enoughMs !== null) this.mustBeWithin(head.lagMs, request);
       if (head.index > given) {
         wanted.set(partition, head.index);

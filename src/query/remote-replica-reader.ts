@@ -100,7 +100,13 @@ export class RemoteReplicaReader {
   ): Promise<Map<PartitionId, RemoteTablesHead>> {
     const { locator, clock } = this;
     const askedAt = clock.monotonic();
-    const reports = await locator.askEach<TablesReport>(partitions, 'replica', 'tables', { projection }, replyMs);
+    const reports = await locator.askEach<TablesReport>(
+      partitions,
+      'replica',
+      'tables',
+      { projection },
+      replyMs,
+    );
     const heads = new Map<PartitionId, RemoteTablesHead>();
     for (const partition of partitions) {
       const report = reports.get(partition);

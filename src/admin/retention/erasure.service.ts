@@ -68,7 +68,9 @@ export class ErasureService {
       dryRun,
       unknownKind: kind !== undefined && declaration === null,
       items: partitions.map((partition) => ({ partition, ...historyRowsOf(rows, partition) })),
-      trimmed: trims.map((plan) => describeMove(plan.partition, results.get(plan.partition) ?? plan, trimmedRows)),
+      trimmed: trims.map((plan) =>
+        describeMove(plan.partition, results.get(plan.partition) ?? plan, trimmedRows),
+      ),
       targets: [...results]
         .sort(([a], [b]) => a - b)
         .map(([partition, { index }]) => ({

@@ -56,7 +56,9 @@ export class HistoryInspector {
 
   /** Returns the horizon that one replica has applied. No leader is needed. */
   horizonOf(partition: PartitionId): Promise<Horizon> {
-    return this.run('horizon', { partition }, () => requireLocalMachine(this.machines, partition).horizon());
+    return this.run('horizon', { partition }, () =>
+      requireLocalMachine(this.machines, partition).horizon(),
+    );
   }
 
   /**
@@ -75,7 +77,7 @@ export class HistoryInspector {
   }
 
   planErasure(partition: PartitionId, scope: ErasureScope): Promise<ErasurePlan> {
-    const request = { partition, scope } as PlanErasureBody;
+    const request = { partition, scope };
     return this.run('plan-erasure', request, (body) => this.localErasurePlan(body), askMs);
   }
 
@@ -124,7 +126,12 @@ export class HistoryInspector {
     timeoutMs?: number,
   ): Promise<Reply> {
     return this.searches.withRetries(() =>
-      this.locator.runOnReplica(body.partition, ['retention', verb, body], () => local(body), timeoutMs),
+      this.locator.runOnReplica(
+        body.partition,
+        ['retention', verb, body],
+        () => local(body),
+        timeoutMs,
+      ),
     );
   }
 }

@@ -57,7 +57,7 @@ export class OldNamesAdapter extends ProtocolAdapter {
     const ids = [...new Set(ranges.map(({ partition }) => partition))].sort((a, b) => a - b);
     const partitions = ids.map((partition) => {
       const { voters, learners } =
- this.node.status(partition)?.conf ?? desiredReplicas(this.directory.cluster(), partition);
+        this.node.status(partition)?.conf ?? desiredReplicas(this.directory.cluster(), partition);
       return { partition, generation, voters, learners };
     });
     const listed = { ...map, partitions };

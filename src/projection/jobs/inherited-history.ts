@@ -44,7 +44,8 @@ export async function findInheritedHistory(
   const snapshot = await source.atSnapshot(partition);
   if (snapshot === null) return null;
   const states = new Map<string, string>();
-  for (const record of await receiveRecords(snapshot.records)) states.set(identityOf(record), stateOf(record));
+  for (const record of await receiveRecords(snapshot.records))
+    states.set(identityOf(record), stateOf(record));
   // Equal records show that both logs have the same origin, unless there are no records.
   if (states.size === 0 && !ports.former.includes(builder)) return null;
   const rows = () => readAppendedRows(database, table, partition, asLogIndex(snapshot.index - 1));

@@ -57,26 +57,23 @@ export async function forEachProjectedRow(
   const summed = version.tables.filter(({ shape }) => shape.writes === 'sum');
   const sums = new Map(summed.map((table) => [table, new RowSumAccumulator(table.shape)]));
   for await (const page of recordPages(records)) {
- for (const record of page) {
-    for (const { table: shape, rows } of handler.rowsOf?.(record) ?? []) {
-      const table = version.tableOf(shape);
-      const added = sums.get(table);
-      for (const row of rows) {
-        if (added) added.add(row, 1n);
-        else visit(table, row);
+    for (const record of page) {
+      for (const { table: shape, rows } of handler.rowsOf?.(record) ?? []) {
+        const table = version.tableOf(shape);
+        const added = sums.get(table);
+        for (const row of rows) {
+          if (added) added.add(row, 1n);
+          else visit(table, row);
+        }
       }
+      if (slices.isOver) await slices.next();
     }
-    if (slices.isOver) await slices.next();
-  }
   }
   for (const [table, added] of sums) for (const row of added.rows()) visit(table, row);
 }
 
 interface RecordSource {
-  recordsAt(
-    partition: PartitionId,
-    index: LogIndex,
-  ): Promise<{ readonly records: RecordStream }>;
+  recordsAt(partition: PartitionId, index: LogIndex): Promise<{ readonly records: RecordStream }>;
 }
 
 /**

@@ -51,7 +51,8 @@ export class QuiescenceTracker {
     const { kind } = message;
     const isBackgroundMessage =
       kind === 'heartbeat' || kind === 'heartbeatResponse' || kind === 'commit';
-    if (!isBackgroundMessage && !isPreVoteOfRemovedReplica(partition, message)) this.wake(partition);
+    if (!isBackgroundMessage && !isPreVoteOfRemovedReplica(partition, message))
+      this.wake(partition);
   }
 
   /**

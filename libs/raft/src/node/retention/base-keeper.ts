@@ -239,7 +239,8 @@ export class BaseKeeper {
       for (const entry of entries) {
         machine.apply(entry, undefined);
         last = entry;
-        if (entry.index % this.limits.applyEntriesPerPartitionTurn === 0) await this.nextTurn(partition);
+        if (entry.index % this.limits.applyEntriesPerPartitionTurn === 0)
+          await this.nextTurn(partition);
       }
     }
     if (last?.index !== index) return false;

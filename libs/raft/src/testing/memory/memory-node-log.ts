@@ -155,8 +155,7 @@ export class MemoryNodeLog implements NodeWriteAheadLog {
   }
 
   tombstones(): readonly Tombstone[] {
-    return [...this.content.tombstones.values()]
-      .sort((a, b) => a.partition - b.partition);
+    return [...this.content.tombstones.values()].sort((a, b) => a.partition - b.partition);
   }
 
   report(): RecoveryReport {
