@@ -57,6 +57,8 @@ export class SwappableDisks {
 
   /** Mounts the node's own disk again after a temporary swap. */
   giveBack(): void {
+    // A copy of the temporary disk is no earlier state of the node's own disk.
+    if (this.removed !== null) this.copy = null;
     this.mounted = this.removed ?? this.mounted;
     this.removed = null;
   }
