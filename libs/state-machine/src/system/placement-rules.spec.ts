@@ -65,6 +65,14 @@ describe('the placement in partition 0', () => {
     );
   });
 
+  it('divides six initial members into two groups that share their partitions', () => {
+    const began = { disks: { ...disks, n5: 'e', n6: 'f' }, partitions: 4, replicas: 3 as const };
+    const groups = [1, 2, 3, 4].map((id) =>
+      initialPartitionReplicas(began, asPartitionId(id)).voters.join(),
+    );
+    expect(groups).toEqual(['n1,n2,n3', 'n4,n5,n6', 'n1,n2,n3', 'n4,n5,n6']);
+  });
+
   it('keeps every holder until the current generation has settled', () => {
     const moving = after(placed, move([0, 0], 'n1', 'n2', 'n4'), move([1, 0], 'n1', 'n2', 'n3'));
     expect([isMoving(moving, one), replicaHolders(moving, one)]).toEqual([
