@@ -1,6 +1,8 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { cpuSecondsByProcess } from '../load/processor-use.js';
 import { formatLoadResult, median } from '../load/rounds.js';
 import { SystemUnderTest } from '../load/side.js';
+import { resumeExclusively } from '../load/wake.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
@@ -8,18 +10,30 @@ import type { VersusOptions } from './versus.js';
 
 const allRecords = 1_000_000;
 const valueBytes = 256;
-const arrival = { kind: 'closed', outstanding: 256 } as const;
+const outstanding = 256;
 const defaultRounds = 3;
 const roundSeconds = 10;
-const warmupSeconds = 3;
+const warmupSeconds = 6;
+/** Time for a new cluster to spread its leaders. The load generator does not retry commands. */
+const spreadMs = 10_000;
+/** The share of inserts that may fail because a leader moves. */
+const failedShareMax = 0.005;
 const MIB = 1024 * 1024;
 
-/** The first cluster is compared with each of the others. */
-const CLUSTERS = [
-  { label: 'six nodes', members: 6, environment: { METAD_REPLICAS: '3' } },
-  { label: 'three nodes', members: 3, environment: {} },
-  { label: 'three nodes with leaders apart', members: 3, environment: { METAD_LEADERS: 'apart' } },
+const CLUSTERS = {
+  placed: { members: 6, environment: { METAD_REPLICAS: '3' } },
+  together: { members: 3, environment: {} },
+  apart: { members: 3, environment: { METAD_LEADERS: 'apart' } },
+} as const;
+
+/** Every other case is compared with the first. */
+const CASES = [
+  { label: 'three nodes', cluster: 'together', outstanding },
+  { label: 'three nodes with leaders apart', cluster: 'apart', outstanding },
+  { label: 'six nodes', cluster: 'placed', outstanding },
+  { label: 'six nodes with twice the load', cluster: 'placed', outstanding: 2 * outstanding },
 ] as const;
+type Case = (typeof CASES)[number];
 
 const COSTS = {
   recordMemory: { name: 'memory for records', unit: 'MiB' },
@@ -34,40 +48,51 @@ type Costs = Readonly<Record<keyof typeof COSTS, number>>;
 /** Compares six nodes that have a replication factor of 3 with three nodes that hold everything. */
 export async function placement(options: VersusOptions): Promise<FigureReport> {
   const records = options.quick ? allRecords / 20 : allRecords;
-  const rounds = new Map<SystemUnderTest, Costs[]>();
+  const sides = new Map<string, SystemUnderTest>();
+  const rounds = new Map<Case, Costs[]>(CASES.map((one) => [one, []]));
   try {
-    for (const [place, { label, ...cluster }] of CLUSTERS.entries()) {
-      const side = await SystemUnderTest.start(label, options.directory, (directory) =>
+    for (const [place, [name, cluster]] of Object.entries(CLUSTERS).entries()) {
+      const side = await SystemUnderTest.start(name, options.directory, (directory) =>
         startMetad({ ...options, ...cluster, projections: false, place, directory }),
       );
-      rounds.set(side, []);
-      const timing = { seconds: 0, warmupSeconds: 0 };
-      const filled = await side.run({
-        operation: 'insert',
-        arrival,
-        records,
-        valueBytes,
-        ...timing,
-      });
-      if (filled.failed > 0) throw new Error(`${label}: an insert failed: ${filled.firstError}`);
-      side.pause();
+      sides.set(name, side);
+      await fill(side, records);
     }
     for (let left = options.rounds ?? (options.quick ? 1 : defaultRounds); left > 0; left -= 1) {
-      for (const [side, costs] of rounds) costs.push(await measureRound(side, records));
+      for (const [one, costs] of rounds) {
+        costs.push(await measureRound(sides.get(one.cluster) as SystemUnderTest, one, records));
+      }
     }
   } finally {
-    for (const side of rounds.keys()) await side.kill();
+    for (const side of sides.values()) await side.kill();
   }
-  const note = `updates to ${records} records of ${valueBytes} bytes, 256 outstanding, without tables; medians`;
+  const note = `updates to ${records} records of ${valueBytes} bytes, ${outstanding} outstanding, without tables; medians`;
   return { what: 'placement', machine: describeMachine(), note, rows: figuresOf(rounds) };
 }
 
-async function measureRound(side: SystemUnderTest, records: number): Promise<Costs> {
+/** Creates the records of a new cluster, and then pauses the cluster. */
+async function fill(side: SystemUnderTest, records: number): Promise<void> {
+  await sleep(spreadMs);
+  const arrival = { kind: 'closed', outstanding: 4 * outstanding } as const;
+  const timing = { seconds: 0, warmupSeconds: 0 };
+  const { failed, firstError } = await side.run({
+    operation: 'insert',
+    arrival,
+    records,
+    valueBytes,
+    ...timing,
+  });
+  if (failed > records * failedShareMax) throw new Error(`${failed} inserts failed: ${firstError}`);
+  side.pause();
+}
+
+async function measureRound(side: SystemUnderTest, one: Case, records: number): Promise<Costs> {
+  const arrival = { kind: 'closed', outstanding: one.outstanding } as const;
   const { nodes } = side.servers as MetadServers;
   const plan = { operation: 'put', arrival, records, valueBytes, warmupSeconds: 0 } as const;
   const cpuSeconds = (): number[] =>
     nodes.map(({ pid }) => cpuSecondsByProcess([pid]).get(pid) ?? 0);
-  side.resume();
+  await resumeExclusively(side, []);
   await side.run({ ...plan, seconds: warmupSeconds });
   const before = cpuSeconds();
   const result = await side.run({ ...plan, seconds: roundSeconds });
@@ -77,7 +102,7 @@ async function measureRound(side: SystemUnderTest, records: number): Promise<Cos
   const pages = await Promise.all(nodes.map(({ options }) => readMetrics(options.httpPort)));
   side.pause();
   console.log(
-    `  ${side.label}: ${formatLoadResult(result)}; µs by node ${cpu.map(Math.round).join(' ')}`,
+    `  ${one.label}: ${formatLoadResult(result)}; µs by node ${cpu.map(Math.round).join(' ')}`,
   );
   const largest = (metric: string): number => Math.max(...pages.map((page) => sumOf(page, metric)));
   return {
@@ -98,23 +123,21 @@ function sumOf(page: string, metric: string): number {
   return series.reduce((sum, [, value]) => sum + Number(value), 0);
 }
 
-function figuresOf(rounds: ReadonlyMap<SystemUnderTest, readonly Costs[]>): Figure[] {
+function figuresOf(rounds: ReadonlyMap<Case, readonly Costs[]>): Figure[] {
   return Object.entries(COSTS).flatMap(([key, { name, unit }]) => {
-    const medians = [...rounds].map(([{ label }, costs]) => ({
-      label,
-      value: median(costs.map((one) => one[key as keyof Costs])),
-    }));
-    const [placed = { value: 0 }] = medians;
+    const medianOf = (one: Case): number =>
+      median((rounds.get(one) ?? []).map((costs) => costs[key as keyof Costs]));
+    const [first, ...others] = CASES;
     return [
-      ...medians.map(({ label, value }) => ({
-        name: `${name}, ${label}`,
+      ...CASES.map((one) => ({
+        name: `${name}, ${one.label}`,
         unit,
-        value: Math.round(value),
+        value: Math.round(medianOf(one)),
       })),
-      ...medians.slice(1).map(({ label, value }) => ({
-        name: `${name}, relative to ${label}`,
+      ...others.map((one) => ({
+        name: `relative ${name}, ${one.label}`,
         unit: 'ratio',
-        value: Math.round((placed.value / value) * 100) / 100,
+        value: Math.round((medianOf(one) / medianOf(first)) * 100) / 100,
       })),
     ];
   });

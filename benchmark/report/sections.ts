@@ -232,6 +232,35 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'placement',
+    title: 'Replica placement',
+    method:
+      'A new cluster of six nodes with replication factor 3 is compared with three nodes. Each ' +
+      'holds 1,000,000 records, has no tables, and gets updates with 256 commands outstanding. ' +
+      'Memory is that of the fullest node. The three nodes use the default, in which one node leads ' +
+      'all partitions.',
+    figures: [
+      ['relative memory for records, six nodes', 'Memory for records, relative to three nodes', ''],
+      ['relative memory in use, six nodes', 'All memory in use, relative to three nodes', ''],
+      [
+        'CPU of the busiest node, three nodes',
+        'CPU time per command on the busiest of three nodes',
+        'µs',
+      ],
+      [
+        'relative CPU of the busiest node, three nodes with leaders apart',
+        'Three nodes with `METAD_LEADERS=apart`, relative to that time',
+        '',
+      ],
+      ['relative CPU of the busiest node, six nodes', 'Six nodes, relative to that time', ''],
+      [
+        'relative CPU of the busiest node, six nodes with twice the load',
+        'Six nodes with 512 outstanding, relative to that time',
+        '',
+      ],
+    ],
+  },
+  {
     what: 'members',
     title: 'Membership changes',
     method: 'The result is the slowest command of 64 clients in each phase.',
