@@ -35,7 +35,7 @@ export class ReplicationFactorService {
   async set(factor: ReplicationFactor, dryRun: boolean): Promise<ClusterReplicasReply> {
     const { leader } = this;
     await leader.caughtUp();
-    // Below this level, the leader of partition 0 may run a release that lacks the operation.
+    // Below feature level 3, the leader of partition 0 may run a release that lacks the operation.
     const { featureLevel } = this.status.state();
     if (featureLevel < PLACEMENT_FEATURE_LEVEL) {
       if (factor === 'all') return this.status.show();

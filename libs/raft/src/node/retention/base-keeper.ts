@@ -32,9 +32,9 @@ import { oldestEntry } from './snapshot-pins.js';
 const partitionsPerPassMax = 64;
 /** Rate of applied entries from which a node is busy and pauses between trimming passes. */
 const busyEntriesPerSecond = 100;
-/** A busy node rests this many times as long as the pass took, up to `pauseMsMax`. */
+/** The pause of a busy node after a trimming pass, as a multiple of the duration of that pass. */
 const restFactor = 9;
-/** Maximum pause between two passes, and between two attempts on the same partition. */
+/** Maximum pause between two trimming passes, and between two attempts to trim one partition. */
 const pauseMsMax = 60_000;
 /** Pause after a failed purge of the log, as a multiple of `trimIntervalMs`. */
 const purgeRetryIntervals = 10;
@@ -49,7 +49,7 @@ interface KeeperHost {
   appliedCount(): number;
 }
 
-/** What this process has done for one partition. */
+/** The progress of trimming in one partition since this process started. */
 interface Progress {
   /** The horizon up to which the log's segment files have been purged. */
   purgedThrough: LogIndex;
