@@ -199,7 +199,8 @@ export const SECTIONS: readonly Section[] = [
       'One partition, whose deduplication table is already full, gets 1,000 updates per second to ' +
       '10,000 records. The retention period is 30 s. Disk use is averaged over each period, and ' +
       "growth compares the last three of ten periods with the first three. PostgreSQL's " +
-      'write-ahead log is not counted.',
+      'write-ahead log is not counted. Its files do not shrink, so the database keeps the size that it ' +
+      'reached during the longest delay of a trim.',
     figures: [
       ['node, last periods', 'Disk use of a node', 'MiB'],
       ['node, growth with trimming', 'Node, growth per period', 'MiB'],
