@@ -64,7 +64,7 @@ export async function startReplica(storage: Storage, id: PartitionId): Promise<R
   };
   const admission = { inFlight: 0, inFlightMax: 1 };
   if (found === null) log.create(id, snapshotAt(0, 0));
-  await openPartition(id, found, options, DEFAULT_NODE_LIMITS, admission);
+  await openPartition(id, found?.hardState ?? null, options, DEFAULT_NODE_LIMITS, admission);
   return machine;
 }
 
