@@ -21,6 +21,10 @@ async function linesOfOneLife(level: string): Promise<string[]> {
   const strategy = {
     openAdmin: () => undefined,
     openShared: () => setImmediate(() => lifecycle.fail(new Error('enough'))),
+    flush: async () => {
+      await done();
+      lines.push('{"msg":"flushed"}');
+    },
     close: done,
   };
   const given = [configuration, stage, logger, {}, new LifecycleHooks(), strategy, membership];
@@ -42,6 +46,11 @@ describe('the ready log line', () => {
       partitions: 8,
     });
     for (const name of Object.keys(fields)) expect(ready.split(`"${name}":`)).toHaveLength(2);
+  });
+
+  it('is written only after the broker has confirmed the subscriptions', async () => {
+    const messages = (await linesOfOneLife('silent')).map((line) => JSON.parse(line).msg);
+    expect(messages).toEqual(['flushed', 'ready']);
   });
 
   it.each(['warn', 'fatal', 'silent'])(

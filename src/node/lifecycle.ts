@@ -155,6 +155,9 @@ export class NodeLifecycle {
         this.logger.debug({ err: error }, 'this node is leaving the cluster but cannot drain yet'),
       );
     });
+    // A request that follows the `ready` line must find this node's subscriptions at the broker.
+    await this.strategy.flush();
+    if (this.isStopping) return;
     // Log the `ready` line regardless of the configured log level, because the programs that launch
     // a node wait for that line.
     this.logger.child({}, { level: 'info' }).info({ ...listens, members, partitions }, 'ready');

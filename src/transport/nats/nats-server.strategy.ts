@@ -33,7 +33,7 @@ import { createSubjectParser } from './subject-reader.js';
 
 const QUEUE = 'metad';
 /** How long to wait for the broker to confirm an unsubscribe or a flush. It may be unreachable. */
-const shutdownMsMax = 1_000;
+const confirmMsMax = 1_000;
 
 const CLIENT_PATTERNS: readonly MessagePatternName[] = [
   MESSAGE_PATTERNS.command,
@@ -158,7 +158,12 @@ export class NatsServerStrategy extends HandlerRegistry {
   override async close(): Promise<void> {
     await Promise.all([...this.subscriptions.keys()].map((subject) => this.unsubscribe(subject)));
     this.isShut = true;
-    await waitForPromiseOrTimeout(shutdownMsMax, this.connection.flush()).catch(() => undefined);
+    await this.flush();
+  }
+
+  /** Waits until the broker has received all subscriptions and replies, or seems unreachable. */
+  async flush(): Promise<void> {
+    await waitForPromiseOrTimeout(confirmMsMax, this.connection.flush()).catch(() => undefined);
   }
 
   /**
@@ -248,7 +253,7 @@ export class NatsServerStrategy extends HandlerRegistry {
     const subscription = this.subscriptions.get(subject);
     this.subscriptions.delete(subject);
     if (subscription === undefined) return;
-    await waitForPromiseOrTimeout(shutdownMsMax, subscription.drain()).catch(() => undefined);
+    await waitForPromiseOrTimeout(confirmMsMax, subscription.drain()).catch(() => undefined);
   }
 
   /** Returns whether the reply subject is one that the sender is allowed to receive replies on. */
