@@ -9,15 +9,20 @@ export const SYSTEM_ONLY = [
   'src/http/client-certificates.spec.ts', // Needs openssl.
   'test/deploy/publish.spec.ts', // Needs git and a repository.
   // These take too long for the quick set.
-  'libs/client/src/coordination/shards-and-registration.spec.ts',
   'libs/client/src/coordination/locks-and-elections.spec.ts',
+  'libs/client/src/coordination/shards-and-registration.spec.ts',
   'libs/kinds/src/rules/plain-data.spec.ts',
   'src/backup/create/backup-expiry.spec.ts',
   'src/backup/create/make-backup.spec.ts',
+  'src/backup/restore/restore-order.spec.ts',
   'src/backup/restore/restore-trimmed.spec.ts',
   'src/backup/restore/restored-kinds.spec.ts',
   'src/cli/metactl/kinds/from-crd/convert.spec.ts',
+  'src/cli/mirror/mirror.spec.ts',
+  'src/files/files.spec.ts',
+  'src/transport/nats/fast-publish.spec.ts',
   'test/contract/log-crash-matrix.spec.ts',
+  'test/contract/node-log.spec.ts',
   'test/contract/replica-deletion.spec.ts',
   'test/contract/trimming.spec.ts',
   'test/integration/client-many-watchers.spec.ts',
