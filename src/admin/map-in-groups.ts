@@ -1,4 +1,4 @@
-/** Maximum number of partitions on which one operation works at the same time. */
+/** Maximum number of partitions on which one administrative operation works at the same time. */
 const partitionsAtOnce = 32;
 
 /** Maps the items in order, with at most `partitionsAtOnce` calls running at the same time. */

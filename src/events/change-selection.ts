@@ -9,7 +9,10 @@ export interface ChangeSelector {
 /** Selects every change that at least one of its selectors selects. */
 export type ChangeSelection = readonly ChangeSelector[];
 
-/** Maximum number of selectors in a selection. A longer selection is replaced by a wider one. */
+/**
+ * Maximum number of namespace and kind pairs by which a reader can filter changes. A reader that
+ * needs more pairs gets a coarser filter, which passes additional changes.
+ */
 export const selectorsMax = 64;
 
 const includes = (selection: ChangeSelection, { namespace, kind }: ChangeSelector): boolean =>

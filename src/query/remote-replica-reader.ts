@@ -57,7 +57,7 @@ export class RemoteReplicaReader {
     const mayWaitLong = consistency === 'bounded' || position !== undefined;
     const timeoutMs = (mayWaitLong ? waitMs : leaderMs) + replyMs;
     const body = { partition, namespace, name, request };
-    // Asking for the leader keeps the known leader current, and the leader is asked first.
+    // Reading the leader starts a background refresh of it. Look-ups try the known leader first.
     this.consensus.leaderOf(partition);
     try {
       return await this.locator.ask<QueryReply>(partition, 'replica', 'look-up', body, timeoutMs);

@@ -45,7 +45,7 @@ export interface ClusterPlacementView {
   readonly factor: ClusterReplicasReply['factor'];
   /** Number of partitions that have a running or planned move. */
   readonly moving: number;
-  /** The first moves. Running moves come before planned ones. */
+  /** The replica moves to display, up to a limit. Running moves come before planned ones. */
   readonly moves: readonly ReplicaMoveView[];
 }
 

@@ -27,7 +27,7 @@ export const peerReplaysMax = 2;
  * copy of a partition's state. The others wait.
  */
 export const peerImagesMax = 4;
-/** A poll is answered as soon as it has found this number of changes in all its partitions. */
+/** A replica answers another node's long poll once it has found this many changes in total. */
 const polledChangesMax = 2_048;
 
 /** Collects the entries of one partition for an answer. */

@@ -25,7 +25,7 @@ interface FollowedPartition {
   readonly failedNodes: Set<string>;
   /** The time since which every replica has failed, or null. */
   unreachableSince: number | null;
-  /** The partition is not polled before this time. */
+  /** The earliest time at which the partition may be polled again after a failure. */
   retryAt: number;
 }
 

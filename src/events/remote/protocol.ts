@@ -101,7 +101,7 @@ export interface EntryBatch {
   readonly kinds: number;
   /** False if the replica knows no leader, in which case another replica may be further ahead. */
   readonly hasLeader: boolean;
-  /** The position that `entries` follow. */
+  /** The log index that precedes the first of the `entries`. */
   readonly after: LogIndex;
   readonly entries: readonly AppliedEntry[];
 }
@@ -115,7 +115,7 @@ export interface ImageHeader {
   readonly kinds: number;
 }
 
-/** The answer of a replica whose read has thrown `PositionCompacted`. */
+/** The reply of a replica that no longer has the requested log entries. */
 export interface CompactedAnswer {
   readonly compacted: {
     readonly partition: PartitionId;

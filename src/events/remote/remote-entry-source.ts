@@ -240,7 +240,8 @@ export class RemoteEntrySource {
   }
 
   private sessionOf(reader: LogReader): ReaderSession {
-    // Readers with the same owner, such as the pages of `Catchup`, are one reader to a replica.
+    // A replica treats readers with the same owner, such as the pages of one `Catchup`, as one
+    // reader.
     const session = this.sessions.get(reader) ?? {
       id: reader.replayOwner ? `${reader.readerType} ${reader.replayOwner}` : randomUUID(),
       nodes: new Map(),

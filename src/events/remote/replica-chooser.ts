@@ -9,7 +9,7 @@ const avoidMs = 10_000;
 /** Number of times that all replicas are tried. Nodes learn of a move at slightly different times. */
 const roundsMax = 3;
 const roundPauseMs = 250;
-/** No further round of attempts starts after this time. */
+/** A request that has been failing for this long does not start another round over the replicas. */
 const retryMsMax = 2_000;
 
 /** Decides which replica of a partition to ask, and fails over to the others. */

@@ -20,7 +20,10 @@ type SelectingReader = LogReader & { selection: ChangeSelection };
 export class WatchedPartitionReaders {
   private readonly readers = new Map<PartitionId, SelectingReader>();
   private readonly filters = new Set<WatchFilter>();
-  /** The generation of the kinds with which all selections were last computed. */
+  /**
+   * The generation of the kind declarations that was in force when this class last determined which
+   * changes to fetch in each partition.
+   */
   private generation = 0;
   private hasRemovedFilters = false;
 
@@ -58,7 +61,10 @@ export class WatchedPartitionReaders {
     for (const [partition, reader] of this.readers) this.source.release(reader, partition);
   }
 
-  /** Narrows the selections after filters have been removed. Call it about once per second. */
+  /**
+   * Removes the namespaces and kinds of closed watches from each partition's reader. Called about
+   * once per second.
+   */
   sweep(): void {
     if (this.hasRemovedFilters && this.filters.size > 0) this.recompute();
   }

@@ -100,7 +100,9 @@ export class WatchEventDispatcher {
     this.readers.remove(channel.filter);
   }
 
-  /** Stops fetching the changes that nobody watches any more. Call it about once per second. */
+  /**
+   * Stops fetching changes from other nodes that no open watch needs. Called about once per second.
+   */
   sweep(): void {
     this.readers.sweep();
   }

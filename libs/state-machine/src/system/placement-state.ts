@@ -24,7 +24,10 @@ export interface PartitionPlacement {
    * 0 until a move has settled.
    */
   readonly settledIndex: number;
-  /** The nodes that must keep a replica: `settled`, and every node of a target since then. */
+  /**
+   * The nodes that must keep a replica: those that had one when the last move settled, and the
+   * destinations of all moves that have started since.
+   */
   readonly holders: readonly string[];
   /** Members that are being replaced, and get their replica back when they rejoin. */
   readonly reserved?: readonly string[];

@@ -76,7 +76,7 @@ export const printPlannedMoves = (
 export const formatPartitionCount = (count: number): string =>
   `${count} ${count === 1 ? 'partition' : 'partitions'}`;
 
-/** Describes the factor and the number of moving partitions in one line. */
+/** Returns one line that states the replication factor and the number of moving partitions. */
 export function describeFactor(factor: ClusterReplicasReply['factor'], moving: number): string {
   const moves = moving === 0 ? '' : ` (${formatPartitionCount(moving)} moving)`;
   return `replication factor: ${factor}${moves}`;
