@@ -1,5 +1,5 @@
 import type { LoggerService } from '@nestjs/common';
-import { pino, type Logger as PinoLogger, type LoggerOptions } from 'pino';
+import { destination, pino, type Logger as PinoLogger, type LoggerOptions } from 'pino';
 import type { Configuration } from '../config/configuration.js';
 import { SECRET_MASK, maskedUrl } from '../config/masked-url.js';
 import { escapeControlCharactersInLines, formatLogLine } from '@metad/foundation';
@@ -38,7 +38,9 @@ export function createLogger(
     formatters: { level: (label) => ({ level: label }) },
     hooks: { streamWrite: (line) => escapeControlCharactersInLines(withoutSecrets(line, escaped)) },
   };
-  return terminal === null ? pino(options) : pino(options, humanReadable(terminal));
+  // Lines are written synchronously. With buffered lines, pino retries forever at exit if the reader
+  // of standard output has gone, and the process then keeps its data directory locked.
+  return pino(options, terminal === null ? destination({ sync: true }) : humanReadable(terminal));
 }
 
 function humanReadable(terminal: LogTerminal): LogTerminal {
