@@ -75,6 +75,9 @@ const itemsOf = (reply: Fields): Fields[] => reply['items'] as Fields[];
 async function placeTenants(): Promise<void> {
   for (const tenantId of TENANTS)
     await wire.done('PlaceTenant', { tenantId, cell: 'a' }, {}, 'placed');
+  // The tests expect all tenants in lists of weaker consistency too, so wait until every row exists.
+  const listed = await wire.list('ListTenants', {}, 'placed', { consistency: 'linearizable' });
+  expect(listed).toHaveLength(TENANTS.length);
 }
 
 async function untilCarriedOut(targets: unknown): Promise<void> {
