@@ -1,4 +1,5 @@
 import type { Clock } from '@metad/foundation';
+import { SharedTimers } from './shared-timers.js';
 
 /** Maximum distance of a node's wall clock from the cluster's time before it counts as skewed. */
 export const clockOffsetMsMax = 5_000;
@@ -26,7 +27,11 @@ export class ClusterClock implements Clock {
    */
   agreedOrigin: number | null = null;
 
-  constructor(private readonly local: Clock) {}
+  private readonly timers: SharedTimers;
+
+  constructor(private readonly local: Clock) {
+    this.timers = new SharedTimers(local);
+  }
 
   /** True if `now` currently returns the agreed time instead of the local wall-clock time. */
   get isCorrected(): boolean {
@@ -46,6 +51,10 @@ export class ClusterClock implements Clock {
 
   after(delayMs: number, callback: () => void): () => void {
     return this.local.after(delayMs, callback);
+  }
+
+  at(dueAt: number, callback: () => void): () => void {
+    return this.timers.at(dueAt, callback);
   }
 
   /** Returns the time, by the local wall clock, at which the monotonic clock read 0. */

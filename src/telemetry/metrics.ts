@@ -1,6 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { collectDefaultMetrics, Counter, Gauge, Registry, type Metric } from 'prom-client';
+import { Counter, Gauge, Registry, type Metric } from 'prom-client';
 import { FixedBucketHistogram } from '@metad/foundation';
+import { registerDefaultMetrics } from './default-metrics.js';
 import { RequestOutcomeCounter } from './outcome-counts.js';
 
 /**
@@ -60,7 +61,7 @@ export class MetricsRegistry {
 
   constructor(@Inject(DEFAULT_LABELS) { node, cluster }: DefaultLabels) {
     this.registry.setDefaultLabels({ node, cluster });
-    collectDefaultMetrics({ register: this.registry });
+    registerDefaultMetrics(this.registry);
     this.expose({
       'metad_commands_total{command,outcome}': [
         'Commands that this node completed as leader, by outcome or error code.',

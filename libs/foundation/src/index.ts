@@ -22,7 +22,7 @@ export type {
   LogTime,
   CumulativeLeaderTimeMs,
 } from './brand.js';
-export { delay } from './clock.js';
+export { alignedTime, delay } from './clock.js';
 export type { Clock } from './clock.js';
 export { PeriodicTask } from './periodic-task.js';
 export { seededRandom } from './random.js';

@@ -1,6 +1,6 @@
-import type { Clock } from './clock.js';
+import { alignedTime, type Clock } from './clock.js';
 
-/** Runs a task repeatedly. Each run starts `everyMs` after the previous run has ended. */
+/** Runs a task repeatedly. Each run starts about `everyMs` after the previous run has ended. */
 export class PeriodicTask {
   private cancel: () => void = () => undefined;
   private currentRun: Promise<void> | null = null;
@@ -18,7 +18,11 @@ export class PeriodicTask {
   ) {}
 
   start(firstAfterMs = this.everyMs): void {
-    if (!this.isStopped) this.cancel = this.clock.after(firstAfterMs, this.run);
+    if (this.isStopped) return;
+    const { clock, run } = this;
+    this.cancel =
+      clock.at?.(alignedTime(clock, clock.monotonic() + firstAfterMs, firstAfterMs), run) ??
+      clock.after(firstAfterMs, run);
   }
 
   /** Stops the task permanently. Resolves when the current run has ended. */

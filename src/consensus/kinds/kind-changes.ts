@@ -25,7 +25,7 @@ import {
   type KindRecordValidationRequest,
 } from './kind-check.js';
 
-const roundMs = 50;
+const roundMs = 100;
 const reportedRecordsMax = 10;
 const attemptsMax = 10;
 
