@@ -147,11 +147,6 @@ class RaftReplica implements Replica {
     if (floor !== null && raft.role !== 'follower') becomeFollower(raft, raft.term, null);
   }
 
-  commitsWithout(peer: NodeName): boolean {
-    const progress = this.raft.leadership?.of(peer);
-    return progress?.state === 'replicate' && progress.missedCommit;
-  }
-
   reportUnreachable(peer: NodeName): void {
     const { leadership } = this.raft;
     const progress = leadership?.of(peer);

@@ -116,11 +116,6 @@ export interface Replica {
    * as the position `floor`. Pass null to lift the restriction.
    */
   restrain(floor: LogPosition | null): void;
-  /**
-   * Returns true if the leader's last commit reached a quorum without `peer`, although that peer is
-   * replicating normally. Appends to such a peer are not urgent.
-   */
-  commitsWithout(peer: NodeName): boolean;
   /** Reports that a message to `peer` was not delivered, so that the leader probes it again. */
   reportUnreachable(peer: NodeName): void;
   /**

@@ -30,6 +30,11 @@ import { SnapshotManager } from './snapshot/snapshot-manager.js';
 const intervalTicks = 20; // Ticks between updates of the load and worst-delay statistics.
 // A tick that is more than this many ticks late means that the event loop stalled.
 const stallTicks = 4;
+/**
+ * How long a leader is short of disk space before it hands its partitions over. The disks of all
+ * nodes tend to fill up together, and each node measures its own only once per second.
+ */
+const handOverAfterMs = 1_250;
 
 /**
  * Connects the components of a Raft node and drives them from one timer. The engine makes no
@@ -67,6 +72,8 @@ export class RaftEngine {
   private readonly beat: NodeHeartbeatBuilder;
   private readContext: number;
   private ticks = 0;
+  /** How long this node has been short of disk space since it last tried to hand over. */
+  private shortOfSpaceMs = 0;
   private readonly ticker: Ticker;
 
   constructor(
@@ -76,7 +83,10 @@ export class RaftEngine {
     const { random, log, coreUse = null, leaderPlacement } = options;
     const { tickMs } = computeTickTiming(limits);
     this.tickMs = tickMs;
-    this.ticker = new Ticker(options.clock, options.turns, tickMs, (late) => this.tick(late));
+    this.ticker = new Ticker(options.clock, options.turns, tickMs, {
+      onTick: (late) => this.tick(late),
+      isIdle: () => this.activity.isIdle,
+    });
     this.retryMs = Math.max(tickMs, limits.electionMs / 4);
     const boot = random.below(0x1_0000_0000);
     this.beat = new NodeHeartbeatBuilder(boot, log.mark(), coreUse, leaderPlacement);
@@ -284,8 +294,10 @@ export class RaftEngine {
     const stalled = lateMs > stallTicks * this.tickMs;
     for (const partition of this.activity.partitions()) this.tickPartition(partition, stalled);
     this.failover.endTick();
-    this.peers.tick();
+    // A node that is short of space needs current reports of its peers to decide who should lead.
+    this.peers.tick(this.activity.isIdle && this.disks.own === 'enough');
     this.measureDisks();
+    this.maybeHandOverForDiskSpace();
     this.watched.sweep(this.options.clock.monotonic(), this.rounds);
     if (this.ticks % intervalTicks === 0) this.endInterval();
     this.refills.tick();
@@ -315,7 +327,6 @@ export class RaftEngine {
     this.peers.meet(this.options.members?.() ?? []);
     const seconds = (intervalTicks * this.tickMs) / 1000;
     this.beat.measure(this.partitions.values(), seconds, this.peers.mayGather);
-    if (this.disks.own !== 'enough') this.handOverForDiskSpace();
   }
 
   private measureDisks(): void {
@@ -323,7 +334,10 @@ export class RaftEngine {
     this.beat.setDiskSpace(this.disks.own);
   }
 
-  private handOverForDiskSpace(): void {
+  private maybeHandOverForDiskSpace(): void {
+    this.shortOfSpaceMs = this.disks.own === 'enough' ? 0 : this.shortOfSpaceMs + this.tickMs;
+    if (this.shortOfSpaceMs < handOverAfterMs) return;
+    this.shortOfSpaceMs = 0;
     for (const partition of this.partitions.values()) {
       const successor = this.disks.successorOf(partition);
       if (successor !== null) this.giveTo(partition, successor);
@@ -349,7 +363,7 @@ export class RaftEngine {
   private post(partition: Partition, messages: Ready['messages']): void {
     for (const message of messages) {
       if (message.kind === 'installSnapshot') this.snapshots.send(partition, message);
-      else if (!this.disks.mustDrop(partition, message)) this.peers.post(partition, message);
+      else if (!this.disks.mustDrop(partition, message)) this.peers.post(partition.id, message);
     }
   }
 

@@ -105,11 +105,6 @@ export interface NodeLimits {
    * further frames.
    */
   readonly frameBytesTarget: number;
-  /**
-   * Minimum interval between network frames that contain only messages that no commit waits for,
-   * such as commit notices. With 0, such messages are sent immediately.
-   */
-  readonly lingerMs: number;
   /** Maximum bytes queued for one peer. Further messages are dropped, and appends are retried. */
   readonly gatheredBytesMax: number;
   /** Maximum number of entries applied in one event loop turn, across all partitions. */
@@ -173,7 +168,6 @@ export const DEFAULT_NODE_LIMITS: NodeLimits = {
   waitersPerPartitionMax: 16_384,
   framesInFlightMax: 8,
   frameBytesTarget: 128 * 1024,
-  lingerMs: 5,
   gatheredBytesMax: 16 * 1024 * 1024,
   applyEntriesPerTurn: 1_024,
   applyEntriesPerPartitionTurn: 256,

@@ -22,6 +22,11 @@ export class QuiescenceTracker {
     private readonly quietAfterTicks: number,
   ) {}
 
+  /** True if no replica of this node is ticking. */
+  get isIdle(): boolean {
+    return this.active.size === 0;
+  }
+
   add(partition: Partition): void {
     this.active.add(partition);
   }

@@ -6,11 +6,7 @@ import type { Entry, SnapshotMeta } from '../core/index.js';
  * order, once for every committed entry, including no-ops and membership changes.
  */
 export interface StateMachine {
-  /**
-   * True if this partition's Raft messages must be sent immediately instead of being delayed for
-   * batching. Set it for a partition whose latest state every node needs promptly. Its entries may
-   * also use the last disk space that a node keeps in reserve.
-   */
+  /** True if the partition's entries may use the last disk space that a node keeps in reserve. */
   readonly isUrgent?: boolean;
   /**
    * Applies one entry and returns the result for the proposer's `applied` callback. `attachment` is

@@ -20,7 +20,6 @@ export function maybeCommit(raft: RaftState, leadership: LeaderState): void {
   const index = asLogIndex(reached);
   if (!raft.log.matches(index, raft.term)) return;
   raft.log.commitTo(index);
-  for (const peer of leadership.peers) peer.missedCommit = peer.match < index;
   leadership.countCommitted(index);
   leadership.flushNeeded = true;
   maybeLeaveJoint(raft, leadership);

@@ -14,8 +14,6 @@ export class PeerProgress {
   match: LogIndex = asLogIndex(0);
   /** The highest commit index sent to this peer. */
   sentCommit: LogIndex = asLogIndex(0);
-  /** True if the leader last advanced its commit index without this peer's acknowledgement. */
-  missedCommit = false;
   /**
    * True if the leader has sent a probing append to this peer. The leader sends no further append
    * until the peer responds to an append or a heartbeat.

@@ -40,8 +40,6 @@ export class PeerMessageQueue {
    * unnoticed.
    */
   private requests = 0;
-  /** Index just after the last urgent message in `messages`. Later messages may be delayed. */
-  private urgentEnd = 0;
   dropped = 0;
 
   constructor(
@@ -63,16 +61,11 @@ export class PeerMessageQueue {
     return this.requests === 0 && this.heartbeats.size === 0 && isTold;
   }
 
-  /** True if no queued message is urgent, so that sending may be delayed for batching. */
-  get mayLinger(): boolean {
-    return this.urgentEnd <= this.head && this.vectorSize === 0;
-  }
-
   get gatheredBytes(): number {
     return this.bytes;
   }
 
-  post(partition: PartitionId, message: Message, mayLinger = false): void {
+  post(partition: PartitionId, message: Message): void {
     const { kind } = message;
     if (this.lately.covers(partition, message)) return;
     if (kind === 'heartbeat') {
@@ -81,7 +74,6 @@ export class PeerMessageQueue {
       this.heartbeatResponses.set(partition, message);
     } else {
       this.queue(partition, message);
-      if (!mayLinger) this.urgentEnd = this.messages.length;
     }
   }
 
@@ -169,7 +161,6 @@ export class PeerMessageQueue {
     this.partitions = [];
     this.messages = [];
     this.head = 0;
-    this.urgentEnd = 0;
   }
 
   private fillVector(vector: Map<PartitionId, Message>, writer: ByteWriter, target: number): void {

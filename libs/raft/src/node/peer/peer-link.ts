@@ -1,4 +1,4 @@
-import type { Clock, NodeName, PartitionId } from '@metad/foundation';
+import type { NodeName, PartitionId } from '@metad/foundation';
 import { ByteWriter, isOlderDurabilityMark, getDurabilityMarkId } from '../../codec/index.js';
 import type { Message } from '../../core/index.js';
 import type { SendFailure, Transport } from '../../transport/transport-port.js';
@@ -6,29 +6,25 @@ import { writeFrameHeader } from '../frame/round-frame.js';
 import type { NodeHeartbeat } from '../frame/round-frame.js';
 import type { FrameSenderAndReceiver } from '../frame/message-codec.js';
 import type { RaftReadyWriteBatch } from '../round/append-batch.js';
-import { MessageBatchingTimer } from './linger.js';
 import { PeerLiveness } from './liveness.js';
 import { PartitionsInSentFrame, PeerMessageQueue } from './outbox.js';
 
 /** The settings and callbacks that a peer link needs from its node. */
 export interface PeerLinkDependencies {
   readonly self: NodeName;
-  readonly clock: Clock;
-  readonly lingerMs: number;
   readonly framesInFlightMax: number;
   readonly frameBytesTarget: number;
   readonly gatheredBytesMax: number;
   readonly requestTimeoutMs: number;
   readonly silenceTicks: number;
-  /** Ticks of silence after which the peer is sent a liveness probe. */
-  readonly beatTicks: number;
   beat(): NodeHeartbeat;
-  /** Called when delayed messages are due to be sent. */
-  onDue(): void;
   onReply(link: PeerLink, frame: Uint8Array): void;
   onLost(link: PeerLink, failure: SendFailure, contents: PartitionsInSentFrame): void;
   onAppendDropped(partition: PartitionId, peer: NodeName): void;
 }
+
+/** Ticks between two liveness probes of a peer that is down. */
+const downProbeTicks = 8;
 
 interface HeldRequest {
   readonly respond: (reply: Uint8Array) => void;
@@ -57,9 +53,6 @@ const writer = new ByteWriter(256 * 1024);
  *
  * At most `framesInFlightMax` requests may be unanswered. At that limit, messages accumulate in the
  * outbox and the next frame is larger.
- *
- * Messages that no commit waits for may be delayed. They are sent with the next urgent message,
- * when they fill a frame, or when the `MessageBatchingTimer` fires.
  */
 export class PeerLink {
   readonly ends: FrameSenderAndReceiver;
@@ -70,7 +63,6 @@ export class PeerLink {
    */
   private readonly witness: { kept: Uint8Array | null; checked: number };
   private readonly outbox: PeerMessageQueue;
-  private readonly linger: MessageBatchingTimer;
   private readonly held: HeldRequest[] = [];
   /**
    * For each request frame that the peer has not answered yet, the partitions whose messages must
@@ -90,7 +82,6 @@ export class PeerLink {
     this.witness = { kept, checked: 0 };
     this.ends = { from: peer, to: host.self };
     this.liveness = new PeerLiveness(host.silenceTicks);
-    this.linger = new MessageBatchingTimer(host.clock, host.lingerMs, () => host.onDue());
     this.outbox = new PeerMessageQueue(peer, host.gatheredBytesMax, (partition, name) =>
       host.onAppendDropped(partition, name),
     );
@@ -140,10 +131,8 @@ export class PeerLink {
     return this.outstanding.size;
   }
 
-  post(partition: PartitionId, message: Message, mayLinger: boolean): void {
-    if (mayLinger) this.linger.posted();
-    if (message.kind === 'readIndexResponse') this.linger.suspend();
-    this.outbox.post(partition, message, mayLinger);
+  post(partition: PartitionId, message: Message): void {
+    this.outbox.post(partition, message);
   }
 
   postQuiet(...notice: Parameters<PeerMessageQueue['postQuiet']>): void {
@@ -182,7 +171,7 @@ export class PeerLink {
 
   /** Sends queued messages up to the in-flight limit, and replies to the requests that are due. */
   flush(): void {
-    while (!this.outbox.isEmpty && !this.maybeLinger()) {
+    while (!this.outbox.isEmpty) {
       const windowFull = this.outstanding.size >= this.host.framesInFlightMax;
       const mayAnswer = this.held.length > 0 && (this.outbox.isAnswersOnly || windowFull);
       if (mayAnswer) this.answer();
@@ -192,15 +181,13 @@ export class PeerLink {
     while (this.isDue(this.held[0])) this.answer();
   }
 
-  /** Sends a liveness probe if the peer has been silent for a while. */
-  tick(): void {
+  /** Sends a liveness probe if the peer has been silent for `probeTicks`. */
+  tick(probeTicks: number): void {
     this.outbox.tick();
     this.ticksSinceSent += 1;
     this.probed = false;
-    const { beatTicks } = this.host;
-    // A peer that is down is probed less often.
-    const patience = this.liveness.isDown ? 4 * beatTicks : beatTicks;
-    if (this.liveness.ticksSinceHeard < beatTicks || this.ticksSinceSent < patience) return;
+    const patience = this.liveness.isDown ? downProbeTicks : probeTicks;
+    if (this.liveness.ticksSinceHeard < probeTicks || this.ticksSinceSent < patience) return;
     this.probe();
   }
 
@@ -223,19 +210,6 @@ export class PeerLink {
     const lost = [...this.outstanding];
     this.outstanding.clear();
     return lost;
-  }
-
-  /**
-   * Returns true if the queued messages should be delayed for batching. In that case a timer
-   * triggers the send later.
-   */
-  private maybeLinger(): boolean {
-    const { outbox, host } = this;
-    if (!outbox.mayLinger || outbox.gatheredBytes >= host.frameBytesTarget) return false;
-    // Send appends at once if this node still owes the peer a reply. Delayed appends would be
-    // included in that reply, and this node cannot detect that a reply was lost.
-    if (this.held.length > 0 && !outbox.isAnswersOnly) return false;
-    return this.linger.maybeWait();
   }
 
   private isDue(held: HeldRequest | undefined): boolean {
@@ -266,7 +240,6 @@ export class PeerLink {
     const { frameBytesTarget } = this.host;
     const bytesMax = this.transport.splitFrameBytesMax ?? this.transport.frameBytesMax;
     this.outbox.fill(writer, frameBytesTarget, bytesMax, contents);
-    if (this.outbox.isEmpty) this.linger.sent();
     return writer.view();
   }
 }

@@ -6,12 +6,16 @@ import type { SendFailure, Transport } from '../../transport/transport-port.js';
 import { FRAME_KIND, readFrameHeader, readFrameItems } from '../frame/round-frame.js';
 import type { NodeHeartbeat, QuiesceNotice } from '../frame/round-frame.js';
 import { computeTickTiming, type NodeLimits, type RaftNodeOptions } from '../node-options.js';
-import type { Partition } from '../partition/partition.js';
 import type { RaftReadyWriteBatch } from '../round/append-batch.js';
 import type { LivenessChange } from './liveness.js';
 import type { PartitionsInSentFrame } from './outbox.js';
 import { PeerLink } from './peer-link.js';
 import type { PeerLinkDependencies } from './peer-link.js';
+
+/** Ticks of silence after which a node with active replicas probes a peer. */
+const busyProbeTicks = 2;
+/** Number of probes that an idle node sends within the time after which a silent peer is down. */
+const idleProbesPerSilence = 4;
 
 /** Callbacks through which peer traffic reaches the rest of the node. */
 interface PeerEvents {
@@ -45,9 +49,7 @@ interface PeerEvents {
    * if none is stored.
    */
   keptMark(peer: NodeName): Uint8Array | null;
-  /**
-   * Asks the main loop to run, because input has arrived or delayed messages are due to be sent.
-   */
+  /** Asks the main loop to run, because input has arrived. */
   onInput(): void;
 }
 
@@ -63,7 +65,7 @@ export class PeerLinkRegistry {
   private readonly transport: Transport;
 
   constructor(
-    { self, transport, clock }: RaftNodeOptions,
+    { self, transport }: RaftNodeOptions,
     limits: NodeLimits,
     private readonly events: PeerEvents,
   ) {
@@ -71,15 +73,11 @@ export class PeerLinkRegistry {
     this.transport = transport;
     this.host = {
       self,
-      clock,
       framesInFlightMax: limits.framesInFlightMax,
       frameBytesTarget: Math.min(limits.frameBytesTarget, transport.frameBytesMax >> 1),
       gatheredBytesMax: limits.gatheredBytesMax,
-      lingerMs: limits.lingerMs,
       requestTimeoutMs: limits.electionMs,
       silenceTicks: Math.ceil(computeTickTiming(limits).electionTicks * 1.5),
-      beatTicks: 2,
-      onDue: () => events.onInput(),
       beat: () => events.beat(),
       onReply: (link, frame) => this.onReply(link, frame),
       onLost: (link, failure, contents) => this.onLost(link, failure, contents),
@@ -165,14 +163,8 @@ export class PeerLinkRegistry {
     return marks;
   }
 
-  /**
-   * Queues a message. Commit notices, and appends to a follower that the quorum does not need, may
-   * be delayed because no commit waits for them.
-   */
-  post({ id, replica, machine }: Partition, message: Message): void {
-    const { kind, to } = message;
-    const isSpare = kind === 'commit' || (kind === 'append' && replica.commitsWithout(to));
-    this.of(to).post(id, message, isSpare && machine.isUrgent !== true);
+  post(partition: PartitionId, message: Message): void {
+    this.of(message.to).post(partition, message);
   }
 
   endTurn(batch: RaftReadyWriteBatch | null): void {
@@ -183,10 +175,13 @@ export class PeerLinkRegistry {
     for (const link of this.links.values()) link.flush();
   }
 
-  tick(): void {
+  /** Advances the failure detectors. If `isIdle` is true, peers are probed less often. */
+  tick(isIdle: boolean): void {
+    const idleTicks = Math.floor(this.host.silenceTicks / idleProbesPerSilence);
+    const probeTicks = Math.max(busyProbeTicks, isIdle ? idleTicks : 0);
     for (const link of this.links.values()) {
       this.changed(link.peer, link.liveness.tick());
-      link.tick();
+      link.tick(probeTicks);
     }
   }
 

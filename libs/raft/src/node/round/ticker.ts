@@ -1,5 +1,15 @@
-import type { Clock } from '@metad/foundation';
+import { alignedTime, type Clock } from '@metad/foundation';
 import type { EventLoopScheduler } from '../turns.js';
+
+/** Number of ticks that an idle node processes at each wake-up. */
+const idleTicksPerWakeUp = 2;
+
+interface TickerHost {
+  /** Called on each tick. `lateMs` is how many milliseconds late the timer ran. */
+  onTick(lateMs: number): void;
+  /** Returns true while no replica needs ticks, so that their exact times do not matter. */
+  isIdle(): boolean;
+}
 
 /**
  * The node's single tick timer. Missed ticks are not made up, and input that arrived while the
@@ -13,12 +23,11 @@ export class Ticker {
     private readonly clock: Clock,
     private readonly turns: EventLoopScheduler,
     private readonly tickMs: number,
-    /** Called on each timer tick. `lateMs` is how many milliseconds late the tick ran. */
-    private readonly onTick: (lateMs: number) => void,
+    private readonly host: TickerHost,
   ) {}
 
   start(): void {
-    this.arm(this.clock.monotonic() + this.tickMs);
+    this.arm(this.clock.monotonic());
   }
 
   stop(): void {
@@ -26,13 +35,23 @@ export class Ticker {
     this.cancel = null;
   }
 
-  private arm(due: number): void {
-    const delay = Math.max(0, due - this.clock.monotonic());
-    this.cancel = this.clock.after(delay, () => {
-      const now = this.clock.monotonic();
-      const late = Math.max(0, now - due);
-      this.arm(late > this.tickMs ? now + this.tickMs : due + this.tickMs);
-      this.turns.next(() => this.onTick(late));
-    });
+  /** Sets the timer for the ticks that follow the tick at the time `previous`. */
+  private arm(previous: number): void {
+    const { clock, host, tickMs } = this;
+    const isIdle = host.isIdle();
+    const ticks = isIdle ? idleTicksPerWakeUp : 1;
+    const due = previous + ticks * tickMs;
+    const firesAt = isIdle ? alignedTime(clock, due, ticks * tickMs) : due;
+    const onTimer = (): void => {
+      const now = clock.monotonic();
+      const late = Math.max(0, now - firesAt);
+      this.arm(late > tickMs ? now : due);
+      this.turns.next(() => {
+        for (let tick = 0; tick < ticks; tick += 1) host.onTick(late);
+      });
+    };
+    this.cancel =
+      clock.at?.(firesAt, onTimer) ??
+      clock.after(Math.max(0, firesAt - clock.monotonic()), onTimer);
   }
 }
