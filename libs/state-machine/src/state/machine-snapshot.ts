@@ -42,6 +42,12 @@ import { RETENTION_FEATURE_LEVEL } from '../retention/retention-policy.js';
  */
 const ROWS_PER_CHUNK = 4_096;
 
+/**
+ * The number of records in a snapshot that count as one log entry when Raft decides whether the next
+ * snapshot is due. A higher number shortens the replay after a restart and increases disk writes.
+ */
+const RECORDS_PER_ENTRY = 8;
+
 interface Header {
   readonly level: number;
   readonly index: LogIndex;
@@ -114,12 +120,12 @@ export function capturePartitionSnapshot(state: UserPartitionState): StateSnapsh
   let isReleased = false;
   return {
     index: state.index,
-    // Estimate the cost of writing this snapshot, as the number of log entries that could be
-    // applied in the same time. Each record and each complete command result counts as one entry.
-    // Each command id stored for deduplication counts as a quarter of an entry.
-    entriesWorth: held.remembered.reduce(
-      (sum, { count, full }) => sum + full + (count >> 2),
-      held.records.count,
+    // A complete command result is about as large as a record, and a command id a quarter of that.
+    entriesWorth: Math.floor(
+      held.remembered.reduce(
+        (sum, { count, full }) => sum + full + (count >> 2),
+        held.records.count,
+      ) / RECORDS_PER_ENTRY,
     ),
     chunks: () => {
       invariant(!isReleased, 'a snapshot must not be read after it is released');
