@@ -82,6 +82,8 @@ export interface CommandOptions {
   readonly deadline?: Date;
   readonly meta?: CommandMeta;
   readonly dryRun?: boolean;
+  /** If true, the reply has no events and no record, which saves time with large records. */
+  readonly brief?: boolean;
   readonly timeoutMs?: number;
   /** Aborts the call with the signal's reason. A command already sent may still take effect. */
   readonly signal?: AbortSignal;

@@ -414,7 +414,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
 
   private commandCall(name: string, data: Fields, options: CommandOptions): SerializedRequest {
     const { core, namespace } = this;
-    const { expect, deadline, dryRun } = options;
+    const { expect, deadline, dryRun, brief = false } = options;
     const commandId = options.commandId ?? uuidV7(core.clock.now());
     const { actor, user } = core.options;
     const isDirect = user === undefined && this.routed();
@@ -428,12 +428,14 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
       ...(deadline !== undefined && { deadline: deadline.toISOString() }),
       ...(meta !== undefined && { meta }),
       ...(dryRun !== undefined && { dryRun }),
+      ...(brief && { brief }),
     };
     return {
       kind: 'command',
       namespace,
       name,
       payload: JSON.stringify(body),
+      isBrief: brief,
       subject:
         user === undefined
           ? core.subjects.command(namespace, name)

@@ -31,6 +31,8 @@ export interface CommandRequest<Data = Record<string, unknown>> {
   readonly deadline?: string;
   readonly meta?: CommandMeta;
   readonly dryRun?: boolean;
+  /** If true, the reply omits the events and the record. A dry run ignores this field. */
+  readonly brief?: boolean;
   readonly namespace?: string;
   readonly command?: string;
 }
@@ -54,9 +56,9 @@ export interface CommandReply {
   readonly fence?: number;
   readonly position: string;
   /**
-   * True if the command is a duplicate and the server kept only a summary of its first result.
-   * `events` and `record` are then empty, whatever the command did. The client must read the record
-   * to learn its state.
+   * True if the request asked for a brief reply, or if the command is a duplicate and the server
+   * kept only a summary of its first result. `events` and `record` are then empty, whatever the
+   * command did. The client must read the record to learn its state.
    */
   readonly brief?: true;
   readonly events: readonly EventBody[];

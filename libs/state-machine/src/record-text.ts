@@ -47,13 +47,17 @@ function headText(record: Omit<StoredRecord, 'value'>): string {
   return `${text},"data":`;
 }
 
-/** Returns the reply to an accepted command as JSON text. */
+const BRIEF_OUTCOME = { events: [], record: null, brief: true } as const;
+
+/** Returns the reply to an accepted command as JSON text, without events and record if `isBrief`. */
 export function replyToJson(
   outcome: AcceptedCommandOutcome,
   duplicate: boolean,
   { incarnation, partition }: PartitionAndIncarnation,
+  isBrief = false,
 ): string {
-  const { version, fence, index, events, record, brief } = outcome;
+  const { version, fence, index } = outcome;
+  const { events, record, brief } = isBrief ? BRIEF_OUTCOME : outcome;
   const name = replyOutcomeName(outcome, duplicate);
   const fenced = fence === null ? '' : `,"fence":${fence}`;
   const position = formatLogPosition(incarnation, partition, index);
@@ -67,9 +71,10 @@ export function replyToJson(
 export function toCommandReply(
   { outcome, duplicate }: ApplyResult,
   scope: PartitionAndIncarnation,
+  isBrief = false,
 ): CommandReply {
   if (!outcome.accepted) throw rejectionToError(outcome, scope);
-  return JSON.parse(replyToJson(outcome, duplicate, scope)) as CommandReply;
+  return JSON.parse(replyToJson(outcome, duplicate, scope, isBrief)) as CommandReply;
 }
 
 /**

@@ -7,6 +7,8 @@ export interface SerializedRequest {
   readonly namespace: string;
   readonly name: string;
   readonly payload: string;
+  /** True if the request asks for a brief reply. */
+  readonly isBrief?: boolean;
   /** The NATS subject on which any node accepts this call. */
   readonly subject: string;
   /**

@@ -102,7 +102,8 @@ export class RetryingCaller {
           ? readReply(outcome.message.data)
           : this.unanswered(call, outcome, progress);
       if (!(reply instanceof MetadError)) {
-        const isWhole = progress.partition === null || !isShortenedReply(reply);
+        const isWhole =
+          progress.partition === null || call.isBrief === true || !isShortenedReply(reply);
         return isWhole ? reply : await this.fetchFullReply(call, progress, reply);
       }
       if (call.kind === 'command' && !reply.definite) progress.inDoubt = true;

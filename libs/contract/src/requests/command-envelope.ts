@@ -47,6 +47,7 @@ export const commandEnvelopeSchema = z.strictObject({
     .meta({ title: 'CommandMeta' })
     .optional(),
   dryRun: z.boolean().optional(),
+  brief: z.boolean().describe('If true, the reply omits the events and the record.').optional(),
   namespace: z.string().optional(),
   command: z.string().optional(),
 });
@@ -55,7 +56,7 @@ export const commandEnvelopeSchema = z.strictObject({
  * Schema of a request for `SetRecord`, the administrative command that overwrites or removes a
  * record. The request has the fields that all commands share.
  */
-export const setRecordSchema = commandEnvelopeSchema.omit({ command: true }).extend({
+export const setRecordSchema = commandEnvelopeSchema.omit({ command: true, brief: true }).extend({
   namespace: z
     .string()
     .regex(NAME_PATTERN, INVALID_NAME_MESSAGE)
@@ -81,7 +82,7 @@ const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[1-8][0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-
 
 /**
  * A fast check for the most common valid command request, which has only a command id, a data
- * object, a namespace and a command name. The two names were validated earlier. If this check
+ * object, a namespace, a command name and `brief`. The names were validated earlier. If this check
  * returns false, the caller must validate the request with the zod schema, which is ten times
  * slower.
  */
@@ -91,6 +92,7 @@ function isSimpleValidEnvelope(value: Readonly<Record<string, unknown>>): boolea
   if (!isObject(data)) return false;
   for (const name in value) {
     if (name === 'commandId' || name === 'data') continue;
+    if (name === 'brief' && value[name] === true) continue;
     if (name !== 'namespace' && name !== 'command') return false;
   }
   return true;

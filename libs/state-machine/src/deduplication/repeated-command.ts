@@ -23,7 +23,7 @@ export interface NamespacedCommandRequest {
 
 /**
  * Hashes the parts of a request that a retry must repeat: namespace, command, data and `expect`.
- * Property order is ignored. The deadline, `meta` and `dryRun` may differ between retries.
+ * Property order is ignored. The other fields, such as the deadline, may differ between retries.
  */
 function contentOf({ namespace, command, request }: NamespacedCommandRequest): ContentHash {
   const { data, expect } = request;

@@ -223,6 +223,21 @@ export function commandsChapter(bench: () => Bench): void {
       });
     });
 
+    it('omits the events and the record if the request asks for a brief reply', async () => {
+      const mine = { ...data, resourceId: 'terse' };
+      expect(await done('AssignResource', mine, { brief: true })).toMatchObject({
+        outcome: 'applied',
+        version: expect.any(Number),
+        brief: true,
+        events: [],
+        record: null,
+      });
+      expect(await done('AssignResource', mine, { brief: false })).toMatchObject({
+        outcome: 'noop',
+        record: { data: { node: 'n' } },
+      });
+    });
+
     it('enforces a deadline in log time, and rejects one beyond the deduplication window', async () => {
       const mine = { ...data, resourceId: 'dated' };
       expect(await done('AssignResource', mine, { deadline: inMs(3_600_000) })).toMatchObject({

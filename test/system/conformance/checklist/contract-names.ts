@@ -66,6 +66,7 @@ export const COMMAND_FIELDS = [
   'deadline',
   'meta',
   'dryRun',
+  'brief',
 ] as const;
 export const EXPECTATIONS = ['version', 'absent', 'exists', 'named field'] as const;
 export const META_FIELDS = ['actor', 'reason', 'correlationId', 'causationId'] as const;

@@ -52,9 +52,9 @@ export function decideCommand(
     const requests = [{ namespace, body: Buffer.from(body).toString() }];
     const entry = encodeJsonLogEntry('renewals', state.stamp(), { command, requests });
     const [result] = state.apply(partition, entry) as readonly ApplyResult[];
-    return toCommandReply(result as ApplyResult, scope);
+    return toCommandReply(result as ApplyResult, scope, request.brief);
   }
   const entry = encodeCommandLogEntry({ namespace, command, ...state.stamp(), body, provedBy });
   const result = state.apply(partition, entry) as ApplyResult;
-  return { ...toCommandReply(result, scope), ...(warnings && { warnings }) };
+  return { ...toCommandReply(result, scope, request.brief), ...(warnings && { warnings }) };
 }
