@@ -26,6 +26,8 @@ export class InFlightCommand {
   routed: RoutedCommand | null = null;
   /** True if the command was forwarded and the leader has replied. */
   isAnsweredByLeader = false;
+  /** True once the command has entered the `FairCommandQueue`, which it must then leave. */
+  isInFairQueue = false;
 
   constructor(
     readonly request: IncomingRequest,

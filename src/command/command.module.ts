@@ -6,6 +6,7 @@ import { CommandRejectionEmitter } from './command-rejections.js';
 import { CommandRouter } from './command-router.js';
 import { CommandController } from './command.controller.js';
 import { DiskReserveGuard } from './disk-reserve-guard.js';
+import { FairCommandQueue } from './fair-queue.js';
 import { LeaderWaitQueue } from './leader-search.js';
 import { PeerMemoryPressure } from './peer-memory.js';
 import { SetRecordCommandSender } from './set-record.service.js';
@@ -29,6 +30,7 @@ import { SubmitCommandHandler } from './submit-command.handler.js';
     DiskReserveGuard,
     RejectedBytesQuota,
     LeaderWaitQueue,
+    FairCommandQueue,
     SetRecordCommandSender,
     CommandRejectionEmitter,
     RecentCommandRejections,

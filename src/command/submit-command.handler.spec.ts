@@ -11,10 +11,12 @@ import { ConcurrencyLimiter } from '../limits/concurrency-limiter.js';
 import { TestRequest } from '../transport/testing/test-request.js';
 import { CommandRejectionEmitter, type CommandRejection } from './command-rejections.js';
 import { CommandRouter, type RoutedCommand } from './command-router.js';
+import { FairCommandQueue } from './fair-queue.js';
 import { LeaderWaitQueue } from './leader-search.js';
 import { SubmitCommandHandler } from './submit-command.handler.js';
 import { SubmitCommand } from './submit-command.js';
 
+const fairWindow = 2;
 const commandId = '01990000-0000-7000-8000-000000000001';
 const placement = { commandId, data: { tenantId: 'acme', cell: 'eu-1' } };
 const accepted = { accepted: true, changed: true, version: 1, fence: null, index: 5, events: [] };
@@ -75,6 +77,7 @@ function node({ learn, propose = () => applied, forward, slots: max = 100 }: Nod
     proposer as never,
     { forward: async () => forward?.() } as never,
     searches,
+    new FairCommandQueue({ fairWindow }, clock),
     rejections,
     { commandAnswered: (_command: string, outcome: string) => counted.push(outcome) } as never,
     { open: () => slots, createRateLimiter: () => new RateLimiter(rate, clock) } as never,
@@ -120,6 +123,19 @@ describe('a command for all namespaces', () => {
     const { send, proposed } = node();
     for (const namespace of ['_alle', 'all', '_']) await send([namespace, 'PlaceTenant']);
     expect(proposed).toEqual(['_alle/PlaceTenant', 'all/PlaceTenant', '_/PlaceTenant']);
+  });
+});
+
+describe('a command that passes the fair queue', () => {
+  it('frees its place when it fails', async () => {
+    const { send, proposed } = node({
+      propose: () => {
+        throw new MetadError('OVERLOADED', 'too many commands are in flight');
+      },
+    });
+    await send(['small', 'PlaceTenant']);
+    await Promise.all(Array.from({ length: 3 * fairWindow }, () => send()));
+    expect(proposed).toHaveLength(1 + 3 * fairWindow);
   });
 });
 

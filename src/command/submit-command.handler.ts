@@ -28,6 +28,7 @@ import { CommandProposer } from './command-proposer.js';
 import { CommandRejectionEmitter } from './command-rejections.js';
 import { CommandRouter, type RoutedCommand } from './command-router.js';
 import { InFlightCommand } from './command-submission.js';
+import { FairCommandQueue } from './fair-queue.js';
 import { LeaderWaitQueue } from './leader-search.js';
 import { SubmitCommand } from './submit-command.js';
 
@@ -49,6 +50,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     private readonly proposer: CommandProposer,
     private readonly forwarder: CommandForwarder,
     private readonly searches: LeaderWaitQueue,
+    private readonly fairQueue: FairCommandQueue,
     private readonly rejections: CommandRejectionEmitter,
     private readonly metrics: MetricsRegistry,
     limits: NamespaceLimiters,
@@ -80,6 +82,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
       throw this.recordFailure(submission, asMetadError(exception));
     } finally {
       if (slots > 0) this.slots.release(submission.namespace, slots);
+      if (submission.isInFairQueue) this.fairQueue.leave(submission.namespace);
     }
   }
 
@@ -99,7 +102,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     if (partition !== null) this.router.mustBelongTo(partition, routed);
     else if (!this.consensus.serves(routed.partition)) return this.forward(routed, submission);
 
-    const turn = hasWaited ? null : this.rateLimit.wait(namespace);
+    const turn = (hasWaited ? null : this.rateLimit.wait(namespace)) ?? this.enqueue(submission);
     if (turn !== null) return turn.then(() => this.attempt(submission, partition, true));
 
     submission.routed = routed;
@@ -112,7 +115,14 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     const { outcome, duplicate } = await this.proposer.propose(routed, submission);
     if (!outcome.accepted) throw rejectionToError(outcome, scope);
     this.count(submission, replyOutcomeName(outcome, duplicate));
-    return encodeReply(replyToJson(outcome, duplicate, scope), routed);
+    return encodeReply(replyToJson(outcome, duplicate, scope, envelope.brief), routed);
+  }
+
+  /** Puts a command into the fair queue, once. Returns null if the command need not wait. */
+  private enqueue(submission: InFlightCommand): Promise<void> | null {
+    if (submission.isInFairQueue) return null;
+    submission.isInFairQueue = true;
+    return this.fairQueue.enter(submission.namespace);
   }
 
   private async forward(

@@ -140,6 +140,7 @@ export const environmentSchema = z.object({
     DEFAULT_API_LIMITS.inFlightPerPartitionMax,
   ),
   METAD_NODE_IN_FLIGHT_MAX: integer(1, 262_144).default(DEFAULT_API_LIMITS.inFlightPerNodeMax),
+  METAD_FAIR_WINDOW: integer(0, 65_536).default(32),
   ...secretFiles,
 });
 
@@ -381,6 +382,7 @@ function toConfiguration(env: Environment) {
      * Limits on the requests that this node accepts. Limits that affect the result of applying a
      * command are not configured here, because all replicas must use the same values.
      */
+    fairWindow: env.METAD_FAIR_WINDOW,
     limits: {
       requestBytesMax: env.METAD_REQUEST_BYTES_MAX,
       inFlightPerPartitionMax: env.METAD_PARTITION_IN_FLIGHT_MAX,

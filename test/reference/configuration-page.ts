@@ -141,7 +141,7 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   METAD_SNAPSHOT_ENTRIES: {
     meaning:
-      'Minimum number of applied entries between two snapshots of a partition. The partition waits longer while its log is smaller than its last snapshot.',
+      'Minimum number of applied entries between two snapshots of a partition. A large partition waits for about one entry per eight records.',
   },
   METAD_REPLAY_ENTRIES: {
     meaning:
@@ -201,6 +201,10 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   METAD_NODE_IN_FLIGHT_MAX: {
     meaning:
       'Maximum number of commands in flight in all partitions that this node leads. Further commands get `OVERLOADED`.',
+  },
+  METAD_FAIR_WINDOW: {
+    meaning:
+      'Number of commands that a busy namespace may have in Raft on this node while a less busy namespace is active. Its other commands wait. 0 turns fair queueing off.',
   },
 };
 

@@ -10,6 +10,7 @@ import {
   maxRecordBytesPerCommand,
   RETENTION_MINIMUMS,
 } from '@metad/state-machine';
+import { parseEnvironmentVariables } from '../../src/config/configuration.js';
 import { FILE_BYTES_MAX } from '../../src/files/text-file.js';
 import { HTTP_LIMITS } from '../../src/http/http-server.js';
 import { code, table } from './markdown.js';
@@ -366,6 +367,11 @@ function nodeRows(): Row[] {
       error('OVERLOADED'),
     ],
     [
+      'Commands of a busy namespace in Raft beside a quiet one (`METAD_FAIR_WINDOW`)',
+      count(parseEnvironmentVariables({}).values.METAD_FAIR_WINDOW ?? 0),
+      'Further commands wait',
+    ],
+    [
       'Waiting renewals per partition',
       `${count(sourceConstant(renewals, 'waitingMax'))}, or ${renewalBytes}`,
       error('OVERLOADED'),
@@ -630,8 +636,8 @@ ${limitTable(fileRows())}
 - The number of partitions is fixed when the cluster is created. Partitions do not split or merge.
 - Give all nodes the same amount of memory. Without a replication factor, a leader checks only its
   own memory, so it can accept more data than a smaller follower can hold.
-- A restart replays the log entries after the last snapshots, and its duration grows with their
-  number. [Benchmarks](benchmarks.md) has the time per million entries.
+- A restart loads all records and replays the log entries after the last snapshots, so its duration
+  grows with the number of records. [Benchmarks](benchmarks.md#restart) has the figures.
 - An indexed label that changes often is the most expensive write in PostgreSQL, because each change
   updates every index of the row.
 - \`CountBy\` reads one index entry for every record that it counts.
