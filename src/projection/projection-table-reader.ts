@@ -143,6 +143,11 @@ export class ProjectionTableReader {
     } while (leftMs > 0);
   }
 
+  /** Returns the index up to which this node knows the projection's rows to be written. */
+  writtenIndex(projection: string, partition: PartitionId): LogIndex {
+    return this.mustServe().processor.watermark(projection)?.at(partition) ?? asLogIndex(0);
+  }
+
   /** Returns how far a projection's tables lag behind the replicas on this node. */
   lagMs(projection: string): number {
     return this.mustServe().processor.lag(projection)?.lagMs() ?? 0;

@@ -72,6 +72,7 @@ describe('a query about a dynamic kind', () => {
       throw new Error('enough');
     },
     awaitAbsorbed: async () => undefined,
+    writtenIndex: () => 0,
     lagMs: () => 0,
   } as ReadModel;
   const service = new QueryService(

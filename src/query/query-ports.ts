@@ -10,6 +10,9 @@ export type RecordLookup = Pick<InMemoryRecordLookup, keyof InMemoryRecordLookup
 /** Measures how fresh this node's state is, and waits until it is fresh enough for a read. */
 export type ReadBarrier = Pick<LocalReadBarrier, keyof LocalReadBarrier>;
 /** The operations on the PostgreSQL tables that queries use. */
-export type ReadModel = Pick<ProjectionTableReader, 'select' | 'awaitAbsorbed' | 'lagMs'>;
+export type ReadModel = Pick<
+  ProjectionTableReader,
+  'select' | 'awaitAbsorbed' | 'writtenIndex' | 'lagMs'
+>;
 /** By partition, the last log index that has been written to the PostgreSQL tables. */
 export type ProjectionCheckpointsByPartition = QueryRowsWithPartitionCheckpoints['at'];

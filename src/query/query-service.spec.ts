@@ -21,6 +21,7 @@ const barrier = {
 const model: ReadModel = {
   select: async () => ({ rows: [], at: tables }),
   awaitAbsorbed: async () => undefined,
+  writtenIndex: () => 0,
   lagMs: () => 0,
 };
 /** All records of acme are in partition 2, and all others in partition 1. */

@@ -14,6 +14,7 @@ import {
   parseQueryRequest,
   type ValidatedQueryRequest,
 } from '@metad/contract/requests';
+import type { StoredRecord } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import type { ConcurrencyLimiter } from '../limits/concurrency-limiter.js';
@@ -26,6 +27,7 @@ import { BrokerLimits } from '../transport/nats/broker-limits.js';
 import { HistoryReader } from './history-reader.js';
 import { InMemoryRecordLookup } from './local/machine-lookup.js';
 import { LocalReadBarrier } from './local/node-barrier.js';
+import { UnwrittenChanges, type ChangeTest } from './local/unwritten-changes.js';
 import {
   ReadConsistencyEnforcer,
   type SqlReadConsistencyRequirements,
@@ -79,9 +81,10 @@ export class QueryService {
     @Optional() private readonly broker: BrokerLimits = new BrokerLimits(),
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
     @Optional() private readonly remote?: RemoteReplicaReader,
+    @Optional() unwritten?: UnwrittenChanges,
   ) {
     this.connections = limits.open('lists', 'lists', defaultProjectionSettings.queryConnectionsMax);
-    this.freshness = new ReadConsistencyEnforcer(barrier, options.waitMs, remote);
+    this.freshness = new ReadConsistencyEnforcer(barrier, options.waitMs, remote, unwritten);
   }
 
   /**
@@ -303,7 +306,8 @@ export class QueryService {
     const partitions =
       key === null ? this.barrier.partitions() : [this.lookup.partitionOf(key, true)];
     this.freshness.checkMoments(query, request, partitions);
-    return this.freshness.tables(model, query.projection, request, partitions);
+    const affects = request.consistency === 'linearizable' ? changeTestOf(query, request) : null;
+    return this.freshness.tables(model, query.projection, request, partitions, affects);
   }
 
   /**
@@ -333,6 +337,19 @@ export class QueryService {
     const position = formatLogPosition(barrier.incarnation(), partition, index);
     return { position, lagMs: Math.round(barrier.lagMs(partition)) };
   }
+}
+
+/** Returns a test for the changes that can alter a list's result, or null if any change can. */
+function changeTestOf(
+  { selects }: Pick<ListQuery, 'selects'>,
+  { namespace, params }: ValidatedQueryRequest,
+): ChangeTest | null {
+  const matches = selects?.(params as never) ?? null;
+  if (matches === null) return null;
+  const isListed = (record: StoredRecord | null): boolean => record !== null && matches(record);
+  return (change) =>
+    (namespace === ALL_NAMESPACES || change.namespace === namespace) &&
+    (isListed(change.after) || isListed(change.before));
 }
 
 const noLookUp = (query: string): MetadError =>

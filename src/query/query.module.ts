@@ -4,6 +4,7 @@ import { ProjectionModule } from '../projection/projection.module.js';
 import { LeaderQueryRouter } from './leader-query-router.js';
 import { InMemoryRecordLookup } from './local/machine-lookup.js';
 import { LocalReadBarrier } from './local/node-barrier.js';
+import { UnwrittenChanges } from './local/unwritten-changes.js';
 import { LookUpForPeerHandler } from './look-up-for-peer.handler.js';
 import { QueryService } from './query-service.js';
 import { QueryController } from './query.controller.js';
@@ -20,6 +21,7 @@ import { RunQueryHandler } from './run-query.handler.js';
     LeaderQueryRouter,
     InMemoryRecordLookup,
     LocalReadBarrier,
+    UnwrittenChanges,
     RemoteReplicaReader,
     LookUpForPeerHandler,
   ],

@@ -11,6 +11,7 @@ import type { ValidatedQueryRequest } from '@metad/contract/requests';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { ListQuery } from '@metad/kinds/queries';
 import { noLocalReplicaError } from '../consensus/placement/replica-requests.js';
+import type { ChangeTest, UnwrittenChanges } from './local/unwritten-changes.js';
 import type { ProjectionCheckpointsByPartition, ReadBarrier, ReadModel } from './query-ports.js';
 import type { RemoteReplicaReader, RemoteTablesHead } from './remote-replica-reader.js';
 
@@ -25,6 +26,11 @@ export interface SqlReadConsistencyRequirements {
   readonly request: ValidatedQueryRequest;
   /** By partition, the log index that the tables must have reached for the answer to be valid. */
   readonly wanted: ProjectionCheckpointsByPartition;
+  /**
+   * For some partitions, an index after `wanted` up to which no entry changes the query's result.
+   * The answer is valid at that index, even if the tables have not reached it.
+   */
+  readonly unchangedUntil: ProjectionCheckpointsByPartition;
   /**
    * The applied index of each partition that the query covers, taken before the tables were read.
    */
@@ -52,6 +58,7 @@ export class ReadConsistencyEnforcer {
     private readonly barrier: ReadBarrier,
     private readonly waitMs: number,
     private readonly remote?: RemoteReader,
+    private readonly unwritten?: Pick<UnwrittenChanges, 'lowestEquivalentIndex'>,
   ) {}
 
   /** Waits until the partition's in-memory state machine is fresh enough for the request. */
@@ -81,21 +88,31 @@ export class ReadConsistencyEnforcer {
   /**
    * Waits until the PostgreSQL tables appear to be fresh enough for a query on the given
    * partitions. The wait is no guarantee: `checkResult` checks again, using the checkpoints that
-   * are read together with the rows.
+   * are read together with the rows. If `affects` is given, the query waits only for the changes
+   * that pass this test.
    */
   async tables(
     model: ReadModel,
     projection: string,
     request: ValidatedQueryRequest,
     partitions: readonly PartitionId[],
+    affects: ChangeTest | null = null,
   ): Promise<SqlReadConsistencyRequirements> {
-    const { barrier, waitMs } = this;
-    const wanted = await this.wantedOf(request, partitions);
-    const waits = [...wanted].map(([partition, index]) =>
-      model.awaitAbsorbed(projection, partition, index, waitMs),
-    );
-    await Promise.all(waits);
+    const { barrier, waitMs, unwritten } = this;
     const isRemote = (partition: PartitionId): boolean => this.remote?.isRemote(partition) === true;
+    const wanted = await this.wantedOf(request, partitions);
+    const unchangedUntil = new Map<PartitionId, LogIndex>();
+    const waits = [...wanted].map(async ([partition, index]) => {
+      let needed = index;
+      if (affects !== null && unwritten !== undefined && !isRemote(partition)) {
+        const written = model.writtenIndex(projection, partition);
+        needed = await unwritten.lowestEquivalentIndex(partition, written, index, affects);
+        wanted.set(partition, needed);
+        unchangedUntil.set(partition, index);
+      }
+      await model.awaitAbsorbed(projection, partition, needed, waitMs);
+    });
+    await Promise.all(waits);
     const local = partitions.filter((one) => !isRemote(one));
     const enoughMs =
       request.consistency === 'bounded' ? (request.maxLagMs ?? 0) - model.lagMs(projection) : null;
@@ -110,7 +127,7 @@ export class ReadConsistencyEnforcer {
       partitions.map((one) => [one, remote.get(one)?.index ?? barrier.appliedIndex(one)]),
     );
     const behindMs = local.length === 0 ? 0 : model.lagMs(projection);
-    return { projection, request, wanted, applied, remote, boundMs, behindMs };
+    return { projection, request, wanted, unchangedUntil, applied, remote, boundMs, behindMs };
   }
 
   /**
@@ -156,13 +173,15 @@ export class ReadConsistencyEnforcer {
     demand: SqlReadConsistencyRequirements,
     at: ProjectionCheckpointsByPartition,
   ): Pick<QueryReply, 'position' | 'lagMs'> {
-    const { wanted, applied, remote, request, projection } = demand;
-    const held = (partition: PartitionId): LogIndex => at.get(partition) ?? (0 as LogIndex);
+    const { wanted, unchangedUntil, applied, remote, request, projection } = demand;
+    const stored = (partition: PartitionId): LogIndex => at.get(partition) ?? (0 as LogIndex);
     for (const [partition, index] of wanted) {
-      if (held(partition) >= index) continue;
+      if (stored(partition) >= index) continue;
       const hint = request.consistency === 'linearizable' ? staleReadHint : '';
-      throw notReached(partition, index, held(partition), hint);
+      throw notReached(partition, index, stored(partition), hint);
     }
+    const held = (partition: PartitionId): LogIndex =>
+      Math.max(stored(partition), unchangedUntil.get(partition) ?? 0) as LogIndex;
     // The lag is exactly 0 if the tables have caught up with the node. Otherwise it is an estimate
     // of at least 1 ms.
     const local = [...applied].filter(([partition]) => !remote.has(partition));

@@ -1,4 +1,5 @@
 import {
+  buildRecordPredicate,
   columnNameForField,
   fieldAtPath,
   viewColumnsForFields,
@@ -106,6 +107,14 @@ function listOf(kind: KindDeclaration): QueryDefinition {
       ),
     }),
     filters,
+    selects: (params) => {
+      const given = Object.entries(params).filter(
+        ([param, wanted]) => wanted !== undefined && Object.hasOwn(filters, param),
+      );
+      if (given.length === 0) return null;
+      const matches = buildRecordPredicate(kind, Object.fromEntries(given));
+      return (record) => record.kind === kind.kind && matches(record);
+    },
     sortField: ({ [sortParam]: sort, ...filter }) =>
       chooseSortField(kind, filter, sort as string | undefined),
     toItem: itemOf(kind),

@@ -87,6 +87,11 @@ export interface ListQuery<P = never> {
   /** The SQL filter for each query parameter. */
   readonly filters: { readonly [K in keyof P]-?: SqlFilter };
   /**
+   * Returns a test for the records that the filters of a request select, in any namespace, or null
+   * if the request has no filter. A query may define it only if each row depends on just one record.
+   */
+  readonly selects?: (params: P) => ((record: StoredRecord) => boolean) | null;
+  /**
    * Names of the parameters that may contain a log position. The server checks that such a position
    * belongs to the cluster's current incarnation, an id that changes at every restore.
    */

@@ -1,0 +1,47 @@
+import { Inject, Injectable } from '@nestjs/common';
+import type { RecordChange } from '@metad/eventsourcing';
+import type { LogIndex, PartitionId } from '@metad/foundation';
+import { BufferedLogEntrySource } from '../../events/live-event-source.js';
+import { LocalReadBarrier } from './node-barrier.js';
+
+/** Maximum number of entries per partition that are examined for one query. */
+const entriesMax = 1_024;
+/** How long a query waits for this node to apply the entries that are to be examined. */
+const applyMsMax = 50;
+
+/** Returns true if a change can alter the result of a list. */
+export type ChangeTest = (change: RecordChange) => boolean;
+
+/**
+ * Examines the log entries that the SQL tables do not contain yet. A list need not wait for entries
+ * that leave its result unchanged, because the tables then already give the newer answer.
+ */
+@Injectable()
+export class UnwrittenChanges {
+  constructor(
+    @Inject(BufferedLogEntrySource)
+    private readonly entries: Pick<BufferedLogEntrySource, 'readBuffered'>,
+    @Inject(LocalReadBarrier) private readonly barrier: Pick<LocalReadBarrier, 'reach'>,
+  ) {}
+
+  /**
+   * Returns the lowest index, not below `written`, at which a list has the same result as at
+   * `wanted`. Returns `wanted` if the entries between the two indexes are not all in memory.
+   */
+  async lowestEquivalentIndex(
+    partition: PartitionId,
+    written: LogIndex,
+    wanted: LogIndex,
+    affectsList: ChangeTest,
+  ): Promise<LogIndex> {
+    const count = wanted - written;
+    if (count <= 0 || count > entriesMax) return wanted;
+    await this.barrier.reach(partition, wanted, applyMsMax).catch(() => undefined);
+    const entries = this.entries.readBuffered(partition, written, count);
+    if (entries?.length !== count) return wanted;
+    const last = entries.findLast(
+      ({ changes, prolonged }) => changes.some(affectsList) || prolonged.some(affectsList),
+    );
+    return last?.index ?? written;
+  }
+}
