@@ -1,6 +1,8 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { MetadClient } from '@metad/client';
 import type { CommandReply } from '@metad/contract';
+import type { KindDeclaration } from '@metad/kinds';
 import { subcommandWithClusterConnection } from '../action.js';
 import { isTransientError, UsageError } from '../../errors.js';
 import {
@@ -14,7 +16,9 @@ import {
 import { parseKeyValueArguments } from '../input/assignments.js';
 import { ProgressBar } from '../output/progress.js';
 import { sendCommand } from '../sending/send.js';
+import { isBuiltInKind } from '../session/kinds.js';
 import type { MetactlSession } from '../session/session.js';
+import { concurrencyMax, concurrencyMin } from './concurrency-window.js';
 import { readCsvMappingFile } from './csv-mapping.js';
 import type { CsvMapping, ImportLine } from './import-line.js';
 import { ImportReport } from './import-report.js';
@@ -29,7 +33,6 @@ import { ImportCommandsChanged, Importer } from './importer.js';
 import { findNamespaceFault, withCheckedNamespaces } from './line-namespace.js';
 import { ImportLineSender, type ImportTarget } from './line-sender.js';
 
-const concurrencyDefault = 64;
 const patienceMsDefault = 60_000;
 const retryWaitMs = 200;
 
@@ -54,7 +57,7 @@ const FLAGS = {
   csvMap: stringFlag('<file>', 'CSV: JSON file with the command, namespace, columns and constants'),
   concurrency: integerFlag(
     '<n>',
-    `maximum number of commands in flight (default: ${concurrencyDefault})`,
+    `maximum number of commands in flight (default: ${concurrencyMin} to ${concurrencyMax}, by the cluster's speed)`,
     1,
     4_096,
   ),
@@ -172,8 +175,10 @@ async function prepareInput(
 
 async function runImport(job: ImportJob, before: ImportState | null): Promise<void> {
   const { session, values, input, files, incarnation } = job;
-  const { concurrency = concurrencyDefault, patience = patienceMsDefault, label = '' } = values;
+  const { patience = patienceMsDefault, label = '' } = values;
   const { dryRun = false, failFast = false } = values;
+  // With --fail-fast, few lines should be in flight when one is rejected.
+  const { concurrency = failFast ? concurrencyMin : undefined } = values;
   const sender = new ImportLineSender(await connectTarget(session, patience), session.kinds, {
     label,
     dryRun,
@@ -224,10 +229,21 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
 
 async function connectTarget(session: MetactlSession, timeoutMs: number): Promise<ImportTarget> {
   // The client requires a namespace, but this one is never used: each line has its own.
-  const client = await session.client({ namespace: 'metactl' });
+  const connect = (kinds: readonly KindDeclaration[]): Promise<MetadClient> =>
+    session.client({ namespace: 'metactl', routing: 'leader', kinds });
+  const general = await connect([]);
+  // A client can send commands to the leaders in batches only if it has their kind's declaration.
+  const clientsByKind = new Map<KindDeclaration, Promise<MetadClient>>();
+  const clientFor = async (command: string): Promise<MetadClient> => {
+    const kind = await session.kinds.ofCommand(command);
+    if (kind === null || isBuiltInKind(kind)) return general;
+    const client = clientsByKind.get(kind) ?? connect([kind]);
+    clientsByKind.set(kind, client);
+    return client;
+  };
   return {
-    command: (namespace, command, request) =>
-      sendCommand(client.in(namespace), command, request, timeoutMs),
+    command: async (namespace, command, request) =>
+      sendCommand((await clientFor(command)).in(namespace), command, request, timeoutMs),
     setRecord: async (namespace, request) => {
       // Admin requests are not retried by the client. The command id makes a retry safe.
       const deadline = performance.now() + timeoutMs;

@@ -6,14 +6,15 @@ import {
   initialImportInputHash,
   emptyImportCounts,
 } from './import-state.js';
+import { ConcurrencyWindow } from './concurrency-window.js';
 import type { ImportCounts, ImportState } from './import-state.js';
 import type { ImportCommand, ImportLine, ImportRecord } from './import-line.js';
 import { ImportCommandOrderTracker, resolveCommandRecordPath } from './line-order.js';
 import type { ImportLineSender } from './line-sender.js';
 
 interface ImportOptions {
-  /** Maximum number of lines in flight. */
-  readonly concurrency: number;
+  /** Maximum number of lines in flight. If it is undefined, the number follows the cluster's speed. */
+  readonly concurrency: number | undefined;
   /** True to stop the import at the first rejected line. */
   readonly failFast: boolean;
 }
@@ -54,8 +55,8 @@ export class ImportCommandsChanged extends Error {}
 const saveIntervalMs = 1_000;
 
 /**
- * Imports lines with up to `concurrency` of them in flight. Lines for the same record keep their
- * order; others may be reordered.
+ * Imports many lines concurrently. Lines for the same record keep their order; others may be
+ * reordered.
  */
 export class Importer {
   /** The outcomes of this run, without those of the lines that an earlier run finished. */
@@ -64,6 +65,9 @@ export class Importer {
   emptyRows = 0;
   private readonly order = new ImportCommandOrderTracker();
   private readonly underWay = new Set<Promise<void>>();
+  private readonly window: ConcurrencyWindow;
+  /** Resumes the reading of lines when a line in flight has ended. */
+  private onLineEnded: () => void = () => undefined;
   /**
    * Lines can finish out of order, and the saved progress advances only up to the first unfinished
    * line. `head` is the line before that one. Later lines are linked to it, up to `tail`.
@@ -84,6 +88,7 @@ export class Importer {
     private readonly events: ImportEvents,
     private readonly resumeFrom: ImportState | null,
   ) {
+    this.window = new ConcurrencyWindow(options.concurrency);
     this.head = this.tail = {
       number: resumeFrom?.lines ?? 0,
       digest: resumeFrom?.digest ?? initialImportInputHash,
@@ -154,14 +159,17 @@ export class Importer {
       return;
     }
     const path = await resolveCommandRecordPath(command, this.kinds);
-    while (this.underWay.size >= this.options.concurrency || !this.order.admits(path)) {
-      await Promise.race(this.underWay);
+    while (this.underWay.size >= this.window.size || !this.order.admits(path)) {
+      await new Promise<void>((resolve) => (this.onLineEnded = resolve));
       if (this.mustStop()) return;
     }
     this.order.begin(path);
+    const startedAt = performance.now();
     const sending: Promise<void> = this.send(line, pending, command, path).then(() => {
       this.order.end(path);
       this.underWay.delete(sending);
+      this.window.lineEnded(performance.now() - startedAt);
+      this.onLineEnded();
     });
     this.underWay.add(sending);
     if (performance.now() - this.savedAt > saveIntervalMs) {

@@ -12,7 +12,7 @@ export class ProgressBar {
   private readonly startedAt = performance.now();
   private readonly isTerminal: boolean;
   private saidAt: number;
-  private last = '';
+  private latest: { done: number; total: number; note: string } | null = null;
 
   constructor(
     private readonly title: string,
@@ -25,15 +25,21 @@ export class ProgressBar {
 
   update(done: number, total: number, note = ''): void {
     const now = performance.now();
-    const share = total === 0 ? 0 : Math.min(1, done / total);
-    const filled = Math.floor(share * barCells);
-    const bar = this.isTerminal ? `${'█'.repeat(filled)}${'░'.repeat(barCells - filled)} ` : '';
-    const pace = formatRateAndEta(done, total, now - this.startedAt);
-    const percent = `${Math.floor(share * 100)}%`;
-    this.last = `${this.title} ${bar}${percent} ${done}/${total} ${this.unit}, ${pace} ${note}`;
+    this.latest = { done, total, note };
     if (now - this.saidAt < (this.isTerminal ? drawMs : sayMs)) return;
     this.saidAt = now;
     this.draw();
+  }
+
+  private text(): string {
+    if (this.latest === null) return '';
+    const { done, total, note } = this.latest;
+    const share = total === 0 ? 0 : Math.min(1, done / total);
+    const filled = Math.floor(share * barCells);
+    const bar = this.isTerminal ? `${'█'.repeat(filled)}${'░'.repeat(barCells - filled)} ` : '';
+    const pace = formatRateAndEta(done, total, performance.now() - this.startedAt);
+    const percent = `${Math.floor(share * 100)}%`;
+    return `${this.title} ${bar}${percent} ${done}/${total} ${this.unit}, ${pace} ${note}`;
   }
 
   /** Prints a line that stays visible above the progress line. */
@@ -44,13 +50,13 @@ export class ProgressBar {
 
   /** Ends the progress line, so that later output starts on a new line. */
   end(): void {
-    if (!this.isTerminal || this.last === '') return;
+    if (!this.isTerminal || this.latest === null) return;
     this.draw();
     this.err.write('\n');
   }
 
   private draw(): void {
-    const text = escapeControlCharacters(this.last).trimEnd();
+    const text = escapeControlCharacters(this.text()).trimEnd();
     // Return to the first column, and erase the remainder of a longer previous line.
     if (this.isTerminal) this.err.write(`\r${text.slice(0, (this.err.columns || 80) - 1)}\u001b[K`);
     else this.err.write(`${text}\n`);

@@ -6,6 +6,8 @@ import type { OutputTableRow } from '../output/table.js';
 
 const BUILT_IN: readonly KindDeclaration[] = [...BUILT_IN_DECLARATIONS, lockKindDeclaration];
 
+export const isBuiltInKind = (kind: KindDeclaration): boolean => BUILT_IN.includes(kind);
+
 /** Aliases of built-in kinds. For example, `shard` refers to the kind `shard-map`. */
 const KINDS_BY_PART: Readonly<Record<string, string>> = {
   service: 'instance',

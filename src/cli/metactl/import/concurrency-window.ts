@@ -1,0 +1,24 @@
+/** The number of lines in flight with which an import begins, and below which it never goes. */
+export const concurrencyMin = 64;
+export const concurrencyMax = 1_024;
+/** The window shrinks when a line takes longer than this time. */
+const slowMs = 500;
+
+/**
+ * Chooses how many lines an import keeps in flight. More lines give larger batches and therefore
+ * more throughput. If a quota or a slow cluster limits the rate, they would only wait and time out.
+ */
+export class ConcurrencyWindow {
+  size: number;
+
+  /** If `fixedSize` is given, the window never changes. */
+  constructor(private readonly fixedSize?: number) {
+    this.size = fixedSize ?? concurrencyMin;
+  }
+
+  lineEnded(durationMs: number): void {
+    if (this.fixedSize !== undefined) return;
+    const size = this.size + (durationMs < slowMs ? 1 : -1);
+    this.size = Math.min(concurrencyMax, Math.max(concurrencyMin, size));
+  }
+}
