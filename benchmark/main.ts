@@ -9,6 +9,7 @@ import { coordination } from './measures/coordination.js';
 import { failover } from './measures/failover.js';
 import { growth } from './measures/growth.js';
 import { idle } from './measures/idle.js';
+import { importRecords } from './measures/import.js';
 import { lookUps } from './measures/look-ups.js';
 import { measurePeer } from './measures/peer-alone.js';
 import { ownKind } from './measures/own-kind.js';
@@ -19,6 +20,7 @@ import { rebuild } from './measures/rebuild.js';
 import { retention, trimming } from './measures/retention/retention.js';
 import { backup } from './measures/lifecycle/backup.js';
 import { recovery } from './measures/lifecycle/recovery.js';
+import { restart } from './measures/lifecycle/restart.js';
 import { members } from './measures/lifecycle/members.js';
 import { tenants } from './measures/tenants.js';
 import { takeOver } from './projection/take-over.js';
@@ -41,6 +43,8 @@ const usage = `usage: npm run bench -- <what> [options]
   tables                  command throughput with no tables, shared tables and per-node tables
   lists                   indexed list queries through the client, compared with a plain SELECT
   selectors               label selectors, ranges and sorting, compared with an equality filter
+  import                  metactl import of 100,000 records, compared with puts to etcd
+  restart <main.js>       CPU time of a restart with a million records, against another build
   own-kind                a dynamic kind compared with a built-in kind
   backup                  throughput during a backup of a million records, and the restore time
   retention               disk use over ten retention periods
@@ -91,6 +95,8 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   trimming,
   placement,
   recovery,
+  restart,
+  import: importRecords,
   members,
   tenants,
   coordination,

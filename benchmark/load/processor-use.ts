@@ -62,7 +62,9 @@ export function cpuSecondsByProcess(roots: readonly number[]): ReadonlyMap<numbe
     const stat = statOf(pid);
     if (!stat) continue;
     parents.set(pid, Number(stat[1]));
-    used.set(pid, (Number(stat[11]) + Number(stat[12])) / ticksPerSecond);
+    // The four fields are the user and system times of the process and of its ended children.
+    const ticks = stat.slice(11, 15).reduce((sum, field) => sum + Number(field), 0);
+    used.set(pid, ticks / ticksPerSecond);
   }
   const wanted = new Set(roots);
   for (const pid of used.keys()) if (!descends(pid, wanted, parents)) used.delete(pid);
@@ -97,3 +99,6 @@ export function residentBytes(pid: number): number {
     return 0;
   }
 }
+
+/** Returns the CPU seconds used by this process and by its child processes that have ended. */
+export const ownCpuSeconds = (): number => cpuSecondsByProcess([process.pid]).get(process.pid) ?? 0;

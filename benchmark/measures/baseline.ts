@@ -7,16 +7,21 @@ import { startMetad } from '../peers/metad/servers.js';
 import { assertInstalled, CannotStart } from '../peers/packages.js';
 import { closedLoopPlan, commandLoad, QUICK, warmUpSystem, type VersusOptions } from './versus.js';
 
+/** Returns the script of each build by its label. This build uses the default script. */
+export function buildsToCompare(program: string): Record<string, string | undefined> {
+  if (!program || !existsSync(program)) {
+    throw new CannotStart("pass the path of the other build's dist/src/main.js");
+  }
+  return { current: undefined, baseline: resolve(program) };
+}
+
 /**
  * Compares this build with another one, such as a release, in alternating rounds. `program` is the
  * other build's `dist/src/main.js`. The results are printed and not saved.
  */
 export async function baseline(options: VersusOptions, program: string): Promise<void> {
-  if (!program || !existsSync(program)) {
-    throw new CannotStart("pass the path of the other build's dist/src/main.js");
-  }
+  const builds = buildsToCompare(program);
   await assertInstalled(['metad']);
-  const builds = { current: undefined, baseline: resolve(program) };
   const sides: SystemUnderTest[] = [];
   try {
     for (const [label, program] of Object.entries(builds)) {

@@ -3,6 +3,7 @@ import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
 import { measureAlternating } from '../load/rounds.js';
 import { ensureFolder, SystemUnderTest } from '../load/side.js';
+import { growthOverRecords } from './record-growth.js';
 import type { VersusOptions } from './versus.js';
 
 const valueBytes = 256;
@@ -10,7 +11,6 @@ const arrival = { kind: 'closed', outstanding: 256 } as const;
 const fewPartitions = 8;
 const manyPartitions = 1_024;
 const fewRecords = 10_000;
-const manyRecords = 1_000_000;
 /** Number of clusters measured per size. Sizes alternate so that machine drift affects both. */
 const turns = 2;
 const settleSeconds = 15;
@@ -20,7 +20,7 @@ const quickRounds = { rounds: 1, seconds: 3, warmupSeconds: 1, repeatsMax: 0 };
 /** Measures how command throughput changes with more partitions and with more records. */
 export async function growth(options: VersusOptions): Promise<FigureReport> {
   const byPartitions = await overPartitions(options);
-  const byRecords = await overRecords(options);
+  const byRecords = await growthOverRecords(options);
   const note = '256 outstanding, values of 256 bytes, without projections; medians';
   const rows = [...byPartitions, ...byRecords];
   return { what: 'growth', machine: describeMachine(), note, rows };
@@ -46,21 +46,6 @@ async function rateWith(partitions: number, turn: number, options: VersusOptions
   }
 }
 
-async function overRecords(options: VersusOptions): Promise<Figure[]> {
-  const side = await start(options, fewPartitions, 'records');
-  const records = options.quick ? manyRecords / 10 : manyRecords;
-  try {
-    await settle(side);
-    await fill(side, fewRecords);
-    const few = [await rateOf(side, fewRecords, options.quick)];
-    await fill(side, records);
-    const many = [await rateOf(side, records, options.quick)];
-    return compared(`${fewRecords} records`, few, `${records} records`, many);
-  } finally {
-    await side.stop();
-  }
-}
-
 function start(
   options: VersusOptions,
   partitions: number,
@@ -80,16 +65,6 @@ const settle = (side: SystemUnderTest): Promise<unknown> =>
     valueBytes,
     warmupSeconds: 0,
     seconds: settleSeconds,
-  });
-
-const fill = (side: SystemUnderTest, records: number): Promise<unknown> =>
-  side.run({
-    operation: 'insert',
-    arrival,
-    records,
-    valueBytes,
-    warmupSeconds: 0,
-    seconds: 0,
   });
 
 async function rateOf(side: SystemUnderTest, records: number, quick: boolean): Promise<number> {

@@ -8,23 +8,16 @@ import type { Figure, FigureReport } from '../report/report.js';
 import { ensureFolder, SystemUnderTest } from '../load/side.js';
 import type { VersusOptions } from './versus.js';
 
-const idleSeconds = 10;
+const idleSeconds = 30;
+/** Time after their start in which the servers finish compiling code and collecting garbage. */
+const startupMs = 45_000;
 const settleMs = 5_000;
 const records = 100_000;
 const manyPartitions = 1_024;
 
 /** Measures the CPU use of three idle nodes, and a node's memory use with 100,000 records. */
 export async function idle(options: VersusOptions): Promise<FigureReport> {
-  const rows: Figure[] = [];
-  for (const partitions of [options.partitions, manyPartitions]) {
-    const directory = ensureFolder(options, `metad-${partitions}`);
-    const servers = await startMetad({ ...options, partitions, projections: false, directory });
-    rows.push(await restCost(`metad, ${partitions} partitions`, servers.nodePids()));
-    await servers.stop();
-  }
-  const etcd = await startEtcd({ directory: ensureFolder(options, 'etcd') });
-  rows.push(await restCost('etcd', etcd.pids()));
-  await etcd.stop();
+  const rows = await idleCpu(options);
   const metad =
     (projections: boolean): Start =>
     (directory) =>
@@ -36,12 +29,37 @@ export async function idle(options: VersusOptions): Promise<FigureReport> {
   return { what: 'idle', machine: describeMachine(), note, rows };
 }
 
-async function restCost(name: string, pids: readonly number[]): Promise<Figure> {
-  await sleep(settleMs);
-  const before = totalCpuSeconds(pids);
-  await sleep(idleSeconds * 1000);
-  const used = (totalCpuSeconds(pids) - before) / idleSeconds;
-  return { name: `${name}: idle`, unit: '% of a core', value: Math.round(used * 1000) / 10 };
+/** Measures all clusters during the same seconds, so that the machine's speed affects them alike. */
+async function idleCpu(options: VersusOptions): Promise<Figure[]> {
+  const variants = {
+    [`metad, ${options.partitions} partitions`]: { projections: false },
+    [`metad, ${manyPartitions} partitions`]: { projections: false, partitions: manyPartitions },
+    'metad with tables': { projections: true },
+  };
+  const clusters: PeerServers[] = [];
+  const measured = new Map<string, readonly number[]>();
+  try {
+    for (const [name, variant] of Object.entries(variants)) {
+      const place = clusters.length;
+      const directory = ensureFolder(options, `metad-${place}`);
+      const servers = await startMetad({ ...options, ...variant, place, directory });
+      clusters.push(servers);
+      measured.set(name, servers.nodePids());
+      if (place === 0) measured.set('broker', servers.groups?.()['broker'] ?? []);
+    }
+    const etcd = await startEtcd({ directory: ensureFolder(options, 'etcd') });
+    clusters.push(etcd);
+    measured.set('etcd', etcd.pids());
+    await sleep(startupMs);
+    const before = [...measured.values()].map(totalCpuSeconds);
+    await sleep(idleSeconds * 1000);
+    return [...measured].map(([name, pids], at) => {
+      const cores = (totalCpuSeconds(pids) - (before[at] ?? 0)) / idleSeconds;
+      return { name: `${name}: idle`, unit: '% of a core', value: Math.round(cores * 1000) / 10 };
+    });
+  } finally {
+    for (const cluster of clusters) await cluster.stop();
+  }
 }
 
 type Start = (directory: string) => Promise<PeerServers>;

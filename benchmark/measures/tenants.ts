@@ -1,5 +1,6 @@
 import { LoadProcess } from '../load/load-process.js';
 import type { Arrival, LoadPlan, LoadResult } from '../load/load-plan.js';
+import { median } from '../load/rounds.js';
 import { ensureFolder } from '../load/side.js';
 import { startMetad } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
@@ -7,7 +8,9 @@ import type { FigureReport } from '../report/report.js';
 import type { VersusOptions } from './versus.js';
 
 const records = 10_000;
-const turnSeconds = 5;
+const turnSeconds = 3;
+const roundsDefault = 5;
+const settleSeconds = 10;
 const outstanding = { kind: 'closed', outstanding: 4_096 } as const;
 
 /** The workloads of the well-behaved tenant: a fixed rate, and a small closed loop. */
@@ -18,6 +21,9 @@ const DEMANDS: Readonly<Record<string, Arrival>> = {
 
 /** Quota for the flooding tenant, in commands per second on each of the three nodes. */
 const commandsPerSecond = 300;
+
+/** The results of each tenant alone, and of both at the same time. */
+type Round = Readonly<Record<'alone' | 'floodAlone' | 'beside' | 'flood', LoadResult>>;
 
 /**
  * Measures one tenant's commands, alone and while another tenant keeps 4,096 commands in flight.
@@ -44,35 +50,41 @@ export async function tenants(options: VersusOptions): Promise<FigureReport> {
       ...plan,
     });
   const rows: FigureReport['rows'][number][] = [];
-  const row = (name: string, unit: string, value: number): void => {
-    rows.push({ name, unit, value: Math.round(value * 100) / 100 });
-  };
   const admin = async (noun: string, verb: string, body: object): Promise<void> => {
     const reply = (await servers.admin('_any', noun, verb, body)) as { error?: unknown };
     if (reply.error !== undefined) throw new Error(JSON.stringify(reply.error));
   };
-  /** Reports the fraction of its throughput that the well-behaved tenant keeps during a flood. */
-  const beside = async (flood: string, name: string, alone: LoadResult): Promise<void> => {
-    const flooding = run(bolt, { seconds: turnSeconds + 1 }, outstanding);
-    const { perSecond, failed, unsent, latency } = await run(acme, {}, DEMANDS[name] as Arrival);
-    row(`${name} beside ${flood}: kept`, 'ratio', perSecond / alone.perSecond);
-    row(`${name} beside ${flood}: failed`, 'commands', failed + unsent);
-    row(`${name} beside ${flood}: p99`, 'ms', latency.p99 / 1_000);
-    row(`${flood} meanwhile`, 'commands/s', (await flooding).perSecond);
+  /** Measures the well-behaved tenant alone and during a flood, in alternating rounds. */
+  const compare = async (flood: string, name: string, demand: Arrival): Promise<void> => {
+    const rounds: Round[] = [];
+    while (rounds.length < (options.rounds ?? roundsDefault)) {
+      const alone = await run(acme, {}, demand);
+      // The warm-up of the flood outlasts the time for which the other tenant counts as active.
+      const floodAlone = await run(bolt, { warmupSeconds: 1.5 }, outstanding);
+      const flooding = run(bolt, {}, outstanding);
+      const beside = await run(acme, {}, demand);
+      rounds.push({ alone, floodAlone, beside, flood: await flooding });
+    }
+    const row = (what: string, unit: string, pick: (round: Round) => number): void => {
+      const value = Math.round(median(rounds.map(pick)) * 100) / 100;
+      rows.push({ name: `${name} beside ${flood}: ${what}`, unit, value });
+    };
+    row('kept', 'ratio', ({ beside, alone }) => beside.perSecond / alone.perSecond);
+    row('failed', 'commands', ({ beside }) => beside.failed + beside.unsent);
+    row('p99', 'ms', ({ beside }) => beside.latency.p99 / 1_000);
+    row('both, of the flood alone', 'ratio', (round) => {
+      return (round.beside.perSecond + round.flood.perSecond) / round.floodAlone.perSecond;
+    });
   };
   try {
     for (const load of loads) await run(load, { operation: 'insert' }, outstanding);
-    const alone = new Map<string, LoadResult>();
-    for (const [name, demand] of Object.entries(DEMANDS)) {
-      const result = await run(acme, {}, demand);
-      row(`${name} alone`, 'commands/s', result.perSecond);
-      row(`${name} alone: p99`, 'ms', result.latency.p99 / 1_000);
-      await beside('a flood', name, result);
-      alone.set(name, result);
-    }
+    await run(bolt, { seconds: settleSeconds }, outstanding);
+    for (const [name, demand] of Object.entries(DEMANDS)) await compare('a flood', name, demand);
     await admin('cluster', 'raise', {});
     await admin('quota', 'set', { namespace: 'bolt', quota: { commandsPerSecond } });
-    for (const [name, result] of alone) await beside('a bounded flood', name, result);
+    for (const [name, demand] of Object.entries(DEMANDS)) {
+      await compare('a bounded flood', name, demand);
+    }
     const note =
       'commands of one namespace, alone and beside another with 4,096 outstanding; bounded: by ' +
       `a quota of ${commandsPerSecond} a second on each node`;

@@ -25,6 +25,8 @@ const ALL_QUICK: readonly PeerName[] = ['etcd', 'zookeeper'];
 const onOwnNode = `metad on Node ${process.versions.node.split('.')[0]}`;
 /** Label of the cluster that, like the other stores, publishes events only to watchers. */
 const withoutFeed = 'metad, feed off';
+/** Label of the cluster that, like the other stores, keeps no history and replies briefly. */
+const minimal = 'metad with tables, minimal';
 
 interface RunSettings {
   readonly records: number;
@@ -45,7 +47,7 @@ const FULL: RunSettings = {
   settleCommands: 100_000,
   settleCompiled: 100_000,
   settledAt: Infinity,
-  rounds: { rounds: 3, seconds: 20, warmupSeconds: 2, repeatsMax: 0 },
+  rounds: { rounds: 5, seconds: 8, warmupSeconds: 1, repeatsMax: 0 },
 };
 /** Settings for `--quick`: as many rounds as fit into 100 s, including startup and shutdown. */
 export const QUICK: RunSettings = {
@@ -126,6 +128,7 @@ async function startSides(
   if (!quick) {
     const environment = { METAD_EVENT_FEED: 'off' };
     starting.push(metad(withoutFeed, 3, { projections: false, environment }));
+    starting.push(metad(minimal, 4, { projections: true, isMinimal: true }));
   }
   const started = await Promise.allSettled(starting);
   const sides = started.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
@@ -176,6 +179,6 @@ function loadsOf(form: RunSettings): Load[] {
 const canRun =
   ({ name: load, plan, client }: Load) =>
   ({ label, servers: { name } }: SystemUnderTest): boolean =>
-    (![onOwnNode, withoutFeed].includes(label) || load === 'commands@256') &&
+    (![onOwnNode, withoutFeed, minimal].includes(label) || load === 'commands@256') &&
     (client !== 'library' || libraryPeers.includes(name)) &&
     (plan.operation !== 'get' || name !== 'ceiling');

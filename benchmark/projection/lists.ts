@@ -1,6 +1,7 @@
 import { MetadClient } from '@metad/client';
 import pg from 'pg';
 import { measure, outstanding, type Rate } from '../client/look-ups.js';
+import { cpuByComponent } from '../load/cpu-breakdown.js';
 import { median } from '../load/rounds.js';
 import { SystemUnderTest } from '../load/side.js';
 import type { VersusOptions } from '../measures/versus.js';
@@ -8,7 +9,7 @@ import { nodeNameOfRecord } from '../peers/metad/client.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { namespace } from '../peers/metad/records.js';
 import { describeMachine } from '../report/machine.js';
-import type { FigureReport } from '../report/report.js';
+import type { Figure, FigureReport } from '../report/report.js';
 
 const limit = 50;
 const quickForm = { records: 60_000, turns: 2 };
@@ -50,8 +51,15 @@ export async function lists(options: VersusOptions): Promise<FigureReport> {
       'the client, linearizable': byClient('linearizable'),
     };
     const rates = await inTurns(ask, turns);
+    const cpu: Figure[] = [];
+    for (const name of ['a bare select', 'the client, any']) {
+      const call = ask[name] as Call;
+      const before = asked;
+      const used = await cpuByComponent(side.servers, () => measure(call));
+      cpu.push(...used.figures(name, asked - before));
+    }
     const note = `${outstanding} outstanding, ${limit} of ${records} rows each; medians of turns`;
-    return { what: 'lists', machine: describeMachine(), note, rows: figuresOf(rates) };
+    return { what: 'lists', machine: describeMachine(), note, rows: [...figuresOf(rates), ...cpu] };
   } finally {
     await client.close();
     await pool.end();

@@ -76,25 +76,61 @@ function renderComparison({ what, sides, rows }: Report): string {
   ].join('\n\n');
 }
 
-function renderSection({ what, title, method, figures }: Section, { rows }: FigureReport): string {
+function renderSection(section: Section, { rows }: FigureReport): string {
+  const { what, argument, title, method, figures, series } = section;
   const lines = figures.map(([name, label, unit]) => {
     const row = rows.find((one) =>
       typeof name === 'string' ? one.name === name : name.test(one.name),
     );
-    if (!row) {
-      throw new Error(
-        `benchmark/results/${what}.json has no row "${String(name)}": ` +
-          'update benchmark/report/sections.ts',
-      );
-    }
+    if (!row) throw missingRow(what, name);
     return [label, `${formatNumber(row.value)} ${unit}`.trim()];
   });
   return [
     `### ${title}`,
-    `Command: ${commandOf(what)}. ${method}`,
+    `Command: ${commandOf(argument === undefined ? what : `${what} ${argument}`)}. ${method}`,
     table(['Measurement', 'Result'], lines),
+    ...(series === undefined ? [] : renderSeries(what, series, rows)),
   ].join('\n\n');
 }
+
+/** Renders figures that were measured at several sizes as one table, and as one chart each. */
+function renderSeries(
+  what: string,
+  series: NonNullable<Section['series']>,
+  rows: FigureReport['rows'],
+): string[] {
+  const columns = series.map(([name, label]) => {
+    const points = rows.filter((row) => row.name.startsWith(`${name} at `));
+    if (points.length === 0) throw missingRow(what, `${name} at <records>`);
+    return { label, points, values: points.map(({ value }) => value) };
+  });
+  const sizes = (columns[0]?.points ?? []).map(({ name }) =>
+    formatNumber(Number(name.split(' at ')[1])),
+  );
+  const lines = sizes.map((size, at) => [
+    size,
+    ...columns.map(({ values }) => formatNumber(values[at] ?? NaN)),
+  ]);
+  const charts = columns.map(({ label, values }) =>
+    [
+      '```mermaid',
+      '%%{init: {"xyChart": {"height": 240}, "themeVariables": {"xyChart": {"plotColorPalette": "#2f6fde"}}}}%%',
+      'xychart-beta',
+      `  title "${label}"`,
+      `  x-axis "Records" ${JSON.stringify(sizes)}`,
+      `  y-axis 0 --> ${Number((Math.max(...values) * 1.2).toPrecision(2))}`,
+      `  line ${JSON.stringify(values)}`,
+      '```',
+    ].join('\n'),
+  );
+  return [table(['Records', ...columns.map(({ label }) => label)], lines), ...charts];
+}
+
+const missingRow = (what: string, name: string | RegExp): Error =>
+  new Error(
+    `benchmark/results/${what}.json has no row "${String(name)}": ` +
+      'update benchmark/report/sections.ts',
+  );
 
 function renderHardware(reports: readonly (Report | FigureReport)[]): string {
   const runs = new Map<string, string[]>();

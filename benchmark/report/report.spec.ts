@@ -81,6 +81,19 @@ describe('the figures of the benchmarks page', () => {
     expect(figures).not.toContain('77');
   });
 
+  it('show a series as a table and as a chart', () => {
+    const points = [
+      { name: 'memory at 10000', unit: 'MB', value: 200 },
+      { name: 'memory at 1000000', unit: 'MB', value: 750 },
+    ];
+    const withSeries: Section = { ...section, series: [['memory', 'Memory, MB']] };
+    const rows = [...restart.rows, ...points];
+    const figures = renderFigures([report, { ...restart, rows }], [withSeries]);
+    expect(figures).toContain('| 1,000,000 | 750 |');
+    expect(figures).toContain('["10,000","1,000,000"]\n  y-axis 0 --> 900\n  line [200,750]');
+    expect(() => renderFigures([report, restart], [withSeries])).toThrow('has no row "memory at');
+  });
+
   it('are rejected when a result or a selected row is missing', () => {
     expect(() => renderFigures([report], [section])).toThrow('restart.json is missing');
     expect(() => renderFigures([report, { ...restart, rows: [] }], [section])).toThrow(

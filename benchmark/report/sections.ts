@@ -5,10 +5,14 @@
 export interface Section {
   /** The name of the benchmark, and of its file in `benchmark/results`. */
   readonly what: string;
+  /** The arguments that follow the benchmark's name in its command. */
+  readonly argument?: string;
   readonly title: string;
   readonly method: string;
   /** `name` finds a row of the saved result; the page shows its value with `label` and `unit`. */
   readonly figures: readonly (readonly [name: string | RegExp, label: string, unit: string])[];
+  /** Figures that were measured at several sizes, in rows named `<name> at <records>`. */
+  readonly series?: readonly (readonly [name: string, label: string])[];
 }
 
 export const SECTIONS: readonly Section[] = [
@@ -29,11 +33,14 @@ export const SECTIONS: readonly Section[] = [
     what: 'idle',
     title: 'Idle CPU and memory',
     method:
-      'CPU use is the sum of three idle nodes over 10 s. Memory is the resident set of the ' +
-      'largest node after 100,000 records are inserted.',
+      'CPU use is the sum of three idle nodes over the same 30 s, beginning 45 s after their start. ' +
+      'It does not include PostgreSQL. Memory is the resident set of the largest node after ' +
+      '100,000 records are inserted.',
     figures: [
-      ['metad, 8 partitions: idle', 'CPU, metad with 8 partitions', '% of a core'],
+      ['metad, 8 partitions: idle', 'CPU, metad', '% of a core'],
       ['metad, 1024 partitions: idle', 'CPU, metad with 1,024 partitions', '% of a core'],
+      ['metad with tables: idle', 'CPU, metad with tables', '% of a core'],
+      ['broker: idle', "CPU, metad's broker", '% of a core'],
       ['etcd: idle', 'CPU, etcd', '% of a core'],
       [/^metad, no tables: memory/, 'Memory, metad', 'MB'],
       [/^metad, tables on: memory/, 'Memory, metad with tables', 'MB'],
@@ -41,11 +48,26 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
-    what: 'recovery',
+    what: 'restart',
+    argument: '<main.js of release 3d220426>',
     title: 'Restart',
     method:
-      'Nodes are killed with SIGKILL when the log holds just over one million entries and no ' +
-      'snapshot exists. With the default settings, snapshots keep the replay much shorter.',
+      'Each cluster gets 1,000,000 records and then 1,000 updates per second for a minute, with the ' +
+      'default settings and without tables. Each node is then killed with SIGKILL and started ' +
+      'again. The results are means of the three nodes, until they are ready.',
+    figures: [
+      ['current: CPU', 'CPU time', 's'],
+      ['baseline: CPU', 'CPU time, release `3d220426`', 's'],
+      ['current: until ready', 'Elapsed time', 's'],
+      ['baseline: until ready', 'Elapsed time, release `3d220426`', 's'],
+    ],
+  },
+  {
+    what: 'recovery',
+    title: 'Restart without snapshots',
+    method:
+      'Nodes are killed with SIGKILL when the log holds just over one million entries and ' +
+      'snapshots are turned off.',
     figures: [
       ['one node: to ready', 'Time until ready, one node restarts', 'ms'],
       ['all three nodes: to ready', 'Time until ready, all three restart', 'ms'],
@@ -54,10 +76,35 @@ export const SECTIONS: readonly Section[] = [
   {
     what: 'growth',
     title: 'More partitions and more records',
-    method: 'The load is 256 outstanding commands, without tables.',
+    method:
+      'The load is 256 outstanding requests, without tables. One cluster is filled in steps. Its ' +
+      'rates are medians of four turns, relative to a second cluster that keeps 10,000 records. ' +
+      'Memory is the resident set of the largest node. The restart is that of one follower after ' +
+      'SIGKILL, and varies with the time since its last snapshots.',
     figures: [
       ['1024 partitions in 8 partitions', 'Throughput with 1,024 partitions, relative to 8', ''],
-      [/^1000000 records in/, 'Throughput with 1,000,000 records, relative to 10,000', ''],
+    ],
+    series: [
+      ['commands', 'Relative write rate'],
+      ['reads', 'Relative read rate'],
+      ['memory', 'Memory, MB'],
+      ['restart', 'CPU time of a restart, s'],
+    ],
+  },
+  {
+    what: 'import',
+    title: 'Import',
+    method:
+      '`metactl import` sends 100,000 new records to a cluster with tables. The time runs from the ' +
+      'start of the program until the tables hold all records. etcd gets as many puts from the ' +
+      'minimal client, with 256 outstanding. Rates are medians of three turns.',
+    figures: [
+      ['metactl import', '`metactl import`', 'records per second'],
+      ['puts to etcd', 'Puts to etcd', 'records per second'],
+      ['import: CPU of nodes', 'CPU time per record, three nodes', 'µs'],
+      ['import: CPU of client', 'CPU time per record, `metactl`', 'µs'],
+      ['import: CPU of database', 'CPU time per record, PostgreSQL', 'µs'],
+      ['import: CPU of broker', 'CPU time per record, broker', 'µs'],
     ],
   },
   {
@@ -86,6 +133,12 @@ export const SECTIONS: readonly Section[] = [
       ['a bare select', '`SELECT` sent directly to PostgreSQL', 'per second'],
       ['the client, any', 'Through metad, consistency `any`', 'per second'],
       ['the client, linearizable', 'Through metad, consistency `linearizable`', 'per second'],
+      ['a bare select: CPU of client', 'CPU time of a `SELECT`, client', 'µs'],
+      ['a bare select: CPU of database', 'CPU time of a `SELECT`, PostgreSQL', 'µs'],
+      ['the client, any: CPU of nodes', 'CPU time of a list, nodes', 'µs'],
+      ['the client, any: CPU of database', 'CPU time of a list, PostgreSQL', 'µs'],
+      ['the client, any: CPU of client', 'CPU time of a list, client', 'µs'],
+      ['the client, any: CPU of broker', 'CPU time of a list, broker', 'µs'],
     ],
   },
   {
@@ -160,7 +213,10 @@ export const SECTIONS: readonly Section[] = [
   {
     what: 'projection',
     title: 'Lag of the SQL tables',
-    method: 'Commands arrive at half the peak rate. Lists read from a table of 300,000 rows.',
+    method:
+      'Commands arrive at half the peak rate. Each list reads 50 of the 300 rows that match its ' +
+      'filter, in a table of 300,000 rows that the commands update uniformly. A linearizable list ' +
+      'waits for the next batch of rows only if a matching record has just changed.',
     figures: [
       [/^lag at .*, p50/, 'Lag behind the log, p50', 'ms'],
       [/^lag at .*, p99/, 'Lag behind the log, p99', 'ms'],
@@ -278,13 +334,18 @@ export const SECTIONS: readonly Section[] = [
     title: 'Isolation between namespaces',
     method:
       'One namespace sends a moderate load while another keeps 4,096 commands outstanding. The ' +
-      "result is the first one's throughput relative to running alone. The quota limits the " +
-      'second one to 300 commands per second on each node.',
+      "result is the first one's throughput relative to running alone, as the median of five " +
+      'turns. The quota limits the second one to 300 commands per second on each node.',
     figures: [
       ['1,000 a second beside a flood: kept', '1,000 commands per second, no quota', ''],
       ['1,000 a second beside a bounded flood: kept', '1,000 commands per second, with quota', ''],
       ['16 outstanding beside a flood: kept', '16 outstanding, no quota', ''],
       ['16 outstanding beside a bounded flood: kept', '16 outstanding, with quota', ''],
+      [
+        '16 outstanding beside a flood: both, of the flood alone',
+        '16 outstanding, no quota: both together, relative to the flood alone',
+        '',
+      ],
     ],
   },
   {

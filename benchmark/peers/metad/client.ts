@@ -33,11 +33,12 @@ export async function connectMetad(address: PeerAddress): Promise<PeerClient> {
   const partitionOf = owners(Number(partitions), kind as BenchKind, String(own));
   const { command, query } = leadersOf(requester, partitionOf);
   const ids = commandIds();
+  const brief = address.settings?.['replies'] === 'brief' ? '"brief":true,' : '';
   const put = (record: number, value: string, done: Done): void => {
     const data = written.data(tenantOf(record), `r${record}`, nodeNameOfRecord(record), value);
     const body =
       `{"commandId":"${ids()}","namespace":"${own}","command":"${written.put}",` +
-      `"data":${JSON.stringify(data)}}`;
+      `${brief}"data":${JSON.stringify(data)}}`;
     command[record % tenants]?.ask(body, done);
   };
   return {

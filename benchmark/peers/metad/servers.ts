@@ -26,6 +26,8 @@ export interface MetadOptions extends PeerOptions {
   readonly tables?: 'own' | 'shared';
   /** The record kind that the load writes. Defaults to `item`. */
   readonly kind?: BenchKind;
+  /** If true, the load's kind keeps no history, and the lean client asks for brief replies. */
+  readonly isMinimal?: boolean;
   /** Index of the cluster's port range, for running several clusters at once. Defaults to 0. */
   readonly place?: number;
   /** Number of nodes. Defaults to 3. */
@@ -86,10 +88,14 @@ export async function startMetad(options: MetadOptions): Promise<MetadServers> {
   };
   const leaders = (): Promise<string | null> => findLeaders(admin, names, partitions);
   await eventually('leaders of all partitions', leaders, 60_000);
-  if (kind !== 'resource') await admin('_any', 'kind', 'apply', { written: declarations[kind] });
+  if (kind !== 'resource') {
+    const written = { ...declarations[kind], ...(options.isMinimal && { history: false }) };
+    await admin('_any', 'kind', 'apply', { written });
+  }
+  const settings = { partitions, kind, replies: options.isMinimal ? 'brief' : 'full' };
   const servers: MetadServers = {
     name: 'metad',
-    address: { peer: 'metad', endpoints: [broker.url], settings: { partitions, kind } },
+    address: { peer: 'metad', endpoints: [broker.url], settings },
     version:
       `metad, ${partitions} partitions, ${database ? 'with tables in PostgreSQL' : 'no tables'}, ` +
       `Node ${nodeVersion(binary)}`,

@@ -1,0 +1,72 @@
+import { execFile } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { packageRoot } from '../../test/cluster/process/metad-node.js';
+import { cpuByComponent } from '../load/cpu-breakdown.js';
+import { median } from '../load/rounds.js';
+import { SystemUnderTest } from '../load/side.js';
+import { startEtcd } from '../peers/etcd/servers.js';
+import { nodeNameOfRecord, tenantOf } from '../peers/metad/client.js';
+import { benchRecords } from '../peers/metad/records.js';
+import { startMetad } from '../peers/metad/servers.js';
+import { assertInstalled, deployedNode } from '../peers/packages.js';
+import { describeMachine } from '../report/machine.js';
+import type { Figure, FigureReport } from '../report/report.js';
+import type { VersusOptions } from './versus.js';
+
+const valueBytes = 256;
+const fullForm = { records: 100_000, rounds: 3 };
+const quickForm = { records: 30_000, rounds: 1 };
+
+/** Compares `metactl import` into a cluster with tables with 256 outstanding puts to etcd. */
+export async function importRecords(options: VersusOptions): Promise<FigureReport> {
+  await assertInstalled(['metad', 'etcd']);
+  const { records, rounds } = options.quick ? quickForm : fullForm;
+  const { directory: root, binary = await deployedNode() } = options;
+  const file = join(root, 'items.ndjson');
+  writeFileSync(file, Array.from({ length: records }, (_, record) => lineOf(record)).join('\n'));
+  const metad = await SystemUnderTest.start('metad', root, (directory) =>
+    startMetad({ ...options, projections: true, directory }),
+  );
+  const etcd = await SystemUnderTest.start('etcd', root, (directory) => startEtcd({ directory }));
+  const importInto = async (namespace: string): Promise<void> => {
+    const metactl = join(packageRoot(), 'src/cli/bin/metactl.mjs');
+    const env = { ...process.env, NATS_URL: metad.servers.address.endpoints[0] };
+    const args = [metactl, 'import', file, '-n', namespace, '--label', namespace, '--restart'];
+    await promisify(execFile)(binary, args, { env });
+    await metad.servers.settled?.();
+  };
+  try {
+    await importInto('warm-up');
+    const [imported, put]: [number[], number[]] = [[], []];
+    let cpu: Figure[] = [];
+    for (let round = 0; round < (options.rounds ?? rounds); round += 1) {
+      const startedAt = performance.now();
+      const used = await cpuByComponent(metad.servers, () => importInto(`round-${round}`));
+      imported.push(Math.round((records * 1_000) / (performance.now() - startedAt)));
+      cpu = used.figures('import', records);
+      const arrival = { kind: 'closed', outstanding: 256 } as const;
+      const plan = { arrival, records, valueBytes, seconds: 0, warmupSeconds: 0 };
+      put.push((await etcd.run({ ...plan, operation: 'insert' })).perSecond);
+    }
+    const ratio = median(imported.map((rate, round) => rate / (put[round] ?? 0)));
+    const rows = [
+      { name: 'metactl import', unit: 'records/s', value: median(imported) },
+      { name: 'puts to etcd', unit: 'records/s', value: median(put) },
+      { name: 'import, of etcd', unit: 'ratio', value: Math.round(ratio * 100) / 100 },
+      ...cpu,
+    ];
+    const note = `${records} records, from the start of metactl until the tables hold them; medians`;
+    return { what: 'import', machine: describeMachine(), note, rows };
+  } finally {
+    await Promise.all([metad.kill(), etcd.kill()]);
+  }
+}
+
+function lineOf(record: number): string {
+  const { put, data } = benchRecords.item;
+  const value = String(record).padEnd(valueBytes, 'v');
+  const item = data(tenantOf(record), `r${record}`, nodeNameOfRecord(record), value);
+  return JSON.stringify({ command: put, data: item });
+}

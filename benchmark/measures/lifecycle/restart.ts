@@ -1,0 +1,76 @@
+import type { MetadNode } from '../../../test/cluster/process/metad-node.js';
+import { totalCpuSeconds } from '../../load/processor-use.js';
+import { SystemUnderTest } from '../../load/side.js';
+import { startMetad, type MetadServers } from '../../peers/metad/servers.js';
+import { describeMachine } from '../../report/machine.js';
+import type { Figure, FigureReport } from '../../report/report.js';
+import { buildsToCompare } from '../baseline.js';
+import type { VersusOptions } from '../versus.js';
+
+const valueBytes = 256;
+const startMsMax = 600_000;
+/** The ordinary load that follows the bulk insert, during which overdue snapshots are written. */
+const ordinary = { perSecond: 1_000, seconds: 60 };
+
+interface RestartCost {
+  readonly cpuSeconds: number;
+  readonly seconds: number;
+}
+
+/** Kills a node with SIGKILL, and measures its next start until it is ready. */
+export async function killAndRestart(node: MetadNode): Promise<RestartCost> {
+  await node.end('SIGKILL');
+  const startedAt = performance.now();
+  await node.start(startMsMax);
+  const seconds = (performance.now() - startedAt) / 1_000;
+  return { cpuSeconds: totalCpuSeconds([node.pid]), seconds };
+}
+
+/** Updates the records at a moderate rate, and leaves the log tail that the snapshot policy allows. */
+export async function applyOrdinaryLoad(
+  side: SystemUnderTest,
+  records: number,
+  seconds = ordinary.seconds,
+): Promise<void> {
+  const arrival = { kind: 'open', perSecond: ordinary.perSecond, outstandingMax: 4_096 } as const;
+  await side.run({ operation: 'put', arrival, records, valueBytes, seconds, warmupSeconds: 0 });
+}
+
+/**
+ * Compares the cost of a restart with that of another build, whose `dist/src/main.js` is `program`.
+ * Both clusters use the default snapshot policy. Their nodes restart in turns.
+ */
+export async function restart(options: VersusOptions, program: string): Promise<FigureReport> {
+  const records = options.quick ? 100_000 : 1_000_000;
+  const sides: SystemUnderTest[] = [];
+  try {
+    for (const [label, script] of Object.entries(buildsToCompare(program))) {
+      const place = sides.length;
+      const side = await SystemUnderTest.start(label, options.directory, (directory) =>
+        startMetad({ ...options, projections: false, directory, program: script, place }),
+      );
+      sides.push(side);
+      const arrival = { kind: 'closed', outstanding: 1_000 } as const;
+      const plan = { arrival, records, valueBytes, seconds: 0, warmupSeconds: 0 };
+      await side.run({ ...plan, operation: 'insert' });
+    }
+    await Promise.all(sides.map((side) => applyOrdinaryLoad(side, records)));
+    const costs = sides.map((): RestartCost[] => []);
+    for (const node of [2, 1, 0]) {
+      for (const [at, { servers }] of sides.entries()) {
+        costs[at]?.push(await killAndRestart((servers as MetadServers).nodes[node] as MetadNode));
+      }
+    }
+    const rows = sides.flatMap(({ label }, at): Figure[] => [
+      { name: `${label}: CPU`, unit: 's', value: mean(costs[at], 'cpuSeconds') },
+      { name: `${label}: until ready`, unit: 's', value: mean(costs[at], 'seconds') },
+    ]);
+    const note = `SIGKILL with ${records} records and default settings; means of the three nodes`;
+    return { what: 'restart', machine: describeMachine(), note, rows };
+  } finally {
+    await Promise.all(sides.map((side) => side.kill()));
+  }
+}
+
+const mean = (costs: readonly RestartCost[] = [], field: keyof RestartCost): number =>
+  Math.round((costs.reduce((sum, cost) => sum + cost[field], 0) / costs.length) * 10) / 10;
