@@ -9,7 +9,7 @@ import { ensureFolder, SystemUnderTest } from '../load/side.js';
 import type { VersusOptions } from './versus.js';
 
 const idleSeconds = 30;
-/** Time after their start in which the servers finish compiling code and collecting garbage. */
+/** How long new servers get to finish compiling code before their idle CPU use is measured. */
 const startupMs = 45_000;
 const settleMs = 5_000;
 const records = 100_000;

@@ -19,7 +19,7 @@ const valueBytes = 256;
 const fullForm = { records: 100_000, rounds: 3 };
 const quickForm = { records: 30_000, rounds: 1 };
 
-/** Compares `metactl import` into a cluster with tables with 256 outstanding puts to etcd. */
+/** Compares the rate of `metactl import`, with SQL tables, to that of 256 concurrent etcd puts. */
 export async function importRecords(options: VersusOptions): Promise<FigureReport> {
   await assertInstalled(['metad', 'etcd']);
   const { records, rounds } = options.quick ? quickForm : fullForm;

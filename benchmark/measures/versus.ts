@@ -25,7 +25,7 @@ const ALL_QUICK: readonly PeerName[] = ['etcd', 'zookeeper'];
 const onOwnNode = `metad on Node ${process.versions.node.split('.')[0]}`;
 /** Label of the cluster that, like the other stores, publishes events only to watchers. */
 const withoutFeed = 'metad, feed off';
-/** Label of the cluster that, like the other stores, keeps no history and replies briefly. */
+/** Label of the cluster whose kind has `history: false` and whose client asks for brief replies. */
 const minimal = 'metad with tables, minimal';
 
 interface RunSettings {

@@ -3,13 +3,13 @@ import type { Clock } from '@metad/foundation';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
 
-/** A namespace may run this many times as many commands as the least busy namespace has. */
+/** Multiplies the peak demand of the least busy namespace to give every namespace's limit. */
 const demandRatio = 2;
 /** How long a namespace counts as active after its last command has ended. */
 const activeMs = 1_000;
-/** Interval at which the limit is computed again while any namespace is active. */
+/** Interval between reviews, which recompute the per-namespace limit on commands in Raft. */
 const reviewMs = 100;
-/** The factor by which each review lowers a namespace's remembered peak. */
+/** The factor by which a namespace's peak number of commands decays every `reviewMs`. */
 const peakDecay = 0.9;
 
 interface NamespaceCommands {
@@ -18,7 +18,7 @@ interface NamespaceCommands {
   readonly waiting: Set<() => void>;
   /** The highest recent number of running and waiting commands. */
   peak: number;
-  /** The number of reviews since the namespace last had a command. */
+  /** How long the namespace has had no command, in units of `reviewMs`. */
   idleReviews: number;
 }
 
@@ -34,9 +34,9 @@ interface NamespaceCommands {
 @Injectable()
 export class FairCommandQueue {
   private readonly active = new Map<string, NamespaceCommands>();
-  /** The lowest value that `limit` can take. */
+  /** The number of commands that a namespace may always have in Raft (`METAD_FAIR_WINDOW`). */
   private readonly window: number;
-  /** The number of commands that each namespace may run. */
+  /** The number of commands that each namespace may currently have in Raft on this node. */
   private limit = Infinity;
 
   constructor(

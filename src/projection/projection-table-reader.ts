@@ -143,7 +143,7 @@ export class ProjectionTableReader {
     } while (leftMs > 0);
   }
 
-  /** Returns the index up to which this node knows the projection's rows to be written. */
+  /** Returns a projection's checkpoint in a partition, as this node last saw it in PostgreSQL. */
   writtenIndex(projection: string, partition: PartitionId): LogIndex {
     return this.mustServe().processor.watermark(projection)?.at(partition) ?? asLogIndex(0);
   }

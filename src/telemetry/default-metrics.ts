@@ -1,6 +1,6 @@
 import { collectDefaultMetrics, type Gauge, type Registry } from 'prom-client';
 
-/** Interval of the event loop sampler. Its default of 10 ms is a large part of an idle node's work. */
+/** Interval of the event loop sampler. The default of 10 ms would keep waking an idle node. */
 const sampleIntervalMs = 200;
 
 const LAG_STATISTICS = ['min', 'max', 'mean', 'p50', 'p90', 'p99'];

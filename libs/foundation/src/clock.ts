@@ -17,7 +17,7 @@ export interface Clock {
 }
 
 /**
- * Periodic work runs at multiples of this time if the clock can share timers. Waking up costs an idle
+ * Periodic work runs at multiples of `alignmentMs` if the clock can share timers. Waking up costs an idle
  * process more CPU time than the work itself.
  */
 const alignmentMs = 100;

@@ -5,7 +5,7 @@ import { coversSelection, type ChangeSelection } from '../change-selection.js';
 /** Maximum size of the cached entries, measured as the length of their JSON text. */
 export const cachedEntryBytesMax = 8 * 1024 * 1024;
 const batchesMax = 1_024;
-/** Interval of cache expiry. A batch of fetched entries is dropped after one or two intervals. */
+/** Log entries fetched from another node stay cached for one to two times this duration. */
 const keepMs = 5_000;
 
 interface CachedBatch {

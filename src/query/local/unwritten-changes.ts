@@ -4,9 +4,12 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
 import { BufferedLogEntrySource } from '../../events/live-event-source.js';
 import { LocalReadBarrier } from './node-barrier.js';
 
-/** Maximum number of entries per partition that are examined for one query. */
+/**
+ * Maximum number of a partition's unwritten log entries that are tested against a list's filter. If
+ * the SQL tables are further behind, the list waits for all entries.
+ */
 const entriesMax = 1_024;
-/** How long a query waits for this node to apply the entries that are to be examined. */
+/** How long a list waits for this node to apply the log entries up to the list's read index. */
 const applyMsMax = 50;
 
 /** Returns true if a change can alter the result of a list. */

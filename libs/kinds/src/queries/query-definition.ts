@@ -88,7 +88,7 @@ export interface ListQuery<P = never> {
   readonly filters: { readonly [K in keyof P]-?: SqlFilter };
   /**
    * Returns a test for the records that the filters of a request select, in any namespace, or null
-   * if the request has no filter. A query may define it only if each row depends on just one record.
+   * if the request has no filter. Define `selects` only if each row depends on a single record.
    */
   readonly selects?: (params: P) => ((record: StoredRecord) => boolean) | null;
   /**

@@ -1,17 +1,17 @@
 /** The number of lines in flight with which an import begins, and below which it never goes. */
 export const concurrencyMin = 64;
 export const concurrencyMax = 1_024;
-/** The window shrinks when a line takes longer than this time. */
+/** An import keeps fewer lines in flight if the cluster takes this long to answer a line. */
 const slowMs = 500;
 
 /**
  * Chooses how many lines an import keeps in flight. More lines give larger batches and therefore
- * more throughput. If a quota or a slow cluster limits the rate, they would only wait and time out.
+ * more throughput. If a quota or a slow cluster limits the rate, extra lines would only time out.
  */
 export class ConcurrencyWindow {
   size: number;
 
-  /** If `fixedSize` is given, the window never changes. */
+  /** If `fixedSize` is given, the number of lines in flight does not adapt to the cluster. */
   constructor(private readonly fixedSize?: number) {
     this.size = fixedSize ?? concurrencyMin;
   }

@@ -14,7 +14,7 @@ import type { PeerLinkDependencies } from './peer-link.js';
 
 /** Ticks of silence after which a node with active replicas probes a peer. */
 const busyProbeTicks = 2;
-/** Number of probes that an idle node sends within the time after which a silent peer is down. */
+/** Number of liveness probes that an idle node sends to a silent peer before declaring it down. */
 const idleProbesPerSilence = 4;
 
 /** Callbacks through which peer traffic reaches the rest of the node. */

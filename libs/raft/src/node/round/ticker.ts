@@ -7,7 +7,7 @@ const idleTicksPerWakeUp = 2;
 interface TickerHost {
   /** Called on each tick. `lateMs` is how many milliseconds late the timer ran. */
   onTick(lateMs: number): void;
-  /** Returns true while no replica needs ticks, so that their exact times do not matter. */
+  /** Returns true if all Raft replicas of the node are quiescent, so that ticks may be batched. */
   isIdle(): boolean;
 }
 
