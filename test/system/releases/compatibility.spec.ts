@@ -396,11 +396,13 @@ for (const { commit } of inPlaceReleases) {
 
       it("appear in neither the release's watches nor its exports", async () => {
         await client.in('locks').command('PlaceTenant', { tenantId: 'a', cell: 'eu-1' });
-        const watch = oldClient.in('locks').watch({}, { from: 'snapshot' });
-        expect(await readUntil(watch, 'snapshot-end')).toMatchObject([
-          { record: { kind: 'tenant' } },
-          { event: 'snapshot-end' },
-        ]);
+        // Any node may send the snapshot, including one that has not yet applied the write.
+        const snapshot = await eventually('a snapshot has the tenant', async () => {
+          const watch = oldClient.in('locks').watch({}, { from: 'snapshot' });
+          const messages = await readUntil(watch, 'snapshot-end');
+          return messages.length > 1 && messages;
+        });
+        expect(snapshot).toMatchObject([{ record: { kind: 'tenant' } }, { event: 'snapshot-end' }]);
         const exported = await cluster.tryMetactl(release, 'export -n locks');
         expect(exported).toMatchObject({ code: 0, out: expect.not.stringContaining('nightly') });
       });
