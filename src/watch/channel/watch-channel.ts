@@ -5,6 +5,8 @@ import type { JsonEncodedRecordChange } from '../encoded-change.js';
 import type { WatchMessageEncoder } from '../watch-message.js';
 import type { Watcher } from '../session/watcher.js';
 
+export type BehindListener = (watcher: Watcher, partition: PartitionId) => void;
+
 /** A group of watchers with equal filters. Each matching event is encoded once for all of them. */
 export class SameFilterWatcherGroup {
   readonly members = new Set<Watcher>();
@@ -22,7 +24,7 @@ export class SameFilterWatcherGroup {
     readonly filter: WatchFilter,
     cursors: ReadonlyMap<PartitionId, number>,
     private readonly messages: WatchMessageEncoder,
-    private readonly onBehind: (watcher: Watcher) => void,
+    private readonly onBehind: BehindListener,
   ) {
     this.passed = new Map(cursors);
   }
@@ -37,10 +39,11 @@ export class SameFilterWatcherGroup {
     this.passed.set(partition, index);
     let encoded: Uint8Array[] | null = null;
     for (const watcher of this.members) {
+      if (watcher.behind.has(partition)) continue;
       if (watcher.takes(partition, index, previous)) {
         encoded ??= encodeLogEntryWatchMessages(this.messages, entry, texts, previous);
         for (const message of encoded) watcher.send(message);
-      } else if (watcher.behind.size > 0 && !watcher.catchingUp) this.onBehind(watcher);
+      } else if (watcher.behind.has(partition)) this.onBehind(watcher, partition);
     }
   }
 
@@ -55,7 +58,7 @@ export class SameFilterWatcherGroup {
       if (watcher.behind.has(partition)) continue;
       const cursor = watcher.positionIn(partition, index);
       watcher.behind.set(partition, { cursor, previous });
-      this.onBehind(watcher);
+      this.onBehind(watcher, partition);
     }
   }
 }

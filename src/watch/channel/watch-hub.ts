@@ -7,7 +7,7 @@ import { coversSelection } from '../../events/change-selection.js';
 import { PositionCompacted, type AllPartitionsEntrySource } from '../../events/event-source.js';
 import { WatcherGroupIndex } from './channel-index.js';
 import { WatchedPartitionReaders } from './partition-readers.js';
-import { SameFilterWatcherGroup } from './watch-channel.js';
+import { SameFilterWatcherGroup, type BehindListener } from './watch-channel.js';
 import { partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
 import { LOGGER } from '../../common/tokens.js';
 import { ClusterEntrySource } from '../../events/cluster-entry-source.js';
@@ -35,8 +35,8 @@ export class WatchEventDispatcher {
   private readonly index = new WatcherGroupIndex();
   private stopListening: (() => void) | null = null;
   private history = 0;
-  /** Called when a watcher has fallen behind. The catch-up reader sets this callback. */
-  onBehind: (watcher: Watcher) => void = () => {};
+  /** Called when a watcher falls behind in a partition. The catch-up reader sets this callback. */
+  onBehind: BehindListener = () => {};
 
   constructor(
     @Inject(ClusterEntrySource) private readonly source: AllPartitionsEntrySource,
@@ -130,7 +130,7 @@ export class WatchEventDispatcher {
     if (channel === undefined) {
       if (this.index.isEmpty) this.forgetRemoteCursors();
       this.trackAll();
-      const onBehind = (watcher: Watcher): void => this.onBehind(watcher);
+      const onBehind: BehindListener = (watcher, partition) => this.onBehind(watcher, partition);
       channel = new SameFilterWatcherGroup(filter, this.cursors, this.messages, onBehind);
       this.channels.set(filter.key, channel);
       this.index.add(channel);

@@ -85,3 +85,39 @@ describe('watchers whose missed entries are no longer in memory', () => {
     expect(keys(gone)).toEqual([]);
   });
 });
+
+describe('the entries that a watcher still needs', () => {
+  const appendTo = (partition: number, count: number): void => {
+    for (let at = 0; at < count; at += 1) log.append(partition, { key: `n${at}`, value: {} });
+  };
+  const kept = ({ watcher }: TestWatchConsumer) => log.keptFor(watcher as never);
+
+  it('stay in memory from the moment it falls behind in a partition', async () => {
+    const stalled = node.watch('now', {}, 'prod', false);
+    appendTo(1, 20);
+    await node.settle();
+    appendTo(2, 5);
+    await node.settle();
+    expect(kept(stalled)).toEqual({ 1: entries + 16, 2: 0 });
+    take(stalled);
+    await node.settle();
+    expect(keys(stalled)).toHaveLength(25);
+    expect(kept(stalled)).toEqual({});
+  });
+
+  it('stay in memory in every partition while it catches up in the first', async () => {
+    appendTo(2, 5);
+    const stalled = watchFrom(0, false);
+    await node.settle();
+    expect(kept(stalled)).toEqual({ 1: 0, 2: 0 });
+  });
+
+  it('stay in memory while its snapshot is sent, until the watch ends', async () => {
+    const stalled = node.watch('snapshot', {}, 'prod', false);
+    await node.settle();
+    expect(kept(stalled)).toEqual({ 1: entries });
+    node.sessions.close(stalled.watcher as never);
+    await node.settle();
+    expect(kept(stalled)).toEqual({});
+  });
+});

@@ -38,13 +38,26 @@ export class WatchCatchUpReader {
     private readonly onFailed: (watcher: Watcher, error: unknown) => void,
   ) {
     this.turns = new LogReplayConcurrencyLimiter(now, replays);
-    hub.onBehind = (watcher) => this.begin(watcher);
+    hub.onBehind = (watcher, partition) => {
+      this.keepMissed(watcher, partition);
+      this.begin(watcher);
+    };
+  }
+
+  /**
+   * Keeps the entries that a watcher has missed in a partition in memory. Otherwise they would be
+   * evicted while the watcher waits for its client, and reading them would need a log replay.
+   */
+  keepMissed(watcher: Watcher, partition: PartitionId): void {
+    const from = watcher.behind.get(partition);
+    if (from !== undefined) this.source.keepAfter(partition, asLogIndex(from.cursor), watcher);
   }
 
   /** Starts to catch a watcher up in the background, unless it is already catching up. */
   begin(watcher: Watcher): void {
     if (watcher.catchingUp || watcher.ended) return;
     watcher.catchingUp = true;
+    for (const partition of watcher.behind.keys()) this.keepMissed(watcher, partition);
     this.served += 1;
     void this.run(watcher)
       .catch((error: unknown) => this.onFailed(watcher, error))

@@ -172,7 +172,9 @@ export class WatchSessions {
   private async beginWithSnapshot(watcher: Watcher): Promise<void> {
     const { hub, partitions, records, messages, shares } = this;
     try {
-      await sendWatchSnapshot(watcher, partitions, records, messages);
+      await sendWatchSnapshot(watcher, partitions, records, messages, (partition) =>
+        this.catchUp.keepMissed(watcher, partition),
+      );
       if (watcher.ended) return;
       hub.join(watcher);
       this.catchUp.begin(watcher);
@@ -206,6 +208,7 @@ export class WatchSessions {
     this.shares.watches.release(watcher.namespace);
     watcher.leaveQueue();
     this.hub.leave(watcher);
+    this.source.release(watcher);
     watcher.end(last);
   }
 

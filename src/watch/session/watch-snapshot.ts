@@ -9,17 +9,23 @@ const recordsPerSlice = 500;
 /**
  * Sends every record that matches the filter, and then the position from which the watch continues.
  * Each partition is captured at one index, and its records stay in memory until they are sent.
+ * `onCaptured` is called as soon as the watcher has its position in a partition.
  */
 export async function sendWatchSnapshot(
   watcher: Watcher,
   partitions: WatchPartitionStatusSource,
   records: WatchRecordSource,
   messages: WatchMessageEncoder,
+  onCaptured: (partition: PartitionId) => void,
 ): Promise<void> {
   const { filter } = watcher;
   const reached = new Map<PartitionId, LogIndex>();
   for (const partition of partitionsForFilter(filter, partitions)) {
     const image = await records.capture(partition, filter.namespace, filter.kind);
+    if (!watcher.ended) {
+      watcher.behind.set(partition, { cursor: image.index, previous: image.index });
+      onCaptured(partition);
+    }
     let sinceYield = 0;
     for await (const record of image.records) {
       if (watcher.ended) return;
@@ -31,7 +37,6 @@ export async function sendWatchSnapshot(
       if (sinceYield % recordsPerSlice === 0) await turn();
     }
     if (watcher.ended) return;
-    watcher.behind.set(partition, { cursor: image.index, previous: image.index });
     reached.set(partition, image.index);
   }
   watcher.send(messages.snapshotEnd(messages.positions(reached)), true);

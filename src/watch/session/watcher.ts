@@ -84,12 +84,11 @@ export class Watcher {
   }
 
   /**
-   * Returns true if a newly applied log entry should be sent to this watcher now. If the
-   * flow-control window is full, marks the watcher as behind, so that it reads the entry from the
-   * log later.
+   * Returns true if a newly applied log entry should be sent now to this watcher, which must not be
+   * behind in the partition. If the flow-control window is full, marks the watcher as behind, so
+   * that it reads the entry from the log later.
    */
   takes(partition: PartitionId, index: number, previous: number): boolean {
-    if (this.behind.has(partition)) return false;
     const skipped = this.ahead.get(partition);
     if (skipped !== undefined) {
       if (index <= skipped) return false;

@@ -37,6 +37,7 @@ export class FakeWatchLog
   private readonly changed: (() => void)[] = [];
   private readonly compacted = new Map<PartitionId, number>();
   private readonly replayed = new Map<PartitionId, number>();
+  private readonly kept = new Map<LogReader, Map<PartitionId, LogIndex>>();
   private readonly replayer = new LaggingReaderLogReplayer(
     this.replayPorts(),
     (id, at) => !this.isReplayed(id, at),
@@ -135,9 +136,19 @@ export class FakeWatchLog
     return [];
   }
 
-  keepAfter(): void {}
+  keepAfter(partition: PartitionId, index: LogIndex, reader: LogReader): void {
+    this.kept.set(reader, (this.kept.get(reader) ?? new Map()).set(partition, index));
+  }
 
-  release(): void {}
+  release(reader: LogReader, partition?: PartitionId): void {
+    if (partition === undefined) this.kept.delete(reader);
+    else this.kept.get(reader)?.delete(partition);
+  }
+
+  /** Returns, by partition, the index after which a reader has asked to keep the entries. */
+  keptFor(reader: LogReader): Record<number, number> {
+    return Object.fromEntries(this.kept.get(reader) ?? []);
+  }
 
   onAdvance(listener: (partition: PartitionId) => void): () => void {
     this.advanced.add(listener);
