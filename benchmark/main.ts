@@ -69,7 +69,7 @@ options
   --quick                 one load (commands@256), within 100 s; nothing is saved
   --no-projections        metad without SQL
   --partitions N          user partitions of metad (8)
-  --rounds N              rounds in versus, coordination and placement (3) and trimming (6),
+  --rounds N              rounds in versus (5), coordination and placement (3) and trimming (6),
                           kills in failover and take-over (20)
   --node PATH             the \`node\` binary that runs metad (24 or newer, if available)`;
 

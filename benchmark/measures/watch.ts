@@ -7,7 +7,8 @@ import { ensureFolder } from '../load/side.js';
 import type { VersusOptions } from './versus.js';
 
 const watchers = 100;
-const eventsPerSecond = 1_000;
+/** Twice this rate saturates two cores, and the latency then shows only the length of queues. */
+const eventsPerSecond = 500;
 const quickSeconds = 5;
 const seconds = 20;
 /** Warm-up time. A node's CPU time per change halves while the JIT compiler optimizes the code. */
