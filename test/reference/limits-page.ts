@@ -267,6 +267,9 @@ function readRows(): Row[] {
       `${sourceConstant(counts, 'facetsMax')}; ${sourceConstant(counts, 'valuesMax')}`,
       'The rest is omitted',
     ],
+    ['Characters in a label selector', count(SELECTOR_LIMITS.selectorLengthMax), INVALID],
+    ['Comparisons in a label selector', count(SELECTOR_LIMITS.selectorTermsMax), INVALID],
+    ['Entries in a filter on labels or on a list', count(DEFAULT_API_LIMITS.labelsMax), INVALID],
     ['`maxLagMs`', '1 hour', INVALID],
     [
       'Partitions in a position',
@@ -342,9 +345,6 @@ function quotaRows(): Row[] {
       count(DEFAULT_NAMESPACE_QUOTA.replays),
       `A watch waits; \`Catchup\` waits up to ${seconds(waitMs)}, then ${error('OVERLOADED', 'replays')}`,
     ],
-    ['Characters in a label selector', count(SELECTOR_LIMITS.selectorLengthMax), INVALID],
-    ['Comparisons in a label selector', count(SELECTOR_LIMITS.selectorTermsMax), INVALID],
-    ['Entries in a filter on labels or on a list', count(DEFAULT_API_LIMITS.labelsMax), INVALID],
     ['Waiting lists, or waiting `Catchup` queries, per node', count(waiting), error('OVERLOADED')],
   ];
 }

@@ -137,7 +137,8 @@ export class FakeWatchLog
   }
 
   keepAfter(partition: PartitionId, index: LogIndex, reader: LogReader): void {
-    this.kept.set(reader, (this.kept.get(reader) ?? new Map()).set(partition, index));
+    const indexes = this.kept.get(reader) ?? new Map<PartitionId, LogIndex>();
+    this.kept.set(reader, indexes.set(partition, index));
   }
 
   release(reader: LogReader, partition?: PartitionId): void {
