@@ -114,7 +114,7 @@ function renderSeries(
   const charts = columns.map(({ label, values }) =>
     [
       '```mermaid',
-      '%%{init: {"xyChart": {"height": 240}, "themeVariables": {"xyChart": {"plotColorPalette": "#2f6fde"}}}}%%',
+      '%%{init: {"xyChart": {"height": 340}, "themeVariables": {"xyChart": {"plotColorPalette": "#2f6fde"}}}}%%',
       'xychart-beta',
       `  title "${label}"`,
       `  x-axis "Records" ${JSON.stringify(sizes)}`,
