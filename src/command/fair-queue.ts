@@ -3,20 +3,20 @@ import type { Clock } from '@metad/foundation';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
 
-/** Multiplies the peak demand of the least busy namespace to give every namespace's limit. */
+/** Each namespace may have this many times as many commands in Raft as the least busy one has. */
 const demandRatio = 2;
 /** How long a namespace counts as active after its last command has ended. */
 const activeMs = 1_000;
-/** Interval between reviews, which recompute the per-namespace limit on commands in Raft. */
+/** Interval at which the limit on each namespace's commands in Raft is recomputed. */
 const reviewMs = 100;
-/** The factor by which a namespace's peak number of commands decays every `reviewMs`. */
+/** Each recomputation multiplies a namespace's peak load by this, so that old bursts fade. */
 const peakDecay = 0.9;
 
 interface NamespaceCommands {
   running: number;
   /** The functions that start the waiting commands, in order of arrival. */
   readonly waiting: Set<() => void>;
-  /** The highest recent number of running and waiting commands. */
+  /** The namespace's peak load: its highest recent number of running and waiting commands. */
   peak: number;
   /** How long the namespace has had no command, in units of `reviewMs`. */
   idleReviews: number;

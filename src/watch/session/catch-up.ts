@@ -45,8 +45,9 @@ export class WatchCatchUpReader {
   }
 
   /**
-   * Keeps the entries that a watcher has missed in a partition in memory. Otherwise they would be
-   * evicted while the watcher waits for its client, and reading them would need a log replay.
+   * Asks the entry buffer to keep the entries that a watcher has missed in a local partition.
+   * Otherwise they would be evicted while the watcher waits for its client, and reading them would
+   * need a log replay. The buffer still evicts them when it is full, or after a minute.
    */
   keepMissed(watcher: Watcher, partition: PartitionId): void {
     const from = watcher.behind.get(partition);

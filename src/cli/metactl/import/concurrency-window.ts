@@ -11,7 +11,7 @@ const slowMs = 500;
 export class ConcurrencyWindow {
   size: number;
 
-  /** If `fixedSize` is given, the number of lines in flight does not adapt to the cluster. */
+  /** With `fixedSize`, an import always keeps that many lines in flight, whatever the latency. */
   constructor(private readonly fixedSize?: number) {
     this.size = fixedSize ?? concurrencyMin;
   }
