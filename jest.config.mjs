@@ -2,13 +2,9 @@
  * The Jest configuration for all suites. `npm test` and `npm run test:system` each select a set
  * with METAD_TEST_SET (see jest.sets.mjs); `npm run jest -- <path>` runs any suite in full.
  */
-import { readFileSync } from 'node:fs';
-import { ROOTS, SHARED, SYSTEM_ONLY } from './jest.sets.mjs';
+import { ROOTS, SHARED, SYSTEM_ONLY, WORKERS } from './jest.sets.mjs';
 
 const set = process.env.METAD_TEST_SET;
-const { paths } = JSON.parse(
-  readFileSync(new URL('tsconfig.json', import.meta.url)),
-).compilerOptions;
 
 const suitesIn = (path) => `<rootDir>/${path}${path.endsWith('/') ? '**/*.spec.ts' : ''}`;
 
@@ -24,7 +20,7 @@ export default {
   ],
   transform: {
     '^.+\\.ts$': [
-      '<rootDir>/jest.transform.mjs',
+      '<rootDir>/test/jest/transform.mjs',
       {
         swcrc: false,
         sourceMaps: 'inline',
@@ -42,19 +38,15 @@ export default {
       },
     ],
   },
-  moduleNameMapper: {
-    ...Object.fromEntries(
-      Object.entries(paths).map(([name, [path]]) => [`^${name}$`, `<rootDir>/${path}`]),
-    ),
-    '^(\\.{1,2}/.*)\\.js$': '$1',
-  },
-  setupFilesAfterEnv: ['<rootDir>/test/run/equal-bytes.cjs'],
-  testSequencer: '<rootDir>/jest.sequencer.mjs',
-  testResultsProcessor: '<rootDir>/test/run/plain-results.cjs',
+  globalSetup: '<rootDir>/test/jest/bundle-packages.mjs',
+  resolver: '<rootDir>/test/jest/resolver.cjs',
+  setupFilesAfterEnv: ['<rootDir>/test/jest/equal-bytes.cjs'],
+  testSequencer: '<rootDir>/test/jest/sequencer.mjs',
+  testResultsProcessor: '<rootDir>/test/jest/plain-results.cjs',
   coverageProvider: 'v8',
   // This limit only ends tests that hang. It is high so that a slow machine fails no test.
   testTimeout: 300_000,
-  maxWorkers: 2,
+  maxWorkers: WORKERS[set ?? 'quick'],
   // A worker never frees the ES modules of finished suites, and garbage collection slows down as
   // its heap grows. In a whole set, a worker is therefore replaced when it reaches this size.
   ...(set !== undefined && { workerIdleMemoryLimit: '600MB' }),

@@ -49,3 +49,6 @@ export const SHARED = [
 
 /** The folders in which Jest looks for suites. */
 export const ROOTS = ['src', 'libs', 'tools', 'test', 'examples', 'benchmark'];
+
+/** The number of suites that run at once. System suites spend much of their time waiting. */
+export const WORKERS = { quick: 2, system: 4 };

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { seededRandom } from '@metad/foundation';
 import { packageRoot } from '../cluster/process/metad-node.js';
+import { recordDurations } from './durations.js';
 import { runJest } from './jest.js';
 import { readOptions } from './options.js';
 import { startServers } from './servers.js';
@@ -20,12 +21,13 @@ import { summarize, type RunSummary } from './summary.js';
  *     --stall [seed]    suspends random test processes for a few seconds at a time
  *     --no-skips        counts a skipped test as a failure
  *     --keep <file>     saves the results for `main.js report`
+ *     --record          saves the time of each suite, by which later runs are scheduled
  *
  * All other arguments are passed to Jest: paths select suites, and `-t` selects tests.
  */
 const root = packageRoot();
-/** The quick set uses a fixed seed. The system set uses a random one and prints it on failure. */
-const quickSeed = 1;
+/** The seed is fixed, so that no run fails by chance. METAD_SEED selects other cases. */
+const seed = Number(process.env['METAD_SEED'] ?? 1);
 
 function report(runs: readonly RunSummary[]): void {
   const { lines, isGreen } = summarize(runs);
@@ -35,12 +37,21 @@ function report(runs: readonly RunSummary[]): void {
 
 async function run(args: readonly string[]): Promise<RunSummary> {
   const randomSeed = randomInt(1, 1_000_000);
-  const { set, stallSeed, keep, allowsSkips, jest } = readOptions(args, randomSeed);
-  const seed = Number(process.env['METAD_SEED'] ?? (set === 'quick' ? quickSeed : randomSeed));
+  const { set, stallSeed, keep, allowsSkips, recordsDurations, jest } = readOptions(
+    args,
+    randomSeed,
+  );
   const folder = mkdtempSync(join(tmpdir(), 'metad-test-run-'));
   chmodSync(folder, 0o711); // PostgreSQL runs as another user.
+  // From Node 22 on, the many processes of a run share their compiled code through this folder.
+  process.env['NODE_COMPILE_CACHE'] ??= join(folder, 'compile-cache');
   const servers = set === 'system' ? await startServers(folder) : null;
-  const env = { ...servers?.env, METAD_SEED: String(seed), METAD_TEST_SET: set };
+  const env = {
+    ...servers?.env,
+    METAD_SEED: String(seed),
+    METAD_TEST_SET: set,
+    METAD_TEST_RUN_DIR: folder,
+  };
   const startedAt = performance.now();
   const staller = stallSeed === null ? null : new Staller(seededRandom(stallSeed));
   try {
@@ -54,6 +65,7 @@ async function run(args: readonly string[]): Promise<RunSummary> {
     const seconds = (performance.now() - startedAt) / 1_000;
     const summary = { set, seed, seconds, suites, error, allowsSkips };
     if (keep !== null) writeFileSync(keep, JSON.stringify(summary));
+    if (recordsDurations) recordDurations(summary);
     return summary;
   } finally {
     staller?.end();

@@ -5,6 +5,8 @@ export interface RunOptions {
   readonly allowsSkips: boolean;
   /** The file in which the results are saved, or null. */
   readonly keep: string | null;
+  /** If true, the times of the suites are saved in `durations.json`. */
+  readonly recordsDurations: boolean;
   /** The remaining arguments, which are passed to Jest. */
   readonly jest: readonly string[];
 }
@@ -26,6 +28,7 @@ export function readOptions([set, ...args]: readonly string[], randomSeed: numbe
     stallSeed: stall === null ? null : Number(stall || randomSeed),
     allowsSkips: take('--no-skips') === null,
     keep: take('--keep', /./),
+    recordsDurations: take('--record') !== null,
     jest,
   };
 }

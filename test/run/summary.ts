@@ -30,8 +30,9 @@ const countOf = ({ assertionResults }: SuiteResult, status: string): number =>
 /** A suite that failed to load has no failed tests, so it counts as one failure. */
 const failuresOf = (suite: SuiteResult): number =>
   Math.max(countOf(suite, 'failed'), suite.status === 'failed' ? 1 : 0);
-const nameOf = ({ name }: SuiteResult): string => relative(process.cwd(), name);
-const secondsOf = ({ startTime, endTime }: SuiteResult): number => (endTime - startTime) / 1_000;
+export const nameOf = ({ name }: SuiteResult): string => relative(process.cwd(), name);
+export const secondsOf = ({ startTime, endTime }: SuiteResult): number =>
+  (endTime - startTime) / 1_000;
 const sum = (numbers: readonly number[]): number => numbers.reduce((all, each) => all + each, 0);
 
 /** Returns the lines of the summary, which end with `N passed, N failed`, and the verdict. */

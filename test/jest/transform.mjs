@@ -8,6 +8,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import swc from '@swc/jest';
+import { reExports, withDirectImports } from './direct-imports.mjs';
 
 const NAMES = [
   'Array',
@@ -42,6 +43,8 @@ const NAMES = [
 ];
 const version = createHash('sha256')
   .update(readFileSync(import.meta.filename))
+  .update(readFileSync(new URL('direct-imports.mjs', import.meta.url)))
+  .update(JSON.stringify(reExports))
   .digest('hex');
 
 /** Puts the constants at the start of the first line, so that line numbers do not change. */
@@ -53,7 +56,10 @@ function withConstants(code) {
 export default {
   createTransformer(options) {
     const inner = swc.createTransformer(options);
-    const finish = ({ code, ...rest }) => ({ ...rest, code: withConstants(code) });
+    const finish = ({ code, ...rest }) => ({
+      ...rest,
+      code: withConstants(withDirectImports(code)),
+    });
     return {
       ...inner,
       process: (...args) => finish(inner.process(...args)),

@@ -1,0 +1,37 @@
+/** The files that Jest loads for this repository's libraries and for bundled packages. */
+const { createHash } = require('node:crypto');
+const { readFileSync } = require('node:fs');
+const { join } = require('node:path');
+const { paths } = require('../../tsconfig.json').compilerOptions;
+
+const root = join(__dirname, '../..');
+
+/** The entry file of each library, by import name. */
+const libraries = new Map(Object.entries(paths).map(([name, [path]]) => [name, join(root, path)]));
+
+/** The entry points of the packages that `bundle-packages.mjs` bundles. */
+const BUNDLED = [
+  '@nestjs/common',
+  '@nestjs/core',
+  '@nestjs/core/helpers/execution-context-host.js',
+  '@nestjs/cqrs',
+  '@nestjs/microservices',
+  '@nestjs/platform-express',
+  '@nestjs/testing',
+  '@nestjs/typeorm',
+  'fast-check',
+  'rxjs',
+  'zod',
+];
+
+const packageOf = (specifier) => /^(@[^/]+\/)?[^/]*/.exec(specifier)[0];
+const bundledPackages = new Set(BUNDLED.map(packageOf));
+const isInBundledPackage = (specifier) => bundledPackages.has(packageOf(specifier));
+
+const hash = createHash('sha256').update(BUNDLED.join());
+for (const input of ['../../package-lock.json', 'bundle-packages.mjs', 'seeded-fast-check.mjs']) {
+  hash.update(readFileSync(join(__dirname, input)));
+}
+const bundleFolder = join(root, 'node_modules/.cache/metad-jest', hash.digest('hex').slice(0, 16));
+
+module.exports = { BUNDLED, bundleFolder, isInBundledPackage, libraries, root };
