@@ -7,12 +7,12 @@ import { describeWith } from '../fixtures/needs.js';
 import {
   buildRelease,
   buildTimeoutMs,
-  latestRelease,
+  inPlaceReleases,
   missingHistory,
 } from '../fixtures/releases.js';
 import { NamedNodes } from '../fixtures/secured/named-nodes.js';
 
-// Upgrades three nodes of the latest release one by one while a client writes, with one downgrade
+// Upgrades three nodes of each release one by one while a client writes, with one downgrade
 // in between. The current code runs with an extra feature level injected, so that there is always a
 // level to raise.
 
@@ -51,10 +51,10 @@ const metactl = (...args: string[]): Promise<MetactlRun> =>
     return !isRetryableFailure(run) && run;
   });
 
-describeWith(missingHistory(latestRelease.commit), 'a rolling upgrade', () => {
+function testUpgradeFrom(commit: string): void {
   beforeEach(async () => {
     nodes = await NamedNodes.open('upgrade');
-    earlier = (await buildRelease(latestRelease.commit)).node;
+    earlier = (await buildRelease(commit)).node;
     for (const name of members) launch(name, 'earlier');
     await nodes.ready(...members);
   }, buildTimeoutMs);
@@ -100,4 +100,10 @@ describeWith(missingHistory(latestRelease.commit), 'a rolling upgrade', () => {
       return (await metactl('check', 'digest')).code === 0;
     });
   });
-});
+}
+
+for (const { name, commit } of inPlaceReleases) {
+  describeWith(missingHistory(commit), `a rolling upgrade from release ${name}`, () =>
+    testUpgradeFrom(commit),
+  );
+}

@@ -43,7 +43,10 @@ describeWith(missingGit, 'buildRelease', () => {
     cache = join(folder, 'cache');
     mkdirSync(repository);
     const files = {
-      'package.json': JSON.stringify({ name: 'tiny', scripts: { build: 'node build.cjs' } }),
+      'package.json': JSON.stringify({
+        name: 'tiny',
+        scripts: { build: 'node build.cjs', prepare: 'node build.cjs' },
+      }),
       'package-lock.json': JSON.stringify({ lockfileVersion: 3, packages: { '': {} } }),
       'build.cjs': buildScript,
       'source.txt': 'released',

@@ -14,7 +14,15 @@ import {
   type Build,
 } from '../../fixtures/releases.js';
 import { Cluster, members, type Row } from './cluster.js';
-import { dayMs, resend, storeDataSet, storeRecords, type DataSet } from './data-set.js';
+import {
+  certificate,
+  dayMs,
+  heldLock,
+  resend,
+  storeDataSet,
+  storeRecords,
+  type DataSet,
+} from './data-set.js';
 import {
   observeMetactl,
   observeQueries,
@@ -51,10 +59,11 @@ async function readUntil(watch: Watch, event: string): Promise<WatchMessage[]> {
   return messages;
 }
 
-for (const { commit } of inPlaceReleases) {
+for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
+  const hasLevel3 = Number(featureLevel) >= 3;
   const missing = missingHistory(commit) ?? missingServers;
 
-  describeWith(missing, `after an upgrade from release ${commit.slice(0, 8)}`, () => {
+  describeWith(missing, `after an upgrade from release ${releaseName}`, () => {
     let release: Build;
     let cluster: Cluster;
     /** The release's client. It stays connected during the upgrade, and so does its cache. */
@@ -97,7 +106,7 @@ for (const { commit } of inPlaceReleases) {
       cluster = await Cluster.open();
       await cluster.start(release);
       oldClient = await cluster.connect(release);
-      data = await storeDataSet(cluster, release, oldClient);
+      data = await storeDataSet(cluster, release, oldClient, hasLevel3);
     });
 
     beforeAll(async () => {
@@ -108,7 +117,7 @@ for (const { commit } of inPlaceReleases) {
       before = {
         queries: await observeQueries(oldClient, data),
         sql: await observeSql(cluster, data),
-        metactl: await observeMetactl(cluster, release),
+        metactl: await observeMetactl(cluster, release, data),
         audit: await listAudit(release),
       };
     });
@@ -146,11 +155,11 @@ for (const { commit } of inPlaceReleases) {
         expect(before.metactl['job list --node n1']).toContainEqual(
           expect.objectContaining({ jobId: data.rebuildJobId, state: 'done' }),
         );
-        expectUnchanged(await observeMetactl(cluster, currentBuild), before.metactl);
+        expectUnchanged(await observeMetactl(cluster, currentBuild, data), before.metactl);
       });
 
       it("gives the same kinds, quotas, jobs and status to the release's metactl", async () => {
-        expectUnchanged(await observeMetactl(cluster, release), before.metactl);
+        expectUnchanged(await observeMetactl(cluster, release, data), before.metactl);
       });
 
       it('keeps the audit entries and continues their hash chains', async () => {
@@ -368,45 +377,73 @@ for (const { commit } of inPlaceReleases) {
       });
     });
 
-    describe('locks', () => {
-      const key = { group: 'nightly', name: 'lock' };
-      const acquire = () =>
-        client.in('locks').command('_AcquireLock', { ...key, owner: 'one', ttlMs: dayMs });
+    if (hasLevel3)
+      describe('the data of feature level 3', () => {
+        it('keeps its rules at the highest feature level', async () => {
+          await metactl('cluster level --raise --no-backup');
+          const acquire = (owner: string) =>
+            oldClient.command('_AcquireLock', { ...heldLock, owner });
+          const held = data.accepted.find(({ name }) => name === '_AcquireLock');
+          await expect(acquire('intruder')).rejects.toMatchObject({ code: 'ALREADY_OWNED' });
+          expect(await acquire(heldLock.owner)).toMatchObject({ fence: held?.reply.fence });
 
-      it('are rejected, and have no table, at the feature level of the release', async () => {
-        await expect(acquire()).rejects.toMatchObject({
-          code: 'RULE_VIOLATED',
-          details: { rule: 'feature-level' },
+          await expect(
+            oldClient.command('PutCert', { ...certificate, issuer: { name: 'other' } }),
+          ).rejects.toMatchObject({ code: 'RULE_VIOLATED' });
+          expect(await oldClient.command('PutCert', { ...certificate, name: 'new' })).toMatchObject(
+            {
+              record: { data: { issuer: { group: 'internal' } } },
+            },
+          );
+          expect(await cluster.sql(`SELECT * FROM history WHERE namespace = 'erased'`)).toEqual([]);
         });
-        expect(await cluster.sql(`SELECT to_regclass('_lock') AS view`)).toEqual([{ view: null }]);
       });
 
-      it('get a table once the level is raised, which is built without a replay', async () => {
-        await metactl('cluster level --raise --no-backup');
-        const { fence } = await eventually('the lock is acquired', acquire);
-        const rows = await eventually('the table has the lock', async () => {
-          const found = await cluster.sql('SELECT "group", owner, fence::float8 FROM _lock');
-          return found.length > 0 && found;
-        });
-        expect(rows).toEqual([{ group: 'nightly', owner: 'one', fence }]);
-        expect(
-          await cluster.sql(`SELECT source FROM projection_version WHERE projection = '_lock'`),
-        ).toEqual([{ source: 'snapshot' }]);
-      });
+    if (!hasLevel3)
+      describe('locks', () => {
+        const key = { group: 'nightly', name: 'lock' };
+        const acquire = () =>
+          client.in('locks').command('_AcquireLock', { ...key, owner: 'one', ttlMs: dayMs });
 
-      it("appear in neither the release's watches nor its exports", async () => {
-        await client.in('locks').command('PlaceTenant', { tenantId: 'a', cell: 'eu-1' });
-        // Any node may send the snapshot, including one that has not yet applied the write.
-        const snapshot = await eventually('a snapshot has the tenant', async () => {
-          const watch = oldClient.in('locks').watch({}, { from: 'snapshot' });
-          const messages = await readUntil(watch, 'snapshot-end');
-          return messages.length > 1 && messages;
+        it('are rejected, and have no table, at the feature level of the release', async () => {
+          await expect(acquire()).rejects.toMatchObject({
+            code: 'RULE_VIOLATED',
+            details: { rule: 'feature-level' },
+          });
+          expect(await cluster.sql(`SELECT to_regclass('_lock') AS view`)).toEqual([
+            { view: null },
+          ]);
         });
-        expect(snapshot).toMatchObject([{ record: { kind: 'tenant' } }, { event: 'snapshot-end' }]);
-        const exported = await cluster.tryMetactl(release, 'export -n locks');
-        expect(exported).toMatchObject({ code: 0, out: expect.not.stringContaining('nightly') });
+
+        it('get a table once the level is raised, which is built without a replay', async () => {
+          await metactl('cluster level --raise --no-backup');
+          const { fence } = await eventually('the lock is acquired', acquire);
+          const rows = await eventually('the table has the lock', async () => {
+            const found = await cluster.sql('SELECT "group", owner, fence::float8 FROM _lock');
+            return found.length > 0 && found;
+          });
+          expect(rows).toEqual([{ group: 'nightly', owner: 'one', fence }]);
+          expect(
+            await cluster.sql(`SELECT source FROM projection_version WHERE projection = '_lock'`),
+          ).toEqual([{ source: 'snapshot' }]);
+        });
+
+        it("appear in neither the release's watches nor its exports", async () => {
+          await client.in('locks').command('PlaceTenant', { tenantId: 'a', cell: 'eu-1' });
+          // Any node may send the snapshot, including one that has not yet applied the write.
+          const snapshot = await eventually('a snapshot has the tenant', async () => {
+            const watch = oldClient.in('locks').watch({}, { from: 'snapshot' });
+            const messages = await readUntil(watch, 'snapshot-end');
+            return messages.length > 1 && messages;
+          });
+          expect(snapshot).toMatchObject([
+            { record: { kind: 'tenant' } },
+            { event: 'snapshot-end' },
+          ]);
+          const exported = await cluster.tryMetactl(release, 'export -n locks');
+          expect(exported).toMatchObject({ code: 0, out: expect.not.stringContaining('nightly') });
+        });
       });
-    });
 
     describe("the release's backup", () => {
       it('is restored by the current code with its records, history and command ids', async () => {

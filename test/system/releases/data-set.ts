@@ -28,6 +28,8 @@ export interface DataSet {
   /** The position of the last command. */
   readonly position: string;
   readonly rebuildJobId: string;
+  /** True if the data set uses the features of level 3. */
+  readonly hasLevel3: boolean;
 }
 
 type Send = (name: string, data: Row, options?: CommandOptions) => Promise<CommandReply>;
@@ -62,6 +64,38 @@ const changedGpuPool = {
   indexes: ['state', 'labels', 'vendor'],
 };
 
+const certificateKind = {
+  kind: 'cert',
+  about: 'Certificates',
+  key: ['team', 'name'],
+  fields: {
+    issuer: {
+      type: 'object',
+      fields: {
+        name: { type: 'text', immutable: true },
+        group: { type: 'text', default: 'internal' },
+      },
+    },
+    hosts: { type: 'list', of: { type: 'text', pattern: '^[a-z.]+$' } },
+    limits: { type: 'map', of: { type: 'integer' } },
+    notAfter: { type: 'time' },
+    details: { type: 'json' },
+  },
+  indexes: ['issuer.name'],
+};
+
+export const certificate = {
+  team: 'web',
+  name: 'shop',
+  issuer: { name: 'ca' },
+  hosts: ['shop.example'],
+  limits: { renewals: 3 },
+  notAfter: '2027-01-01T02:00:00+02:00',
+  details: { revoked: null },
+};
+
+export const heldLock = { group: 'nightly', name: 'held', owner: 'worker-1', ttlMs: dayMs };
+
 /**
  * Stores the data set with a release's own client and metactl, and makes the backup `backup`.
  * The records of `prod` end up in snapshots and the archive; those of `staging` are written last.
@@ -70,6 +104,7 @@ export async function storeDataSet(
   cluster: Cluster,
   release: Build,
   client: MetadClient,
+  hasLevel3: boolean,
 ): Promise<DataSet> {
   const accepted: DataSet['accepted'][number][] = [];
   const sendIn =
@@ -82,11 +117,17 @@ export async function storeDataSet(
       return reply;
     };
   const applyKind = async (declaration: object): Promise<void> => {
-    writeFileSync(join(cluster.nodes.folder, 'gpu-pool.json'), JSON.stringify(declaration));
-    await cluster.metactl(release, 'kind apply -f gpu-pool.json');
+    writeFileSync(join(cluster.nodes.folder, 'kind.json'), JSON.stringify(declaration));
+    await cluster.metactl(release, 'kind apply -f kind.json');
   };
   const prod = sendIn('prod');
 
+  if (hasLevel3) {
+    await cluster.metactl(release, 'cluster replicas 3 --wait');
+    await eraseAndTrim(cluster, release, client);
+    await applyKind(certificateKind);
+    await storeLevel3Records(prod);
+  }
   await applyKind(firstGpuPool);
   await cluster.metactl(release, 'quota set small --records 1 --watches 7');
   await storeRecords(prod);
@@ -119,7 +160,7 @@ export async function storeDataSet(
   await storeRecords(sendIn('staging'));
   await cluster.metactl(release, 'backup create backup');
   const position = String(client.position());
-  return { accepted, rejected, midpoint, position, rebuildJobId: String(job['jobId']) };
+  return { accepted, rejected, midpoint, position, rebuildJobId: String(job['jobId']), hasLevel3 };
 }
 
 export const resend = (client: MetadClient, command: SentCommand): Promise<CommandReply> =>
@@ -213,6 +254,26 @@ export async function storeRecords(send: Send): Promise<void> {
   await send('ClaimGpuPool', { ...deleted, owner: 'team-a' });
   await send('ReleaseGpuPool', { ...deleted, owner: 'team-a' });
   await send('DeleteGpuPool', deleted);
+}
+
+/** Leaves an erasure, a retention policy and a base. The history that follows stays complete. */
+async function eraseAndTrim(cluster: Cluster, release: Build, client: MetadClient): Promise<void> {
+  await client.in('erased').command('PlaceTenant', { tenantId: 'acme', cell: 'eu-1' });
+  await client.in('erased').command('EvictTenant', { tenantId: 'acme' });
+  await cluster.metactl(release, 'retention set --keep 30d');
+  await cluster.metactl(release, 'erase tenant acme -n erased --yes');
+  await cluster.metactl(release, 'retention trim --before now --yes --wait');
+}
+
+async function storeLevel3Records(send: Send): Promise<void> {
+  await send('_AcquireLock', heldLock);
+  await send('PutCert', certificate);
+  await send('Batch', {
+    commands: [
+      { command: 'check', data: { kind: 'cert', id: 'web/shop' }, expect: { 'issuer.name': 'ca' } },
+      { command: 'PatchCert', data: { team: 'web', name: 'shop', limits: { renewals: 4 } } },
+    ],
+  });
 }
 
 /** Writes until every partition, including partition 0, has a snapshot and an archive everywhere. */

@@ -21,7 +21,7 @@ function entryPoints({ root }: Build, paths: object): string[] {
   const client = Object.keys(exports)
     .filter((subpath) => subpath !== './package.json')
     .map((subpath) => `@metad/client${subpath.slice(1)}`);
-  // The first release had no server package.
+  // Release 0.1 had no server package.
   const server = ['@metad/server', '@metad/server/testing'].filter((name) => name in paths);
   return [...server, ...client];
 }
@@ -77,8 +77,10 @@ function exportedValues(files: readonly string[]): string[][] {
   return JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' })) as string[][];
 }
 
-for (const { commit, upgrade } of releases) {
-  describeWith(missingHistory(commit), `the exports of release ${commit.slice(0, 8)}`, () => {
+let currentNames: Set<string>;
+
+for (const { name, commit, upgrade } of releases) {
+  describeWith(missingHistory(commit), `the exports of release ${name}`, () => {
     let release: Build;
 
     beforeAll(async () => {
@@ -99,8 +101,8 @@ for (const { commit, upgrade } of releases) {
       expect(released).toEqual(
         expect.arrayContaining(['@metad/client: type MetadClient', ...samples]),
       );
-      const current = new Set(exportedNames(currentBuild));
-      expect(released.filter((name) => !current.has(name))).toEqual([]);
+      currentNames ??= new Set(exportedNames(currentBuild));
+      expect(released.filter((line) => !currentNames.has(line))).toEqual([]);
     });
   });
 }

@@ -52,6 +52,12 @@ const lists: readonly (readonly [string, Row])[] = [
   ['Facets', { kind: 'resource' }],
 ];
 
+const level3Lists: typeof lists = [
+  ['ListCerts', { 'issuer.name': 'ca' }],
+  ['GetHistory', { kind: 'cert', id: 'web/shop' }],
+  ['_ListLocks', {}],
+];
+
 /** Reads the records, their history and the lists of every namespace through a client. */
 export async function observeQueries(root: MetadClient, data: DataSet): Promise<Observations> {
   const seen: Observations = {};
@@ -73,6 +79,7 @@ export async function observeQueries(root: MetadClient, data: DataSet): Promise<
       await find('GetAsOf', { kind, id, at: data.midpoint });
     }
     for (const [query, params] of lists) await list(query, params);
+    if (data.hasLevel3) for (const [query, params] of level3Lists) await list(query, params);
     await list('ChangedSince', { since: data.midpoint, actor: `deployer-${namespace}` });
   }
   return seen;
@@ -83,7 +90,8 @@ export async function observeSql(cluster: Cluster, data: DataSet): Promise<Obser
   const recordViews = ['tenant', 'resource', 'instance', 'shard', 'route', 'gpu_pool'];
   const rowsOf = (source: string) => cluster.sql(`SELECT * FROM ${source} v ORDER BY v::text`);
   const seen: Observations = {};
-  for (const view of [...recordViews, 'history', 'change']) {
+  const level3Views = data.hasLevel3 ? ['cert', '_lock', 'history_horizon'] : [];
+  for (const view of [...recordViews, ...level3Views, 'history', 'change']) {
     seen[view] = await rowsOf(view);
     const types = await cluster.sql(
       `SELECT column_name, udt_name FROM information_schema.columns
@@ -122,10 +130,20 @@ const volatileLines = [
   'projection list',
 ];
 
-export async function observeMetactl(cluster: Cluster, build: Build): Promise<Observations> {
+export async function observeMetactl(
+  cluster: Cluster,
+  build: Build,
+  data: DataSet,
+): Promise<Observations> {
   const seen: Observations = {};
   for (const line of stableLines) seen[line] = withoutFreshness(await cluster.metactl(build, line));
   for (const line of volatileLines) seen[line] = fieldNames(await cluster.metactl(build, line));
+  if (data.hasLevel3) {
+    const { keepMs } = await cluster.metactl(build, 'retention show');
+    const { factor } = await cluster.metactl(build, 'cluster replicas');
+    expect({ keepMs, factor }).toEqual({ keepMs: 30 * dayMs, factor: 3 });
+    seen['retention and replicas'] = { keepMs, factor };
+  }
   return seen;
 }
 

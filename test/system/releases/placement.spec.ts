@@ -8,8 +8,8 @@ import {
   buildRelease,
   buildTimeoutMs,
   currentBuild,
-  latestRelease,
   missingHistory,
+  releaseNamed,
   type Build,
 } from '../../fixtures/releases.js';
 import { accessibilityFaults } from '../browser/accessibility.js';
@@ -19,11 +19,10 @@ import { Cluster, type Row } from './cluster.js';
 // Four nodes share one user partition with replication factor 3, so one node holds no records. The
 // tests share that cluster and run in order.
 
+// The client and metactl of release 0.2 assume that every node has every partition.
+const { commit } = releaseNamed('0.2');
 const missing =
-  missingHistory(latestRelease.commit) ??
-  missingNatsServer() ??
-  (await missingPostgres()) ??
-  missingChromium();
+  missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres()) ?? missingChromium();
 const names = ['n1', 'n2', 'n3', 'n4'];
 const key = { tenantId: 'acme', resourceId: 'db-1' };
 
@@ -74,7 +73,7 @@ describeWith(missing, 'a cluster with a replication factor', () => {
   }
 
   beforeAll(async () => {
-    release = await buildRelease(latestRelease.commit);
+    release = await buildRelease(commit);
   }, buildTimeoutMs);
 
   beforeAll(async () => {
@@ -92,7 +91,7 @@ describeWith(missing, 'a cluster with a replication factor', () => {
 
   afterAll(() => cluster?.close());
 
-  describe('serves the latest release', () => {
+  describe('serves release 0.2', () => {
     it('with look-ups, lists and history from the node that lacks the partition', async () => {
       expect(holders).toHaveLength(3);
       expect(await metric(outsider, 'metad_placement_partitions{')).toBe(0);

@@ -13,8 +13,8 @@ const optionalFields = new Set([
 const applicationObjects = new Set(['labels', 'metadata', 'headers']);
 
 /**
- * Lists every place where a program of the first release would read something else in `later` than
- * in `earlier`. Fields that the first release does not know may be added.
+ * Lists every place where a program of release 0.1 would read something else in `later` than
+ * in `earlier`. Fields that release 0.1 does not know may be added.
  */
 export function differences(earlier: unknown, later: unknown, tolerates: Tolerance): string[] {
   const found: string[] = [];
@@ -42,7 +42,7 @@ const abbreviate = (value: unknown): string => String(JSON.stringify(value)).sli
 const isObject = (value: unknown): value is Row =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** The only form of a position that the first release's client can parse. */
+/** The only form of a position that release 0.1's client can parse. */
 const positionPattern = /^m1\.\w+\.\d+\.\d+(,m1\.\w+\.\d+\.\d+)*$/;
 
 /** Compares two answers about the same stored data. Versions, fences and times must be equal. */

@@ -21,7 +21,7 @@ import { installExample } from './example.js';
 import { queries, type Query } from './requests.js';
 import { Wire, type SentCommand, type Transcript } from './wire.js';
 
-// The first release stores data on three nodes. `metad migrate` converts it, and three nodes of the
+// Release 0.1 stores data on three nodes. `metad migrate` converts it, and three nodes of the
 // current code serve it in the flat form, on the same broker and database. The tests share that
 // cluster and run in order: those that compare the stored data come before those that write.
 
@@ -31,7 +31,7 @@ const missing =
 const views = ['tenant', 'resource', 'service_instance', 'shard', 'route', 'history'];
 const leased = { tenantId: 'acme', resourceId: 'leased' };
 
-describeWith(missing, 'after a migration from the first release', () => {
+describeWith(missing, 'after a migration from release 0.1', () => {
   let release: Build;
   let cluster: Cluster;
   let wire: Wire;
@@ -173,7 +173,7 @@ describeWith(missing, 'after a migration from the first release', () => {
       await expectTablesUnchanged(node);
     });
 
-    it('keeps the audit of the first release in another schema', async () => {
+    it('keeps the audit of release 0.1 in another schema', async () => {
       expect(before.audit).not.toHaveLength(0);
       expect(await readAudit('metad_n1_first_release')).toEqual(before.audit);
     });
@@ -404,7 +404,7 @@ describeWith(missing, 'after a migration from the first release', () => {
       expect(reply).toMatchObject({ record: { id: 'db-3', node: 'node-a' } });
       const { resource } = await readTables('n3');
       expect((resource as Row[]).filter(({ namespace }) => namespace === 'prod')).toMatchObject([
-        // The first release erased `kind` when the session moved db-1 without naming it.
+        // Release 0.1 erased `kind` when the session moved db-1 without naming it.
         { resource_id: 'db-1', node: 'node-c', kind: 'db' },
         { resource_id: 'db-2', node: 'node-b', kind: 'db' },
         { resource_id: 'db-3', node: 'node-a', kind: null },

@@ -1,6 +1,6 @@
 import type { Row } from '../cluster.js';
 
-// Requests in the vocabulary of the first release. They cover every command, rejection and query.
+// Requests in the vocabulary of release 0.1. They cover every command, rejection and query.
 
 export type Command = readonly [name: string, data: Row, envelope?: Row];
 export type Query = readonly [name: string, params: Row];
