@@ -44,7 +44,7 @@ const usage = `usage: npm run bench -- <what> [options]
   lists                   indexed list queries through the client, compared with a plain SELECT
   selectors               label selectors, ranges and sorting, compared with an equality filter
   import                  metactl import of 100,000 records, compared with puts to etcd
-  restart <main.js>       CPU time of a restart with a million records, against another build
+  restart <release>       CPU time of a restart with a million records, against a release
   own-kind                a dynamic kind compared with a built-in kind
   backup                  throughput during a backup of a million records, and the restore time
   retention               disk use over ten retention periods
@@ -58,7 +58,8 @@ const usage = `usage: npm run bench -- <what> [options]
                           JetStream KV, in alternating rounds, with the other systems paused
   versus etcd|zookeeper|jetstream|postgres|ceiling
                           the same comparison with a single system
-  baseline <main.js>      this build against another one's dist/src/main.js, in alternating rounds
+  baseline <release>      this build against a release such as 0.3, in alternating rounds; baseline
+                          and restart also accept the path of another build's dist/src/main.js
   consensus               Raft and its log without the service: 8, 1,024 and 10,000 partitions
   ceiling                 a minimal replication loop: the upper bound on this machine
   alone <peer>            one system alone, without a comparison

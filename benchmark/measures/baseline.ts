@@ -1,5 +1,10 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
+import {
+  buildRelease,
+  inPlaceReleases,
+  missingHistory,
+} from '../../test/cluster/process/release-builds.js';
 import { measureAlternating, medianThroughputRatio } from '../load/rounds.js';
 import { SystemUnderTest } from '../load/side.js';
 import { resumeExclusively } from '../load/wake.js';
@@ -8,19 +13,33 @@ import { assertInstalled, CannotStart } from '../peers/packages.js';
 import { closedLoopPlan, commandLoad, QUICK, warmUpSystem, type VersusOptions } from './versus.js';
 
 /** Returns the script of each build by its label. This build uses the default script. */
-export function buildsToCompare(program: string): Record<string, string | undefined> {
-  if (!program || !existsSync(program)) {
-    throw new CannotStart("pass the path of the other build's dist/src/main.js");
+export async function buildsToCompare(
+  program: string,
+): Promise<Record<string, string | undefined>> {
+  return { current: undefined, baseline: await resolveProgram(program) };
+}
+
+/** Returns the script that a release name or a path refers to. A release is built if necessary. */
+async function resolveProgram(program: string): Promise<string> {
+  const release = inPlaceReleases.find(({ name }) => name === program);
+  if (release === undefined) {
+    if (program && existsSync(program)) return resolve(program);
+    const names = inPlaceReleases.map(({ name }) => name).join(', ');
+    throw new CannotStart(
+      `pass a release (${names}) or the path of another build's dist/src/main.js`,
+    );
   }
-  return { current: undefined, baseline: resolve(program) };
+  const missing = missingHistory(release.commit);
+  if (missing !== null) throw new CannotStart(`cannot build release ${release.name}: ${missing}`);
+  return (await buildRelease(release.commit)).node;
 }
 
 /**
- * Compares this build with another one, such as a release, in alternating rounds. `program` is the
+ * Compares this build with another one in alternating rounds. `program` is a release name or the
  * other build's `dist/src/main.js`. The results are printed and not saved.
  */
 export async function baseline(options: VersusOptions, program: string): Promise<void> {
-  const builds = buildsToCompare(program);
+  const builds = await buildsToCompare(program);
   await assertInstalled(['metad']);
   const sides: SystemUnderTest[] = [];
   try {

@@ -49,7 +49,7 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'restart',
-    argument: '<main.js of release 3d220426>',
+    argument: '0.2',
     title: 'Restart',
     method:
       'Each cluster gets 1,000,000 records and then 1,000 updates per second for a minute, with the ' +
@@ -57,9 +57,9 @@ export const SECTIONS: readonly Section[] = [
       'again. The results are means of the three nodes, until they are ready.',
     figures: [
       ['current: CPU', 'CPU time', 's'],
-      ['baseline: CPU', 'CPU time, release `3d220426`', 's'],
+      ['baseline: CPU', 'CPU time, release 0.2', 's'],
       ['current: until ready', 'Elapsed time', 's'],
-      ['baseline: until ready', 'Elapsed time, release `3d220426`', 's'],
+      ['baseline: until ready', 'Elapsed time, release 0.2', 's'],
     ],
   },
   {

@@ -6,7 +6,7 @@ import { findClosestName } from '@metad/foundation';
  */
 const OTHER_PROGRAMS_VARIABLES = [
   // Environment variables that the launch script, the benchmarks and the tests read.
-  /^METAD_(NODE_PROGRAM|PLANT|CONFIG_FILE|WRITE_GOLDEN)$/,
+  /^METAD_(NODE_PROGRAM|PLANT|CONFIG_FILE)$/,
   /^METAD_(TEST|PROPERTY|BENCH|SIM|UPDATE)_/,
   // Variables that metactl reads.
   /^METAD_(NAMESPACE|BACKUP(_SECRET|_STAGING)?)$/,

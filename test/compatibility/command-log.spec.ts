@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { asLogIndex, asRaftTerm } from '@metad/foundation';
@@ -6,11 +6,10 @@ import type { AppliedEntry } from '@metad/eventsourcing';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import { writeGoldenLog } from './golden-log.js';
+import { createUnreleased } from './released-files.js';
 
 // A golden log holds the entries that a release wrote and the results of applying them. The current
 // code must produce the same results from the same bytes. Each new feature level adds a file.
-// Regenerate an existing file only if you can explain the difference:
-//     METAD_WRITE_GOLDEN=1 npm run jest -- test/compatibility/command-log.spec.ts
 const FOLDER = join(import.meta.dirname, 'golden');
 const LEVELS = [1, 2, 3];
 
@@ -46,11 +45,11 @@ function goldenOf(log: StateMachineHarness, about: string): Golden {
 describe.each(LEVELS)('a log written at feature level %i', (level) => {
   const path = join(FOLDER, `command-log-level-${level}.json`);
 
-  it('replays to the recorded results', () => {
-    if (process.env['METAD_WRITE_GOLDEN'] === '1' || !existsSync(path)) {
+  it('replays to the recorded results', async () => {
+    await createUnreleased(path, level, () => {
       const golden = goldenOf(writeGoldenLog(level), `feature level ${level}, entry format 1`);
-      writeFileSync(path, `${JSON.stringify(golden, null, 2)}\n`);
-    }
+      return `${JSON.stringify(golden, null, 2)}\n`;
+    });
     const golden = JSON.parse(readFileSync(path, 'utf8')) as Golden;
     const applied: AppliedEntry[] = [];
     const machine = new StateMachineHarness(BUILT_IN_KINDS).newMachine((entry) =>

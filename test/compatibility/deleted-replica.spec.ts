@@ -1,45 +1,22 @@
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { asLogIndex, asNodeName, asPartitionId, asRaftTerm } from '@metad/foundation';
 import { dumpLog, openNodeLog, readPartitionFromDisk, verifyDirectory } from '@metad/raft';
-import { SimulatedDisk } from '@metad/raft/testing';
-import { entry, everything, snapshotAt, write } from '../contract/log-material.js';
+import { entry, everything } from '../contract/log-material.js';
 import { stillClock } from '../contract/still-clock.js';
-import { goldenDisk, writeGoldenDisk } from './golden-disk.js';
+import { goldenDisk } from './golden-disk.js';
 
 // The golden directory holds a finished deletion (partition 1), an unfinished deletion (2) and a
-// partition that was deleted and created again (3). It is written if it does not exist.
+// partition that was deleted and created again (3).
 const GOLDEN = join(import.meta.dirname, 'golden/tombstones-level-3.d');
-const [p1, p2, p3] = [1, 2, 3].map(asPartitionId);
+const [p1, p3] = [1, 3].map(asPartitionId);
 const directory = '/n1';
 const options = { directory, clock: stillClock, cluster: 'c', node: 'n1', segmentBytes: 2048 };
 const hardState = { term: asRaftTerm(3), vote: asNodeName('n2'), commit: asLogIndex(0) };
 
-async function writeGolden() {
-  const fileSystem = new SimulatedDisk({ clock: stillClock, seed: 1 });
-  const log = await openNodeLog({ ...options, fileSystem });
-  for (const id of [p1, p2, p3]) {
-    log.create(id, snapshotAt(0, 0));
-    await log.append([write(id, [entry(1, 2), entry(2, 3)], hardState)], true);
-  }
-  await log.startDeletion(p1);
-  await log.finishDeletion(p1);
-  for (const id of [p2, p3]) await log.startDeletion(id);
-  log.create(p3, snapshotAt(0, 0));
-  await log.append([write(p3, [entry(1, 1)])], true);
-  await log.close();
-  writeGoldenDisk(GOLDEN, fileSystem);
-}
-
-async function golden() {
-  if (!existsSync(GOLDEN)) await writeGolden();
-  return goldenDisk(GOLDEN);
-}
-
 describe('a data directory with deleted replicas', () => {
   it('yields the tombstones that were written', async () => {
-    const log = await openNodeLog({ ...options, fileSystem: await golden() });
+    const log = await openNodeLog({ ...options, fileSystem: goldenDisk(GOLDEN) });
     expect(log.report().findings).toEqual([]);
     expect(log.tombstones()).toEqual([
       { partition: 1, hardState, stage: 'finished', damage: null },
@@ -51,7 +28,7 @@ describe('a data directory with deleted replicas', () => {
   });
 
   it('is understood by the offline tools', async () => {
-    const where = { directory, fileSystem: await golden() };
+    const where = { directory, fileSystem: goldenDisk(GOLDEN) };
     expect(await verifyDirectory(where)).toMatchObject({
       partitions: [{ partition: 3 }],
       deletedPartitions: [1, 2],

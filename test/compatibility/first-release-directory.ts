@@ -3,9 +3,9 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
 /**
- * Golden data directories of node n1 in cluster "metad". The first was written by release 12c62f1d
+ * Golden data directories of node n1 in cluster "metad". The first was written by release 0.1
  * (`npm start -- --nodes 1 --partitions 2`, two AssignResource commands, an orderly stop). The second
- * is the same directory after release 3d220426 was started on it twice. Segments are cut to their
+ * is the same directory after release 0.2 was started on it twice. Segments are cut to their
  * first 4 KiB, which hold all of their batches.
  */
 export const FIRST_RELEASE_DIRECTORIES = [
@@ -16,7 +16,7 @@ export const FIRST_RELEASE_DIRECTORIES = [
 export const goldenPath = (name: string): string => join(import.meta.dirname, 'golden', name);
 
 export const REFUSAL =
-  /was written by metad release 12c62f1d.*this version cannot open.*Nothing was changed/;
+  /was written by metad release 0\.1.*this version cannot open.*Nothing was changed/;
 
 /** Content, mode and modification time of everything in a folder, including the folder itself. */
 export const stateOf = (folder: string): object[] =>

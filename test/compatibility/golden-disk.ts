@@ -27,13 +27,3 @@ export function goldenDisk(folder: string): SimulatedDisk {
   }
   return disk;
 }
-
-/** Saves the files under `/n1` as a golden directory, skipping temporary and all-zero files. */
-export function writeGoldenDisk(folder: string, disk: SimulatedDisk): void {
-  mkdirSync(folder, { recursive: true });
-  for (const path of disk.paths()) {
-    const bytes = disk.bytesOf(path);
-    if (bytes.every((byte) => byte === 0) || path.endsWith('.tmp')) continue;
-    writeFileSync(join(folder, `${path.slice(ROOT.length).replaceAll('/', '~')}.golden`), bytes);
-  }
-}

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { asLogIndex, asRaftTerm } from '@metad/foundation';
@@ -63,15 +63,6 @@ it('keeps the fences below feature level 3', () => {
 });
 
 it('replays the entries that begin a new incarnation, as written at feature level 3', () => {
-  if (!existsSync(PATH)) {
-    const log = withOwners([...'zyx']);
-    restore(log, 3);
-    restore(log, 3);
-    const entries = log.entries.map(({ term, data }) => {
-      return { term, data: Buffer.from(data).toString('base64') };
-    });
-    writeFileSync(PATH, `${JSON.stringify({ entries, changes: replayed(entries) }, null, 2)}\n`);
-  }
   const { entries, changes } = JSON.parse(readFileSync(PATH, 'utf8'));
   expect(replayed(entries)).toEqual(changes);
 });

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import type { StoredRecord } from '@metad/eventsourcing';
@@ -6,13 +6,13 @@ import { asLogIndex, asRaftTerm } from '@metad/foundation';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import type { UserPartitionStateMachine } from '@metad/state-machine';
 import { StateMachineHarness, EMPTY_RAFT_CONFIG } from '@metad/state-machine/testing';
+import { createUnreleased } from './released-files.js';
 
 // A golden file is a snapshot that a release took after applying the golden log of a feature level.
 // The current code must restore the same state from it. Each new level adds a file; existing files
 // are never rewritten.
 const FOLDER = join(import.meta.dirname, 'golden');
 const LEVELS = [1, 3];
-const NEWEST = 3;
 
 async function imageOf(machine: UserPartitionStateMachine): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
@@ -55,7 +55,7 @@ describe.each(LEVELS)('a snapshot taken at feature level %i', (level) => {
 
   it('restores the original state', async () => {
     const { machine, commandIds } = goldenMachine(level);
-    if (level === NEWEST && !existsSync(path)) writeFileSync(path, await imageOf(machine));
+    await createUnreleased(path, level, () => imageOf(machine));
     const restored = new StateMachineHarness(BUILT_IN_KINDS).newMachine(() => undefined);
     const meta = {
       index: machine.appliedIndex(),

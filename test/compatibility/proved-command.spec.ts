@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { asLogIndex, asRaftTerm } from '@metad/foundation';
@@ -33,21 +33,7 @@ function namesIn(entries: Golden['entries']): Golden['names'] {
   return names;
 }
 
-const place = (log: StateMachineHarness, tenantId: string, sent: object): void =>
-  void log.send('PlaceTenant', { tenantId, cell: 'eu' }, sent);
-
-function written(): Golden {
-  const log = new StateMachineHarness(BUILT_IN_KINDS);
-  const meta = { actor: 'ann' };
-  place(log, 'a', { level: 2, meta, provedBy: 'token:billing' });
-  place(log, 'b', { level: 2, provedBy: 'certificate:Zoë' });
-  place(log, 'c', { level: 2, meta });
-  const entries = log.entries.map(({ data }) => Buffer.from(data).toString('base64'));
-  return { entries, names: namesIn(entries) };
-}
-
 it('reads the sender of a command as written at feature level 2', () => {
-  if (!existsSync(PATH)) writeFileSync(PATH, `${JSON.stringify(written(), null, 2)}\n`);
   const { entries, names } = JSON.parse(readFileSync(PATH, 'utf8')) as Golden;
   expect(namesIn(entries)).toEqual(names);
   expect(names).toEqual([

@@ -88,7 +88,7 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   METAD_FORM: {
     meaning:
-      'Form of the answers about the built-in kinds. `flat` serves programs written against the first release: fields also appear beside `data`, and resource ids, positions, rule ids and SQL names are those of that release. Use the same value on every node.',
+      'Form of the answers about the built-in kinds. `flat` serves programs written against release 0.1: fields also appear beside `data`, and resource ids, positions, rule ids and SQL names are those of that release. Use the same value on every node.',
   },
   METAD_HTTP_HOST: {
     meaning:

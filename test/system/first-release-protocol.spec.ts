@@ -9,7 +9,7 @@ const FLAT_POSITION = /^m1\.\w+\.\d+\.\d+(,m1\.\w+\.\d+\.\d+)+$/;
 const NESTED_POSITION = /^m1\.\w+\.\d+\.\d+(,\d+\.\d+)+$/;
 const db = { tenantId: 'acme', resourceId: 'db' };
 
-describe.each(['nested', 'flat'])('the protocol of the first release in the %s form', (form) => {
+describe.each(['nested', 'flat'])('the protocol of release 0.1 in the %s form', (form) => {
   let cluster: WholeCluster;
   let start: string;
   const isFlat = form === 'flat';
@@ -99,7 +99,7 @@ describe.each(['nested', 'flat'])('the protocol of the first release in the %s f
     expect(await changes({ ttlMs: 900_000 })).toHaveLength(isFlat ? 1 : 0);
   });
 
-  it('reads positions of the first release, and writes them only in the flat form', async () => {
+  it('reads positions of release 0.1, and writes them only in the flat form', async () => {
     const list = await query('ListTenants', {}, { consistency: 'session', position: start });
     expect(list.position).toMatch(isFlat ? FLAT_POSITION : NESTED_POSITION);
     const stale = await query('Catchup', { after: 'm1.old.1.1,m1.old.2.1' });
@@ -166,7 +166,7 @@ describe.each(['nested', 'flat'])('the protocol of the first release in the %s f
     expect(reply.item).toMatchObject({ id: 'db', node: 'n1', ttlMs: 900_000 });
   });
 
-  it('publishes events on the subjects of the first release', async () => {
+  it('publishes events on the subjects of release 0.1', async () => {
     const subjects = new Set<string>();
     const prefix = `${cluster.broker.prefix}.evt.feed.`;
     const feed = cluster.nats.subscribe(`${prefix}*.*`, {

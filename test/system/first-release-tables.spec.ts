@@ -45,7 +45,7 @@ function commands(typeField: string): [string, object][] {
   ];
 }
 
-describeWith(missingHistory(FIRST_RELEASE), 'the SQL views of the first release', () => {
+describeWith(missingHistory(FIRST_RELEASE), 'the SQL views of release 0.1', () => {
   const suffix = randomBytes(4).toString('hex');
   const [fullReader, narrowReader] = [`full_${suffix}`, `narrow_${suffix}`];
   let nodes;
@@ -262,7 +262,7 @@ describeWith(missingHistory(FIRST_RELEASE), 'the SQL views of the first release'
     await expectEqualViews();
   });
 
-  it("erases a record from the first release's tables too", async () => {
+  it('erases a record from the tables of release 0.1 too', async () => {
     const count = async () => {
       const [counts] = await sql(`SELECT
         (SELECT count(*) FROM ${OLD}.history WHERE record_key = 'api/i1')::integer AS history,

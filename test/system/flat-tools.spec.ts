@@ -190,7 +190,7 @@ describe('metactl', () => {
     await watch.ended;
   });
 
-  it("prints the first release's fields of nodes and partitions", async () => {
+  it("prints release 0.1's fields of nodes and partitions", async () => {
     const { nodes, partitions } = JSON.parse((await metactl('cluster status -o json')).out);
     const [count, text] = [expect.any(Number), expect.any(String)];
     const node = { lagEntries: count, startedAt: text, pid: count, cluster: text, away: false };
@@ -215,11 +215,11 @@ describe('metactl', () => {
     ],
     ['shards', /^map,shard,start,end,node\nusers,s1,0,4294967296,a\n$/],
     ['routes', /^table,route,match,targets,priority\nedge,r1,host=example.org,"\[.*\]",0\n$/],
-  ])("exports %s with the first release's CSV columns", async (word, expected) => {
+  ])('exports %s with the CSV columns of release 0.1', async (word, expected) => {
     expect(await output(`export ${word} -n prod --as csv`)).toMatch(expected);
   });
 
-  it("writes the first release's CSV header for an empty list", async () => {
+  it('writes the CSV header of release 0.1 for an empty list', async () => {
     expect(await output('export tenants -n empty --as csv')).toMatch(/^namespace,tenant,cell/);
   });
 

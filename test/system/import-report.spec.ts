@@ -156,7 +156,7 @@ describe('importing a file again', () => {
     expect(await tenant('mistyped', 'a')).toBeNull();
   });
 
-  it('resumes an import of release 3d220426 without applying a line twice', async () => {
+  it('resumes an import of release 0.2 without applying a line twice', async () => {
     const lines = [place('a'), place('b'), place('c')];
     const file = ndjson(...lines);
     // That release had sent two lines, and saved its progress after the first.

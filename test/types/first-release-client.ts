@@ -59,7 +59,7 @@ export const nodesOf = (map: ShardMapRecord): string[] | undefined =>
 export const routesOf = (table: RoutingTableRecord): string[] | undefined =>
   table.routes?.map((route) => route.routeId);
 
-/** A program of release 3d220426 extends a record type. */
+/** A program of release 0.2 extends a record type. */
 export interface MeteredResource extends ResourceRecord {
   readonly nodeCount: number;
 }
@@ -69,7 +69,7 @@ export async function nestedReplies(metad: MetadClient, built: ResourceRecord): 
   return [item satisfies ResourceRecord, built satisfies typeof item];
 }
 
-/** A program of release 3d220426 builds records without the deprecated fields. */
+/** A program of release 0.2 builds records without the deprecated fields. */
 export function nestedRecords(change: ChangeMessage): readonly unknown[] {
   const record: ResourceRecord = {
     kind: 'resource',

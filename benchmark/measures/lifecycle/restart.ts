@@ -44,7 +44,7 @@ export async function restart(options: VersusOptions, program: string): Promise<
   const records = options.quick ? 100_000 : 1_000_000;
   const sides: SystemUnderTest[] = [];
   try {
-    for (const [label, script] of Object.entries(buildsToCompare(program))) {
+    for (const [label, script] of Object.entries(await buildsToCompare(program))) {
       const place = sides.length;
       const side = await SystemUnderTest.start(label, options.directory, (directory) =>
         startMetad({ ...options, projections: false, directory, program: script, place }),

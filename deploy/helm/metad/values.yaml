@@ -40,7 +40,7 @@ secrets:
 # and `own` for `flat`.
 tables: ''
 
-# Form of the answers (METAD_FORM). `flat` serves programs written against the first release.
+# Form of the answers (METAD_FORM). `flat` serves programs written against release 0.1.
 form: nested
 
 # Pod label that holds the pod's zone. A partition's voters are spread over the zones. Kubernetes

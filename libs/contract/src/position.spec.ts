@@ -13,7 +13,7 @@ describe('a position', () => {
     expect(formatLogPosition('c7f3', 3, 9)).toBe('m1.c7f3.3.9');
   });
 
-  it('may repeat its prefix and its partitions, as in the first release', () => {
+  it('may repeat its prefix and its partitions, as in release 0.1', () => {
     expect(parseLogPosition('m1.x.1.5,m1.x.2.7,m1.x.1.3')).toEqual(
       parseLogPosition('m1.x.1.5,2.7'),
     );

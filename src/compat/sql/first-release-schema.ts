@@ -86,7 +86,7 @@ export async function replaceFirstReleaseSchema(
   } catch (error) {
     if (sqlStateOf(error) !== INSUFFICIENT_PRIVILEGE) throw error;
     throw new Error(
-      `cannot move the first release's tables from schema ${schema} to ${movedTo}: ` +
+      `cannot move the tables of release 0.1 from schema ${schema} to ${movedTo}: ` +
         `${describeFailure(error)}. The node's role must own these tables and needs CREATE on ` +
         'the database. Alternatively, rename the schema yourself and create an empty one',
       { cause: error },

@@ -45,7 +45,7 @@ export class SqlCompatibility implements ReadModelAdapter {
     if (!(await isFirstReleaseSchema(session))) return runMigrations();
     if (this.configuration.form !== 'flat') {
       throw new Error(
-        `schema ${schema} holds the tables of metad release 12c62f1d and was left unchanged. ` +
+        `schema ${schema} holds the tables of metad release 0.1 and was left unchanged. ` +
           'Set METAD_FORM=flat to move these tables aside, or choose another DATABASE_SCHEMA',
       );
     }
@@ -61,7 +61,7 @@ export class SqlCompatibility implements ReadModelAdapter {
     const { movedTo, staleViews, rolesWithoutCheckpoint } = replacement;
     const warn = (message: string): void => this.logger.warn({ stage: 'projection' }, message);
     warn(
-      `moved the first release's tables, including its audit, from schema ${schema} to ` +
+      `moved the tables of release 0.1, including its audit, from schema ${schema} to ` +
         `${movedTo}; the tables in ${schema} are being filled from the log`,
     );
     if (staleViews.length > 0) {

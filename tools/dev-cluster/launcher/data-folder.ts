@@ -7,7 +7,7 @@ import { UsageError } from './launch-options.js';
 /**
  * Locks the data folder so that two launchers cannot run the same cluster, and returns the function
  * that unlocks the folder. A stale lock from a process that has exited is replaced. Throws before
- * writing anything if the folder holds data in the format of the first release (12c62f1d).
+ * writing anything if the folder holds data in the format of release 0.1.
  */
 export async function lockDataFolder(folder: string): Promise<() => Promise<void>> {
   await mkdir(folder, { recursive: true });
@@ -16,7 +16,8 @@ export async function lockDataFolder(folder: string): Promise<() => Promise<void
   try {
     for (const name of nodes) rejectLegacyDataDirectory(join(folder, name));
   } catch (error) {
-    if (!(error instanceof DirectoryError) || !error.message.includes('12c62f1d')) throw error;
+    if (!(error instanceof DirectoryError) || !error.message.includes('metad release 0.1,'))
+      throw error;
     throw new Error(`${error.message}\n\n${migrationInstructions(folder, nodes)}`, {
       cause: error,
     });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { migrationInstructions, wasLastStartedByFirstRelease } from './first-release-folder.js';
 
-describe('a data folder of the first release', () => {
+describe('a data folder of release 0.1', () => {
   it('gets commands that name every node and quote paths for the shell', () => {
     const text = migrationInstructions('/my data', ['n3', 'n1']);
     expect(text).toContain(

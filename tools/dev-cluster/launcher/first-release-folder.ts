@@ -7,7 +7,7 @@ const shellWord = (word: string): string =>
   /^[\w./,:=@+-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 
 /**
- * Returns the commands that migrate a data folder of the first release (12c62f1d) and start the
+ * Returns the commands that migrate a data folder of release 0.1 and start the
  * migrated cluster. `nodes` are the names of the node directories in the folder.
  */
 export function migrationInstructions(folder: string, nodes: readonly string[]): string {
@@ -22,7 +22,7 @@ export function migrationInstructions(folder: string, nodes: readonly string[]):
     'To migrate this cluster to a new folder and start it, run:',
     `  ${metad} migrate ${sources} --node n1 --members ${allMembers} --data-dir ${path(target, 'n1')}`,
     `  METAD_FORM=flat ${metad} start --nodes ${count} --data ${path(target)}`,
-    'METAD_FORM=flat is needed only by programs written against the first release.',
+    'METAD_FORM=flat is needed only by programs written against release 0.1.',
   ].join('\n');
 }
 

@@ -102,7 +102,7 @@ async function bringUpDatabase(
   if (database === 'postgres') {
     const onMovedAside = (version: string, folder: string): void =>
       onNotice(
-        `moved the PostgreSQL ${version} database of the first release to ${displayPath(folder)}, ` +
+        `moved the PostgreSQL ${version} database of release 0.1 to ${displayPath(folder)}, ` +
           'because another version is installed. A new database is filled from the Raft log. ' +
           'Audit rows and tables that you created remain only in the old database.',
       );

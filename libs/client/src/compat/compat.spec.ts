@@ -14,7 +14,7 @@ beforeEach(async () => {
 });
 afterEach(() => metad.close());
 
-describe("the first release's fields on nested records", () => {
+describe("release 0.1's fields on nested records", () => {
   it('are readable in replies, lists, errors and caches', async () => {
     const cache = client.cache('resource', { indexes: { node: (record) => record.node } });
     await cache.ready();
@@ -107,7 +107,7 @@ describe('a cache of flat resources', () => {
   );
 });
 
-it("commandPoint and queryPoint return the first release's hashes", () => {
+it('commandPoint and queryPoint return the hashes of release 0.1', () => {
   const point = getPartitionKey('tenants/acme/resources/db-1');
   expect(commandPoint('prod', 'AssignResource', key)).toBe(point);
   expect(commandPoint('prod', 'Batch', { commands: [{ command: 'EvictTenant', data: key }] })).toBe(

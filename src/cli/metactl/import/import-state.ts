@@ -15,7 +15,7 @@ export interface ImportState {
   readonly counts: ImportCounts;
   /**
    * Hash of the commands that were built from those lines, including their namespaces. This and the
-   * following properties are absent in the files of release 3d220426.
+   * following properties are absent in the files of release 0.2.
    */
   readonly commandDigest?: string;
   /** True if the import reached the end of its input. */

@@ -55,7 +55,7 @@ export async function* exportFlatList(
   const columns = values.as === 'csv' ? FIRST_RELEASE_CSV_COLUMNS.get(query) : undefined;
   if (columns !== undefined) {
     session.printer.note(
-      "the first release's CSV columns can omit data; set METAD_FORM=nested for a complete export",
+      'the CSV columns of release 0.1 can omit data; set METAD_FORM=nested for a complete export',
     );
     yield { text: `${columns.map(({ title }) => title).join(',')}\n`, records: 0 };
   }

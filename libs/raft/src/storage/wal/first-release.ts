@@ -16,7 +16,7 @@ import {
 
 /**
  * Length in bytes of the body of a `batch` log record as written by the first metad release
- * (12c62f1d). Later releases write a longer body.
+ * (0.1). Later releases write a longer body.
  */
 const OLD_BATCH_BODY_BYTES = 12;
 /**
@@ -27,13 +27,13 @@ const OLD_BATCH_BODY_BYTES = 12;
 const SEARCHED_BYTES = 64 * 1024;
 
 /**
- * Throws `DirectoryError` if the first metad release (12c62f1d) wrote this data directory. This
+ * Throws `DirectoryError` if release 0.1 wrote this data directory. This
  * function modifies nothing. Call it before writing any file, including the lock file.
  *
  * That release used the current format numbers for a different format, so recovery would mistake
  * its log for a damaged log. Such a log is recognised by a `batch` record that has the old length
  * and a valid header checksum. Damage does not produce that combination. Every segment is examined,
- * because release 3d220426 may have added segments in the current format to the directory.
+ * because release 0.2 may have added segments in the current format to the directory.
  */
 export function rejectLegacyDataDirectory(
   directory: string,
@@ -46,7 +46,7 @@ export function rejectLegacyDataDirectory(
     if (salt === undefined || !hasOldBatch(bytes, segmentChecksumSeed(salt, sequence))) continue;
     throw new DirectoryError(
       'OTHER_FORMAT',
-      `${directory} was written by metad release 12c62f1d, whose data format this version cannot ` +
+      `${directory} was written by metad release 0.1, whose data format this version cannot ` +
         'open. Nothing was changed. Stop all nodes and convert their data with: metad migrate ' +
         '<old directory of each node> --node <name> --data-dir <new directory>',
     );
