@@ -1,17 +1,17 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { patienceMs } from '../fixtures/eventually.js';
+import { installServer, installTimeoutMs } from '../fixtures/packages.js';
 import { testPort } from '../fixtures/ports.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
 
 /** Installs `@metad/server` and `metactl` as a user would: from tarballs into an empty folder. */
 const repository = fileURLToPath(new URL('../..', import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), 'metad-installed-'));
-const packages = join(folder, 'packages');
 const modules = join(folder, 'node_modules');
 
 /** A minimal environment whose PATH excludes the repository's own tools. */
@@ -35,17 +35,7 @@ function metactl(...args: readonly string[]) {
   return spawnSync(program, args, { cwd: folder, env, encoding: 'utf8', timeout: patienceMs });
 }
 
-beforeAll(() => {
-  const make = join(repository, 'tools/packages/main.mjs');
-  run(process.execPath, make, '--into', packages, 'server', 'metactl');
-  writeFileSync(join(folder, 'package.json'), '{}');
-  const files = readdirSync(packages).filter((name) => name.endsWith('.tgz'));
-  const quiet = ['--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund'];
-  const tarballs = files.map((name) => `./packages/${name}`);
-  // npm gets the full environment, which may configure its registry, proxy and certificates.
-  const options = { cwd: folder, timeout: patienceMs };
-  execFileSync('npm', ['install', '--loglevel=error', ...quiet, ...tarballs], options);
-});
+beforeAll(() => installServer(folder), installTimeoutMs);
 
 afterAll(async () => {
   await cluster?.stop();

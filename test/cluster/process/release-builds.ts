@@ -1,10 +1,10 @@
 import { execFile, spawnSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
-import { lstat, mkdir, mkdtemp, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { createFolderOnce, creationMsMax } from './create-folder-once.js';
 import { packageRoot } from './metad-node.js';
 
 export interface Release {
@@ -35,10 +35,8 @@ export interface BuildOptions {
   readonly cache?: string;
 }
 
-const lockPollMs = 250;
-
 /** The limit for installing and building a release. Use it as the timeout of the Jest hook. */
-export const buildTimeoutMs = 900_000;
+export const buildTimeoutMs = creationMsMax;
 
 /** All releases, oldest first. */
 export const releases = JSON.parse(
@@ -71,26 +69,13 @@ export function missingHistory(commit: string, repository = packageRoot()): stri
  * Builds a commit with the dependencies of its own lock file, or returns the cached build.
  *
  * The cache is outside the checkout, so a release cannot resolve a package from the checkout's
- * `node_modules`. A build is made in a staging directory and renamed when it is complete, so the
- * cache never contains a partial one. The lock only saves concurrent callers from duplicate work.
+ * `node_modules`.
  */
 export async function buildRelease(commit: string, options: BuildOptions = {}): Promise<Build> {
   const { repository = packageRoot(), cache = defaultCache() } = options;
-  const root = join(cache, commit);
-  const lock = `${root}.lock`;
-  await mkdir(cache, { recursive: true });
-  while (!existsSync(root)) {
-    if (!(await tryLock(lock))) {
-      await sleep(lockPollMs);
-      continue;
-    }
-    try {
-      await removeAbandonedStaging(cache);
-      if (!existsSync(root)) await build(repository, commit, root);
-    } finally {
-      await rm(lock, { force: true });
-    }
-  }
+  const root = await createFolderOnce(join(cache, commit), (staging) =>
+    build(repository, commit, staging),
+  );
   return buildAt(root);
 }
 
@@ -100,24 +85,15 @@ function defaultCache(): string {
   return join(userCache, 'metad/releases', `${process.platform}-${process.arch}`);
 }
 
-async function build(repository: string, commit: string, root: string): Promise<void> {
-  const staging = await mkdtemp(`${root}.staging-${process.pid}-`);
-  try {
-    const archive = join(staging, 'source.tar');
-    await run(repository, 'git', ['archive', '--output', archive, commit]);
-    await run(staging, 'tar', ['-xf', archive]);
-    await rm(archive);
-    // From release 0.3 on, the `prepare` script would also build. No dependency needs its script.
-    const flags = ['--ignore-scripts', '--include=dev', '--prefer-offline', '--no-audit'];
-    await run(staging, 'npm', ['ci', ...flags]);
-    await run(staging, 'npm', ['run', 'build']);
-    await rename(staging, root).catch((error: unknown) => {
-      // Two callers can take over the same stale lock. The first complete build is kept.
-      if (!existsSync(root)) throw error;
-    });
-  } finally {
-    await rm(staging, { recursive: true, force: true });
-  }
+async function build(repository: string, commit: string, staging: string): Promise<void> {
+  const archive = join(staging, 'source.tar');
+  await run(repository, 'git', ['archive', '--output', archive, commit]);
+  await run(staging, 'tar', ['-xf', archive]);
+  await rm(archive);
+  // From release 0.3 on, the `prepare` script would also build. No dependency needs its script.
+  const flags = ['--ignore-scripts', '--include=dev', '--prefer-offline', '--no-audit'];
+  await run(staging, 'npm', ['ci', ...flags]);
+  await run(staging, 'npm', ['run', 'build']);
 }
 
 async function run(cwd: string, program: string, args: readonly string[]): Promise<void> {
@@ -129,45 +105,3 @@ async function run(cwd: string, program: string, args: readonly string[]): Promi
     throw new Error(`failed to build a release in ${cwd}: ${message}\n${stdout}`, { cause: error });
   }
 }
-
-/** The lock is a symbolic link to the process id of its holder. A stale lock is removed. */
-async function tryLock(lock: string): Promise<boolean> {
-  try {
-    await symlink(String(process.pid), lock);
-    return true;
-  } catch (error) {
-    if (errorCode(error) !== 'EEXIST') throw error;
-  }
-  try {
-    if (await isAbandoned(lock, Number(await readlink(lock)))) await rm(lock, { force: true });
-  } catch (error) {
-    if (errorCode(error) !== 'ENOENT') throw error;
-  }
-  return false;
-}
-
-async function removeAbandonedStaging(cache: string): Promise<void> {
-  for (const name of await readdir(cache)) {
-    const pid = /\.staging-(\d+)-/.exec(name)?.[1];
-    const path = join(cache, name);
-    if (pid === undefined || !(await isAbandoned(path, Number(pid)))) continue;
-    // An orphaned npm may still be writing here. The next build then removes what is left.
-    await rm(path, { recursive: true, force: true }).catch(() => undefined);
-  }
-}
-
-/**
- * True if the process that created `path` is gone. Also checks the file's age, because the process
- * id may have been reused.
- */
-async function isAbandoned(path: string, pid: number): Promise<boolean> {
-  try {
-    process.kill(pid, 0);
-  } catch (error) {
-    if (errorCode(error) === 'ESRCH') return true;
-  }
-  const stats = await lstat(path).catch(() => null);
-  return stats !== null && Date.now() - stats.mtimeMs > buildTimeoutMs;
-}
-
-const errorCode = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code;
