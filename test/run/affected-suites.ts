@@ -1,0 +1,102 @@
+/** Chooses the system suites that `npm run verify` runs for a set of changed files. */
+import { dirname } from 'node:path';
+
+/**
+ * The suites that test each folder or file, as patterns of their paths. System suites start built
+ * programs, so their imports do not show what they test.
+ */
+export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
+  'libs/client/': /client|coordination|examples\/|conformance\/contract|releases\/exports/,
+  'libs/contract/': /conformance|releases\/compatibility|openapi/,
+  'libs/eventsourcing/': /test\/property|own-kinds/,
+  'libs/foundation/': /conformance\/contract|simulation/,
+  'libs/kinds/': /kind|filters|one-line|test\/property/,
+  'libs/projection/': /projection-|tables|sql/,
+  'libs/raft/': /raft-|simulation|test\/contract|kill-loop|disk|leader-moves|replica-moves/,
+  'libs/state-machine/': /test\/property|once-only|clock|guarded|upgrade|releases\/compatibility/,
+  'migrations/': /projection-(entities|.*schema)|sql|upgrade/,
+  'src/admin/': /cli-verbs|member|retention|eras|conformance/,
+  'src/application/': /application|event-handlers/,
+  'src/audit/': /audit|proved-identity/,
+  'src/auth/': /secured|sign-in|two-tenants/,
+  'src/backup/': /backup|restore|recover\.|disasters/,
+  'src/cli/': /cli-|import|export|mirror|undo|guides|closed-output|image-health/,
+  'src/command/': /once-only|leader-moves|busy-cluster|conformance\/contract/,
+  'src/common/': /node-start|going-away|closed-output/,
+  'src/compat/': /first-release|migrat|flat-tools/,
+  'src/config/': /node-start|broker-|database-url/,
+  'src/consensus/': /member|placed-|replica|placement|history|archive|replay|node-versions|largest/,
+  'src/dashboard/': /browser\//,
+  'src/events/': /event-|watch|readers-after-trim|application/,
+  'src/files/': /files/,
+  'src/http/': /openapi|secured|idle-connections|going-away|conformance\/contract/,
+  'src/limits/': /full-memory|busy-cluster|hostile/,
+  'src/node/': /node-|going-away|private-data|outages/,
+  'src/projection/': /projection-|tables|erasure|outages/,
+  'src/query/': /queries|filters|conformance/,
+  'src/telemetry/': /observability|tracing/,
+  'src/testing/': /own-kinds/,
+  'src/transport/': /broker|permissions|regained|renewed|topology|account-import/,
+  'src/watch/': /watch|event-feed|caches/,
+  'tools/dev-cluster/': /launcher|cli-postgres|pglite|broker\.|first-start/,
+  'tools/packages/': /installed|client-package|publish/,
+  'package.json': /installed|cli-prepare/,
+  'deploy/': /topology|permissions|observability|publish/,
+  'docs/': /guides|client-package|examples\//,
+  'README.md': /first-start|guides/,
+};
+
+/** The suites for code that no entry above covers, such as a fixture or `src/app.module.ts`. */
+const GENERAL_SUITES = /conformance\/contract|node-start/;
+
+/** Returns the suites that test `file`: itself, those in its folder, and those of the table. */
+function suitesFor(file: string, suites: readonly string[]): string[] {
+  if (file.endsWith('.spec.ts')) return suites.filter((suite) => suite === file);
+  const folder = /^(src|libs|examples|test\/system)\/[^/]+(?=\/)/.exec(file)?.[0] ?? dirname(file);
+  const [, pattern] =
+    Object.entries(SUITES_BY_FOLDER).find(([path]) => file.startsWith(path)) ?? [];
+  const found = suites.filter(
+    (suite) =>
+      suite.startsWith(`${folder}/`) || suite === `${folder}.spec.ts` || pattern?.test(suite),
+  );
+  if (found.length > 0 || file.endsWith('.md')) return found;
+  return suites.filter((suite) => GENERAL_SUITES.test(suite));
+}
+
+/**
+ * Selects affected suites whose times add up to at most `secondsMax`. Changed suites come first,
+ * and then those that cover the most changed files per second.
+ */
+export function selectSuites(
+  changed: readonly string[],
+  secondsBySuite: ReadonlyMap<string, number>,
+  secondsMax: number,
+): { selected: string[]; omitted: string[] } {
+  const suites = [...secondsBySuite.keys()];
+  const fileCounts = new Map<string, number>();
+  for (const suite of changed.flatMap((file) => suitesFor(file, suites))) {
+    fileCounts.set(suite, (fileCounts.get(suite) ?? 0) + 1);
+  }
+  const candidates = [...fileCounts]
+    .map(([suite, files]) => ({
+      suite,
+      files,
+      seconds: secondsBySuite.get(suite) ?? 1,
+      isChanged: changed.includes(suite),
+    }))
+    .sort(
+      (a, b) =>
+        Number(b.isChanged) - Number(a.isChanged) || b.files / b.seconds - a.files / a.seconds,
+    );
+  const selected: string[] = [];
+  const omitted: string[] = [];
+  let secondsLeft = secondsMax;
+  for (const { suite, seconds } of candidates) {
+    if (seconds > secondsLeft) omitted.push(suite);
+    else {
+      selected.push(suite);
+      secondsLeft -= seconds;
+    }
+  }
+  return { selected, omitted };
+}
