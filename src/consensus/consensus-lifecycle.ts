@@ -3,26 +3,17 @@ import { MetadError } from '@metad/contract';
 import { delay, type Clock, type PartitionId } from '@metad/foundation';
 import { diskIdsOfMembers } from '@metad/state-machine';
 import { joinCluster } from '@metad/raft';
-import type { Configuration } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
-import { CLOCK, NODE_CONFIGURATION_TOKEN, LOGGER } from '../common/tokens.js';
-import { ClusterBootstrapper } from './membership/cluster-bootstrapper.js';
-import { ClockSkewMonitor } from './comparison/clock-skew-monitor.js';
-import { ReplicaDivergenceDetector } from './comparison/replica-divergence-detector.js';
+import { CLOCK, LOGGER } from '../common/tokens.js';
+import { BackgroundTasks } from './background-tasks.js';
 import { ConsensusService } from './consensus.js';
-import { KindChangeCoordinator } from './kinds/kind-changes.js';
 import { LocalReplicas } from './local-replicas.js';
-import { ArchiveBackfill } from './log/archive-backfill.js';
-import { LeaseExpiryProposer } from './log/lease-expiry.js';
 import { RaftNodeResources } from './opened-raft.js';
 import { ClusterTopologyCache } from './partition-directory.js';
 import { PartitionStateMachines } from './partition-machines.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
-import { MembershipReconciler } from './membership/membership.js';
-import { FeatureLevelRaiser } from './membership/feature-level-raiser.js';
 import { PeerHandshake } from './membership/peer-handshake.js';
 import { BusinessRulesFingerprintVerifier } from './membership/rules-agreement.js';
-import { RetentionProposer } from './retention/retention-proposer.js';
 
 const pollMs = 50;
 const catchUpTimeoutMs = 1_000;
@@ -43,23 +34,14 @@ export class ConsensusLifecycle {
   private isStopped = false;
 
   constructor(
-    @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Configuration,
     private readonly raft: RaftNodeResources,
     private readonly consensus: ConsensusService,
     private readonly directory: ClusterTopologyCache,
     private readonly machines: PartitionStateMachines,
     private readonly replicas: LocalReplicas,
     private readonly handshake: PeerHandshake,
-    private readonly bootstrapper: ClusterBootstrapper,
     private readonly rules: BusinessRulesFingerprintVerifier,
-    private readonly leases: LeaseExpiryProposer,
-    private readonly retention: RetentionProposer,
-    private readonly levels: FeatureLevelRaiser,
-    private readonly changes: KindChangeCoordinator,
-    private readonly members: MembershipReconciler,
-    private readonly clocks: ClockSkewMonitor,
-    private readonly states: ReplicaDivergenceDetector,
-    private readonly backfill: ArchiveBackfill,
+    private readonly backgroundTasks: BackgroundTasks,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {}
@@ -71,8 +53,7 @@ export class ConsensusLifecycle {
   }
 
   async start(): Promise<void> {
-    const { raft, directory, bootstrapper, leases, clocks, states, changes, rules } = this;
-    const { members, levels, handshake, replicas } = this;
+    const { raft, directory, handshake, replicas, rules } = this;
     raft.node.onLeaderChange(({ partition, term, leader, serving }) =>
       this.logger.debug({ partition, term, leader, serving }, 'leadership changed'),
     );
@@ -97,18 +78,10 @@ export class ConsensusLifecycle {
     // Save the member list to disk only after the system partition's log has been created. A new
     // node that restarts earlier then finds no list, and repeats the join handshake as it must.
     if (raft.disk.members === null) await raft.disk.remember(list);
-    bootstrapper.rounds.start(0);
-    rules.start(() => {
+    rules.onAgreed(() => {
       this.saving = this.saving.then(() => replicas.reconcile());
     });
-    leases.rounds.start();
-    this.retention.rounds.start();
-    if (this.configuration.levelRaise === 'auto') levels.rounds.start();
-    changes.rounds.start();
-    members.rounds.start();
-    clocks.start();
-    states.start();
-    this.backfill.start();
+    this.backgroundTasks.start();
   }
 
   /**
@@ -117,22 +90,22 @@ export class ConsensusLifecycle {
    * rolling restart waits for this before it stops the next node. Otherwise, commands would stall
    * until this node had caught up.
    */
-  async untilServing(): Promise<void> {
+  async waitUntilServing(): Promise<void> {
     const { directory, raft, replicas, rules } = this;
     const hasLeader = (partition: PartitionId): boolean =>
       !replicas.isRequired(partition) || raft.node.leaderOf(partition) !== null;
     await this.pollUntil(() => directory.known);
     // Catch up with the system partition first, because replicas may have moved while this node was
     // down.
-    await this.caughtUp(SYSTEM_PARTITION);
+    await this.waitUntilCaughtUp(SYSTEM_PARTITION);
     await this.pollUntil(() => rules.mayDecide && directory.map().partitions().every(hasLeader));
     await this.saving;
     if (this.isStopped) return;
-    // Catch up with the system partition again, because a kind (record type) may have been declared
-    // in the meantime.
+    // Catch up with the system partition again, because a kind may have been declared in the
+    // meantime.
     const waiting = [SYSTEM_PARTITION, ...directory.map().partitions()].values();
     const catchUp = async (): Promise<void> => {
-      for (const partition of waiting) await this.caughtUp(partition);
+      for (const partition of waiting) await this.waitUntilCaughtUp(partition);
     };
     await Promise.all(Array.from({ length: catchUpsMax }, catchUp));
   }
@@ -145,7 +118,7 @@ export class ConsensusLifecycle {
    * Waits until the replica has caught up or is no longer needed. Does not wait for a corrupt or
    * stopped replica, which the readiness check reports instead.
    */
-  private async caughtUp(partition: PartitionId): Promise<void> {
+  private async waitUntilCaughtUp(partition: PartitionId): Promise<void> {
     const { raft, consensus } = this;
     while (!this.isStopped && this.replicas.isRequired(partition)) {
       const state = raft.node.status(partition)?.state;
@@ -173,18 +146,14 @@ export class ConsensusLifecycle {
   }
 
   /** Returns the number of partitions that this node leads. */
-  leads(): number {
+  countLedPartitions(): number {
     return this.raft.node.stats().leaders;
   }
 
   async stop(): Promise<void> {
     this.isStopped = true;
-    const { bootstrapper, leases, clocks, states, changes, rules, members, levels, raft } = this;
-    const rounds = [bootstrapper, leases, changes, rules, members, levels, this.retention].map(
-      (part) => part.rounds,
-    );
-    const working = [...rounds, clocks, states, this.backfill, this.replicas];
-    for (const part of working) void part.stop();
-    await raft.close();
+    this.backgroundTasks.stop();
+    this.replicas.stop();
+    await this.raft.close();
   }
 }

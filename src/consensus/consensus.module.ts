@@ -1,4 +1,5 @@
 import { Global, Module, type Provider } from '@nestjs/common';
+import { DiscoveryModule } from '@nestjs/core';
 import type { NatsConnection } from '@nats-io/transport-node';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import type { Clock } from '@metad/foundation';
@@ -16,6 +17,7 @@ import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import { BufferedLogEntrySource } from '../events/live-event-source.js';
 import { LOG_REPLAY_DEPENDENCIES } from '../events/replay-ports.js';
 import { REPLICA_ACCESS } from '../events/replica-ports.js';
+import { BackgroundTasks } from './background-tasks.js';
 import { ClockSkewMonitor } from './comparison/clock-skew-monitor.js';
 import { ReplicaDivergenceDetector } from './comparison/replica-divergence-detector.js';
 import { ConsensusLifecycle } from './consensus-lifecycle.js';
@@ -123,8 +125,10 @@ const exported: Provider[] = [
 /** Provides the Raft node of this process, its state machines and their background tasks. */
 @Global()
 @Module({
+  imports: [DiscoveryModule],
   providers: [
     ...exported,
+    BackgroundTasks,
     ClusterBootstrapper,
     SharedTablesGuard,
     StateMachineEventDispatcher,

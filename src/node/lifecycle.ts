@@ -87,7 +87,7 @@ export class NodeLifecycle {
     this.draining ??= this.retire().finally(() => (this.draining = null));
     await this.draining;
     if (this.state !== 'draining') return;
-    if (this.consensus.leads() === 0) {
+    if (this.consensus.countLedPartitions() === 0) {
       this.facts.state = 'drained';
       return;
     }
@@ -144,7 +144,7 @@ export class NodeLifecycle {
       await hook.start?.();
       this.logger.debug({ stage: hook.name }, 'started a component');
     }
-    await this.consensus.untilServing();
+    await this.consensus.waitUntilServing();
     if (this.isStopping) return;
     this.strategy.openShared();
     this.facts.state = 'serving';
@@ -183,7 +183,7 @@ export class NodeLifecycle {
     await this.consensus.drain(drainTimeoutMs);
     await this.untilAnswered();
     const ms = Math.round(systemClock.monotonic() - startedAt);
-    this.logger.info({ ms, leads: this.consensus.leads() }, 'drained');
+    this.logger.info({ ms, leads: this.consensus.countLedPartitions() }, 'drained');
   }
 
   /**
@@ -226,7 +226,7 @@ export class NodeLifecycle {
    * leaderships, so a remaining one suggests that no other node is available to take over.
    */
   private undrainIfNeeded(): void {
-    if (this.state === 'drained' && this.consensus.leads() > 0) this.undrain();
+    if (this.state === 'drained' && this.consensus.countLedPartitions() > 0) this.undrain();
   }
 
   private get isStopping(): boolean {

@@ -90,7 +90,15 @@ describe('an upgrade of three nodes', () => {
       askOrNull: async (peer: NodeName) => nodes.get(peer)?.levels.own() ?? null,
     } as unknown as PeerAdminClient;
     const version = `0.${own.levels.length}.0`;
-    const levels = new FeatureLevelRaiser(name, version, consensus, own, peers, time.clock, logger);
+    const levels = new FeatureLevelRaiser(
+      { node: name, levelRaise: 'auto' },
+      version,
+      consensus,
+      own,
+      peers,
+      time.clock,
+      logger,
+    );
     nodes.set(name, { machines: own, consensus, levels });
   }
 

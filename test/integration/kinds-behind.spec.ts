@@ -159,7 +159,7 @@ describe('a node that was stalled while a kind changed', () => {
         null as never,
       ),
     );
-    changes.rounds.start();
+    changes.start();
   }
 
   async function begin(): Promise<void> {

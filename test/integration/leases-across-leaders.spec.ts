@@ -68,12 +68,12 @@ describe('a lease in a cluster of three nodes', () => {
     const consensus = new ConsensusService(cluster.member(name).node);
     const own = machines.get(name) as PartitionStateMachines;
     const leases = new LeaseExpiryProposer(consensus, own, directory, clock, logger);
-    leases.rounds.start();
+    leases.start();
     nodes.set(name, { consensus, leases, clock });
   }
 
   async function kill(name: NodeName): Promise<void> {
-    await nodes.get(name)?.leases.rounds.stop();
+    await nodes.get(name)?.leases.stop();
     nodes.delete(name);
     await cluster.kill(name);
   }

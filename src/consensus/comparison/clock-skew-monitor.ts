@@ -9,6 +9,7 @@ import {
 import type { Logger } from '../../common/logger.js';
 import { LocalNodeIdentityAndState } from '../../common/local-node-info.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { PeerAdminClient } from '../membership/peer-admin.js';
 import { RAFT_NODE } from '../opened-raft.js';
 import { ClusterTopologyCache } from '../partition-directory.js';
@@ -33,7 +34,8 @@ interface PeerClock {
  * `ClusterClock`) and gives up its leaderships.
  */
 @Injectable()
-export class ClockSkewMonitor {
+@RunsInBackground()
+export class ClockSkewMonitor implements BackgroundTask {
   /**
    * This node's last measured offset from the median clock, or null if too few nodes answered to
    * tell which clock is right.

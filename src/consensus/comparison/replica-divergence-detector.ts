@@ -3,6 +3,7 @@ import { PeriodicTask, type Clock, type NodeName, type PartitionId } from '@meta
 import type { Logger } from '../../common/logger.js';
 import { encodeJsonLogEntry, type StateDigestAtLogIndex } from '@metad/state-machine';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { PeerAdminClient } from '../membership/peer-admin.js';
@@ -60,7 +61,8 @@ interface Comparison {
  * node reports the mismatch.
  */
 @Injectable()
-export class ReplicaDivergenceDetector {
+@RunsInBackground()
+export class ReplicaDivergenceDetector implements BackgroundTask {
   /**
    * The partitions, among those that this node leads, whose replicas have diverged so that no state
    * digest has a majority.

@@ -12,6 +12,7 @@ import {
 } from '@metad/kinds/rules';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { NodeRecordKindCatalog } from '../known-kinds.js';
@@ -50,8 +51,9 @@ interface BlockingRecords {
  * effect if all records are valid, and is rejected as soon as an invalid record is found.
  */
 @Injectable()
-export class KindChangeCoordinator {
-  readonly rounds: PeriodicTask;
+@RunsInBackground()
+export class KindChangeCoordinator implements BackgroundTask {
+  private readonly rounds: PeriodicTask;
   private readonly progress = new Map<string, Progress>();
   /**
    * The records that prevented the last change to each kind. From feature level 3 on they are kept
@@ -71,6 +73,14 @@ export class KindChangeCoordinator {
     const onError = (error: unknown): void =>
       logger.warn({ err: error }, 'failed to process a pending change to a record kind; retrying');
     this.rounds = new PeriodicTask(clock, roundMs, () => this.round(), onError);
+  }
+
+  start(): void {
+    this.rounds.start();
+  }
+
+  stop(): Promise<void> {
+    return this.rounds.stop();
   }
 
   /**

@@ -11,6 +11,7 @@ import {
 import { requestWholeEntries, type Entry } from '@metad/raft';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { PeerAdminClient } from '../membership/peer-admin.js';
 import { RaftNodeResources } from '../opened-raft.js';
 import {
@@ -102,7 +103,8 @@ export async function readHistory(
  * that exist, so copying resumes after a restart.
  */
 @Injectable()
-export class ArchiveBackfill {
+@RunsInBackground()
+export class ArchiveBackfill implements BackgroundTask {
   private readonly surveys: PeriodicTask;
   private readonly copying: PeriodicTask;
   /** The latest survey, if no round of copying has used it yet. */

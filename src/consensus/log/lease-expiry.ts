@@ -10,6 +10,7 @@ import {
   type UserPartitionStateMachine,
 } from '@metad/state-machine';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { ClusterTopologyCache } from '../partition-directory.js';
 import { PartitionStateMachines } from '../partition-machines.js';
@@ -42,10 +43,11 @@ const checkpointMsMax = 60_000;
  * It also writes one periodically, in case all nodes stop at once.
  */
 @Injectable()
-export class LeaseExpiryProposer {
+@RunsInBackground()
+export class LeaseExpiryProposer implements BackgroundTask {
   /** Number of lease expiries that have been committed, for metrics. */
   expired = 0;
-  readonly rounds: PeriodicTask;
+  private readonly rounds: PeriodicTask;
   /** The term of each partition's expiry proposal in flight. There is at most one per term. */
   private readonly proposing = new Map<PartitionId, Term>();
   private readonly elapsed: LeaderTimeTracker;
@@ -68,6 +70,14 @@ export class LeaseExpiryProposer {
     machines.onTimestamp = (partition) => this.elapsed.reset(partition);
     machines.onRemoved((partition) => this.elapsed.forget(partition));
     consensus.node.onLeaderChange((change) => this.onLeaderChange(change));
+  }
+
+  start(): void {
+    this.rounds.start();
+  }
+
+  stop(): Promise<void> {
+    return this.rounds.stop();
   }
 
   /**

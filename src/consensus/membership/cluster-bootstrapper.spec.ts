@@ -58,7 +58,7 @@ function newBirth(isLeader: boolean, partitions = 8, replicas: 'all' | 3 = 'all'
 describe('the bootstrap of a cluster', () => {
   it('is proposed by the leader of partition 0 until the partition is initialized', async () => {
     const { birth, proposed, state, round } = newBirth(true);
-    birth.rounds.start(0);
+    birth.start();
     expect([await round(), await round()]).toEqual([true, true]);
     const began = { disks: { n1: 'a', n2: 'b' }, partitions: 8 };
     const rules = { pool: 'rules 1' };
@@ -80,14 +80,14 @@ describe('the bootstrap of a cluster', () => {
   ])('limits the partitions only of a new cluster (exists: %s)', async (exists, errors) => {
     const { birth, proposed, state, round, fatal } = newBirth(true, 4_097);
     state.isBorn = exists;
-    birth.rounds.start(0);
+    birth.start();
     expect([await round(), await round()]).toEqual([true, false]);
     expect([proposed, fatal]).toEqual([[], errors]);
   });
 
   it('records the replication factor and the zones of the members', async () => {
     const { birth, proposed, round } = newBirth(true, 8, 3);
-    birth.rounds.start(0);
+    birth.start();
     await round();
     const began = { disks: { n1: 'a', n2: 'b' }, partitions: 8, replicas: 3, zones: { n1: 'x' } };
     expect(proposed).toEqual([expect.objectContaining({ began })]);
@@ -95,7 +95,7 @@ describe('the bootstrap of a cluster', () => {
 
   it('is not proposed by a follower', async () => {
     const { birth, proposed, round } = newBirth(false);
-    birth.rounds.start(0);
+    birth.start();
     expect([await round(), await round()]).toEqual([true, true]);
     expect(proposed).toEqual([]);
   });

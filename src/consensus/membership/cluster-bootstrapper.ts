@@ -9,6 +9,7 @@ import {
   type ClusterBootstrapConfig,
   type SystemCommand,
 } from '@metad/state-machine';
+import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { PartitionStateMachines } from '../partition-machines.js';
@@ -25,12 +26,13 @@ const roundMs = 200;
  * only the first one.
  */
 @Injectable()
-export class ClusterBootstrapper {
+@RunsInBackground()
+export class ClusterBootstrapper implements BackgroundTask {
   /**
    * The periodic task that tries to bootstrap the cluster, until the system partition is
    * initialized.
    */
-  readonly rounds: PeriodicTask;
+  private readonly rounds: PeriodicTask;
   private isProposing = false;
 
   constructor(
@@ -44,6 +46,14 @@ export class ClusterBootstrapper {
     @Inject(PeerHandshake) private readonly handshake: Pick<PeerHandshake, 'hello' | 'greetAll'>,
   ) {
     this.rounds = new PeriodicTask(clock, roundMs, () => this.round());
+  }
+
+  start(): void {
+    this.rounds.start(0);
+  }
+
+  stop(): Promise<void> {
+    return this.rounds.stop();
   }
 
   private round(): void {

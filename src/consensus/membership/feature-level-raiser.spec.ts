@@ -41,7 +41,7 @@ beforeEach(() => {
     },
   };
   raises = new FeatureLevelRaiser(
-    asNodeName('n1'),
+    { node: asNodeName('n1'), levelRaise: 'auto' },
     '0.2.0',
     consensus as unknown as ConsensusService,
     machines as unknown as PartitionStateMachines,
@@ -87,7 +87,7 @@ describe('a cluster that raises its feature level automatically', () => {
   };
   beforeEach(() => {
     isBackedUp = true;
-    raises.rounds.start();
+    raises.start();
   });
 
   it('waits for a backup that is younger than a day', async () => {

@@ -1,9 +1,16 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { newestBackupTime } from '@metad/state-machine';
-import { invariant, PeriodicTask, type Clock, type NodeName } from '@metad/foundation';
+import { invariant, PeriodicTask, type Clock } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
-import { CLOCK, LOGGER, NODE_NAME, SERVER_VERSION_TOKEN } from '../../common/tokens.js';
+import {
+  CLOCK,
+  LOGGER,
+  NODE_CONFIGURATION_TOKEN,
+  SERVER_VERSION_TOKEN,
+} from '../../common/tokens.js';
+import type { Configuration } from '../../config/configuration.js';
+import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { PartitionStateMachines } from '../partition-machines.js';
@@ -46,11 +53,12 @@ export interface FeatureLevelRaiseResult {
 
 /** Raises the cluster's feature level once the binaries of all members support the new level. */
 @Injectable()
-export class FeatureLevelRaiser {
+@RunsInBackground()
+export class FeatureLevelRaiser implements BackgroundTask {
   /**
    * The periodic task that raises the feature level. It runs only if automatic raises are enabled.
    */
-  readonly rounds: PeriodicTask;
+  private readonly rounds: PeriodicTask;
   /**
    * For each feature level, the time at which this node, as the system partition's leader, first
    * saw that all members support that level.
@@ -63,7 +71,8 @@ export class FeatureLevelRaiser {
   private backedUpUntil = 0;
 
   constructor(
-    @Inject(NODE_NAME) private readonly self: NodeName,
+    @Inject(NODE_CONFIGURATION_TOKEN)
+    private readonly configuration: Pick<Configuration, 'node' | 'levelRaise'>,
     @Inject(SERVER_VERSION_TOKEN) private readonly version: string,
     @Inject(ConsensusService)
     private readonly consensus: Pick<ConsensusService, 'serves' | 'proposeSystem'>,
@@ -79,6 +88,14 @@ export class FeatureLevelRaiser {
       () => this.round(),
       (error) => logger.info({ err: error }, 'the feature level cannot be raised yet'),
     );
+  }
+
+  start(): void {
+    if (this.configuration.levelRaise === 'auto') this.rounds.start();
+  }
+
+  stop(): Promise<void> {
+    return this.rounds.stop();
   }
 
   own(): NodeVersionReport {
@@ -164,14 +181,14 @@ export class FeatureLevelRaiser {
   }
 
   private askAll(): Promise<readonly AskedMember[]> {
-    const { self, machines, peers } = this;
+    const { configuration, machines, peers } = this;
     const members = machines.system.state()?.members ?? [];
     // Skip members that have not joined yet. Their feature level is checked when they join.
     const present = members.filter(({ disk }) => disk !== null);
     const asked = present.map(async ({ node }) => ({
       node,
       told:
-        node === self
+        node === configuration.node
           ? this.own()
           : await peers.askOrNull<NodeVersionReport>(node, 'node', 'describe', {}, askMs),
     }));

@@ -126,7 +126,7 @@ describe('the members, as managed by a leader', () => {
       { advance: async () => undefined },
       { check: async () => undefined },
     );
-    membership.rounds.start(0);
+    membership.start();
     round = async () => {
       next();
       await new Promise((resolve) => setImmediate(resolve));

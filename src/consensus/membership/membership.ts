@@ -24,6 +24,7 @@ import {
 import { FatalErrorReporter } from '../../common/fatal-errors.js';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { PartitionStateMachines } from '../partition-machines.js';
@@ -73,8 +74,9 @@ type Handshake = Pick<
  * crash leaves nothing to clean up.
  */
 @Injectable()
-export class MembershipReconciler {
-  readonly rounds: PeriodicTask;
+@RunsInBackground()
+export class MembershipReconciler implements BackgroundTask {
+  private readonly rounds: PeriodicTask;
   private readonly askers = new Map<string, { readonly asker: JoiningNode; readonly at: number }>();
   /** Caches the partitions (`done`) that need no Raft membership change in the state `state`. */
   private settled: { readonly state: SystemState; readonly done: Set<PartitionId> } | null = null;
@@ -107,6 +109,14 @@ export class MembershipReconciler {
       logger.debug({ err: error }, 'failed to advance a membership change; retrying');
     this.rounds = new PeriodicTask(clock, roundMs, () => this.round(), this.onError);
     handshake.announcements.subscribe((peer) => this.noteIfNewer(peer));
+  }
+
+  start(): void {
+    this.rounds.start();
+  }
+
+  stop(): Promise<void> {
+    return this.rounds.stop();
   }
 
   /**

@@ -74,7 +74,8 @@ class Cluster {
       } as unknown as Logger,
     );
     this.nodes.set(node, { agreement, heard, waiting });
-    agreement.start(() => (heard.opened += 1));
+    agreement.onAgreed(() => (heard.opened += 1));
+    agreement.start();
     const state = this.machine.state();
     if (state !== null) agreement.learn(state);
   }

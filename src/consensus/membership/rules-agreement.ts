@@ -17,6 +17,7 @@ import {
   COMPILED_RECORD_KINDS_TOKEN,
 } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
+import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
@@ -43,8 +44,9 @@ export interface NodeFingerprintAndZoneReport {
  * cluster's active one, and it stops if the active fingerprint changes to a different one.
  */
 @Injectable()
-export class BusinessRulesFingerprintVerifier {
-  readonly rounds: PeriodicTask;
+@RunsInBackground()
+export class BusinessRulesFingerprintVerifier implements BackgroundTask {
+  private readonly rounds: PeriodicTask;
   /**
    * True once this binary's command-handling rules match those that the cluster uses, so that this
    * node may apply commands.
@@ -54,7 +56,7 @@ export class BusinessRulesFingerprintVerifier {
   /** True once this node has caught up with the system partition since the process started. */
   private isCurrent = false;
   private loggedMismatches: ClusterBusinessRulesFingerprints['others'] = {};
-  private onAgreed: () => void = () => undefined;
+  private agreementListener: () => void = () => undefined;
 
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN)
@@ -79,14 +81,17 @@ export class BusinessRulesFingerprintVerifier {
     this.rounds = new PeriodicTask(clock, roundMs, () => this.round(), onError);
   }
 
-  /**
-   * Starts a periodic task that registers a fingerprint of this node's command-handling code in the
-   * system partition. Calls `onAgreed` when that fingerprint first matches the one that the cluster
-   * uses.
-   */
-  start(onAgreed: () => void): void {
-    this.onAgreed = onAgreed;
+  start(): void {
     this.rounds.start(0);
+  }
+
+  stop(): Promise<void> {
+    return this.rounds.stop();
+  }
+
+  /** Sets the function to call when this node's fingerprint first matches the cluster's. */
+  onAgreed(listener: () => void): void {
+    this.agreementListener = listener;
   }
 
   /**
@@ -95,7 +100,7 @@ export class BusinessRulesFingerprintVerifier {
    */
   learn(state: SystemState): void {
     this.state = state;
-    this.judge(state);
+    this.compareFingerprints(state);
   }
 
   /**
@@ -117,7 +122,7 @@ export class BusinessRulesFingerprintVerifier {
     if (!this.isCurrent) {
       await consensus.linearize(SYSTEM_PARTITION, catchUpTimeoutMs);
       this.isCurrent = true;
-      this.judge(this.state);
+      this.compareFingerprints(this.state);
     }
     const { agreed, others } = this.state.rules ?? DEFAULT_BUSINESS_RULES_FINGERPRINTS;
     const own = this.state.members.find((member) => member.node === node);
@@ -129,7 +134,7 @@ export class BusinessRulesFingerprintVerifier {
     else if (leader !== null) await peers.ask(leader, 'node', 'rules', { node, rules, zone });
   }
 
-  private judge({ rules, members }: SystemState): void {
+  private compareFingerprints({ rules, members }: SystemState): void {
     const { logger, fatalErrors } = this;
     const self = this.configuration.node;
     const own = this.application.fingerprint;
@@ -145,7 +150,7 @@ export class BusinessRulesFingerprintVerifier {
         fatalErrors.report(new Error(describeRulesMismatch(self, own, agreed, agreeing)));
     } else if (!this.mayDecide) {
       this.mayDecide = true;
-      this.onAgreed();
+      this.agreementListener();
     }
     for (const [node, theirs] of Object.entries(others)) {
       if (hasSameJsonContent(this.loggedMismatches[node], theirs)) continue;

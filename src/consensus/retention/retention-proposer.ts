@@ -12,6 +12,7 @@ import {
 } from '@metad/state-machine';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { ClusterTopologyCache } from '../partition-directory.js';
@@ -27,8 +28,9 @@ const policyReadMs = 2_000;
  * machine says when the retention policy needs an entry, and decides where the horizon moves.
  */
 @Injectable()
-export class RetentionProposer {
-  readonly rounds: PeriodicTask;
+@RunsInBackground()
+export class RetentionProposer implements BackgroundTask {
+  private readonly rounds: PeriodicTask;
   /** The partitions for which a periodic `retain` entry is in flight. */
   private readonly proposing = new Set<PartitionId>();
 
@@ -40,6 +42,14 @@ export class RetentionProposer {
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
     this.rounds = new PeriodicTask(clock, roundMs, () => this.round());
+  }
+
+  start(): void {
+    this.rounds.start();
+  }
+
+  stop(): Promise<void> {
+    return this.rounds.stop();
   }
 
   /** Throws RULE_VIOLATED if the cluster's feature level is too low for retention and erasure. */
