@@ -1,4 +1,4 @@
-import { Inject, Injectable, Optional } from '@nestjs/common';
+import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import {
   encodeJsonLogEntry,
@@ -26,10 +26,11 @@ export class ConsensusService {
 
   constructor(
     @Inject(RAFT_NODE) readonly node: RaftNode,
-    @Optional() private readonly locator?: ReplicaLocator,
-    @Optional() private readonly remote?: RemotePartitions,
+    @Inject(ReplicaLocator) private readonly locator: Pick<ReplicaLocator, 'isLocal'>,
+    @Inject(RemotePartitions)
+    private readonly remote: Pick<RemotePartitions, 'leaderOf' | 'refreshLeaders' | 'readIndex'>,
   ) {
-    node.onLeaderChange((change) => this.follow(change));
+    node.onLeaderChange((change) => this.recordLeaderChange(change));
   }
 
   /** True while this node leads the partition and has applied the no-op of its term. */
@@ -48,12 +49,12 @@ export class ConsensusService {
 
   /** Returns the last known leader of any partition, also of one without a replica on this node. */
   leaderOf(partition: PartitionId): NodeName | null {
-    return (this.remote ?? this.node).leaderOf(partition);
+    return this.remote.leaderOf(partition);
   }
 
   /** Updates what `leaderOf` returns for the partitions that this node cannot serve. */
   async refreshLeaders(): Promise<void> {
-    await this.remote?.refreshLeaders();
+    await this.remote.refreshLeaders();
   }
 
   /**
@@ -92,7 +93,7 @@ export class ConsensusService {
    * call. Asks another node if this node cannot serve the partition. Throws NO_LEADER.
    */
   readIndex(partition: PartitionId, timeoutMs: number): Promise<LogIndex> {
-    if (this.remote === undefined || this.locator?.isLocal(partition) !== false) {
+    if (this.locator.isLocal(partition)) {
       return this.localReadIndex(partition, timeoutMs);
     }
     return this.remote.readIndex(partition, timeoutMs);
@@ -122,10 +123,10 @@ export class ConsensusService {
   }
 
   private lacksReplica(partition: PartitionId): boolean {
-    return this.locator?.isLocal(partition) === false;
+    return !this.locator.isLocal(partition);
   }
 
-  private follow({ partition, serving, term }: LeaderChange): void {
+  private recordLeaderChange({ partition, serving, term }: LeaderChange): void {
     if (serving) this.led.set(partition, term);
     else this.led.delete(partition);
   }

@@ -5,8 +5,7 @@ import { asPartitionId } from '@metad/foundation';
 import { applyTestKind, GPU_POOL_TEST_KIND } from '../consensus/kinds/testing/applied.js';
 import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
 import { queryCatalogOf } from '@metad/kinds/queries';
-import { QueryService } from './query-service.js';
-import { unlimitedNamespaceLimiters } from './testing/free-connections.js';
+import { createQueryService } from './testing/create-query-service.js';
 import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
 
 const known = new NodeRecordKindCatalog();
@@ -75,12 +74,11 @@ describe('a query about a dynamic kind', () => {
     writtenIndex: () => 0,
     lagMs: () => 0,
   } as ReadModel;
-  const service = new QueryService(
+  const service = createQueryService(
     known,
     lookup,
     { ...barrier, appliedIndex: () => 1, incarnation: () => 'aa' } as unknown as ReadBarrier,
     model,
-    unlimitedNamespaceLimiters,
   );
   const ask = (name: string, params: object) =>
     service

@@ -3,8 +3,7 @@ import { MetadError, type QueryReply, type QueryRequest } from '@metad/contract'
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
 import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
-import { QueryService } from './query-service.js';
-import { unlimitedNamespaceLimiters } from './testing/free-connections.js';
+import { createQueryService } from './testing/create-query-service.js';
 
 const tables = new Map([1, 2].map((partition) => [asPartitionId(partition), asLogIndex(9)]));
 /** Partition 1 has lost its quorum. */
@@ -28,13 +27,7 @@ const model: ReadModel = {
 const lookup = {
   partitionOf: (key) => asPartitionId(key.includes('acme') ? 2 : 1),
 } as Partial<RecordLookup> as RecordLookup;
-const service = new QueryService(
-  new NodeRecordKindCatalog(),
-  lookup,
-  barrier,
-  model,
-  unlimitedNamespaceLimiters,
-);
+const service = createQueryService(new NodeRecordKindCatalog(), lookup, barrier, model);
 
 const answerTo = (name: string, request: QueryRequest) =>
   service.execute('prod', name, request).then(

@@ -1,4 +1,4 @@
-import { Inject, Injectable, Optional } from '@nestjs/common';
+import { Inject, Injectable } from '@nestjs/common';
 import {
   ALL_NAMESPACES,
   formatLogPosition,
@@ -48,10 +48,8 @@ import type { QueryAnswer } from './queries.js';
 import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
 import { RemoteReplicaReader } from './remote-replica-reader.js';
 
-interface QueryServiceOptions {
-  /** Maximum time that a query waits for the node to reach the requested consistency. */
-  readonly waitMs: number;
-}
+/** Injects the maximum time that a query waits for the node to reach the requested consistency. */
+export const CONSISTENCY_WAIT_MS = Symbol('CONSISTENCY_WAIT_MS');
 
 /**
  * Answers queries. It validates the request, waits until this node meets the requested consistency,
@@ -77,14 +75,14 @@ export class QueryService {
      */
     @Inject(ProjectionTableReader) private readonly model: ReadModel | null,
     limits: NamespaceLimiters,
-    @Optional() private readonly options: QueryServiceOptions = { waitMs: 5_000 },
-    @Optional() private readonly broker: BrokerLimits = new BrokerLimits(),
-    @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
-    @Optional() private readonly remote?: RemoteReplicaReader,
-    @Optional() unwritten?: UnwrittenChanges,
+    @Inject(CONSISTENCY_WAIT_MS) private readonly waitMs: number,
+    private readonly broker: BrokerLimits,
+    private readonly adapter: ProtocolAdapter,
+    private readonly remote: RemoteReplicaReader,
+    unwritten: UnwrittenChanges,
   ) {
     this.connections = limits.open('lists', 'lists', defaultProjectionSettings.queryConnectionsMax);
-    this.freshness = new ReadConsistencyEnforcer(barrier, options.waitMs, remote, unwritten);
+    this.freshness = new ReadConsistencyEnforcer(barrier, waitMs, remote, unwritten);
   }
 
   /**
@@ -102,31 +100,31 @@ export class QueryService {
     at: PartitionId | null = null,
   ): Promise<QueryAnswer> {
     const found = this.catalog.find(name);
-    if (!found) throw this.unknownQuery(name);
+    if (!found) throw this.unknownQueryError(name);
     const query = this.adapter.query(found, namespace, request.params);
     if (at !== null && !this.isLookUp(name)) throw noLookUp(name);
     const checked = parseQueryRequest(namespace, query.params, request);
     switch (query.mode) {
       case 'record': {
         const partition = this.partitionOfRecord(query, checked);
-        this.mustOwn(at, [partition]);
+        this.requireOwningPartition(at, [partition]);
         return await (this.lookUpRemotely(partition, namespace, name, request) ??
-          this.record(query, checked, partition));
+          this.readRecord(query, checked, partition));
       }
       case 'list':
-        return this.list(query, checked);
+        return this.readList(query, checked);
       case 'chosen':
-        return this.list(query.choose(checked.params as never, namespace), checked);
+        return this.readList(query.choose(checked.params as never, namespace), checked);
       case 'row':
-        return this.row(query, checked);
+        return this.readRow(query, checked);
       case 'outcome':
-        return this.outcome(query, checked, at, (partition) =>
+        return this.findOutcome(query, checked, at, (partition) =>
           this.lookUpRemotely(partition, namespace, name, request),
         );
       case 'events':
         // Queries for events do not reach this service; `RunQueryHandler` sends them to the watch
         // module.
-        throw this.unknownQuery(name);
+        throw this.unknownQueryError(name);
     }
   }
 
@@ -138,13 +136,13 @@ export class QueryService {
     request: QueryRequest,
   ): Promise<QueryAnswer> {
     const found = this.catalog.find(name);
-    if (!found) throw this.unknownQuery(name);
+    if (!found) throw this.unknownQueryError(name);
     const query = this.adapter.query(found, namespace, request.params);
     const checked = parseQueryRequest(namespace, query.params, request);
-    if (query.mode === 'outcome') return this.outcomeIn(partition, checked);
+    if (query.mode === 'outcome') return this.readOutcome(partition, checked);
     if (query.mode !== 'record') throw noLookUp(name);
-    this.mustOwn(partition, [this.partitionOfRecord(query, checked)]);
-    return this.record(query, checked, partition);
+    this.requireOwningPartition(partition, [this.partitionOfRecord(query, checked)]);
+    return this.readRecord(query, checked, partition);
   }
 
   /** Sends a look-up to another replica. Returns null if this node can serve the partition. */
@@ -154,8 +152,8 @@ export class QueryService {
     name: string,
     request: QueryRequest,
   ): Promise<QueryReply> | null {
-    if (this.remote?.isRemote(partition) !== true) return null;
-    return this.remote.lookUp(partition, namespace, name, request, this.options.waitMs);
+    if (!this.remote.isRemote(partition)) return null;
+    return this.remote.lookUp(partition, namespace, name, request, this.waitMs);
   }
 
   private get catalog(): QueryCatalog {
@@ -179,14 +177,14 @@ export class QueryService {
     return this.lookup.partitionOf(query.partitionKey(namespace, params as never) ?? '', true);
   }
 
-  private async record(
+  private async readRecord(
     query: RecordByKeyQuery,
     request: ValidatedQueryRequest,
     partition: PartitionId,
   ): Promise<QueryAnswer> {
     const { namespace } = request;
     const params = request.params as never;
-    await this.freshness.memory(partition, request);
+    await this.freshness.waitForMemory(partition, request);
     const key = query.key(params);
     const { position, lagMs } = this.positionAndLag(partition);
     // Use the node's declarations, because a partition adopts a changed kind only at its next write.
@@ -210,7 +208,7 @@ export class QueryService {
     return { item: answer, position, lagMs };
   }
 
-  private async outcome(
+  private async findOutcome(
     query: CommandOutcomeQuery,
     request: ValidatedQueryRequest,
     at: PartitionId | null,
@@ -222,11 +220,11 @@ export class QueryService {
     // and others by a key prefix, and this request does not name the kind.
     const candidates = [this.lookup.partitionOf(key, false), this.lookup.partitionOf(key, true)];
     const partitions = [...new Set(candidates)];
-    this.mustOwn(at, partitions);
+    this.requireOwningPartition(at, partitions);
     let missing: unknown;
     for (const partition of partitions) {
       try {
-        return await (lookUpRemotely(partition) ?? this.outcomeIn(partition, request));
+        return await (lookUpRemotely(partition) ?? this.readOutcome(partition, request));
       } catch (error) {
         if (!(error instanceof MetadError) || error.code !== 'NOT_FOUND') throw error;
         missing = error;
@@ -235,21 +233,21 @@ export class QueryService {
     throw missing;
   }
 
-  private async outcomeIn(
+  private async readOutcome(
     partition: PartitionId,
     request: ValidatedQueryRequest,
   ): Promise<QueryReply> {
     const { commandId, key } = request.params as { commandId: string; key: string };
-    await this.freshness.memory(partition, request);
+    await this.freshness.waitForMemory(partition, request);
     const item = this.lookup.outcomeOf(partition, request.namespace, commandId);
     if (item) return { item, ...this.positionAndLag(partition) };
     const message = `the outcome of command ${commandId} is not stored under this key; it may have expired`;
     throw new MetadError('NOT_FOUND', message, { commandId, key });
   }
 
-  private async list(query: ListQuery, request: ValidatedQueryRequest): Promise<QueryReply> {
-    const model = this.readModel();
-    const demand = await this.demandOf(model, query, request);
+  private async readList(query: ListQuery, request: ValidatedQueryRequest): Promise<QueryReply> {
+    const model = this.requireReadModel();
+    const demand = await this.waitForTables(model, query, request);
     const history = this.historyReader(model, query, demand);
     const { limit = DEFAULT_API_LIMITS.pageItemsMax, cursor } = request;
     const { page, at } = await this.connections.during(request.namespace, () =>
@@ -263,10 +261,13 @@ export class QueryService {
     return { ...page, ...this.freshness.checkResult(model, demand, at) };
   }
 
-  private async row(query: SingleRowSqlQuery, request: ValidatedQueryRequest): Promise<QueryReply> {
-    const model = this.readModel();
+  private async readRow(
+    query: SingleRowSqlQuery,
+    request: ValidatedQueryRequest,
+  ): Promise<QueryReply> {
+    const model = this.requireReadModel();
     checkQueryNamespaceScope(request.namespace, query.name);
-    const demand = await this.demandOf(model, query, request);
+    const demand = await this.waitForTables(model, query, request);
     const { text, values } = buildPageStatement(query, request, null, 1);
     const reader = this.historyReader(model, query, demand) ?? model;
     const { rows, at } = await this.connections.during(request.namespace, () =>
@@ -295,7 +296,7 @@ export class QueryService {
    * Waits until the PostgreSQL tables are fresh enough for the query. Only partitions that can hold
    * matching rows are waited for.
    */
-  private async demandOf(
+  private async waitForTables(
     model: ReadModel,
     query: ListQuery | SingleRowSqlQuery,
     request: ValidatedQueryRequest,
@@ -307,24 +308,24 @@ export class QueryService {
       key === null ? this.barrier.partitions() : [this.lookup.partitionOf(key, true)];
     this.freshness.checkMoments(query, request, partitions);
     const affects = request.consistency === 'linearizable' ? changeTestOf(query, request) : null;
-    return this.freshness.tables(model, query.projection, request, partitions, affects);
+    return this.freshness.waitForTables(model, query.projection, request, partitions, affects);
   }
 
   /**
    * Throws PARTITION_MOVED if a request was sent to the wrong partition. `at` is the partition that
    * received the request, and `owners` are the partitions that may hold its key.
    */
-  private mustOwn(at: PartitionId | null, owners: readonly PartitionId[]): void {
+  private requireOwningPartition(at: PartitionId | null, owners: readonly PartitionId[]): void {
     const [owner] = owners;
     if (at === null || owner === undefined || owners.includes(at)) return;
     throw partitionMovedError(owner, this.lookup.mapGeneration());
   }
 
-  private unknownQuery(name: string): MetadError {
+  private unknownQueryError(name: string): MetadError {
     return unknownNameError('UNKNOWN_QUERY', name, this.catalog.names());
   }
 
-  private readModel(): ReadModel {
+  private requireReadModel(): ReadModel {
     if (this.model) return this.model;
     const message =
       'this node has no projection database, so it serves only look-ups by key; set DATABASE_URL to enable lists';

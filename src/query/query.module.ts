@@ -6,10 +6,12 @@ import { InMemoryRecordLookup } from './local/machine-lookup.js';
 import { LocalReadBarrier } from './local/node-barrier.js';
 import { UnwrittenChanges } from './local/unwritten-changes.js';
 import { LookUpForPeerHandler } from './look-up-for-peer.handler.js';
-import { QueryService } from './query-service.js';
+import { CONSISTENCY_WAIT_MS, QueryService } from './query-service.js';
 import { QueryController } from './query.controller.js';
 import { RemoteReplicaReader } from './remote-replica-reader.js';
 import { RunQueryHandler } from './run-query.handler.js';
+
+const consistencyWaitMs = 5_000;
 
 /** The read side: answers look-ups from the state machines, and lists from PostgreSQL. */
 @Module({
@@ -18,6 +20,7 @@ import { RunQueryHandler } from './run-query.handler.js';
   providers: [
     RunQueryHandler,
     QueryService,
+    { provide: CONSISTENCY_WAIT_MS, useValue: consistencyWaitMs },
     LeaderQueryRouter,
     InMemoryRecordLookup,
     LocalReadBarrier,

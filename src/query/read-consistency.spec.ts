@@ -7,6 +7,7 @@ import type { ClusterTopologyCache } from '../consensus/partition-directory.js';
 import { ReadConsistencyEnforcer } from './read-consistency.js';
 import { LocalReadBarrier } from './local/node-barrier.js';
 import type { ReadModel } from './query-ports.js';
+import { noBufferedChanges, noRemoteReplicas } from './testing/create-query-service.js';
 
 const one = asPartitionId(1);
 
@@ -34,13 +35,13 @@ function freshness(given: { leader?: boolean; absorbed?: number; behindMs?: numb
     { monotonic: () => now } as Clock,
     { lagMs: () => 0 } as never,
   );
-  const fresh = new ReadConsistencyEnforcer(barrier, 100);
+  const fresh = new ReadConsistencyEnforcer(barrier, 100, noRemoteReplicas, noBufferedChanges);
   const model = { lagMs: () => behindMs } as Partial<ReadModel> as ReadModel;
   return {
     fresh,
     /** Reads as a table query does: the checkpoint that comes with the rows decides the result. */
     read: async (request: ValidatedQueryRequest): Promise<void> => {
-      const demand = await fresh.tables(model, 'tenant', request, [one]);
+      const demand = await fresh.waitForTables(model, 'tenant', request, [one]);
       fresh.checkResult(model, demand, new Map([[one, asLogIndex(absorbed)]]));
     },
     pass: (ms: number) => void (now += ms),
@@ -58,14 +59,14 @@ const messageOf = (asked: Promise<void>) =>
 describe('a bounded query that allows no lag', () => {
   it('is answered once the leader has confirmed the state of this node', async () => {
     const { fresh, read } = freshness();
-    expect(await messageOf(fresh.memory(one, within(0)))).toBe('answered');
+    expect(await messageOf(fresh.waitForMemory(one, within(0)))).toBe('answered');
     expect(await messageOf(read(within(0)))).toBe('answered');
   });
 
   it('asks the leader again for every query', async () => {
     const { fresh, pass } = freshness();
     for (let asked = 0; asked < 3; asked += 1) {
-      expect(await messageOf(fresh.memory(one, within(0)))).toBe('answered');
+      expect(await messageOf(fresh.waitForMemory(one, within(0)))).toBe('answered');
       pass(50);
     }
   });
@@ -85,9 +86,9 @@ describe('a bounded query that allows no lag', () => {
 describe('a bounded query', () => {
   it('reuses a confirmation that is younger than its bound', async () => {
     const { fresh, read, pass } = freshness();
-    await fresh.memory(one, within(0));
+    await fresh.waitForMemory(one, within(0));
     pass(40);
-    expect(await messageOf(fresh.memory(one, within(50)))).toBe('answered');
+    expect(await messageOf(fresh.waitForMemory(one, within(50)))).toBe('answered');
     expect(await messageOf(read(within(50)))).toBe('answered');
   });
 
@@ -103,13 +104,18 @@ describe('a list query on a partition that another node holds', () => {
   async function lagOf(request: object, absorbed: number, boundMs = 0): Promise<number> {
     const barrier = { incarnation: () => 'abc', readIndex: async () => 10 };
     const head = { index: asLogIndex(10), lagMs: 7, tablesLagMs: () => 300 };
-    const fresh = new ReadConsistencyEnforcer(barrier as never, 100, {
-      isRemote: () => true,
-      estimate: async () => new Map([[one, head]]),
-      bound: async () => ({ index: head.index, lagMs: boundMs }),
-    });
+    const fresh = new ReadConsistencyEnforcer(
+      barrier as never,
+      100,
+      {
+        isRemote: () => true,
+        estimate: async () => new Map([[one, head]]),
+        bound: async () => ({ index: head.index, lagMs: boundMs }),
+      },
+      noBufferedChanges,
+    );
     const model = { lagMs: () => 0, awaitAbsorbed: async () => undefined } as never;
-    const demand = await fresh.tables(model, 'tenant', request as never, [one]);
+    const demand = await fresh.waitForTables(model, 'tenant', request as never, [one]);
     return fresh.checkResult(model, demand, new Map([[one, asLogIndex(absorbed)]])).lagMs;
   }
 

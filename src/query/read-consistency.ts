@@ -57,12 +57,12 @@ export class ReadConsistencyEnforcer {
   constructor(
     private readonly barrier: ReadBarrier,
     private readonly waitMs: number,
-    private readonly remote?: RemoteReader,
-    private readonly unwritten?: Pick<UnwrittenChanges, 'lowestEquivalentIndex'>,
+    private readonly remote: RemoteReader,
+    private readonly unwritten: Pick<UnwrittenChanges, 'lowestEquivalentIndex'>,
   ) {}
 
   /** Waits until the partition's in-memory state machine is fresh enough for the request. */
-  async memory(partition: PartitionId, request: ValidatedQueryRequest): Promise<void> {
+  async waitForMemory(partition: PartitionId, request: ValidatedQueryRequest): Promise<void> {
     const { barrier, waitMs } = this;
     const index = this.positionOf(request)?.get(partition);
     if (index !== undefined) await this.reach(partition, index);
@@ -91,7 +91,7 @@ export class ReadConsistencyEnforcer {
    * are read together with the rows. If `affects` is given, the query waits only for the changes
    * that pass this test.
    */
-  async tables(
+  async waitForTables(
     model: ReadModel,
     projection: string,
     request: ValidatedQueryRequest,
@@ -99,12 +99,12 @@ export class ReadConsistencyEnforcer {
     affects: ChangeTest | null = null,
   ): Promise<SqlReadConsistencyRequirements> {
     const { barrier, waitMs, unwritten } = this;
-    const isRemote = (partition: PartitionId): boolean => this.remote?.isRemote(partition) === true;
+    const isRemote = (partition: PartitionId): boolean => this.remote.isRemote(partition);
     const wanted = await this.wantedOf(request, partitions);
     const unchangedUntil = new Map<PartitionId, LogIndex>();
     const waits = [...wanted].map(async ([partition, index]) => {
       let needed = index;
-      if (affects !== null && unwritten !== undefined && !isRemote(partition)) {
+      if (affects !== null && !isRemote(partition)) {
         const written = model.writtenIndex(projection, partition);
         needed = await unwritten.lowestEquivalentIndex(partition, written, index, affects);
         wanted.set(partition, needed);
@@ -144,7 +144,7 @@ export class ReadConsistencyEnforcer {
     enoughMs: number | null,
   ): Promise<ReadonlyMap<PartitionId, RemoteTablesHead>> {
     const { remote } = this;
-    if (remote === undefined || partitions.length === 0) return new Map();
+    if (partitions.length === 0) return new Map();
     if (enoughMs === null && request.consistency !== 'linearizable') {
       return remote.estimate(partitions, projection);
     }

@@ -9,8 +9,7 @@ import type { LeaderQueryRouter } from './leader-query-router.js';
 import { RunQuery } from './queries.js';
 import { RunQueryHandler } from './run-query.handler.js';
 import type { ReadBarrier, RecordLookup } from './query-ports.js';
-import { QueryService } from './query-service.js';
-import { unlimitedNamespaceLimiters } from './testing/free-connections.js';
+import { createQueryService } from './testing/create-query-service.js';
 
 const [one, two, three] = [asPartitionId(1), asPartitionId(2), asPartitionId(3)];
 
@@ -42,7 +41,7 @@ const barrier: ReadBarrier = {
 /** Returns the reply to a query, or the body of its error. */
 async function run(query: RunQuery): Promise<Partial<ErrorBody>> {
   const kinds = createStubKindDeclarationRefresher();
-  const service = new QueryService(kinds.known, lookup, barrier, null, unlimitedNamespaceLimiters);
+  const service = createQueryService(kinds.known, lookup, barrier, null);
   const leaders = { run: (answer: () => unknown) => answer() } as unknown as LeaderQueryRouter;
   const metrics = { queryAnswered: () => undefined };
   const queryBus = { execute: async () => ({ items: [], position: '', lagMs: 0 }) };

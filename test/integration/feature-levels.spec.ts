@@ -13,7 +13,8 @@ import {
 } from '@metad/state-machine/testing';
 import { asPartitionId, type NodeName } from '@metad/foundation';
 import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/custom';
-import { ConsensusService } from '../../src/consensus/consensus.js';
+import type { ConsensusService } from '../../src/consensus/consensus.js';
+import { createConsensusService } from '../../src/consensus/testing/create-consensus-service.js';
 import { createLogEntryHeaderFields } from '../../src/consensus/entry-stamp.js';
 import { FeatureLevelRaiser } from '../../src/consensus/membership/feature-level-raiser.js';
 import { PartitionStateMachines } from '../../src/consensus/partition-machines.js';
@@ -85,7 +86,7 @@ describe('an upgrade of three nodes', () => {
     const { node } = cluster.member(name);
     await node.openPartition(SYSTEM_PARTITION, cluster.conf);
     const own = machines.get(name) as PartitionStateMachines;
-    const consensus = new ConsensusService(node);
+    const consensus = createConsensusService(node);
     const peers = {
       askOrNull: async (peer: NodeName) => nodes.get(peer)?.levels.own() ?? null,
     } as unknown as PeerAdminClient;

@@ -7,7 +7,8 @@ import { ClusterRecords } from '../../src/admin/cluster-records.js';
 import { RecordKindAdminService } from '../../src/admin/kind-administration.js';
 import { SystemPartitionLeaderRouter } from '../../src/admin/system-leader.js';
 import { LeaderWaitQueue } from '../../src/command/leader-search.js';
-import { ConsensusService } from '../../src/consensus/consensus.js';
+import type { ConsensusService } from '../../src/consensus/consensus.js';
+import { createConsensusService } from '../../src/consensus/testing/create-consensus-service.js';
 import { createLogEntryHeaderFields } from '../../src/consensus/entry-stamp.js';
 import type { PeerAdminClient } from '../../src/consensus/membership/peer-admin.js';
 import { KindChangeCoordinator } from '../../src/consensus/kinds/kind-changes.js';
@@ -108,7 +109,7 @@ describe('a node that was stalled while a kind changed', () => {
     const node = of(name);
     const { kinds, directory, machines } = node;
     const { clock } = loops.get(name) as BusyLoop;
-    const consensus = new ConsensusService(cluster.member(name).node);
+    const consensus = createConsensusService(cluster.member(name).node);
     const uptake = new KindDeclarationPropagator(consensus, machines, kinds, directory, clock);
     const checkOn = async (peer: NodeName, question: KindRecordValidationRequest) =>
       isChecking ? of(peer).check.answer(question) : null;

@@ -3,7 +3,8 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { asPartitionId, type Clock, type NodeName } from '@metad/foundation';
 import { encodeCommandLogEntry, LEASE_GRACE_MS, type ApplyResult } from '@metad/state-machine';
 import type { Logger } from '../../src/common/logger.js';
-import { ConsensusService } from '../../src/consensus/consensus.js';
+import type { ConsensusService } from '../../src/consensus/consensus.js';
+import { createConsensusService } from '../../src/consensus/testing/create-consensus-service.js';
 import { createLogEntryHeaderFields } from '../../src/consensus/entry-stamp.js';
 import { LeaseExpiryProposer } from '../../src/consensus/log/lease-expiry.js';
 import { ClusterTopologyCache } from '../../src/consensus/partition-directory.js';
@@ -65,7 +66,7 @@ describe('a lease in a cluster of three nodes', () => {
       now: () => time.clock.now() - shift,
       monotonic: () => time.clock.monotonic() + shift,
     };
-    const consensus = new ConsensusService(cluster.member(name).node);
+    const consensus = createConsensusService(cluster.member(name).node);
     const own = machines.get(name) as PartitionStateMachines;
     const leases = new LeaseExpiryProposer(consensus, own, directory, clock, logger);
     leases.start();

@@ -3,7 +3,8 @@ import type { StoredRecord } from '@metad/eventsourcing';
 import { asLogTime, asPartitionId, type NodeName, type PartitionId } from '@metad/foundation';
 import type { Logger } from '../../src/common/logger.js';
 import { ReplicaDivergenceDetector } from '../../src/consensus/comparison/replica-divergence-detector.js';
-import { ConsensusService } from '../../src/consensus/consensus.js';
+import type { ConsensusService } from '../../src/consensus/consensus.js';
+import { createConsensusService } from '../../src/consensus/testing/create-consensus-service.js';
 import type { ClusterTopologyCache } from '../../src/consensus/partition-directory.js';
 import { PartitionStateMachines } from '../../src/consensus/partition-machines.js';
 import { encodeCommandLogEntry, type ApplyResult } from '@metad/state-machine';
@@ -46,7 +47,7 @@ describe('three nodes that compare their states', () => {
     cluster = started.cluster;
     parts = new Map();
     for (const name of cluster.names) {
-      const consensus = new ConsensusService(cluster.member(name).node);
+      const consensus = createConsensusService(cluster.member(name).node);
       const own = machines.get(name) as PartitionStateMachines;
       const peers = {
         askOrNull: async (

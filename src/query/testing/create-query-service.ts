@@ -1,0 +1,44 @@
+import { ProtocolAdapter } from '../../common/protocol-adapter.js';
+import type { NodeRecordKindCatalog } from '../../consensus/known-kinds.js';
+import type { NamespaceLimiters } from '../../limits/namespace-limiters.js';
+import { BrokerLimits } from '../../transport/nats/broker-limits.js';
+import { UnwrittenChanges } from '../local/unwritten-changes.js';
+import type { ReadBarrier, ReadModel, RecordLookup } from '../query-ports.js';
+import { QueryService } from '../query-service.js';
+import type { RemoteReplicaReader } from '../remote-replica-reader.js';
+
+/** Lets every query use a database connection at once. */
+const unlimitedNamespaceLimiters = {
+  open: () => ({ during: (_namespace: string, work: () => unknown) => work() }),
+} as unknown as NamespaceLimiters;
+
+/** The reader of a node that has a replica of every partition. */
+export const noRemoteReplicas = { isRemote: () => false } as unknown as RemoteReplicaReader;
+
+/** Has no log entries in memory, so a list waits until the tables contain all entries. */
+export const noBufferedChanges = new UnwrittenChanges(
+  { readBuffered: () => null },
+  { reach: () => Promise.resolve() },
+);
+
+/** Creates the query service of a node that has a replica of every partition. */
+export function createQueryService(
+  kinds: Pick<NodeRecordKindCatalog, 'now'>,
+  lookup: RecordLookup,
+  barrier: ReadBarrier,
+  model: ReadModel | null,
+  waitMs = 5_000,
+): QueryService {
+  return new QueryService(
+    kinds,
+    lookup,
+    barrier,
+    model,
+    unlimitedNamespaceLimiters,
+    waitMs,
+    new BrokerLimits(),
+    new ProtocolAdapter(),
+    noRemoteReplicas,
+    noBufferedChanges,
+  );
+}
