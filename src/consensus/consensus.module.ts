@@ -3,6 +3,7 @@ import { DiscoveryModule } from '@nestjs/core';
 import type { NatsConnection } from '@nats-io/transport-node';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import type { Clock } from '@metad/foundation';
+import { FEATURE_LEVELS } from '@metad/state-machine';
 import { FatalErrorReporter } from '../common/fatal-errors.js';
 import type { Logger } from '../common/logger.js';
 import {
@@ -46,7 +47,7 @@ import { BusinessRulesFingerprintVerifier } from './membership/rules-agreement.j
 import { openRaftNode } from './open-raft.js';
 import { RaftNodeResources, RAFT_NODE } from './opened-raft.js';
 import { ClusterTopologyCache } from './partition-directory.js';
-import { PartitionStateMachines } from './partition-machines.js';
+import { PartitionStateMachines, SUPPORTED_FEATURE_LEVELS } from './partition-machines.js';
 import { EntryReplicaAccess } from './placement/entry-replica-access.js';
 import { RemotePartitions } from './placement/remote-partitions.js';
 import { ReplicaLagEstimator } from './placement/replica-lag.js';
@@ -132,6 +133,7 @@ const exported: Provider[] = [
     ClusterBootstrapper,
     SharedTablesGuard,
     StateMachineEventDispatcher,
+    { provide: SUPPORTED_FEATURE_LEVELS, useValue: FEATURE_LEVELS },
     { provide: LOG_REPLAY_DEPENDENCIES, useClass: LogReplaySource },
     {
       provide: STATIC_KIND_REGISTRY_TOKEN,

@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto';
-import { Inject, Injectable, Optional } from '@nestjs/common';
+import { Inject, Injectable } from '@nestjs/common';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { invariant, type LogIndex, type PartitionId } from '@metad/foundation';
 import {
@@ -23,6 +23,8 @@ import {
 import { COMPILED_RECORD_KINDS_TOKEN } from '../common/tokens.js';
 import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
+
+export const SUPPORTED_FEATURE_LEVELS = Symbol('SUPPORTED_FEATURE_LEVELS');
 
 /** Receives notifications from the state machines of this node. */
 export interface StateMachineListener {
@@ -60,7 +62,7 @@ export class PartitionStateMachines {
     @Inject(COMPILED_RECORD_KINDS_TOKEN)
     readonly program: CompiledInKinds = BUILT_IN_COMPILED_KINDS,
     /** The feature levels that this binary supports. */
-    @Optional() readonly levels: FeatureLevels = FEATURE_LEVELS,
+    @Inject(SUPPORTED_FEATURE_LEVELS) readonly levels: FeatureLevels = FEATURE_LEVELS,
   ) {
     this.system = new SystemPartitionStateMachine((state) => {
       const { incarnation, former = [] } = state;
