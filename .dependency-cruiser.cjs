@@ -3,7 +3,7 @@ const lib = (name) => `^libs/${name}/`;
 const SPEC = '\\.spec\\.ts$';
 /** The files through which a library may be imported. */
 const LIBRARY_ENTRY =
-  '^libs/[^/]+/src/((testing|rules|queries|projections|resolution|custom|requests)/)?index\\.ts$';
+  '^libs/[^/]+/src/((testing|rules|queries|projections|resolution|custom|requests|node-report|status)/)?index\\.ts$';
 
 /** The folders of `src`, from the top layer down. */
 const SOURCE_LAYERS = [
@@ -66,6 +66,13 @@ module.exports = {
       to: { path: '^tools/' },
     },
     {
+      name: 'cli-never-imports-the-dashboard',
+      comment: 'What the CLI and the dashboard share belongs in libs/contract.',
+      severity: 'error',
+      from: { path: '^src/cli/' },
+      to: { path: '^src/dashboard/' },
+    },
+    {
       name: 'no-cycles',
       comment: 'Imports must not form a cycle. Merge the files or introduce an interface.',
       severity: 'error',
@@ -100,7 +107,7 @@ module.exports = {
       from: {
         path: '^libs/(contract|eventsourcing|state-machine/src/off-heap)/',
 
-        pathNot: [SPEC, '/testing/', '^libs/contract/src/requests/'],
+        pathNot: [SPEC, '/testing/', '^libs/contract/src/(requests|node-report)/'],
       },
       to: {
         pathNot: [
@@ -189,6 +196,13 @@ module.exports = {
       severity: 'error',
       from: { path: '^src/auth/browser/', pathNot: SPEC },
       to: { pathNot: '^src/auth/browser/', dependencyTypesNot: ['type-only'] },
+    },
+    {
+      name: 'cluster-status-stands-alone',
+      comment: 'Browsers load these files unbundled (page-files.ts), so they import no other code.',
+      severity: 'error',
+      from: { path: '^libs/contract/src/status/', pathNot: SPEC },
+      to: { pathNot: '^libs/contract/src/status/', dependencyTypesNot: ['type-only'] },
     },
     {
       name: 'deciders-are-pure',

@@ -1,6 +1,7 @@
 import { SetMetadata } from '@nestjs/common';
 import { MetadataScanner, Reflector } from '@nestjs/core';
 import { z } from 'zod';
+import type { AdminReply } from '@metad/contract';
 import type { AdminCaller } from './admin-router.js';
 
 /**
@@ -30,8 +31,13 @@ export interface AdminOperation extends OperationMetadata {
   handle(body: unknown, caller: AdminCaller): unknown;
 }
 
-/** A method decorator that compiles only if the method accepts the output of the schema. */
-type OperationDecorator<Body> = <Method extends (body: Body, caller: AdminCaller) => unknown>(
+/**
+ * A method decorator that compiles only if the method accepts the output of the schema and returns
+ * the reply that the contract declares.
+ */
+type OperationDecorator<Body, Reply = unknown> = <
+  Method extends (body: Body, caller: AdminCaller) => Reply | Promise<Reply>,
+>(
   target: object,
   key: string,
   descriptor: TypedPropertyDescriptor<Method>,
@@ -46,11 +52,11 @@ export const EMPTY_BODY_SCHEMA = z.strictObject({});
  * Marks a provider's method as a read-only administrative operation, which is not audited. Callers
  * with the reader role may call the operation unless `isPrivate` is set.
  */
-export function ReadOnlyAdminOperation<Body>(
-  name: OperationName,
+export function ReadOnlyAdminOperation<Name extends OperationName, Body>(
+  name: Name,
   schema: z.ZodType<Body>,
   { isPrivate = false }: { readonly isPrivate?: boolean } = {},
-): OperationDecorator<Body> {
+): OperationDecorator<Body, AdminReply<Name>> {
   const metadata: OperationMetadata = { name, schema, changes: false, isPrivate };
   return SetMetadata(OPERATION, metadata);
 }
@@ -59,10 +65,10 @@ export function ReadOnlyAdminOperation<Body>(
  * Marks a provider's method as an administrative operation that only operators may call and that is
  * audited.
  */
-export function MutatingAdminOperation<Body>(
-  name: OperationName,
+export function MutatingAdminOperation<Name extends OperationName, Body>(
+  name: Name,
   schema: z.ZodType<Body>,
-): OperationDecorator<Body> {
+): OperationDecorator<Body, AdminReply<Name>> {
   const metadata: OperationMetadata = { name, schema, changes: true, isPrivate: false };
   return SetMetadata(OPERATION, metadata);
 }

@@ -1,5 +1,6 @@
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import type { FeatureLevelRaiseResult } from '@metad/contract';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { ConsensusService } from '../consensus/consensus.js';
 import { FeatureLevelRaiser } from '../consensus/membership/feature-level-raiser.js';
@@ -46,8 +47,8 @@ export class ClusterOperations {
   }
 
   @MutatingAdminOperation('cluster.raise', raiseBody)
-  raise(body: z.infer<typeof raiseBody>): Promise<object> {
-    const raise = (): Promise<object> => this.levels.raise(body.dryRun);
+  raise(body: z.infer<typeof raiseBody>): Promise<FeatureLevelRaiseResult> {
+    const raise = (): Promise<FeatureLevelRaiseResult> => this.levels.raise(body.dryRun);
     return this.leader.runOnLeader(['cluster', 'raise-here', body], raiseMs, raise);
   }
 
@@ -56,7 +57,7 @@ export class ClusterOperations {
    * leader of the system partition.
    */
   @MutatingAdminOperation('cluster.raise-here', raiseBody)
-  raiseHere(body: z.infer<typeof raiseBody>): Promise<object> {
+  raiseHere(body: z.infer<typeof raiseBody>): Promise<FeatureLevelRaiseResult> {
     return this.leader.runIfLeader(() => this.levels.raise(body.dryRun));
   }
 }

@@ -5,6 +5,9 @@ import {
   MetadError,
   unknownNameError,
   type FieldError,
+  type KindList,
+  type KindOutcome,
+  type KindStatus,
 } from '@metad/contract';
 import { delay, type Clock } from '@metad/foundation';
 import { decideKindCommand, type KindDeclarationCommand } from '@metad/state-machine';
@@ -78,7 +81,7 @@ export class RecordKindAdminService {
     @Inject(ClusterRecords) private readonly records: Pick<ClusterRecords, 'existing'>,
   ) {}
 
-  async list(): Promise<object> {
+  async list(): Promise<KindList> {
     const { generation } = this.kinds.now;
     const items = this.kinds.declarations.map(async ({ kind, about, fields, history }) => ({
       kind,
@@ -114,15 +117,15 @@ export class RecordKindAdminService {
    * Creates or changes a dynamic kind (a record type declared at run time). Resolves when every
    * node has applied the change, or when waiting for the nodes times out.
    */
-  async apply(request: ApplyRequest): Promise<object> {
+  async apply(request: ApplyRequest): Promise<KindOutcome> {
     try {
-      return await this.applied(request);
+      return await this.applyDeclaration(request);
     } catch (error) {
       throw inRequest(error);
     }
   }
 
-  private async applied({ written, dryRun }: ApplyRequest): Promise<object> {
+  private async applyDeclaration({ written, dryRun }: ApplyRequest): Promise<KindOutcome> {
     await this.leader.caughtUp();
     const command = { type: 'ApplyKind', written } as const;
     const before = this.kinds.now;
@@ -141,7 +144,7 @@ export class RecordKindAdminService {
     const isChecked = after.applied.some((one) => one.kind === kind && one.next !== undefined);
     const about = { kind, changes, ...(isChecked && { checksRecords: true }) };
     if (dryRun) return { ...about, outcome, generation: before.generation, dryRun };
-    const isSettled = await this.settled(kind, await this.change(command));
+    const isSettled = await this.waitUntilSettled(kind, await this.change(command));
     return { ...about, outcome: isSettled ? outcome : 'changing', ...(await this.waitForNodes()) };
   }
 
@@ -152,7 +155,7 @@ export class RecordKindAdminService {
   async remove(request: RemoveRequest): Promise<object> {
     await this.leader.caughtUp();
     const { kind } = request;
-    const isSettled = await this.settled(
+    const isSettled = await this.waitUntilSettled(
       kind,
       await this.change({ type: 'RemoveKind', ...request }),
     );
@@ -184,7 +187,7 @@ export class RecordKindAdminService {
    */
   async known(generation: number): Promise<object> {
     const endsAt = this.clock.monotonic() + knownMs;
-    const isKnown = await this.until(() => this.kinds.now.generation >= generation, endsAt);
+    const isKnown = await this.pollUntil(() => this.kinds.now.generation >= generation, endsAt);
     const isShown = isKnown && (await this.isProjected(endsAt));
     return { generation: this.kinds.now.generation, isShown };
   }
@@ -201,12 +204,12 @@ export class RecordKindAdminService {
    * Waits for a pending kind change to finish, and returns false on timeout. Throws RULE_VIOLATED
    * if existing records prevented the change.
    */
-  private async settled(kind: string, generation: number): Promise<boolean> {
+  private async waitUntilSettled(kind: string, generation: number): Promise<boolean> {
     const isDone = () => {
       const { now } = this.kinds;
       return now.generation >= generation && now.find(kind)?.next === undefined;
     };
-    if (!(await this.until(isDone, this.clock.monotonic() + settleMs))) return false;
+    if (!(await this.pollUntil(isDone, this.clock.monotonic() + settleMs))) return false;
     const refused = await this.rejectionOf(this.kinds.now.find(kind));
     if (refused === null) return true;
     const { reason, records, count } = refused;
@@ -214,7 +217,7 @@ export class RecordKindAdminService {
     throw new MetadError('RULE_VIOLATED', message, { rule: 'records-fit', kind, records, count });
   }
 
-  private async statusOf(applied: DynamicKind | null): Promise<object> {
+  private async statusOf(applied: DynamicKind | null): Promise<KindStatus> {
     const rejection = await this.rejectionOf(applied);
     // A record that has been deleted since the rejection may also have been erased.
     const refused = applied &&
@@ -283,7 +286,7 @@ export class RecordKindAdminService {
     return { generation, silent: (await Promise.all(asked)).flat() };
   }
 
-  private async until(isTrue: () => boolean, endsAt: number): Promise<boolean> {
+  private async pollUntil(isTrue: () => boolean, endsAt: number): Promise<boolean> {
     while (!isTrue()) {
       if (this.clock.monotonic() >= endsAt) return false;
       await delay(this.clock, pollMs);

@@ -1,5 +1,6 @@
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import type { KindList, KindOutcome } from '@metad/contract';
 import { KindRecordValidator } from '../consensus/kinds/kind-check.js';
 import {
   MutatingAdminOperation,
@@ -35,7 +36,7 @@ export class RecordKindAdminOperations {
   ) {}
 
   @ReadOnlyAdminOperation('kind.list', EMPTY_BODY_SCHEMA)
-  list(): Promise<object> {
+  list(): Promise<KindList> {
     return this.kinds.list();
   }
 
@@ -45,7 +46,7 @@ export class RecordKindAdminOperations {
   }
 
   @MutatingAdminOperation('kind.apply', applyBody)
-  apply(body: z.infer<typeof applyBody>): Promise<object> {
+  apply(body: z.infer<typeof applyBody>): Promise<KindOutcome> {
     return this.kinds.apply(body);
   }
 

@@ -1,5 +1,5 @@
-import type { AdminOperations } from '@metad/client';
 import { z } from 'zod';
+import type { AdminOperations } from '@metad/contract';
 
 const text = z.string();
 const count = z.int().min(0);
@@ -117,7 +117,7 @@ const anyObject = z.looseObject({});
 
 /**
  * The reply of every administrative operation that is meant for operators, for the OpenAPI document.
- * The compiler checks that the client declares the same operations and that the replies fit its
+ * The compiler checks that the contract has the same operations and that the replies fit its
  * types. Operations that nodes use only among themselves are not listed.
  */
 export const ADMIN_REPLY_SCHEMAS: {

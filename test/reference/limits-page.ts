@@ -278,7 +278,7 @@ function readRows(): Row[] {
     ],
     [
       'Wait for the requested consistency',
-      seconds(sourceConstant('src/query/query-service.ts', 'waitMs')),
+      seconds(sourceConstant('src/query/query.module.ts', 'consistencyWaitMs')),
       `${error('POSITION_NOT_REACHED')} or ${error('NO_LEADER')}`,
     ],
     [

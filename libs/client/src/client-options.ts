@@ -108,3 +108,9 @@ export interface QueryOptions {
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
 }
+
+export interface AdminOptions {
+  /** The node to ask. By default any node answers. */
+  readonly node?: string;
+  readonly timeoutMs?: number;
+}

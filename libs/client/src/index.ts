@@ -1,7 +1,6 @@
 export { MetadClient } from './metad-client.js';
 export type {
   AdminOperations,
-  AdminOptions,
   EraseReply,
   JobReply,
   ProjectionStatusReply,
@@ -14,8 +13,9 @@ export type {
   TrimmedHistory,
   TrimReply,
   VerificationStatusReply,
-} from './admin-operations.js';
+} from '@metad/contract';
 export type {
+  AdminOptions,
   ClientOptions,
   CommandOptions,
   QueryOptions,

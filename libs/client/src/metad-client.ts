@@ -1,6 +1,11 @@
-import { ALL_NAMESPACES, MetadError, requireValidName, type QueryReply } from '@metad/contract';
+import {
+  ALL_NAMESPACES,
+  MetadError,
+  requireValidName,
+  type QueryReply,
+  type AdminOperations,
+} from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
-import type { AdminOperations, AdminOptions } from './admin-operations.js';
 import { noReplyError, type SerializedRequest } from './call/call.js';
 import type { ClientStatistics } from './call/call-statistics.js';
 import { SessionLogPositions } from './call/session-positions.js';
@@ -11,6 +16,7 @@ import type {
   CommandOptions,
   QueryOptions,
   UpdateOptions,
+  AdminOptions,
 } from './client-options.js';
 import { addQueryReplyGetters, addRecordGetters } from './compat/record-getters.js';
 import type { CommandReply } from './compat/record-types.js';

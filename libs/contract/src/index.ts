@@ -66,3 +66,28 @@ export type { PartitionMapData } from './partitioning/partition-map-data.js';
 export { PartitionMap } from './partitioning/partition-map.js';
 export { getPartitionKey, getPrefixPartitionKey } from './partitioning/routing-key.js';
 export type { RoutingKeyHash } from './partitioning/routing-key.js';
+export type {
+  PartitionReplicasReply,
+  ClusterReplicasReply,
+  HistoryCopies,
+  FeatureLevelRaiseResult,
+  MemberStatus,
+} from './admin/cluster-replies.js';
+export type { KindStatus, KindSummary, KindList, KindOutcome } from './admin/kind-replies.js';
+export type { AdminOperations, AdminReply } from './admin/operations.js';
+export type {
+  ProjectionStatusReply,
+  VerificationStatusReply,
+  JobReply,
+  DetailedJobReport,
+  DetailedJobReply,
+} from './admin/projection-replies.js';
+export type {
+  RetentionPolicyReply,
+  RetentionReply,
+  TrimmedHistory,
+  RetentionTarget,
+  TrimReply,
+  EraseReply,
+  RetentionCheckReply,
+} from './admin/retention-replies.js';

@@ -1,7 +1,8 @@
 import { Injectable, type OnModuleInit } from '@nestjs/common';
 import { z } from 'zod';
+import type { HistoryCopies } from '@metad/contract';
 import { asPartitionId } from '@metad/foundation';
-import { countHistoryCopies, type HistoryCopies } from '../../consensus/log/history-copies.js';
+import { countHistoryCopies } from '../../consensus/log/history-copies.js';
 import { historyMetrics } from '../../consensus/log/history-metrics.js';
 import { HistorySurveyor } from '../../consensus/log/history-surveyor.js';
 import { RaftNodeResources } from '../../consensus/opened-raft.js';

@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { MetadError } from '@metad/contract';
+import { MetadError, type MemberStatus, type AdminReply } from '@metad/contract';
 import {
   assignRoles,
   decideSystemCommand,
@@ -51,7 +51,7 @@ export class ClusterMemberAdminService {
     private readonly surveyor: HistorySurveyor,
   ) {}
 
-  async list(): Promise<object> {
+  async list(): Promise<AdminReply<'member.list'>> {
     await this.leader.caughtUp();
     const state = this.state();
     const known = new Set(state.members.map(({ node }) => node));
@@ -188,7 +188,7 @@ export class ClusterMemberAdminService {
     throw violated('history-keeps-a-copy', message, { node, partitions });
   }
 
-  private async describe(members: readonly ClusterMember[]): Promise<object[]> {
+  private async describe(members: readonly ClusterMember[]): Promise<MemberStatus[]> {
     const { node, membership } = this;
     const state = this.state();
     if (state.placement !== undefined) {

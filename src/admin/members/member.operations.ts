@@ -1,5 +1,6 @@
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import type { AdminReply } from '@metad/contract';
 import {
   MutatingAdminOperation,
   EMPTY_BODY_SCHEMA,
@@ -33,7 +34,7 @@ export class MemberOperations {
   constructor(private readonly members: ClusterMemberAdminService) {}
 
   @ReadOnlyAdminOperation('member.list', EMPTY_BODY_SCHEMA)
-  list(): Promise<object> {
+  list(): Promise<AdminReply<'member.list'>> {
     return this.members.list();
   }
 

@@ -1,4 +1,4 @@
-import type { PartitionReplicasReply } from '@metad/client';
+import type { PartitionReplicasReply, MemberStatus } from '@metad/contract';
 import { asNodeName, asPartitionId } from '@metad/foundation';
 import {
   assignRoles,
@@ -24,7 +24,7 @@ export function describePlacedMember(
   member: ClusterMember,
   system: Roles,
   partitions: readonly PartitionReplicasReply[],
-): object {
+): MemberStatus {
   const node = asNodeName(member.node);
   const isStaying = member.disk !== null && member.leaving === undefined;
   const roles = partitions.map(({ partition, replicas, target }): Roles => {

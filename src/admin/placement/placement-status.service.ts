@@ -1,6 +1,9 @@
 import { Injectable } from '@nestjs/common';
-import type { ClusterReplicasReply, PartitionReplicasReply } from '@metad/client';
-import { MetadError } from '@metad/contract';
+import {
+  MetadError,
+  type ClusterReplicasReply,
+  type PartitionReplicasReply,
+} from '@metad/contract';
 import { asPartitionId, type PartitionId } from '@metad/foundation';
 import {
   activeMemberNames,

@@ -1,5 +1,5 @@
 import { Injectable } from '@nestjs/common';
-import type { ClusterReplicasReply } from '@metad/client';
+import type { ClusterReplicasReply } from '@metad/contract';
 import { asPartitionId } from '@metad/foundation';
 import { z } from 'zod';
 import { ReplicaMover, type LeaderReport } from '../../consensus/membership/replica-mover.js';

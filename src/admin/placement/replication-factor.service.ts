@@ -1,6 +1,5 @@
 import { Injectable } from '@nestjs/common';
-import type { ClusterReplicasReply } from '@metad/client';
-import { MetadError } from '@metad/contract';
+import { MetadError, type ClusterReplicasReply } from '@metad/contract';
 import {
   decideSystemCommand,
   featureLevelError,

@@ -1,5 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import type { AdminReply, JobReply, DetailedJobReply } from '@metad/contract';
 import type { Job } from '../../projection/jobs/job-store.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import {
@@ -18,27 +19,27 @@ export class ProjectionJobAdminOperations {
   constructor(@Inject(ProjectionService) private readonly projections: ProjectionService | null) {}
 
   @ReadOnlyAdminOperation('job.show', jobBody)
-  async show({ jobId }: JobBody): Promise<object> {
+  async show({ jobId }: JobBody): Promise<DetailedJobReply> {
     return this.describe(await requireProjectionService(this.projections).jobs.show(jobId));
   }
 
   @MutatingAdminOperation('job.pause', jobBody)
-  pause({ jobId }: JobBody): Promise<object> {
+  pause({ jobId }: JobBody): Promise<JobReply> {
     return this.control(jobId, 'pause');
   }
 
   @MutatingAdminOperation('job.resume', jobBody)
-  resume({ jobId }: JobBody): Promise<object> {
+  resume({ jobId }: JobBody): Promise<JobReply> {
     return this.control(jobId, 'resume');
   }
 
   @MutatingAdminOperation('job.cancel', jobBody)
-  cancel({ jobId }: JobBody): Promise<object> {
+  cancel({ jobId }: JobBody): Promise<JobReply> {
     return this.control(jobId, 'cancel');
   }
 
   @ReadOnlyAdminOperation('job.list', EMPTY_BODY_SCHEMA)
-  async list(): Promise<object> {
+  async list(): Promise<AdminReply<'job.list'>> {
     const jobs = await requireProjectionService(this.projections).jobs.list();
     return { items: jobs.map((job) => this.describe(job)) };
   }
@@ -47,13 +48,14 @@ export class ProjectionJobAdminOperations {
    * Pauses, resumes or cancels a job on this node, or forwards the request to the node that runs
    * the job.
    */
-  private async control(jobId: string, action: 'pause' | 'resume' | 'cancel'): Promise<object> {
+  private async control(jobId: string, action: 'pause' | 'resume' | 'cancel'): Promise<JobReply> {
     const { jobs } = requireProjectionService(this.projections);
     const owner = await jobs.elsewhere(jobId);
-    return owner?.ask(action) ?? this.describe(await jobs[action](jobId));
+    if (owner !== null) return (await owner.ask(action)) as JobReply;
+    return this.describe(await jobs[action](jobId));
   }
 
-  private describe({ reason, ...rest }: Job): Record<string, unknown> {
+  private describe({ reason, ...rest }: Job): DetailedJobReply {
     const projection = requireProjectionService(this.projections).publicName(rest.projection);
     return { ...rest, projection, ...(reason !== null && { reason }) };
   }

@@ -1,5 +1,6 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import { z } from 'zod';
+import type { AdminReply } from '@metad/contract';
 import { NodeRecordKindCatalog } from '../../consensus/known-kinds.js';
 import { listProjectionDefinitions } from '../../projection/projected-kinds.js';
 import type { ProjectionJobOptions } from '../../projection/jobs/job-store.js';
@@ -35,7 +36,7 @@ export class ProjectionOperations {
   ) {}
 
   @ReadOnlyAdminOperation('projection.list', listBody)
-  async list({ name }: z.infer<typeof listBody>): Promise<object> {
+  async list({ name }: z.infer<typeof listBody>): Promise<AdminReply<'projection.list'>> {
     const { projections } = this;
     await projections?.measureLag();
     const wanted = name === undefined ? null : this.resolve(name);
@@ -46,13 +47,17 @@ export class ProjectionOperations {
   }
 
   @ReadOnlyAdminOperation('projection.verifications', EMPTY_BODY_SCHEMA)
-  async verifications(): Promise<object> {
+  async verifications(): Promise<AdminReply<'projection.verifications'>> {
     const { projections } = this;
     return { items: projections?.withPublicNames(await projections.jobs.verifications()) ?? [] };
   }
 
   @MutatingAdminOperation('projection.rebuild', rebuildBody)
-  async rebuild({ name, allNodes, ...rest }: z.infer<typeof rebuildBody>): Promise<object> {
+  async rebuild({
+    name,
+    allNodes,
+    ...rest
+  }: z.infer<typeof rebuildBody>): Promise<AdminReply<'projection.rebuild'>> {
     const { jobs } = requireProjectionService(this.projections);
     const options: ProjectionJobOptions = { ...rest, compareWithLive: true };
     const { jobId } = await (allNodes
@@ -62,7 +67,7 @@ export class ProjectionOperations {
   }
 
   @MutatingAdminOperation('projection.activate', nameBody)
-  async activate({ name }: NameBody): Promise<object> {
+  async activate({ name }: NameBody): Promise<AdminReply<'projection.activate'>> {
     const { jobId } = await requireProjectionService(this.projections).jobs.activate(
       this.resolve(name),
     );
@@ -70,7 +75,7 @@ export class ProjectionOperations {
   }
 
   @MutatingAdminOperation('projection.rollback', nameBody)
-  async rollback({ name }: NameBody): Promise<object> {
+  async rollback({ name }: NameBody): Promise<AdminReply<'projection.rollback'>> {
     const { jobId } = await requireProjectionService(this.projections).jobs.rollback(
       this.resolve(name),
     );
@@ -78,7 +83,7 @@ export class ProjectionOperations {
   }
 
   @MutatingAdminOperation('projection.verify', nameBody)
-  async verify({ name }: NameBody): Promise<object> {
+  async verify({ name }: NameBody): Promise<AdminReply<'projection.verify'>> {
     const { jobId } = await requireProjectionService(this.projections).jobs.verify(
       this.resolve(name),
     );
@@ -86,13 +91,13 @@ export class ProjectionOperations {
   }
 
   @MutatingAdminOperation('projection.pause', nameBody)
-  async pause({ name }: NameBody): Promise<object> {
+  async pause({ name }: NameBody): Promise<AdminReply<'projection.pause'>> {
     await requireProjectionService(this.projections).pause(this.resolve(name));
     return { name, changed: true };
   }
 
   @MutatingAdminOperation('projection.resume', nameBody)
-  async resume({ name }: NameBody): Promise<object> {
+  async resume({ name }: NameBody): Promise<AdminReply<'projection.resume'>> {
     return {
       name,
       changed: await requireProjectionService(this.projections).resume(this.resolve(name)),

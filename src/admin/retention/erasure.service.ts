@@ -1,6 +1,5 @@
 import { Injectable } from '@nestjs/common';
-import type { EraseReply } from '@metad/client';
-import { invalidFieldError, MetadError, unknownNameError } from '@metad/contract';
+import { invalidFieldError, MetadError, unknownNameError, type EraseReply } from '@metad/contract';
 import type { ErasureScope } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { keyFieldsOf, partitionKeyOf, type KindDeclaration } from '@metad/kinds';

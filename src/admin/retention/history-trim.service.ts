@@ -1,6 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import type { TrimmedHistory, TrimReply } from '@metad/client';
-import { invalidFieldError } from '@metad/contract';
+import { invalidFieldError, type TrimmedHistory, type TrimReply } from '@metad/contract';
 import { formatIsoTime, parseRfc3339Time } from '@metad/eventsourcing';
 import type { Clock, PartitionId } from '@metad/foundation';
 import type { Horizon } from '@metad/state-machine';

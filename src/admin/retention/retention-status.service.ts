@@ -1,6 +1,11 @@
 import { Inject, Injectable } from '@nestjs/common';
-import type { RetentionCheckReply, RetentionReply, RetentionTarget } from '@metad/client';
-import { invalidFieldError, MetadError } from '@metad/contract';
+import {
+  invalidFieldError,
+  MetadError,
+  type RetentionCheckReply,
+  type RetentionReply,
+  type RetentionTarget,
+} from '@metad/contract';
 import { asLogIndex, asPartitionId, type PartitionId } from '@metad/foundation';
 import { replicaHolders, retentionPolicyOf } from '@metad/state-machine';
 import { PeerAdminClient } from '../../consensus/membership/peer-admin.js';

@@ -1,12 +1,12 @@
 import { Injectable } from '@nestjs/common';
-import type {
-  EraseReply,
-  RetentionCheckReply,
-  RetentionPolicyReply,
-  RetentionReply,
-  TrimReply,
-} from '@metad/client';
-import { MetadError } from '@metad/contract';
+import {
+  MetadError,
+  type EraseReply,
+  type RetentionCheckReply,
+  type RetentionPolicyReply,
+  type RetentionReply,
+  type TrimReply,
+} from '@metad/contract';
 import { retentionPolicyOf, type RetentionEntryResult } from '@metad/state-machine';
 import { MembershipReconciler } from '../../consensus/membership/membership.js';
 import { ClusterTopologyCache } from '../../consensus/partition-directory.js';

@@ -1,3 +1,4 @@
+import type { HistoryCopies } from '@metad/contract';
 /**
  * Calculations on the log entries that the members hold. The history of a partition consists of the
  * committed entries that some member has in its log or archive and that have neither expired nor
@@ -41,22 +42,6 @@ export interface HistorySurvey {
   readonly holders?: ReadonlyMap<number, readonly string[]>;
   /** The number of copies that the cluster should have. */
   readonly wanted: number;
-}
-
-/** The reply to `log.copies`. */
-export interface HistoryCopies {
-  /** The lowest number of copies among all partitions. */
-  readonly copies: number;
-  readonly wanted: number;
-  /** The members that did not answer. Their copies are not counted. */
-  readonly unanswered: readonly string[];
-  readonly items: readonly {
-    readonly partition: number;
-    /** The number of members that have the partition's least replicated entry. */
-    readonly copies: number;
-    /** The members that answered and lack part of the partition's history. */
-    readonly incomplete: readonly string[];
-  }[];
 }
 
 /** Sorts ranges, joins those that touch or overlap, and drops empty ones. */

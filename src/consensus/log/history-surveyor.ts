@@ -1,5 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import type { HistoryCopies } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import { NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
@@ -11,7 +12,6 @@ import { SYSTEM_PARTITION } from '../system-partition.js';
 import {
   countHistoryCopies,
   mergeRanges,
-  type HistoryCopies,
   type HistorySurvey,
   type NodeHoldings,
   type PartitionHoldings,

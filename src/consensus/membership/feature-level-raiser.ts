@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { MetadError } from '@metad/contract';
+import { MetadError, type FeatureLevelRaiseResult } from '@metad/contract';
 import { newestBackupTime } from '@metad/state-machine';
 import { invariant, PeriodicTask, type Clock } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
@@ -41,14 +41,6 @@ interface AskedMember {
   readonly node: string;
   /** The member's reply, or null if it did not answer. */
   readonly told: NodeVersionReport | null;
-}
-
-export interface FeatureLevelRaiseResult {
-  readonly outcome: 'raised' | 'unchanged';
-  readonly before: number;
-  readonly featureLevel: number;
-  /** Descriptions of the features that the new feature level enables. */
-  readonly brings: readonly string[];
 }
 
 /** Raises the cluster's feature level once the binaries of all members support the new level. */

@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import type { PartitionReplicasReply } from '@metad/client';
+import type { PartitionReplicasReply } from '@metad/contract';
 import {
   asNodeName,
   type Clock,

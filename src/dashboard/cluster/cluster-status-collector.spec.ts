@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
+import type { NodeReport } from '@metad/contract/node-report';
 import { asNodeName } from '@metad/foundation';
 import { sampleCommandSummary, sampleNodeReport } from '../testing/sample-report.js';
-import type { NodeReport } from '../node/node-report.js';
 import type { PeerAdminClient } from '../../consensus/membership/peer-admin.js';
 import type { PartitionStateMachines } from '../../consensus/partition-machines.js';
 import { ClusterStatusCollector } from './cluster-status-collector.js';

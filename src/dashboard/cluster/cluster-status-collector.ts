@@ -1,6 +1,12 @@
 import { Inject, Injectable } from '@nestjs/common';
-import type { ClusterReplicasReply } from '@metad/client';
-import { MetadError } from '@metad/contract';
+import { MetadError, type ClusterReplicasReply } from '@metad/contract';
+import { nodeReportSchema, type NodeReport } from '@metad/contract/node-report';
+import {
+  buildPartitionViews,
+  reportedPlacement,
+  summarizePlacement,
+  type ClusterPlacementView,
+} from '@metad/contract/status';
 import type { Clock } from '@metad/foundation';
 import type { ClusterMember } from '@metad/state-machine';
 import { MembershipReconciler } from '../../consensus/membership/membership.js';
@@ -8,18 +14,10 @@ import { PeerAdminClient } from '../../consensus/membership/peer-admin.js';
 import { PartitionStateMachines } from '../../consensus/partition-machines.js';
 import type { Configuration } from '../../config/configuration.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
-import { nodeReportSchema, type NodeReport } from '../node/node-report.js';
 import { NodeStatusReporter } from '../node/node-reporter.js';
 import { mergeRecentCommands } from '../page/data/newest-commands.js';
-import { buildPartitionViews } from './partition-views.js';
-import { reportedPlacement, summarizePlacement } from './placement-view.js';
 import { buildProjectionViews } from './projection-views.js';
-import type {
-  ClusterPlacementView,
-  ClusterStatusSnapshot,
-  JoiningNodeView,
-  NodeView,
-} from './snapshot.js';
+import type { ClusterStatusSnapshot, JoiningNodeView, NodeView } from './snapshot.js';
 
 /**
  * Maximum number of recent successful commands in one status update for the dashboard. Rejected

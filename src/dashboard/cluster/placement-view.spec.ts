@@ -1,10 +1,14 @@
 import { describe, expect, it } from '@jest/globals';
-import type { NodeReport } from '../node/node-report.js';
+import type { NodeReport } from '@metad/contract/node-report';
+import {
+  describeMoveChange,
+  maxReplicaLag,
+  buildPartitionViews,
+  reportedPlacement,
+  summarizePlacement,
+} from '@metad/contract/status';
 import { encodePlacement } from '../node/placement-report.js';
-import { describeMoveChange, maxReplicaLag } from '../page/data/replica-moves.js';
 import { sampleNodeReport, sampleReplica } from '../testing/sample-report.js';
-import { buildPartitionViews } from './partition-views.js';
-import { reportedPlacement, summarizePlacement } from './placement-view.js';
 
 const voters = ['n1', 'n2', 'n3'];
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import type { JobSummary } from '../node/node-report.js';
+import type { JobSummary } from '@metad/contract/node-report';
 import { sampleProjection, sampleNodeReport } from '../testing/sample-report.js';
 import { buildProjectionViews } from './projection-views.js';
 

@@ -1,4 +1,4 @@
-import type { JobSummary, NodeReport } from '../node/node-report.js';
+import type { JobSummary, NodeReport } from '@metad/contract/node-report';
 import type { ProjectionView } from './snapshot.js';
 
 type Tables = ProjectionView['tables'][number];

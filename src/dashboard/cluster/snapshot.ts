@@ -1,14 +1,10 @@
-import type { ClusterReplicasReply } from '@metad/client';
 import type {
   CommandSummary,
   JobSummary,
-  RaftGroupMembership,
   NodeMetricsReport,
   ProjectionSummary,
-  ReplicaStatusTuple,
-} from '../node/node-report.js';
-
-export type { CommandSummary, JobSummary, NodeMetricsReport };
+} from '@metad/contract/node-report';
+import type { ClusterPlacementView, PartitionView } from '@metad/contract/status';
 
 /** The state of the cluster as one node sees it at one moment. The dashboard displays it. */
 export interface ClusterStatusSnapshot {
@@ -39,16 +35,6 @@ export interface ClusterStatusSnapshot {
   readonly removedPartitions?: readonly number[];
 }
 
-export type ReplicaMoveView = ClusterReplicasReply['items'][number];
-
-export interface ClusterPlacementView {
-  readonly factor: ClusterReplicasReply['factor'];
-  /** Number of partitions that have a running or planned move. */
-  readonly moving: number;
-  /** The replica moves to display, up to a limit. Running moves come before planned ones. */
-  readonly moves: readonly ReplicaMoveView[];
-}
-
 export interface JoiningNodeView {
   readonly node: string;
   /**
@@ -73,42 +59,6 @@ export interface NodeView {
   readonly figures: NodeMetricsReport | null;
   /** Entries applied per second; null before it can be measured. */
   readonly appliedRate: number | null;
-}
-
-/** The problems that a partition can have, most severe first. */
-export const PARTITION_PROBLEMS = [
-  'diverged',
-  'no-leader',
-  'replica-stopped',
-  'no-quorum-margin',
-  'too-few-voters',
-  'replica-away',
-  'replica-installing',
-  'lagging',
-] as const;
-export type PartitionProblem = (typeof PARTITION_PROBLEMS)[number];
-
-export interface PartitionView extends RaftGroupMembership {
-  readonly partition: number;
-  readonly leader: string | null;
-  readonly term: number;
-  readonly commit: number;
-  /** The partition's replicas: voters first, then learners. */
-  readonly replicas: readonly ReplicaView[];
-  readonly problems: readonly PartitionProblem[];
-}
-
-export interface ReplicaView {
-  readonly node: string;
-  /** The replica's Raft role, or null if its node did not report the replica. */
-  readonly role: ReplicaStatusTuple[1] | null;
-  readonly state: ReplicaStatusTuple[5] | null;
-  readonly applied: number;
-  /** Number of committed entries that this replica has not applied yet. */
-  readonly lag: number;
-  /** True for a learner that a move has added. Such a replica is expected to be behind. */
-  readonly isIncoming?: true;
-  readonly reason: string | null;
 }
 
 export interface ProjectionView {

@@ -1,7 +1,7 @@
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import type { NodeReport } from '@metad/contract/node-report';
 import { ReadOnlyAdminOperation } from '../../admin/admin-operation.js';
-import type { NodeReport } from './node-report.js';
 import { NodeStatusReporter } from './node-reporter.js';
 
 const reportBody = z.strictObject({

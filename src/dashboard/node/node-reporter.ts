@@ -1,6 +1,14 @@
 import type { StatsFs } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { Inject, Injectable } from '@nestjs/common';
+import {
+  nodeReportSchema,
+  maxReplicasPerStatusReport,
+  type RaftGroupMembership,
+  type NodeMetricsReport,
+  type NodeReport,
+  type ReplicaStatusTuple,
+} from '@metad/contract/node-report';
 import { newestBackupTime } from '@metad/state-machine';
 import type { Clock } from '@metad/foundation';
 import { DiskUsageMonitor } from '../../admin/disk-usage/disk-usage-monitor.js';
@@ -17,14 +25,6 @@ import { BufferedLogEntrySource } from '../../events/live-event-source.js';
 import { NodeRecordKindCatalog } from '../../consensus/known-kinds.js';
 import type { Job } from '../../projection/jobs/job-store.js';
 import { ProjectionService } from '../../projection/projection.service.js';
-import {
-  nodeReportSchema,
-  maxReplicasPerStatusReport,
-  type RaftGroupMembership,
-  type NodeMetricsReport,
-  type NodeReport,
-  type ReplicaStatusTuple,
-} from './node-report.js';
 import { encodePlacement } from './placement-report.js';
 import { summarizeJob, summarizeProjection } from './projection-summary.js';
 import {

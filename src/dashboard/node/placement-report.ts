@@ -1,6 +1,6 @@
+import type { PlacementReport } from '@metad/contract/node-report';
 import { asPartitionId } from '@metad/foundation';
 import { isMoving, type SystemState } from '@metad/state-machine';
-import type { PlacementReport } from './node-report.js';
 
 /** Encodes the placement for a status report. Returns null if every node holds every partition. */
 export function encodePlacement(

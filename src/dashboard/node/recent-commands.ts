@@ -1,8 +1,8 @@
 import { parseLogPosition } from '@metad/contract';
+import type { CommandSummary } from '@metad/contract/node-report';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { RecentCommandRejection } from '../../command/recent-rejections.js';
 import type { KindRegistry } from '@metad/kinds/rules';
-import type { CommandSummary } from './node-report.js';
 
 /**
  * Maximum number of recently applied commands in a node's status report. Rejected commands are

@@ -17,6 +17,7 @@ export const HTML_FILES_BY_URL_PATH: Readonly<Record<string, string>> = {
 const FOLDERS = {
   dashboard: '../page',
   'libs/kinds/src': '../../../libs/kinds/src',
+  'libs/contract/src/status': '../../../libs/contract/src/status',
   'auth/browser': '../../auth/browser',
 } as const;
 

@@ -3,7 +3,7 @@ import type {
   NodeReport,
   ProjectionSummary,
   ReplicaStatusTuple,
-} from '../node/node-report.js';
+} from '@metad/contract/node-report';
 
 const figures: NodeReport['facts'] = {
   version: '0.1.0',

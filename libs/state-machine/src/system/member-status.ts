@@ -1,3 +1,4 @@
+import type { MemberStatus } from '@metad/contract';
 import type { NodeName, PartitionId } from '@metad/foundation';
 import type { ConfState } from '@metad/raft';
 import { desiredReplicas } from './placement.js';
@@ -25,7 +26,7 @@ export function replicaRolesOf(
 export function describeMember(
   { node, disk, zone, leaving }: ClusterMember,
   standings: readonly PartitionVotersAndLearners[],
-): object {
+): MemberStatus {
   const count = (list: keyof PartitionVotersAndLearners): number =>
     standings.filter((one) => (one[list] as readonly string[]).includes(node)).length;
   const state = disk === null ? 'expected' : 'member';

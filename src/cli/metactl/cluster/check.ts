@@ -1,8 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { HistoryCopies } from '@metad/contract';
+import { type PartitionView, maxReplicaLag } from '@metad/contract/status';
 import { subcommandWithRequestTimeout } from '../action.js';
-import type { HistoryCopies } from '../../../consensus/log/history-copies.js';
-import type { PartitionView } from '../../../dashboard/cluster/snapshot.js';
-import { maxReplicaLag } from '../../../dashboard/page/data/replica-moves.js';
 import { CheckFailedError } from '../../errors.js';
 import { integerFlag } from '../flags.js';
 import type { MetactlSession } from '../session/session.js';

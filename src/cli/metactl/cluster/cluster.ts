@@ -1,10 +1,12 @@
 import {
+  latestReportedBackupTime,
+  maxReplicaLag,
+  type PartitionView,
+} from '@metad/contract/status';
+import {
   withFirstReleaseNodeFields,
   withFirstReleasePartitionFields,
 } from '../../../compat/cli/status-fields.js';
-import { latestReportedBackupTime } from '../../../dashboard/page/data/newest-backup.js';
-import { maxReplicaLag } from '../../../dashboard/page/data/replica-moves.js';
-import type { PartitionView } from '../../../dashboard/cluster/snapshot.js';
 import { EXIT_CODES } from '../../errors.js';
 import { NODE_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import {

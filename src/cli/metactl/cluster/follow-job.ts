@@ -1,17 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MetadError } from '@metad/contract';
+import { MetadError, type DetailedJobReply } from '@metad/contract';
 import { CliTimeoutError } from '../../errors.js';
 import { ProgressBar } from '../output/progress.js';
 import type { OutputTableRow } from '../output/table.js';
 import type { MetactlSession } from '../session/session.js';
 
-/** Reply to the `job.show` request. Additional fields depend on the type of job. */
-export interface JobStatusReply extends OutputTableRow {
-  readonly state: string;
-  readonly done?: number;
-  readonly total?: number;
-  readonly reason?: string;
-}
+/** A job as metactl prints it. A job that could not be started has no progress and no report. */
+export type JobRow = OutputTableRow &
+  Pick<DetailedJobReply, 'state' | 'reason'> &
+  Partial<Pick<DetailedJobReply, 'done' | 'total' | 'report'>>;
 
 const pollMs = 200;
 /**
@@ -24,7 +21,7 @@ const absenceMsMax = 60_000;
  * activation.
  */
 const ENDED = new Set(['done', 'ready', 'failed', 'cancelled']);
-export const hasJobEnded = ({ state }: JobStatusReply): boolean => ENDED.has(state);
+export const hasJobEnded = ({ state }: JobRow): boolean => ENDED.has(state);
 
 /**
  * Displays the progress of a job until it ends, and returns its final status, even if the job
@@ -35,14 +32,14 @@ export async function showJobProgressUntilDone(
   node: string,
   jobId: string,
   title: string,
-): Promise<JobStatusReply> {
+): Promise<JobRow> {
   const progress = new ProgressBar(title, 'entries');
   let heardAt = performance.now();
   try {
     for (;;) {
-      const facts = (await session
+      const facts: JobRow | null = await session
         .adminOrNull(node, 'job', 'show', { jobId })
-        .catch(ignoreRestoring)) as JobStatusReply | null;
+        .catch(ignoreRestoring);
       if (facts !== null) {
         heardAt = performance.now();
         const note = facts.reason ?? (facts.state === 'running' ? '' : facts.state);

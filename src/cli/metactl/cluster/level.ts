@@ -1,4 +1,3 @@
-import type { FeatureLevelRaiseResult } from '../../../consensus/membership/feature-level-raiser.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { BACKUP_BEFORE_CHANGE_FLAGS, backUpBeforeChange } from './backup-first.js';
 import { UsageError } from '../../errors.js';
@@ -45,12 +44,12 @@ async function raiseLevel(
 ): Promise<void> {
   const { printer } = session;
   let reply = await session.admin('_any', 'cluster', 'raise', { dryRun: true });
-  if (!dryRun && reply['outcome'] === 'raised') {
+  if (!dryRun && reply.outcome === 'raised') {
     await backUpBeforeChange(session, first);
     reply = await session.admin('_any', 'cluster', 'raise', { dryRun });
   }
   if (printer.format !== 'table') return printer.value(reply);
-  const { outcome, before, featureLevel, brings } = reply as unknown as FeatureLevelRaiseResult;
+  const { outcome, before, featureLevel, brings } = reply;
   if (outcome === 'unchanged') {
     return printer.text(
       `feature level ${featureLevel} is already active, and no member supports a higher one`,

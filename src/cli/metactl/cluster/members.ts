@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { MemberStatus } from '@metad/contract';
 import { CliRejectedError, isTransientError, UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout, type SubcommandAction } from '../action.js';
 import { stringFlag, booleanFlag } from '../flags.js';
@@ -9,7 +10,7 @@ import {
   markColumnToTruncateFirst,
   type OutputTableRow,
 } from '../output/table.js';
-import { replyItemsToTableRows, type MetactlSession } from '../session/session.js';
+import type { MetactlSession } from '../session/session.js';
 import { parsePartitionNumber } from './admin.js';
 import { fetchClusterOverview } from './overview.js';
 import {
@@ -19,6 +20,8 @@ import {
   waitForMoves,
 } from './placement.js';
 
+type MemberRow = MemberStatus & OutputTableRow;
+
 const pollMs = 250;
 const memberColumns = (isPlaced: boolean) => [
   ...fieldColumns('node', 'state', 'zone'),
@@ -27,21 +30,11 @@ const memberColumns = (isPlaced: boolean) => [
   markColumnToTruncateFirst(fieldColumn('disk')),
 ];
 
-interface MemberRow extends OutputTableRow {
-  readonly node: string;
-  readonly state: string;
-  readonly votes?: number;
-  readonly learns?: number;
-  readonly toVote?: number;
-  /** Number of user partitions on the node. Present only with a replication factor. */
-  readonly replicas?: number;
-}
-
 /** A membership change, named as in the title of its progress line. */
 type MemberChange = 'joining' | 'leaving' | 'replacing';
 
 const list = async (session: MetactlSession): Promise<readonly MemberRow[]> =>
-  replyItemsToTableRows(await session.admin('_any', 'member', 'list')) as readonly MemberRow[];
+  (await session.admin('_any', 'member', 'list')).items as readonly MemberRow[];
 
 /** Lists the cluster members and the nodes that have asked to join. */
 export const listMembers = subcommandWithRequestTimeout({}, async (session) => {

@@ -1,13 +1,13 @@
-import { MetadError } from '@metad/contract';
-import type { HistoryCopies } from '../../../consensus/log/history-copies.js';
-import { buildPartitionViews } from '../../../dashboard/cluster/partition-views.js';
+import { MetadError, type HistoryCopies } from '@metad/contract';
+import { nodeReportSchema, type NodeReport } from '@metad/contract/node-report';
 import {
+  buildPartitionViews,
   reportedPlacement,
   summarizePlacement,
-} from '../../../dashboard/cluster/placement-view.js';
-import type { ClusterPlacementView, PartitionView } from '../../../dashboard/cluster/snapshot.js';
-import { nodeReportSchema, type NodeReport } from '../../../dashboard/node/node-report.js';
-import { maxReplicaLag } from '../../../dashboard/page/data/replica-moves.js';
+  type ClusterPlacementView,
+  type PartitionView,
+  maxReplicaLag,
+} from '@metad/contract/status';
 import type { OutputTableRow } from '../output/table.js';
 import type { MetactlSession } from '../session/session.js';
 import { requestPlacement } from './placement.js';
@@ -61,7 +61,7 @@ export async function fetchHistoryCopies(
   for (const { node } of reports) {
     try {
       const reply = await session.adminOrNull(node, 'log', 'copies');
-      if (reply !== null) return reply as unknown as HistoryCopies;
+      if (reply !== null) return reply;
     } catch (error) {
       if (!(error instanceof MetadError)) throw error;
     }

@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ClusterReplicasReply } from '@metad/client';
-import { reportedPlacement } from '../../../dashboard/cluster/placement-view.js';
-import type { ReplicaMoveView } from '../../../dashboard/cluster/snapshot.js';
-import { nodeReportSchema } from '../../../dashboard/node/node-report.js';
+import type { ClusterReplicasReply } from '@metad/contract';
+import { nodeReportSchema } from '@metad/contract/node-report';
 import {
+  reportedPlacement,
+  type ReplicaMoveView,
   describeMoveChange,
   describeMoveStep,
   startedMovesFirst,
-} from '../../../dashboard/page/data/replica-moves.js';
+} from '@metad/contract/status';
 import { isTransientError } from '../../errors.js';
 import type { CliOutputPrinter } from '../output/printer.js';
 import { ProgressBar } from '../output/progress.js';
@@ -20,8 +20,8 @@ const pollsBeforeExplanation = 6;
 /** Maximum number of moves that one explanation of a wait describes. */
 const explainedMovesMax = 5;
 
-export const requestPlacement = async (session: MetactlSession): Promise<ClusterReplicasReply> =>
-  (await session.admin('_any', 'cluster', 'placement')) as unknown as ClusterReplicasReply;
+export const requestPlacement = (session: MetactlSession): Promise<ClusterReplicasReply> =>
+  session.admin('_any', 'cluster', 'placement');
 
 /**
  * Returns the placement as one node last saw it, or null if every node holds every partition. The

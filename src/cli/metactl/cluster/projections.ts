@@ -1,4 +1,4 @@
-import { MetadError } from '@metad/contract';
+import { MetadError, type DetailedJobReport } from '@metad/contract';
 import { NODE_FLAG, subcommandWithRequestTimeout, type SubcommandAction } from '../action.js';
 import { CliRejectedError, EXIT_CODES, UsageError, type ExitCode } from '../../errors.js';
 import { enumFlag, stringFlag, booleanFlag, integerFlag } from '../flags.js';
@@ -17,7 +17,7 @@ import {
   replyItemsToTableRows,
   type MetactlSession,
 } from '../session/session.js';
-import { hasJobEnded, showJobProgressUntilDone, type JobStatusReply } from './follow-job.js';
+import { hasJobEnded, showJobProgressUntilDone, type JobRow } from './follow-job.js';
 
 const VERSION_COLUMNS = [
   fieldColumn('node'),
@@ -79,8 +79,8 @@ function ignoreInvalidArgument(error: unknown): never[] {
 
 const JOB_COLUMNS: readonly OutputTableColumn[] = [
   ...fieldColumns('jobId', 'kind', 'projection', 'node'),
-  { title: 'state', of: (job) => stateOf(job as JobStatusReply) },
-  { title: 'proof', of: (job) => proofOf(job as JobStatusReply) },
+  { title: 'state', of: (job) => stateOf(job as JobRow) },
+  { title: 'proof', of: (job) => proofOf(job as JobRow) },
   timeColumn('began', 'createdAt'),
   markColumnToTruncateFirst({ title: 'reason', of: ({ reason, error }) => reason ?? error }),
 ];
@@ -125,7 +125,7 @@ export const waitForJob = subcommandWithRequestTimeout(
   async (session, { node }, jobId = '') => {
     const answers = await session.each(node, 'job', 'show', { jobId });
     const found = answers.find(({ error }) => error === null);
-    const facts = found?.reply as JobStatusReply;
+    const facts = found?.reply as JobRow;
     // `each` has thrown unless a node knows the job. That node need not be the one that runs it.
     const ended = hasJobEnded(facts)
       ? facts
@@ -229,7 +229,7 @@ async function runJobForEachProjection(
   job: UnnamedJobRequest,
 ): Promise<void> {
   const { verb, request } = job;
-  const jobs: JobStatusReply[] = [];
+  const jobs: JobRow[] = [];
   const addFailure = (node: string, projection: string | null, error: unknown): void => {
     jobs.push({ node, kind: verb, projection, state: 'failed', reason: (error as Error).message });
   };
@@ -268,7 +268,7 @@ async function nodesForJob(
   return verb === 'verify' ? session.nodes() : session.writers();
 }
 
-function exitCodeOf(jobs: readonly JobStatusReply[]): ExitCode {
+function exitCodeOf(jobs: readonly JobRow[]): ExitCode {
   if (jobs.some(({ state }) => state === 'failed' || state === 'cancelled'))
     return EXIT_CODES.serverFault;
   return jobs.every(isSound) ? EXIT_CODES.done : EXIT_CODES.degraded;
@@ -351,39 +351,20 @@ async function runJobOnNode(
   if (exitCode !== EXIT_CODES.done) process.exitCode = exitCode;
 }
 
-/** The part of a job's report that shows whether the rebuilt projection is correct. */
-interface Report {
-  readonly activated?: boolean;
-  /**
-   * True if the rebuilt tables have the same content as the tables in use, or null if they were not
-   * compared.
-   */
-  readonly equalsLive?: boolean | null;
-  readonly differingRows?: number | null;
-  readonly lostHistoryRows?: number;
-  readonly verification?: {
-    readonly version: number;
-    readonly equal: boolean;
-    readonly partitions: readonly { readonly rows: number }[];
-    readonly differences: readonly unknown[];
-    readonly missingIndexes: readonly string[];
-  } | null;
-}
-
-const reportOf = (facts: JobStatusReply): Report => facts['report'] ?? {};
-const isSound = (facts: JobStatusReply): boolean => {
+const reportOf = (facts: JobRow): DetailedJobReport => facts.report ?? {};
+const isSound = (facts: JobRow): boolean => {
   const { verification } = reportOf(facts);
   return !verification || (verification.equal && verification.missingIndexes.length === 0);
 };
-const stateOf = ({ state, done = 0, total = 0 }: JobStatusReply): string =>
+const stateOf = ({ state, done = 0, total = 0 }: JobRow): string =>
   state === 'running' && total > 0 ? `${Math.floor((100 * done) / total)} %` : state;
-const proofOf = (job: JobStatusReply): string | null => {
+const proofOf = (job: JobRow): string | null => {
   const { verification } = reportOf(job);
   return verification ? equality(verification.equal) : null;
 };
 const equality = (equal: boolean): string => (equal ? 'equal' : 'DIFFERS');
 
-function verdictOf(facts: JobStatusReply): OutputTableRow {
+function verdictOf(facts: JobRow): OutputTableRow {
   const { state, reason } = facts;
   const {
     activated,

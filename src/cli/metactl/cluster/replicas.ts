@@ -1,4 +1,4 @@
-import type { ClusterReplicasReply } from '@metad/client';
+import type { ClusterReplicasReply } from '@metad/contract';
 import { CliRejectedError, EXIT_CODES, isTransientError, UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag } from '../flags.js';
@@ -85,8 +85,7 @@ async function setFactor(
   factor: Factor,
   dryRun = false,
 ): Promise<ClusterReplicasReply> {
-  const answer = await session.admin('_any', 'cluster', 'replicas', { factor, dryRun });
-  const reply = answer as unknown as ClusterReplicasReply;
+  const reply = await session.admin('_any', 'cluster', 'replicas', { factor, dryRun });
   warnAboutFaultTolerance(session.printer, factor, reply);
   return reply;
 }

@@ -1,4 +1,4 @@
-import type { ProjectionStatusReply, VerificationStatusReply } from '@metad/client';
+import type { ProjectionStatusReply, VerificationStatusReply } from '@metad/contract';
 import { nodeRepliesToTableRows, type MetactlSession } from '../session/session.js';
 
 type OnNode<Item> = Item & { readonly node: string };

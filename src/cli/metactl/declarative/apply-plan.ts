@@ -1,8 +1,8 @@
-import { MetadError } from '@metad/contract';
+import { MetadError, type KindOutcome } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import { valueAtPath, type KindDeclaration } from '@metad/kinds';
 import { CliRejectedError } from '../../errors.js';
-import { parseKindSource, planKinds, type KindOutcome, type KindSource } from '../kinds/apply.js';
+import { parseKindSource, planKinds, type KindSource } from '../kinds/apply.js';
 import { sortKindsParentsFirst } from '../kinds/parents-first.js';
 import type { MetactlSession } from '../session/session.js';
 import {

@@ -1,12 +1,8 @@
+import type { KindOutcome } from '@metad/contract';
 import { CliRejectedError, UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag, stringFlag, stringListFlag } from '../flags.js';
-import {
-  applyKind,
-  kindDeclarationChangeTimeoutMs,
-  printKindOutcomes,
-  type KindOutcome,
-} from '../kinds/apply.js';
+import { applyKind, kindDeclarationChangeTimeoutMs, printKindOutcomes } from '../kinds/apply.js';
 import type { CliOutputPrinter } from '../output/printer.js';
 import { HISTORY_FLAGS } from '../sending/send.js';
 import type { MetactlSession } from '../session/session.js';

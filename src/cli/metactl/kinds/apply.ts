@@ -1,4 +1,4 @@
-import { MetadError, type FieldError } from '@metad/contract';
+import { MetadError, type FieldError, type KindOutcome } from '@metad/contract';
 import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
 import { FILE_BYTES_MAX, pathOrStdin, readTextFile } from '../../../files/text-file.js';
 import { subcommandWithRequestTimeout } from '../action.js';
@@ -14,29 +14,6 @@ export interface KindSource extends KindDeclarationWithLocations {
   readonly file: string;
   readonly kind?: unknown;
   readonly parent?: { readonly kind?: unknown } | undefined;
-}
-
-export interface KindOutcome {
-  readonly kind: string;
-  /**
-   * Result of applying the declaration. `changing` means that the change continues in the
-   * background.
-   */
-  readonly outcome: 'created' | 'changed' | 'unchanged' | 'changing';
-  readonly changes: readonly FieldChange[];
-  /**
-   * True if the cluster must validate all existing records against the new declaration before the
-   * change takes effect.
-   */
-  readonly checksRecords?: boolean;
-  /** Nodes that have not confirmed the new declaration. */
-  readonly silent?: readonly string[];
-}
-
-interface FieldChange {
-  readonly field: string;
-  readonly before?: unknown;
-  readonly after?: unknown;
 }
 
 /**
@@ -165,12 +142,11 @@ export const applyKind = (session: MetactlSession, source: KindSource): Promise<
     throw rejectionError(formatValidationErrors(error, source));
   });
 
-const submit = async (
+const submit = (
   session: MetactlSession,
   { written }: KindSource,
   dryRun: boolean,
-): Promise<KindOutcome> =>
-  (await session.admin('_any', 'kind', 'apply', { written, dryRun })) as unknown as KindOutcome;
+): Promise<KindOutcome> => session.admin('_any', 'kind', 'apply', { written, dryRun });
 
 /**
  * Validates a kind declaration in metactl instead of on the server. Used when the parent kind is
@@ -236,7 +212,7 @@ export function printKindOutcomes(
   }
 }
 
-const changeText = ({ field, before, after }: FieldChange): string => {
+const changeText = ({ field, before, after }: KindOutcome['changes'][number]): string => {
   if (before === undefined) return `+ ${field}  ${JSON.stringify(after)}`;
   if (after === undefined) return `- ${field}  ${JSON.stringify(before)}`;
   return `~ ${field}  ${JSON.stringify(before)} → ${JSON.stringify(after)}`;

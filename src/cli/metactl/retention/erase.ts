@@ -1,4 +1,4 @@
-import type { EraseReply } from '@metad/client';
+import type { EraseReply } from '@metad/contract';
 import { UsageError } from '../../errors.js';
 import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag } from '../flags.js';
@@ -37,11 +37,11 @@ export const eraseHistory = subcommandWithRequestTimeout(
     );
     const request = { namespace, kind, id, now };
     await runRemoval<EraseReply>(session, flags, {
-      send: async (dryRun) =>
-        (await session.admin('_any', 'record', 'erase', {
+      send: (dryRun) =>
+        session.admin('_any', 'record', 'erase', {
           ...request,
           dryRun,
-        })) as unknown as EraseReply,
+        }),
       print(printer, { items, trimmed }) {
         printErasedHistory(printer, items);
         if (!now) return;

@@ -1,4 +1,4 @@
-import type { EraseReply, TrimmedHistory } from '@metad/client';
+import type { EraseReply, TrimmedHistory } from '@metad/contract';
 import type { CliOutputPrinter } from '../output/printer.js';
 import { fieldColumn, timeColumn, type OutputTableColumn } from '../output/table.js';
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RetentionCheckReply, RetentionTarget } from '@metad/client';
+import type { RetentionCheckReply, RetentionTarget } from '@metad/contract';
 import { CheckFailedError, isTransientError, NoRespondersError, UsageError } from '../../errors.js';
 import { booleanFlag, integerFlag, type FlagValues } from '../flags.js';
 import { confirm } from '../input/confirm.js';
@@ -88,8 +88,7 @@ async function waitForNodes(
   for (;;) {
     const isLastAttempt = performance.now() >= endsAt;
     try {
-      const reply = await session.admin('_any', 'retention', 'check', { targets });
-      const check = reply as unknown as RetentionCheckReply;
+      const check = await session.admin('_any', 'retention', 'check', { targets });
       if (check.done || isLastAttempt) return check;
       if (performance.now() - notedAt >= progressNoteMs) {
         notedAt = performance.now();

@@ -1,4 +1,4 @@
-import type { RetentionPolicyReply, RetentionReply, TrimReply } from '@metad/client';
+import type { RetentionPolicyReply, TrimReply } from '@metad/contract';
 import { formatByteSize } from '@metad/foundation';
 import { RETENTION_MINIMUMS } from '@metad/state-machine';
 import { durationSchema } from '../../../config/configuration.js';
@@ -75,15 +75,14 @@ export const setRetention = subcommandWithRequestTimeout(
     const keepMs = keep === 'forever' ? null : keep;
     const reply = await session.admin('_any', 'retention', 'set', { keepMs, maxEntries });
     if (printer.format !== 'table') return printer.value(reply);
-    printer.text(describePolicy(reply as unknown as RetentionPolicyReply));
+    printer.text(describePolicy(reply));
   },
 );
 
 export const showRetention = subcommandWithRequestTimeout({}, async (session) => {
   const { printer } = session;
-  const reply = await session.admin('_any', 'retention', 'show');
-  if (printer.format !== 'table') return printer.value(reply);
-  const retention = reply as unknown as RetentionReply;
+  const retention = await session.admin('_any', 'retention', 'show');
+  if (printer.format !== 'table') return printer.value(retention);
   const rows = retention.items.map(({ partition, horizon, at, nodes }) => ({
     partition,
     horizon,
@@ -124,8 +123,7 @@ export const trimHistory = subcommandWithRequestTimeout(
     await runRemoval<TrimReply>(session, flags, {
       async send(dryRun, confirmed) {
         const upTo = confirmed?.items.map(({ partition, horizon }) => ({ partition, horizon }));
-        const reply = await session.admin('_any', 'retention', 'trim', { before, dryRun, upTo });
-        const result = reply as unknown as TrimReply;
+        const result = await session.admin('_any', 'retention', 'trim', { before, dryRun, upTo });
         // An incomplete preview limits the trim, so the trim is incomplete too.
         return { ...result, complete: result.complete && confirmed?.complete !== false };
       },

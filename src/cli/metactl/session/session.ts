@@ -1,5 +1,10 @@
 import { MetadError, type ClientOptions, type MetadClient } from '@metad/client';
-import { NAME_PATTERN, createNatsSubjectBuilders, type QueryReply } from '@metad/contract';
+import {
+  NAME_PATTERN,
+  createNatsSubjectBuilders,
+  type QueryReply,
+  type AdminReply,
+} from '@metad/contract';
 import { untilConnectionFails } from '../../broker-address.js';
 import { CliTimeoutError, NoRespondersError, UsageError } from '../../errors.js';
 import { NatsJsonRequestClient } from '../../service-requester.js';
@@ -32,6 +37,10 @@ const OF_SCHEMA: ReadonlySet<string> = new Set(['job', 'dead-letter']);
 
 /** Default timeout of one request, in milliseconds. */
 export const defaultRequestTimeoutMs = 10_000;
+
+/** The reply of an administrative operation. Its undeclared fields can be printed too. */
+type PrintableReply<Noun extends string, Verb extends string> = AdminReply<`${Noun}.${Verb}`> &
+  OutputTableRow;
 
 /**
  * Holds the broker connection and the printer for one run of metactl. Admin requests are attempted
@@ -103,17 +112,17 @@ export class MetactlSession {
   }
 
   /** Sends an admin request to the named node, or to any node if `node` is `_any`. */
-  async admin(
+  async admin<Noun extends string, Verb extends string>(
     node: string,
-    noun: string,
-    verb: string,
+    noun: Noun,
+    verb: Verb,
     body: object = {},
-  ): Promise<OutputTableRow> {
+  ): Promise<PrintableReply<Noun, Verb>> {
     try {
-      return await this.request(
+      return (await this.request(
         this.subjects.admin(validateSubjectToken('node', node), noun, verb),
         body,
-      );
+      )) as PrintableReply<Noun, Verb>;
     } catch (error) {
       if (node === '_any' || !(error instanceof NoRespondersError)) throw error;
       throw new NoRespondersError(
@@ -126,11 +135,14 @@ export class MetactlSession {
    * Sends an admin request to a node. Returns null instead of throwing if the node is unreachable
    * or the request times out.
    */
-  async adminOrNull(
-    ...question: Parameters<MetactlSession['admin']>
-  ): Promise<OutputTableRow | null> {
+  async adminOrNull<Noun extends string, Verb extends string>(
+    node: string,
+    noun: Noun,
+    verb: Verb,
+    body: object = {},
+  ): Promise<PrintableReply<Noun, Verb> | null> {
     try {
-      return await this.admin(...question);
+      return await this.admin(node, noun, verb, body);
     } catch (error) {
       if (error instanceof NoRespondersError || error instanceof CliTimeoutError) return null;
       throw error;

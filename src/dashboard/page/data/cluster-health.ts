@@ -1,10 +1,5 @@
-import type {
-  JoiningNodeView,
-  NodeView,
-  PartitionView,
-  PartitionProblem,
-  ProjectionView,
-} from '../../cluster/snapshot.js';
+import type { PartitionView, PartitionProblem } from '@metad/contract/status';
+import type { JoiningNodeView, NodeView, ProjectionView } from '../../cluster/snapshot.js';
 import { pluralize } from '../parts/format.js';
 import type { StatusLabel } from '../parts/parts.js';
 import type { DashboardState } from './store.js';

@@ -1,4 +1,4 @@
-import type { CommandSummary } from '../../node/node-report.js';
+import type { CommandSummary } from '@metad/contract/node-report';
 
 /**
  * Merges the recent commands that all nodes report into one list, newest first. If several nodes

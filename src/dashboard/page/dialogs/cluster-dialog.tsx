@@ -1,4 +1,5 @@
-import type { NodeView, PartitionView } from '../../cluster/snapshot.js';
+import type { PartitionView } from '@metad/contract/status';
+import type { NodeView } from '../../cluster/snapshot.js';
 import { runAdminOperation } from '../data/api.js';
 import { adminDeniedReason } from '../data/rights.js';
 import { LabelledFormField } from '../parts/parts.js';

@@ -1,4 +1,5 @@
-import type { JobSummary, ProjectionView } from '../../cluster/snapshot.js';
+import type { JobSummary } from '@metad/contract/node-report';
+import type { ProjectionView } from '../../cluster/snapshot.js';
 import { runAdminOperation } from '../data/api.js';
 import { adminDeniedReason } from '../data/rights.js';
 import { LabelledFormField } from '../parts/parts.js';

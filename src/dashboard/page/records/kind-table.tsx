@@ -1,7 +1,7 @@
+import type { KindSummary } from '@metad/contract';
 import { formatCount } from '../parts/format.js';
 import { PageSection, StatusBadge, type StatusLabel } from '../parts/parts.js';
 import { createTableComponent } from '../parts/table.js';
-import type { KindSummary } from './kinds.js';
 import { recordSearchToUrlFragment } from './record-address.js';
 
 /** Lists all record kinds, with the application's own kinds before the built-in ones. */

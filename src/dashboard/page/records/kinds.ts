@@ -1,26 +1,9 @@
+import type { KindSummary, KindList } from '@metad/contract';
 import { BUILT_IN_DECLARATIONS, lockKindDeclaration, type KindDeclaration } from '@metad/kinds';
 import { runAdminOperation } from '../data/api.js';
 
-/** Summary of one record kind, as returned by the admin operation `kind.list`. */
-export interface KindSummary {
-  readonly kind: string;
-  readonly about: string;
-  /** True for a record kind that an application has defined, and false for a built-in kind. */
-  readonly applied: boolean;
-  readonly state: 'ready' | 'changing' | 'going';
-  /** Number of fields that the record kind declares, excluding its key fields. */
-  readonly fields: number;
-  readonly refused?: { readonly reason: string };
-}
-
 export const findBuiltInKind = (name: string): KindDeclaration | null =>
   [...BUILT_IN_DECLARATIONS, lockKindDeclaration].find(({ kind }) => kind === name) ?? null;
-
-interface KindList {
-  /** Increases with every change of a kind. */
-  readonly generation: number;
-  readonly items: readonly KindSummary[];
-}
 
 const fetchKindList = (): Promise<KindList> => runAdminOperation('_any', 'kind', 'list', {});
 

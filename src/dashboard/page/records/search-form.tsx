@@ -1,3 +1,4 @@
+import type { KindSummary } from '@metad/contract';
 import {
   fieldAtPath,
   fieldOfFilter,
@@ -12,7 +13,6 @@ import type { TargetedSubmitEvent } from 'preact';
 import { useState } from 'preact/hooks';
 import { LabelledFormField } from '../parts/parts.js';
 import { OPERATOR_SYMBOLS, operatorsOf, withCondition } from './conditions.js';
-import type { KindSummary } from './kinds.js';
 import { recordSearchToUrlFragment, type RecordSearch } from './record-address.js';
 
 interface SearchFormParts {

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import type { CommandSummary } from '../../cluster/snapshot.js';
+import type { CommandSummary } from '@metad/contract/node-report';
 import type { DashboardState } from '../data/store.js';
 import { formatTime, formatCount, formatDateTime } from '../parts/format.js';
 import {

@@ -1,5 +1,9 @@
-import type { ClusterPlacementView, ReplicaMoveView } from '../../cluster/snapshot.js';
-import { describeMoveChange, describeMoveStep } from '../data/replica-moves.js';
+import {
+  type ClusterPlacementView,
+  type ReplicaMoveView,
+  describeMoveChange,
+  describeMoveStep,
+} from '@metad/contract/status';
 import { formatCount, pluralize, UNKNOWN_VALUE_TEXT } from '../parts/format.js';
 import { PageSection, StatusBadge } from '../parts/parts.js';
 import { createTableComponent } from '../parts/table.js';

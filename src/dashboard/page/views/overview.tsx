@@ -1,13 +1,13 @@
 import type { ComponentChildren } from 'preact';
-import type { NodeMetricsReport, NodeView } from '../../cluster/snapshot.js';
+import type { NodeMetricsReport } from '@metad/contract/node-report';
+import { latestReportedBackupTime, maxReplicaLag } from '@metad/contract/status';
+import type { NodeView } from '../../cluster/snapshot.js';
 import {
   clusterHealthHeadline,
   nodeSeverity,
   partitionSeverity,
   findClusterProblems,
 } from '../data/cluster-health.js';
-import { latestReportedBackupTime } from '../data/newest-backup.js';
-import { maxReplicaLag } from '../data/replica-moves.js';
 import { commitRateSamplesMax, type DashboardState } from '../data/store.js';
 import {
   formatBytes,

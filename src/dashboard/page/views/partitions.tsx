@@ -1,7 +1,6 @@
 import { useState } from 'preact/hooks';
-import type { PartitionView, ReplicaView } from '../../cluster/snapshot.js';
+import { type PartitionView, type ReplicaView, maxReplicaLag } from '@metad/contract/status';
 import { partitionSeverity, PARTITION_PROBLEM_LABELS } from '../data/cluster-health.js';
-import { maxReplicaLag } from '../data/replica-moves.js';
 import type { DashboardState } from '../data/store.js';
 import { openLeadershipTransferDialog } from '../dialogs/cluster-dialog.js';
 import { formatCount, UNKNOWN_VALUE_TEXT, pluralize } from '../parts/format.js';

@@ -1,4 +1,5 @@
-import type { JobSummary, ProjectionView } from '../../cluster/snapshot.js';
+import type { JobSummary } from '@metad/contract/node-report';
+import type { ProjectionView } from '../../cluster/snapshot.js';
 import { projectionSeverity } from '../data/cluster-health.js';
 import type { DashboardState } from '../data/store.js';
 import {

@@ -1,4 +1,4 @@
-import type { NodeMetricsReport } from '../../node/node-report.js';
+import type { NodeMetricsReport } from '@metad/contract/node-report';
 import {
   formatBytes,
   formatDateTime,

@@ -1,4 +1,4 @@
-import type { PartitionView, ReplicaMoveView } from '../../cluster/snapshot.js';
+import type { PartitionView, ReplicaMoveView } from './views.js';
 
 const STEP_NAMES: Readonly<Record<NonNullable<ReplicaMoveView['step']>, string>> = {
   planned: 'planned',

@@ -1,7 +1,7 @@
-import type { ClusterReplicasReply } from '@metad/client';
-import type { NodeReport } from '../node/node-report.js';
-import { startedMovesFirst } from '../page/data/replica-moves.js';
-import type { ClusterPlacementView } from './snapshot.js';
+import type { ClusterReplicasReply } from '../admin/cluster-replies.js';
+import type { NodeReport } from '../node-report/index.js';
+import { startedMovesFirst } from './replica-moves.js';
+import type { ClusterPlacementView } from './views.js';
 
 /** Maximum number of moves that the dashboard and `metactl cluster status` list. */
 const listedMovesMax = 20;

@@ -1,4 +1,4 @@
-import type { NodeMetricsReport } from '../../node/node-report.js';
+import type { NodeMetricsReport } from '../node-report/index.js';
 
 /**
  * Returns the latest backup time that any node reports: 0 if there is no backup, null if unknown.

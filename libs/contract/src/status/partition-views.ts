@@ -1,11 +1,11 @@
-import type { RaftGroupMembership, NodeReport } from '../node/node-report.js';
+import type { RaftGroupMembership, NodeReport } from '../node-report/index.js';
 import { reportedPlacement } from './placement-view.js';
 import {
   PARTITION_PROBLEMS,
   type PartitionView,
   type PartitionProblem,
   type ReplicaView,
-} from './snapshot.js';
+} from './views.js';
 
 /**
  * The dashboard shows a replica as lagging only if it is more than this many log entries behind.

@@ -1,0 +1,47 @@
+/** Summary of one record kind, as returned by the admin operation `kind.list`. */
+export interface KindStatus {
+  /** True for a record kind that an application has defined, and false for a built-in kind. */
+  readonly applied: boolean;
+  readonly state: 'ready' | 'changing' | 'going';
+  /** The generation at which the kind last changed. */
+  readonly generation?: number;
+  readonly refused?: { readonly reason: string };
+}
+
+export interface KindSummary extends KindStatus {
+  readonly kind: string;
+  readonly about: string;
+  /** Number of fields that the record kind declares, excluding its key fields. */
+  readonly fields: number;
+}
+
+export interface KindList {
+  /** Increases with every change of a kind. */
+  readonly generation: number;
+  readonly items: readonly KindSummary[];
+}
+
+export interface KindOutcome {
+  readonly kind: string;
+  /**
+   * Result of applying the declaration. `changing` means that the change continues in the
+   * background.
+   */
+  readonly outcome: 'created' | 'changed' | 'unchanged' | 'changing';
+  readonly changes: readonly FieldChange[];
+  readonly generation?: number;
+  readonly dryRun?: boolean;
+  /**
+   * True if the cluster must validate all existing records against the new declaration before the
+   * change takes effect.
+   */
+  readonly checksRecords?: boolean;
+  /** Nodes that have not confirmed the new declaration. */
+  readonly silent?: readonly string[];
+}
+
+interface FieldChange {
+  readonly field: string;
+  readonly before?: unknown;
+  readonly after?: unknown;
+}

@@ -1,0 +1,169 @@
+import type {
+  ClusterReplicasReply,
+  HistoryCopies,
+  FeatureLevelRaiseResult,
+  MemberStatus,
+} from './cluster-replies.js';
+import type { KindList, KindOutcome } from './kind-replies.js';
+import type {
+  ProjectionStatusReply,
+  VerificationStatusReply,
+  JobReply,
+  DetailedJobReply,
+} from './projection-replies.js';
+import type {
+  RetentionPolicyReply,
+  RetentionReply,
+  RetentionTarget,
+  TrimReply,
+  EraseReply,
+  RetentionCheckReply,
+} from './retention-replies.js';
+
+type Fields = Readonly<Record<string, unknown>>;
+type NoArguments = Readonly<Record<string, never>>;
+
+interface Operation<Request, Reply = Fields> {
+  readonly request: Request;
+  readonly reply: Reply;
+}
+
+interface Items<Item> {
+  readonly items: readonly Item[];
+}
+
+/** Selects a projection by its own name or by the name of its kind. */
+interface Named {
+  readonly name: string;
+}
+
+interface RebuildRequest extends Named {
+  readonly source?: 'log' | 'snapshot';
+  /** Maximum number of changes per second. */
+  readonly throttle?: number | null;
+  readonly activate?: boolean;
+  readonly allNodes?: boolean;
+}
+
+interface JobId {
+  readonly jobId: string;
+}
+
+interface TrimRequest {
+  /** An RFC 3339 time in the past, or `now`. */
+  readonly before: string;
+  /** The `items` of a dry run. No horizon then moves further than the dry run has shown. */
+  readonly upTo?: readonly { readonly partition: number; readonly horizon: number }[];
+  readonly dryRun?: boolean;
+}
+
+interface EraseRequest {
+  readonly namespace: string;
+  /** `kind` and `id` name one deleted record. Without them, the whole namespace is erased. */
+  readonly kind?: string;
+  readonly id?: string;
+  /** Also moves the horizon to the erasure, which ends the earlier history of the partition. */
+  readonly now?: boolean;
+  readonly dryRun?: boolean;
+}
+
+type PauseReply = Named & { readonly changed: boolean };
+type MemberOperation = Operation<{ readonly node: string }>;
+type MemberRemoval = Operation<{ readonly node: string; readonly acceptHistoryLoss?: boolean }>;
+type DeadLetterDecision = Operation<{ readonly id: number; readonly actor?: string }>;
+
+/** The request and reply of each administrative operation that `MetadClient.admin` can call. */
+export interface AdminOperations {
+  'projection.list': Operation<Partial<Named>, Items<ProjectionStatusReply>>;
+  'projection.verifications': Operation<NoArguments, Items<VerificationStatusReply>>;
+  'projection.rebuild': Operation<RebuildRequest, JobId>;
+  'projection.activate': Operation<Named, JobId>;
+  'projection.rollback': Operation<Named, JobId>;
+  'projection.verify': Operation<Named, JobId>;
+  'projection.pause': Operation<Named, PauseReply>;
+  'projection.resume': Operation<Named, PauseReply>;
+  'job.list': Operation<NoArguments, Items<JobReply>>;
+  'job.show': Operation<JobId, JobReply>;
+  'job.pause': Operation<JobId, JobReply>;
+  'job.resume': Operation<JobId, JobReply>;
+  'job.cancel': Operation<JobId, JobReply>;
+  'dead-letter.list': Operation<{ readonly state?: 'waiting' | 'retried' | 'skipped' }>;
+  'dead-letter.show': Operation<{ readonly id: number }>;
+  'dead-letter.retry': DeadLetterDecision;
+  'dead-letter.skip': DeadLetterDecision;
+  'schema.show': Operation<NoArguments>;
+  'schema.print': Operation<{ readonly role?: string }>;
+  'schema.adopt': Operation<NoArguments>;
+  'cluster.map': Operation<NoArguments>;
+  'cluster.raise': Operation<{ readonly dryRun?: boolean }>;
+  'cluster.replicas': Operation<
+    { readonly factor?: 'all' | 3 | 5; readonly dryRun?: boolean },
+    ClusterReplicasReply
+  >;
+  'cluster.placement': Operation<NoArguments, ClusterReplicasReply>;
+  'node.describe': Operation<NoArguments>;
+  'node.report': Operation<Fields>;
+  'node.drain': Operation<NoArguments>;
+  'node.undrain': Operation<NoArguments>;
+  'member.list': Operation<NoArguments>;
+  'member.add': MemberOperation;
+  'member.remove': MemberRemoval;
+  'member.replace': MemberRemoval;
+  'partition.describe': Operation<{ readonly partition?: number }>;
+  'partition.replicas': Operation<{ readonly partition: number }>;
+  'partition.transfer': Operation<{ readonly partition: number; readonly to: string }>;
+  'partition.pin': Operation<{
+    readonly partition: number;
+    readonly voters: readonly string[] | null;
+  }>;
+  'kind.list': Operation<NoArguments>;
+  'kind.show': Operation<{ readonly kind: string }>;
+  'kind.apply': Operation<{ readonly written: object; readonly dryRun?: boolean }>;
+  'kind.remove': Operation<{ readonly kind: string; readonly withRecords?: boolean }>;
+  'quota.list': Operation<NoArguments>;
+  'quota.set': Operation<{
+    readonly namespace: string;
+    readonly quota: Readonly<Record<string, number>> | null;
+  }>;
+  'record.set': Operation<Fields>;
+  'record.erase': Operation<EraseRequest, EraseReply>;
+  'retention.set': Operation<
+    { readonly keepMs: number | null; readonly maxEntries?: number | null },
+    RetentionPolicyReply
+  >;
+  'retention.show': Operation<NoArguments, RetentionReply>;
+  'retention.trim': Operation<TrimRequest, TrimReply>;
+  'retention.check': Operation<
+    { readonly targets: readonly RetentionTarget[] },
+    RetentionCheckReply
+  >;
+  'log.read': Operation<Fields>;
+  'log.entries': Operation<Fields>;
+  'log.copies': Operation<NoArguments>;
+  'audit.list': Operation<Fields>;
+  'log-level.show': Operation<NoArguments>;
+  'log-level.set': Operation<{ readonly level: string }>;
+}
+
+/**
+ * The replies that the server, metactl and the dashboard know in more detail than the client. A
+ * narrower type in `AdminOperations` could stop an existing program from compiling.
+ */
+interface DetailedReplies {
+  'cluster.raise': FeatureLevelRaiseResult;
+  'job.list': Items<DetailedJobReply>;
+  'job.show': DetailedJobReply;
+  'kind.apply': KindOutcome;
+  'kind.list': KindList;
+  'log.copies': HistoryCopies;
+  'member.list': Items<MemberStatus>;
+}
+
+/** The reply of the operation `<noun>.<verb>`, or `object` if its fields are not declared. */
+export type AdminReply<Name extends string> = Name extends keyof DetailedReplies
+  ? DetailedReplies[Name]
+  : Name extends keyof AdminOperations
+    ? Fields extends AdminOperations[Name]['reply']
+      ? object
+      : AdminOperations[Name]['reply']
+    : object;

@@ -1,0 +1,98 @@
+/** The status of one projection on one node. */
+export interface ProjectionStatusReply {
+  readonly name: string;
+  /** The version of the tables in use, or 0 if there are none yet. */
+  readonly version: number;
+  /** `live` while the tables are being updated. Otherwise `reason` says why they are not. */
+  readonly state: string;
+  readonly reason?: string | undefined;
+  readonly lagEntries: number;
+  readonly lagMs: number;
+  readonly checkpoints: readonly {
+    readonly partition: number;
+    readonly index: number;
+    readonly rows: number;
+    readonly position: string;
+  }[];
+  /** The error that has stopped the projection. Older releases omit the field. */
+  readonly failure?: ProjectionFailureReply | null | undefined;
+}
+
+interface ProjectionFailureReply {
+  readonly message: string;
+  readonly sqlState: string | null;
+  readonly record: {
+    readonly kind: string;
+    readonly namespace: string;
+    readonly id: string;
+  } | null;
+  readonly position: string | null;
+}
+
+/** What the verifications of a projection's tables have found. */
+export interface VerificationStatusReply {
+  readonly name: string;
+  /** The verification that failed, unless a later verification or rebuild has superseded it. */
+  readonly failure: {
+    readonly jobId: string;
+    readonly node: string;
+    readonly reason: string;
+  } | null;
+  /** When a verification last succeeded, or null if none has. */
+  readonly verifiedAt: string | null;
+}
+
+interface VerificationReply {
+  readonly equal: boolean;
+  /** The first 100 rows that differ. */
+  readonly differences: readonly {
+    readonly table: string;
+    readonly key: readonly string[];
+    readonly difference: 'missing' | 'unexpected' | 'changed';
+    readonly columns?: readonly string[] | undefined;
+  }[];
+  /** The statements that recreate missing indexes. */
+  readonly missingIndexes: readonly string[];
+}
+
+interface JobReportReply {
+  readonly verification?: VerificationReply | null | undefined;
+  readonly activated?: boolean | undefined;
+  /** Whether the replaced tables had the same rows as the new ones. Null if not compared. */
+  readonly equalsLive?: boolean | null | undefined;
+  /** Number of rows in which the replaced tables differed. Null if they were not counted. */
+  readonly differingRows?: number | null | undefined;
+  /** Number of history rows that the new table lacks. */
+  readonly lostHistoryRows?: number | undefined;
+}
+
+/** A rebuild, rollback or verification. A verification that finds differences ends as `done`. */
+export interface JobReply {
+  readonly jobId: string;
+  readonly node: string;
+  readonly kind: 'rebuild' | 'rollback' | 'verify' | 'roll-out';
+  readonly projection: string;
+  readonly state: 'running' | 'paused' | 'ready' | 'done' | 'failed' | 'cancelled';
+  readonly reason?: string | undefined;
+  /** Number of log entries processed, out of `total`. */
+  readonly done: number;
+  readonly total: number;
+  readonly remainingMs: number | null;
+  readonly report: JobReportReply | null;
+  readonly createdAt: string;
+  readonly finishedAt: string | null;
+}
+
+/** A job's report, including the fields that the client does not declare. */
+export interface DetailedJobReport extends JobReportReply {
+  readonly verification?:
+    | (VerificationReply & {
+        readonly version: number;
+        readonly partitions: readonly { readonly rows: number }[];
+      })
+    | null;
+}
+
+export interface DetailedJobReply extends JobReply {
+  readonly report: DetailedJobReport | null;
+}

@@ -1,0 +1,93 @@
+/** How much history the cluster keeps. The stricter limit applies. Two nulls mean forever. */
+export interface RetentionPolicyReply {
+  readonly keepMs: number | null;
+  /** Maximum number of log entries per partition. */
+  readonly maxEntries: number | null;
+}
+
+/** The retention policy, and the horizon of each partition. */
+export interface RetentionReply extends RetentionPolicyReply {
+  readonly items: readonly {
+    readonly partition: number;
+    /** The log index up to which history is removed, or 0 if all history is kept. */
+    readonly horizon: number;
+    /** The latest timestamp of the entries up to the horizon, or null if there is no horizon. */
+    readonly at: string | null;
+    readonly nodes: readonly {
+      readonly node: string;
+      /** The log index of the snapshot from which the node replays the partition. */
+      readonly base: number;
+      /** The log index up to which no file of the node holds an entry. */
+      readonly removedThrough: number;
+      readonly archiveBytes: number;
+    }[];
+  }[];
+  /** The members that did not answer. They are missing from `nodes`. */
+  readonly unreachable: readonly string[];
+}
+
+/** The history that a move of one partition's horizon removes. */
+export interface TrimmedHistory {
+  readonly partition: number;
+  /** The horizon after the move. */
+  readonly horizon: number;
+  /** Number of log entries between the old and the new horizon. */
+  readonly entries: number;
+  /** Number of rows of the history table, or null if they could not be counted. */
+  readonly historyRows: number | null;
+  /** The time of the oldest removed history, or null if it is unknown or nothing is removed. */
+  readonly from: string | null;
+  /** The time of the newest removed history, or null if nothing is removed. */
+  readonly to: string | null;
+}
+
+/** A state of one partition that `retention.check` compares with every node. */
+export interface RetentionTarget {
+  readonly partition: number;
+  /** No node's files or tables may hold history up to this log index. */
+  readonly horizon?: number | undefined;
+  /** The erasure at this log index must be complete in the tables. */
+  readonly erasure?: number | undefined;
+}
+
+export interface TrimReply {
+  readonly dryRun: boolean;
+  readonly items: readonly TrimmedHistory[];
+  /** False if the search for the time reached its limit. Another call then removes more. */
+  readonly complete: boolean;
+  /** The argument for `retention.check`. Empty in a dry run. */
+  readonly targets: readonly RetentionTarget[];
+}
+
+export interface EraseReply {
+  readonly dryRun: boolean;
+  /** True if no kind has the given name. The kind was removed, or the name is misspelled. */
+  readonly unknownKind: boolean;
+  /** The erased history in each partition that can hold the record or the namespace. */
+  readonly items: readonly {
+    readonly partition: number;
+    /** Number of rows of the history table, or null if they could not be counted. */
+    readonly historyRows: number | null;
+    /** The times of the oldest and the newest of these rows, or null if there are none. */
+    readonly from: string | null;
+    readonly to: string | null;
+  }[];
+  /** The history of all records that `now` removes in addition. Empty without `now`. */
+  readonly trimmed: readonly TrimmedHistory[];
+  /** The argument for `retention.check`. Empty in a dry run. */
+  readonly targets: readonly RetentionTarget[];
+}
+
+/** Whether the members have carried out a trim or an erasure. */
+export interface RetentionCheckReply {
+  /** True if every member answered and none is behind. */
+  readonly done: boolean;
+  readonly unreachable: readonly string[];
+  readonly behind: readonly {
+    readonly node: string;
+    readonly partition: number;
+    /** Where the node still holds data that must be removed. */
+    readonly where: 'files' | 'tables';
+    readonly reason: string;
+  }[];
+}

@@ -1,0 +1,18 @@
+/** Derives the status of the cluster from the nodes' reports, for metactl and the dashboard. */
+export { latestReportedBackupTime } from './newest-backup.js';
+export { buildPartitionViews } from './partition-views.js';
+export { reportedPlacement, summarizePlacement } from './placement-view.js';
+export {
+  describeMoveStep,
+  describeMoveChange,
+  startedMovesFirst,
+  maxReplicaLag,
+} from './replica-moves.js';
+export {
+  PARTITION_PROBLEMS,
+  type ReplicaMoveView,
+  type ClusterPlacementView,
+  type PartitionProblem,
+  type PartitionView,
+  type ReplicaView,
+} from './views.js';
