@@ -1,7 +1,9 @@
 import { Global, Module, type Provider } from '@nestjs/common';
+import { DiscoveryModule } from '@nestjs/core';
 import type { NatsConnection } from '@nats-io/transport-node';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import type { Clock } from '@metad/foundation';
+import { FEATURE_LEVELS } from '@metad/state-machine';
 import { FatalErrorReporter } from '../common/fatal-errors.js';
 import type { Logger } from '../common/logger.js';
 import {
@@ -16,6 +18,7 @@ import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import { BufferedLogEntrySource } from '../events/live-event-source.js';
 import { LOG_REPLAY_DEPENDENCIES } from '../events/replay-ports.js';
 import { REPLICA_ACCESS } from '../events/replica-ports.js';
+import { BackgroundTasks } from './background-tasks.js';
 import { ClockSkewMonitor } from './comparison/clock-skew-monitor.js';
 import { ReplicaDivergenceDetector } from './comparison/replica-divergence-detector.js';
 import { ConsensusLifecycle } from './consensus-lifecycle.js';
@@ -44,7 +47,7 @@ import { BusinessRulesFingerprintVerifier } from './membership/rules-agreement.j
 import { openRaftNode } from './open-raft.js';
 import { RaftNodeResources, RAFT_NODE } from './opened-raft.js';
 import { ClusterTopologyCache } from './partition-directory.js';
-import { PartitionStateMachines } from './partition-machines.js';
+import { PartitionStateMachines, SUPPORTED_FEATURE_LEVELS } from './partition-machines.js';
 import { EntryReplicaAccess } from './placement/entry-replica-access.js';
 import { RemotePartitions } from './placement/remote-partitions.js';
 import { ReplicaLagEstimator } from './placement/replica-lag.js';
@@ -123,11 +126,14 @@ const exported: Provider[] = [
 /** Provides the Raft node of this process, its state machines and their background tasks. */
 @Global()
 @Module({
+  imports: [DiscoveryModule],
   providers: [
     ...exported,
+    BackgroundTasks,
     ClusterBootstrapper,
     SharedTablesGuard,
     StateMachineEventDispatcher,
+    { provide: SUPPORTED_FEATURE_LEVELS, useValue: FEATURE_LEVELS },
     { provide: LOG_REPLAY_DEPENDENCIES, useClass: LogReplaySource },
     {
       provide: STATIC_KIND_REGISTRY_TOKEN,
