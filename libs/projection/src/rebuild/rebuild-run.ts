@@ -29,8 +29,9 @@ import {
 import type { RowDigest } from '../table/row-digest.js';
 import { analyzeTables } from '../table/table-statistics.js';
 import type { ProjectionJobThrottle } from './job-throttle.js';
+import type { DonePhase, RebuildPhase } from './rebuild-phase.js';
 import { receiveRecords } from './record-pages.js';
-import { countDifferingRows, type TableSwitch } from './replaced-rows.js';
+import { countDifferingRows } from './replaced-rows.js';
 import { loadPartitionRows, type InheritedRows, type RebuildStart } from './snapshot-load.js';
 import { activateProjectionVersion } from './version-catalog.js';
 import {
@@ -181,6 +182,8 @@ const overtakenMax = 10;
  * When both sets have reached the same log index, queries are switched to the new tables. The new
  * tables have their own checkpoints, so an interrupted rebuild resumes where it stopped. Partitions
  * are processed one at a time to limit memory use.
+ *
+ * A job calls `build`, `verify` and `activate` in that order. `RebuildPhase` describes the phases.
  */
 export class ProjectionRebuilder {
   /** True if the rebuild has copied rows from the live table, because it could not replay them. */
@@ -189,29 +192,10 @@ export class ProjectionRebuilder {
   /** The partitions whose load has begun and has not been completed. */
   private readonly incompleteLoads = new Set<PartitionId>();
   private rows = 0;
-  private waiting: string | null = null;
-  private fenced = 0;
-  private compacted = 0;
-  /**
-   * The log index at which the rebuild must stop in the current partition, or null if the rebuild
-   * simply catches up with the live tables.
-   */
-  private end: LogIndex | null = null;
-  /**
-   * A copy of the live tables' checkpoints, which the rebuilt tables must reach before they replace
-   * the live tables. Set only during that switch, while the writers of the live tables are blocked.
-   */
-  private held: ReadonlyMap<PartitionId, Checkpoint> | null = null;
-  /**
-   * The open transaction that switches to the new tables. Set only on PGlite, which cannot run two
-   * transactions at once, so the rebuild's writes must join this one.
-   */
-  private joined: SqlDatabase | null = null;
-  /**
-   * Describes the old and the rebuilt tables at the moment when queries were switched between them.
-   * Null before the switch, or if the tables cannot be compared.
-   */
-  private switched: TableSwitch | null = null;
+  private waitReason: string | null = null;
+  private fencedRetries = 0;
+  private overtakenRetries = 0;
+  private phase: RebuildPhase = { name: 'load' };
 
   constructor(
     private readonly ports: RebuildPorts,
@@ -224,7 +208,7 @@ export class ProjectionRebuilder {
     const partitions = this.ports.partitions();
     const total = partitions.reduce((sum, p) => sum + this.ports.source.head(p), 0);
     const done = partitions.reduce((sum, p) => sum + (this.version.cursors.get(p)?.index ?? 0), 0);
-    const reason = this.pace.isPaused ? 'paused' : this.waiting;
+    const reason = this.pace.isPaused ? 'paused' : this.waitReason;
     return { done: Math.min(done, total), total, rows: this.rows, reason };
   }
 
@@ -234,9 +218,9 @@ export class ProjectionRebuilder {
    */
   async build(): Promise<void> {
     await this.withRetry(async () => {
-      await this.load();
+      await this.loadCheckpoints();
       await this.ports.source.refresh?.(this.ports.partitions());
-      await this.applyEntries();
+      await this.loadAllPartitions();
       await analyzeTables(this.ports.database, this.version.tables);
     });
   }
@@ -246,24 +230,24 @@ export class ProjectionRebuilder {
     this.ports.source.release?.(this.reader);
   }
 
-  private async applyEntries(): Promise<void> {
-    const state = await this.states();
+  private async loadAllPartitions(): Promise<void> {
+    const findStart = await this.chooseStartSource();
     // Each partition is replayed directly after its load, before the horizon can move on.
     for (const partition of this.ports.partitions()) {
       if (this.version.cursors.get(partition)?.index === 0)
-        await this.start(partition, () => state(partition));
+        await this.loadPartition(partition, () => findStart(partition));
       await this.catchUp(partition);
     }
     // The log grows during the rebuild, so repeat until a pass applies only a few new entries.
     let before: number;
     do {
-      before = this.appliedEntries();
+      before = this.countAppliedEntries();
       for (const partition of this.ports.partitions()) await this.catchUp(partition);
-    } while (this.appliedEntries() - before > nearEntries);
+    } while (this.countAppliedEntries() - before > nearEntries);
   }
 
   /** Replaces a partition's rows in the new tables with the rows from which its replay starts. */
-  private async start(
+  private async loadPartition(
     partition: PartitionId,
     findStart: () => Promise<RebuildStart | null>,
   ): Promise<void> {
@@ -315,7 +299,7 @@ export class ProjectionRebuilder {
     const { source, database, clock } = this.ports;
     const ports = { source, database, clock, turn: () => this.pace.turn() };
     const report = await this.withRetry(async () => {
-      const known = await this.machineDigests(ports);
+      const known = await this.prepareVerification(ports);
       return verifyProjectionVersion(ports, this.version, known);
     });
     if (!report.equal) throw new VerificationFailed(report);
@@ -342,7 +326,7 @@ export class ProjectionRebuilder {
    * checksum of the rows from the current records. Then advances the rebuilt tables to the
    * log index at which those records were read, so that verification need not replay the log again.
    */
-  private async machineDigests(
+  private async prepareVerification(
     ports: VerificationDependencies,
   ): Promise<ExpectedDigestsByPartition> {
     const { handler } = this.version.definition;
@@ -350,22 +334,39 @@ export class ProjectionRebuilder {
     for (const partition of handler.rowsOf ? this.ports.partitions() : []) {
       const { index, records } = await this.ports.present(partition, handler.kind ?? null);
       digests.set(partition, { index, digest: await digestRecords(ports, this.version, records) });
-      await this.catchUpTo(index, partition);
+      await this.runPhase({ name: 'verify', index }, () => this.catchUpTo(index, partition));
     }
     return digests;
   }
 
   private async catchUpTo(index: LogIndex, partition: PartitionId): Promise<void> {
-    this.end = index;
-    try {
-      for (let look = 0; look < maxPolls; look += 1) {
-        await this.catchUp(partition);
-        if ((this.version.cursors.get(partition)?.index ?? index) >= index) return;
-        await delay(this.ports.clock, pollIntervalMs);
-      }
-    } finally {
-      this.end = null;
+    for (let look = 0; look < maxPolls; look += 1) {
+      await this.catchUp(partition);
+      if ((this.version.cursors.get(partition)?.index ?? index) >= index) return;
+      await delay(this.ports.clock, pollIntervalMs);
     }
+  }
+
+  /** Runs `work` in the given phase, and then returns to the previous phase, even after an error. */
+  private async runPhase<T>(phase: RebuildPhase, work: () => Promise<T>): Promise<T> {
+    const previous = this.phase;
+    this.phase = phase;
+    try {
+      return await work();
+    } finally {
+      this.phase = previous;
+    }
+  }
+
+  /**
+   * Returns the transaction that the rebuild's statements must join, or null if they use their own.
+   * PGlite cannot run a second transaction beside the one that switches the tables.
+   */
+  private transactionToJoin(): SqlDatabase | null {
+    const { phase } = this;
+    return phase.name === 'switch' && phase.session.isExclusive
+      ? wrapTransactionAsDatabase(phase.session)
+      : null;
   }
 
   /**
@@ -383,16 +384,17 @@ export class ProjectionRebuilder {
     return this.withRetry(async () => {
       // On PGlite, the rebuild writes inside the transaction that switches the tables. If an
       // earlier attempt failed, those writes were rolled back, so reload the checkpoints.
-      if (wasJoined) await this.load();
+      if (wasJoined) await this.loadCheckpoints();
       for (const partition of this.ports.partitions()) await this.catchUp(partition);
       return processor.exclusive(async () => {
-        let equal: boolean | null = null;
+        let done: DonePhase = { name: 'done' };
         await activateProjectionVersion(database, this.version, async (session, inUse) => {
           wasJoined = session.isExclusive === true;
-          equal = await this.catchUpWithLive(session, inUse);
+          done = await this.catchUpWithLive(session, inUse);
         });
         processor.replace(this.version);
-        return equal;
+        this.phase = done;
+        return done.comparison?.areCheckpointsEqual ?? null;
       });
     });
   }
@@ -402,22 +404,20 @@ export class ProjectionRebuilder {
    * tables, or null if the two cannot be compared.
    */
   async countDifferingRows(): Promise<number | null> {
-    if (this.switched === null) return null;
+    const { phase } = this;
+    if (phase.name !== 'done' || !phase.comparison) return null;
     const { source, database, clock } = this.ports;
     const ports = { source, database, clock, turn: () => this.pace.turn() };
-    return countDifferingRows(ports, this.switched, (one) => source.horizon(one).index);
+    return countDifferingRows(ports, phase.comparison.tables, (one) => source.horizon(one).index);
   }
 
   /**
    * Advances the rebuilt tables to the checkpoints of the live tables, whose writers are blocked.
-   * Returns whether the two sets of checkpoints are equal, or null if they were not compared.
+   * Returns the phase that the rebuild enters when the transaction has committed.
    */
-  private async catchUpWithLive(
-    session: SqlSession,
-    inUse: number | null,
-  ): Promise<boolean | null> {
+  private async catchUpWithLive(session: SqlSession, inUse: number | null): Promise<DonePhase> {
     const partitions = this.ports.partitions();
-    const live = this.live();
+    const live = this.findLiveVersion();
     // Another node has just switched the projection to a different table version. Retry, because
     // this node will start using that version shortly.
     if (inUse !== null && inUse !== live?.version)
@@ -428,38 +428,31 @@ export class ProjectionRebuilder {
     // Copy the live tables' log positions now. A checkpoint poll that is already running could
     // overwrite them with older values.
     const cursors = live && !live.fault ? [...live.cursors.values()] : [];
-    this.held = new Map(cursors.map((cursor) => [cursor.partition, cursor.checkpoint()]));
-    this.joined = session.isExclusive ? wrapTransactionAsDatabase(session) : null;
-    try {
-      for (const partition of partitions) await this.catchUp(partition, false);
-      const isCompared = this.options.compareWithLive !== false && this.held.size > 0;
-      const equal = isCompared ? this.equalsLive(this.held) : null;
-      const digests = new Map(
-        [...this.version.cursors].map(([partition, { index, digest }]) => [
-          partition,
-          { index, digest: digest.clone() },
-        ]),
-      );
-      this.switched =
-        live && isCompared
-          ? {
-              replaced: new ProjectionVersion(this.version.definition, live.version),
-              rebuilt: this.version,
-              digests,
-            }
-          : null;
-      return equal;
-    } finally {
-      this.held = null;
-      this.joined = null;
-    }
+    const liveCheckpoints = new Map(
+      cursors.map((cursor) => [cursor.partition, cursor.checkpoint()]),
+    );
+    await this.runPhase({ name: 'switch', liveCheckpoints, session }, async () => {
+      for (const partition of partitions) await this.replayPartition(partition);
+    });
+    if (!live || liveCheckpoints.size === 0 || this.options.compareWithLive === false)
+      return { name: 'done' };
+    const digests = new Map(
+      [...this.version.cursors].map(([partition, { index, digest }]) => [
+        partition,
+        { index, digest: digest.clone() },
+      ]),
+    );
+    const replaced = new ProjectionVersion(this.version.definition, live.version);
+    const tables = { replaced, rebuilt: this.version, digests };
+    const areCheckpointsEqual = this.compareCheckpoints(liveCheckpoints);
+    return { name: 'done', comparison: { tables, areCheckpointsEqual } };
   }
 
   /**
    * Loads the checkpoints of the tables being rebuilt. Also loads the records that have dead
    * letters, because a resumed rebuild may already have stored some.
    */
-  private async load(): Promise<void> {
+  private async loadCheckpoints(): Promise<void> {
     const read = async (database: SqlDatabase): Promise<void> => {
       await loadProjectionCursors(
         database,
@@ -469,12 +462,13 @@ export class ProjectionRebuilder {
       );
       await loadDeadLetterBlockedRecords(database, this.version);
     };
-    if (this.joined) await read(this.joined);
+    const transaction = this.transactionToJoin();
+    if (transaction) await read(transaction);
     else await this.withRetry(() => read(this.ports.database));
     if (this.version.fault) throw new Error(this.version.fault.reason);
   }
 
-  private appliedEntries(): number {
+  private countAppliedEntries(): number {
     return [...this.version.cursors.values()].reduce((sum, cursor) => sum + cursor.index, 0);
   }
 
@@ -487,16 +481,18 @@ export class ProjectionRebuilder {
    * comparison, the rebuilt tables must not get ahead of the live tables, and the current records
    * may already be ahead.
    */
-  private async states(): Promise<(partition: PartitionId) => Promise<RebuildStart | null>> {
+  private async chooseStartSource(): Promise<
+    (partition: PartitionId) => Promise<RebuildStart | null>
+  > {
     if (this.options.source === 'log') {
       return async (partition) =>
         this.withKeptHistory(partition, await this.ports.source.atOldestSnapshot(partition));
     }
-    const records = await this.snapshotRecords();
+    const records = await this.chooseRecordSource();
     return async (partition) => (await this.options.inherit?.(partition)) ?? records(partition);
   }
 
-  private async snapshotRecords(): Promise<
+  private async chooseRecordSource(): Promise<
     (partition: PartitionId) => Promise<PartitionRecordsAtLogIndex | null>
   > {
     const { ports } = this;
@@ -511,7 +507,9 @@ export class ProjectionRebuilder {
     // with the log, so that the deleted records of that kind are not loaded.
     const partitions = applied ? ports.partitions() : [];
     const committed = new Map(
-      await Promise.all(partitions.map(async (p) => [p, await this.untilCurrent(p)] as const)),
+      await Promise.all(
+        partitions.map(async (p) => [p, await this.waitForCommittedEntries(p)] as const),
+      ),
     );
     return async (partition) => {
       const present = await ports.present(partition, handler.kind ?? null);
@@ -523,13 +521,13 @@ export class ProjectionRebuilder {
   }
 
   /** Waits until every entry that was committed before the call is readable. Returns its index. */
-  private async untilCurrent(partition: PartitionId): Promise<LogIndex> {
+  private async waitForCommittedEntries(partition: PartitionId): Promise<LogIndex> {
     let committed: LogIndex | null = null;
     for (;;) {
       committed ??= await this.ports.committed(partition);
       await this.ports.source.refresh?.([partition]);
       if (committed !== null && this.ports.source.head(partition) >= committed) return committed;
-      this.waiting = `waiting for partition ${partition}: this node is behind, or the partition has no leader`;
+      this.waitReason = `waiting for partition ${partition}: this node is behind, or the partition has no leader`;
       await delay(this.ports.clock, pollIntervalMs);
       await this.pace.turn();
     }
@@ -538,68 +536,75 @@ export class ProjectionRebuilder {
   /**
    * Returns the log index up to which the rebuild applies a partition's entries. The new tables
    * must reach at least the checkpoint of the live tables. If the two will be compared, the new
-   * tables must not go beyond that checkpoint either.
+   * tables must not go beyond that checkpoint either. The `verify` phase never passes its own index.
    */
-  private limit(partition: PartitionId): LogIndex {
-    const live = this.live();
-    const head = this.end ?? this.ports.source.head(partition);
-    if (!live || live.fault) return head;
-    const held = (this.held ?? live.cursors).get(partition)?.index ?? asLogIndex(0);
-    const isFree = this.options.compareWithLive === false && held < head;
-    return isFree || (this.end !== null && this.end < held) ? head : held;
+  private targetIndex(partition: PartitionId): LogIndex {
+    const live = this.findLiveVersion();
+    const { phase } = this;
+    const wanted = phase.name === 'verify' ? phase.index : this.ports.source.head(partition);
+    if (!live || live.fault) return wanted;
+    const checkpoints = phase.name === 'switch' ? phase.liveCheckpoints : live.cursors;
+    const liveIndex = checkpoints.get(partition)?.index ?? asLogIndex(0);
+    if (wanted < liveIndex) return phase.name === 'verify' ? wanted : liveIndex;
+    return this.options.compareWithLive === false ? wanted : liveIndex;
   }
 
-  private live(): ProjectionVersion | undefined {
+  private findLiveVersion(): ProjectionVersion | undefined {
     return this.ports.processor.versions.find((version) => version.name === this.version.name);
   }
 
   /**
-   * Writes the rows of a partition's log entries to the new tables, up to the index that `limit`
-   * returns. Pass `paced = false` to bypass the job's rate limit while writes to the live tables
-   * are blocked. If the horizon has overtaken the new tables, the partition is loaded again.
+   * Replays a partition. If the horizon has overtaken the new tables, or an earlier load was
+   * interrupted, the partition is loaded again first.
    */
-  private async catchUp(partition: PartitionId, paced = true): Promise<void> {
+  private async catchUp(partition: PartitionId): Promise<void> {
     const { source } = this.ports;
     for (let restarts = 0; ; restarts += 1) {
       try {
         // Rows without a checkpoint are left over from a load that was interrupted.
         const cursor = this.version.cursors.get(partition);
-        if (restarts > 0 || (paced && cursor?.index === 0 && cursor.digest.rows > 0)) {
+        if (restarts > 0 || (cursor?.index === 0 && cursor.digest.rows > 0)) {
           const from = restarts > baseRestartsMax ? 'atSnapshot' : 'atOldestSnapshot';
-          await this.start(partition, async () =>
+          await this.loadPartition(partition, async () =>
             this.withKeptHistory(partition, await source[from](partition)),
           );
         }
-        return await this.replay(partition, paced);
+        return await this.replayPartition(partition);
       } catch (error) {
-        const isOvertaken = paced && this.ports.isCompacted?.(error) === true;
+        const isOvertaken = this.ports.isCompacted?.(error) === true;
         if (!isOvertaken || restarts === overtakenMax) throw error;
         // The discarded batch has advanced the cursor beyond the stored checkpoint.
-        await this.load();
+        await this.loadCheckpoints();
       }
     }
   }
 
-  private async replay(partition: PartitionId, paced: boolean): Promise<void> {
+  /** Writes the rows of a partition's log entries to the new tables, up to `targetIndex`. */
+  private async replayPartition(partition: PartitionId): Promise<void> {
+    const isSwitching = this.phase.name === 'switch';
     let writing: Promise<void> = Promise.resolve();
-    if (paced && this.ports.isRemote?.(partition) === true) {
+    if (!isSwitching && this.ports.isRemote?.(partition) === true) {
       await this.ports.processor.pollCheckpoints([partition]);
       await this.refreshHead(partition);
     }
     // Another node may have written rows to the live tables for log entries that this node cannot
     // read yet. Wait until those entries are readable.
-    for (let looks = 0; this.ports.source.head(partition) < this.limit(partition); looks += 1) {
-      if (!paced && looks === maxPollsWhileBlocking)
+    for (
+      let looks = 0;
+      this.ports.source.head(partition) < this.targetIndex(partition);
+      looks += 1
+    ) {
+      if (isSwitching && looks === maxPollsWhileBlocking)
         throw new NodeBehindError(`partition ${partition}`);
       const isHeadStale = looks === 0 && this.ports.isRemote?.(partition) === true;
       if (!isHeadStale) await delay(this.ports.clock, pollIntervalMs);
-      if (paced) await this.pace.turn();
+      if (!isSwitching) await this.pace.turn();
       await this.refreshHead(partition);
     }
     try {
       for (;;) {
-        if (paced) await this.pace.turn();
-        const batch = await this.gather(partition, writing);
+        if (!isSwitching) await this.pace.turn();
+        const batch = await this.readBatch(partition, writing);
         await writing;
         if (batch.isEmpty) return;
         writing = this.write(batch);
@@ -614,15 +619,15 @@ export class ProjectionRebuilder {
 
   private async refreshHead(partition: PartitionId): Promise<void> {
     const refreshed = this.ports.source.refresh?.([partition]);
-    if (refreshed) await this.limitWhileBlocking(partition, refreshed);
+    if (refreshed) await this.waitForReply(partition, refreshed);
   }
 
   /**
    * Waits for a request about a partition. While the writers of the live tables are blocked, throws
    * `NodeBehindError` if another node does not reply in time.
    */
-  private limitWhileBlocking<T>(partition: PartitionId, reply: Promise<T>): Promise<T> {
-    if (this.held === null || this.ports.isRemote?.(partition) !== true) return reply;
+  private waitForReply<T>(partition: PartitionId, reply: Promise<T>): Promise<T> {
+    if (this.phase.name !== 'switch' || this.ports.isRemote?.(partition) !== true) return reply;
     return new Promise((resolve, reject) => {
       const cancel = this.ports.clock.after(replyWhileBlockingMsMax, () =>
         reject(new NodeBehindError(`no replica of partition ${partition} replied in time`)),
@@ -635,15 +640,15 @@ export class ProjectionRebuilder {
    * Reads log entries into the next write batch. `writing` is the pending write of the previous
    * batch. If a handler fails, this method waits for that write and then reloads the checkpoints.
    */
-  private async gather(
+  private async readBatch(
     partition: PartitionId,
     writing: Promise<void>,
   ): Promise<ProjectionWriteBatch> {
     const changesMax = this.options.changesMax ?? 2_000;
-    const limit = (): LogIndex => this.limit(partition);
+    const limit = (): LogIndex => this.targetIndex(partition);
     const { ports, version, reader } = this;
     const source: EntryReader = {
-      read: (...args) => this.limitWhileBlocking(partition, ports.source.read(...args)),
+      read: (...args) => this.waitForReply(partition, ports.source.read(...args)),
       keepAfter: (...args) => ports.source.keepAfter?.(...args),
     };
     for (;;) {
@@ -662,38 +667,41 @@ export class ProjectionRebuilder {
         const parked = { reason: error.message, hasLetter: false };
         this.version.parked.set(recordKey(error.change), parked);
         await writing;
-        await this.load();
+        await this.loadCheckpoints();
       }
     }
   }
 
   private async write(batch: ProjectionWriteBatch): Promise<void> {
+    const transaction = this.transactionToJoin();
     // Inside the transaction that switches tables, a failed write cannot be retried on its own.
     // `activate` retries the whole transaction instead.
-    if (this.joined)
-      await writeBatch({ ...this.ports, database: this.joined }, prepareRowBatchForWrite(batch));
-    else await this.deliver(batch);
+    if (transaction)
+      await writeBatch({ ...this.ports, database: transaction }, prepareRowBatchForWrite(batch));
+    else await this.writeWithRetry(batch);
     this.rows += batch.changes;
     this.pace.spend(batch.changes);
   }
 
-  private async deliver(batch: ProjectionWriteBatch): Promise<void> {
+  private async writeWithRetry(batch: ProjectionWriteBatch): Promise<void> {
     await writeBatchWithRetry(
       {
         ...this.ports,
         backOff: defaultBackOff,
         isStopped: () => this.pace.isEnding,
         onWaiting: (reason) => {
-          this.waiting = reason;
+          this.waitReason = reason;
         },
       },
       prepareRowBatchForWrite(batch),
     );
   }
 
-  private equalsLive(held: ReadonlyMap<PartitionId, Checkpoint>): boolean | null {
+  private compareCheckpoints(
+    liveCheckpoints: ReadonlyMap<PartitionId, Checkpoint>,
+  ): boolean | null {
     const different = [...this.version.cursors.values()].filter((cursor: ProjectionCursor) => {
-      const other = held.get(cursor.partition);
+      const other = liveCheckpoints.get(cursor.partition);
       return other?.index !== cursor.index || !other.digest.equals(cursor.digest);
     });
     if (different.length === 0) return true;
@@ -714,25 +722,25 @@ export class ProjectionRebuilder {
     for (let attempt = 0; ; attempt += 1) {
       try {
         const result = await work();
-        this.waiting = null;
+        this.waitReason = null;
         return result;
       } catch (error) {
-        const isFenced = error instanceof FencedError && this.fenced < fencedMax;
+        const isFenced = error instanceof FencedError && this.fencedRetries < fencedMax;
         const isOvertaken =
-          this.ports.isCompacted?.(error) === true && this.compacted < overtakenMax;
+          this.ports.isCompacted?.(error) === true && this.overtakenRetries < overtakenMax;
         const isTransient = classifySqlError(error) === 'unavailable' && isRetryableError(error);
         const isUnread =
           error instanceof NodeBehindError || this.ports.isUnreachable?.(error) === true;
         if (!isFenced && !isOvertaken && !isTransient && !isUnread) throw error;
-        if (isOvertaken) this.compacted += 1;
-        this.waiting = describeFailure(error);
+        if (isOvertaken) this.overtakenRetries += 1;
+        this.waitReason = describeFailure(error);
         await sleepBeforeRetry(this.ports.clock, attempt);
         await this.pace.turn();
-        if (isFenced) this.fenced += 1;
+        if (isFenced) this.fencedRetries += 1;
         // A failed read discards a batch that may have advanced the cursors. The live tables, on
         // which a verification job runs, are not reloaded: only the processor changes their cursors.
         const isLive = this.ports.processor.versions.includes(this.version);
-        if (isFenced || ((isOvertaken || isUnread) && !isLive)) await this.load();
+        if (isFenced || ((isOvertaken || isUnread) && !isLive)) await this.loadCheckpoints();
       }
     }
   }
