@@ -1,6 +1,7 @@
 import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
 import { asLogIndex, asLogTime, asRaftTerm } from '@metad/foundation';
 import type { LogIndex, LogTime, PartitionId, Term } from '@metad/foundation';
+import { replayLog, ReplayGap, type Entry } from '@metad/raft';
 import { PositionCompacted } from './event-source.js';
 import type { LogReplayStateMachine, LogReplayDependencies } from './replay-ports.js';
 
@@ -57,14 +58,18 @@ export class PartitionLogReplay {
   ): Promise<PartitionLogReplay> {
     const replay = new PartitionLogReplay(ports, partition);
     const snapshot = index === 0 ? null : await ports.snapshots.newest(partition, index);
-    if (snapshot) {
-      await replay.machine.restore(snapshot.meta, snapshot.open());
-      replay.last = { term: snapshot.meta.term, time: replay.machine.logTime?.() ?? asLogTime(0) };
+    try {
+      await replayLog(replay.machine, {
+        snapshot: snapshot && { meta: snapshot.meta, chunks: snapshot.open() },
+        read: () => replay.readEntries(),
+        through: index,
+        afterEntry: () => replay.yieldIfDue(),
+      });
+    } catch (error) {
+      throw error instanceof ReplayGap ? new PositionCompacted(partition, index) : error;
     }
-    while (replay.index < index) {
-      const before = replay.index;
-      await replay.advanceTo(index);
-      if (replay.index === before) throw new PositionCompacted(partition, index);
+    if (snapshot?.meta.index === index) {
+      replay.last = { term: snapshot.meta.term, time: replay.machine.logTime?.() ?? asLogTime(0) };
     }
     return replay;
   }
@@ -104,29 +109,36 @@ export class PartitionLogReplay {
     const out: AppliedEntry[] = [];
     this.out = out;
     try {
-      await this.advanceTo(this.index + entriesMax);
+      await replayLog(this.machine, {
+        read: () => this.readEntries(),
+        through: asLogIndex(this.index + entriesMax),
+        mayEndEarly: true,
+        afterEntry: () => this.yieldIfDue(),
+      });
     } finally {
       this.out = null;
     }
     return out;
   }
 
-  /** Applies entries up to `index`, or up to the end of the committed log if that comes first. */
-  private async advanceTo(index: number): Promise<void> {
-    while (this.index < index) {
+  /** Yields the entries after the replay's current index, up to the end of the committed log. */
+  private async *readEntries(): AsyncGenerator<readonly Entry[]> {
+    for (;;) {
       const from = asLogIndex(this.index + 1);
       const entries = await this.ports.log.read(this.partition, from, READ_BYTES);
       if (!entries) throw new PositionCompacted(this.partition, this.index);
       if (entries.length === 0) return;
-      for (const entry of entries) {
-        if (this.index >= index) return;
-        this.machine.apply(entry, undefined);
-        if (this.ports.monotonic() - this.sliceStart > SLICE_MS) await this.yield();
-      }
+      yield entries;
     }
   }
 
-  private async yield(): Promise<void> {
+  private yieldIfDue(): Promise<void> | undefined {
+    return this.ports.monotonic() - this.sliceStart > SLICE_MS
+      ? this.yieldToEventLoop()
+      : undefined;
+  }
+
+  private async yieldToEventLoop(): Promise<void> {
     await new Promise(setImmediate);
     this.sliceStart = this.ports.monotonic();
   }

@@ -73,6 +73,7 @@ export type {
 export type { BackgroundLogReplayer, PartitionLogReplayTask } from './replay/replayer-port.js';
 export { ReplayThread } from './replay/replay-thread.js';
 export { serveLogReplayRequests } from './replay/serve-replays.js';
+export { replayLog, ReplayGap } from './node/replay-log.js';
 export { createRaftNode } from './node/raft-driver.js';
 export { NoLeaderError } from './node/raft-node-port.js';
 export { DEFAULT_NODE_LIMITS } from './node/node-options.js';

@@ -1,9 +1,15 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { asLogIndex, asPartitionId, type Clock, type PartitionId } from '@metad/foundation';
+import {
+  asLogIndex,
+  asPartitionId,
+  type Clock,
+  type LogIndex,
+  type PartitionId,
+} from '@metad/foundation';
 import { diskIdsOfMembers, newestBackupTime } from '@metad/state-machine';
 import { PartitionMap } from '@metad/contract';
-import type { StoredSnapshot } from '@metad/raft';
+import { replayLog, type Entry, type StoredSnapshot } from '@metad/raft';
 import { ConsensusService } from '../../consensus/consensus.js';
 import { createLogEntryHeaderFields } from '../../consensus/entry-stamp.js';
 import { LeaseExpiryProposer } from '../../consensus/log/lease-expiry.js';
@@ -118,8 +124,10 @@ export class BackupOperations {
    * replica, and with a replication factor the nodes that hold the partition.
    */
   @ReadOnlyAdminOperation('backup.cluster', clusterBody, { isPrivate: true })
-  cluster(body: z.infer<typeof clusterBody>): object {
-    const state = body.unconfirmed ? this.unconfirmedState() : this.directory.cluster();
+  async cluster(body: z.infer<typeof clusterBody>): Promise<object> {
+    const state = body.unconfirmed
+      ? await this.replayUnconfirmedEntries()
+      : this.directory.cluster();
     const { clusterId, incarnation, featureLevel, began } = state;
     const { node, cluster, version: program } = this.facts;
     const users = PartitionMap.withEqualRanges(began.partitions).partitions();
@@ -216,13 +224,19 @@ export class BackupOperations {
    * committed or not, to a copy of its state machine. This is needed because a node that starts
    * without a quorum cannot learn which entries were committed.
    */
-  private unconfirmedState(): ClusterState {
+  private async replayUnconfirmedEntries(): Promise<ClusterState> {
     const machine = this.machines.system.copy();
-    for (;;) {
-      const next = asLogIndex(machine.appliedIndex() + 1);
+    await replayLog(machine, { read: (from) => this.readStoredSystemEntries(from) });
+    return machine.state() ?? this.directory.cluster();
+  }
+
+  /** Reads synchronously, so that a new leader cannot replace entries in the middle of a replay. */
+  private *readStoredSystemEntries(from: LogIndex): Generator<readonly Entry[]> {
+    for (let next = from; ;) {
       const entries = this.raft.node.readStored(SYSTEM_PARTITION, next, readBytesMax) ?? [];
-      if (entries.length === 0) return machine.state() ?? this.directory.cluster();
-      for (const entry of entries) machine.apply(entry, undefined);
+      if (entries.length === 0) return;
+      next = asLogIndex(next + entries.length);
+      yield entries;
     }
   }
 }

@@ -2,7 +2,7 @@ import { asLogIndex, asPartitionId, type Clock, type PartitionId } from '@metad/
 import { UserPartitionStateMachine, SystemPartitionStateMachine } from '@metad/state-machine';
 import { BUILT_IN_COMPILED_KINDS, type CompiledInKinds } from '@metad/kinds/custom';
 import { loadKeyHashFunction } from '@metad/contract';
-import type { LogEntryArchive, SnapshotStore } from '@metad/raft';
+import { replayLog, ReplayGap, type LogEntryArchive, type SnapshotStore } from '@metad/raft';
 import { BackupFault } from '../manifest.js';
 import { findBackedUpLogRange, type BackedUpLogRange } from './history.js';
 import type { OpenedBackup, ReadBackupOptions } from './open-backup.js';
@@ -35,7 +35,7 @@ export async function replayBackup(
   let done = 0;
   for (const [partition, history] of histories) {
     const replay = new Replay(partition, program, archive, snapshots);
-    for await (const count of replay.run(history)) onProgress?.((done += count), total);
+    await replay.verify(history, (count) => onProgress?.((done += count), total));
   }
 }
 
@@ -48,29 +48,32 @@ class Replay {
   ) {}
 
   /**
-   * Replays the backed-up log entries of the partition, and yields the number of entries applied in
+   * Replays the backed-up log entries of the partition, and reports the number of entries applied in
    * each batch.
    */
-  async *run({ after, last, snapshots }: BackedUpLogRange): AsyncGenerator<number> {
-    const { partition, archive } = this;
-    const machine = after === 0 ? this.machine() : await this.restored(after);
-    if (last === after) return;
-    for await (const run of archive.read(partition, asLogIndex(after + 1))) {
-      const wanted = run.filter(({ index }) => index <= last);
-      for (const entry of wanted) {
-        try {
-          machine.apply(entry, undefined);
-        } catch (cause) {
-          throw this.fault(`entry ${entry.index} cannot be applied`, cause);
-        }
-        if (snapshots.includes(entry.index)) await this.compare(machine.digest(), entry.index);
-      }
-      yield wanted.length;
-      if (wanted.at(-1)?.index === last) return;
+  async verify(
+    { after, last, snapshots }: BackedUpLogRange,
+    onProgress: (entries: number) => void,
+  ): Promise<void> {
+    const machine = after === 0 ? this.createMachine() : await this.restoreSnapshot(after);
+    try {
+      await replayLog(machine, {
+        read: (from) => this.archive.read(this.partition, from),
+        through: asLogIndex(last),
+        afterEntry: ({ index }) =>
+          snapshots.includes(index) ? this.compareWithSnapshot(machine.digest(), index) : undefined,
+        afterBatch: onProgress,
+        wrapApplyError: (cause, { index }) =>
+          this.createFault(`entry ${index} cannot be applied`, cause),
+      });
+    } catch (error) {
+      throw error instanceof ReplayGap
+        ? this.createFault('the backup is incomplete', error)
+        : error;
     }
   }
 
-  private machine(): SystemPartitionStateMachine | UserPartitionStateMachine {
+  private createMachine(): SystemPartitionStateMachine | UserPartitionStateMachine {
     const { partition, program } = this;
     if (partition !== SYSTEM) {
       return new UserPartitionStateMachine({
@@ -90,25 +93,25 @@ class Replay {
     });
   }
 
-  private async restored(
+  private async restoreSnapshot(
     index: number,
   ): Promise<SystemPartitionStateMachine | UserPartitionStateMachine> {
     const { partition, snapshots } = this;
     const stored = snapshots.newestUpTo(partition, asLogIndex(index));
-    if (stored?.meta.index !== index) throw this.fault(`snapshot ${index} cannot be read`);
-    const machine = this.machine();
+    if (stored?.meta.index !== index) throw this.createFault(`snapshot ${index} cannot be read`);
+    const machine = this.createMachine();
     await machine.restore(stored.meta, snapshots.read(partition, stored.meta.index));
     return machine;
   }
 
-  private async compare(digest: string, index: number): Promise<void> {
-    if ((await this.restored(index)).digest() === digest) return;
-    throw this.fault(
+  private async compareWithSnapshot(digest: string, index: number): Promise<void> {
+    if ((await this.restoreSnapshot(index)).digest() === digest) return;
+    throw this.createFault(
       `replaying the log entries gives a state that differs from the snapshot at index ${index}`,
     );
   }
 
-  private fault(what: string, cause?: unknown): BackupFault {
+  private createFault(what: string, cause?: unknown): BackupFault {
     if (cause instanceof BackupFault) return cause;
     const why = cause === undefined ? '' : `: ${(cause as Error).message}`;
     return new BackupFault(`partition ${this.partition}: ${what}${why}`, { cause });

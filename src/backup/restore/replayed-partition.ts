@@ -1,5 +1,5 @@
 import { asLogIndex, asRaftTerm, type PartitionId } from '@metad/foundation';
-import type { Entry, LogEntryArchive, StateMachine } from '@metad/raft';
+import { replayLog, type Entry, type LogEntryArchive, type StateMachine } from '@metad/raft';
 import type { BackedUpLogRange } from '../read/history.js';
 import type { LogAndSnapshotStores } from '../read/stores.js';
 import { entriesBeforeCutoff, type RestoreCutoff } from './restore-time.js';
@@ -35,18 +35,14 @@ export async function replayPartition(
 ): Promise<LastLogEntryPosition> {
   const { partition, from, to, onProgress } = options;
   const end = await copyEntries(options);
-  const snapshot = from.snapshots.newestUpTo(partition, end.index);
-  if (snapshot !== null) {
-    const { meta } = snapshot;
-    await machine.restore(meta, from.snapshots.read(partition, meta.index));
-  }
-  const applied = machine.appliedIndex();
-  if (applied === end.index) return snapshot?.meta ?? end;
-  for await (const run of to.archive.read(partition, asLogIndex(applied + 1))) {
-    for (const entry of run) machine.apply(entry, undefined);
-    onProgress(run.length);
-  }
-  return end;
+  const meta = from.snapshots.newestUpTo(partition, end.index)?.meta ?? null;
+  const last = await replayLog(machine, {
+    snapshot: meta && { meta, chunks: from.snapshots.read(partition, meta.index) },
+    read: (first) => to.archive.read(partition, first),
+    through: end.index,
+    afterBatch: onProgress,
+  });
+  return last ?? meta ?? end;
 }
 
 async function copyEntries(options: PartitionReplayOptions): Promise<LastLogEntryPosition> {

@@ -1,5 +1,6 @@
 import { isMainThread, parentPort } from 'node:worker_threads';
 import { invariant } from '@metad/foundation';
+import { replayLog } from '../node/replay-log.js';
 import type { StateMachine, StateMachineFactory } from '../node/state-machine-port.js';
 import { realFileSystem } from '../storage/disk/real-file-system.js';
 import { readEntriesAtLocations } from '../storage/wal/partition/entry-locations.js';
@@ -13,13 +14,13 @@ import type { ReplayThreadReply, ReplayThreadRequest } from './replay-messages.j
 export function serveLogReplayRequests(machineOf: StateMachineFactory): void {
   const port = parentPort;
   invariant(!isMainThread && port !== null, 'replays run in a worker thread');
-  const answer = (said: ReplayThreadReply): void => {
-    port.postMessage(said, said.kind === 'piece' ? [said.bytes.buffer as ArrayBuffer] : []);
+  const answer = (reply: ReplayThreadReply): void => {
+    port.postMessage(reply, reply.kind === 'piece' ? [reply.bytes.buffer as ArrayBuffer] : []);
   };
   port.on('message', (request: ReplayThreadRequest) => {
     const machine = machineOf(request.partition);
-    bringTo(request, machine)
-      .then(() => sendImage(machine, answer))
+    replayRequest(request, machine)
+      .then(() => sendSnapshot(machine, answer))
       .catch((error: unknown) => answer({ kind: 'failed', reason: String(error) }));
   });
 }
@@ -28,43 +29,36 @@ export function serveLogReplayRequests(machineOf: StateMachineFactory): void {
  * Loads the request's snapshot, if any, into the state machine, and then applies the following log
  * entries up to index `to`.
  */
-async function bringTo(
+async function replayRequest(
   { partition, to, snapshot, places }: ReplayThreadRequest,
   machine: StateMachine,
 ): Promise<void> {
-  if (snapshot !== null) {
-    const { path, meta } = snapshot;
-    const name = { path, partition, index: meta.index };
-    await machine.restore(meta, asynchronous(readSnapshot(realFileSystem, name)));
-  }
-  const from = machine.appliedIndex();
-  for (const entries of readEntriesAtLocations(places, realFileSystem)) {
-    for (const entry of entries) {
-      if (entry.index > from && entry.index <= to) machine.apply(entry, undefined);
-    }
-  }
-  invariant(
-    machine.appliedIndex() === to,
-    `the log of partition ${partition} must reach index ${to}`,
-  );
+  await replayLog(machine, {
+    snapshot: snapshot && {
+      meta: snapshot.meta,
+      chunks: readSnapshot(realFileSystem, {
+        path: snapshot.path,
+        partition,
+        index: snapshot.meta.index,
+      }),
+    },
+    read: () => readEntriesAtLocations(places, realFileSystem),
+    through: to,
+  });
 }
 
-async function sendImage(
+async function sendSnapshot(
   machine: StateMachine,
-  answer: (said: ReplayThreadReply) => void,
+  answer: (reply: ReplayThreadReply) => void,
 ): Promise<void> {
-  const image = machine.capture();
+  const snapshot = machine.capture();
   try {
     // Copy each chunk, because it may be a view of the state machine's memory.
-    for await (const chunk of image.chunks()) {
+    for await (const chunk of snapshot.chunks()) {
       answer({ kind: 'piece', bytes: new Uint8Array(chunk) });
     }
   } finally {
-    image.release();
+    snapshot.release();
   }
   answer({ kind: 'done' });
-}
-
-async function* asynchronous(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  yield* chunks;
 }

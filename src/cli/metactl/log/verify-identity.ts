@@ -2,6 +2,7 @@ import {
   DirectoryError,
   FileDiskIdentity,
   readPartitionFromDisk,
+  replayLog,
   type DirectoryVerificationResult,
   type StoredPartition,
 } from '@metad/raft';
@@ -36,8 +37,8 @@ export async function verifyDataDirectoryIdentity(
   const { heldBy } = verdict;
   // Skip reading the registered id from the log if a running process has locked the data directory,
   // because that process may be writing to the log.
-  const registered = heldBy === null ? await registeredIn(directory, verdict.node) : null;
-  const { identity, fault } = identityIn(directory, registered);
+  const registered = heldBy === null ? await readRegisteredId(directory, verdict.node) : null;
+  const { identity, fault } = checkIdentityFile(directory, registered);
   const refused = fault?.code ?? null;
   const whole = { ...verdict, identity, registered, refused, reason: fault?.message ?? null };
   if (identity === 'sound') return whole;
@@ -75,7 +76,7 @@ function identityRestoreAdvice(directory: string, registered: string | null): st
   return `${back}. By this log it was: echo ${registered} > ${directory}/identity`;
 }
 
-function identityIn(
+function checkIdentityFile(
   directory: string,
   registered: string | null,
 ): { identity: DataDirectoryReport['identity']; fault: DirectoryError | null } {
@@ -94,11 +95,11 @@ function identityIn(
  * Returns the data directory id that the cluster has registered for the node, or null if the local
  * copy of the system partition is missing or damaged.
  */
-async function registeredIn(directory: string, node: string): Promise<string | null> {
+async function readRegisteredId(directory: string, node: string): Promise<string | null> {
   const stored = readPartitionFromDisk({ directory, partition: SYSTEM_PARTITION });
   if (stored === null) return null;
   try {
-    const state = await stateOf(stored);
+    const state = await replaySystemState(stored);
     return state?.members.find((member) => member.node === node)?.disk ?? null;
   } catch (fault) {
     // The log has an entry from a newer release of metad, which this release cannot read. The data
@@ -108,13 +109,8 @@ async function registeredIn(directory: string, node: string): Promise<string | n
   }
 }
 
-async function stateOf({ snapshot, entries }: StoredPartition) {
+async function replaySystemState({ snapshot, entries }: StoredPartition) {
   const machine = new SystemPartitionStateMachine(() => undefined);
-  if (snapshot !== null) await machine.restore(snapshot.meta, inTurn(snapshot.chunks));
-  for (const entry of entries) machine.apply(entry, undefined);
+  await replayLog(machine, { snapshot, read: () => [entries] });
   return machine.state();
-}
-
-async function* inTurn(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
-  yield* chunks;
 }

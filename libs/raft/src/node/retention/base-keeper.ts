@@ -23,6 +23,7 @@ import { SnapshotCorruption } from '../../storage/snapshot-port.js';
 import type { NodeLimits, RaftNodeOptions, RetentionOptions } from '../node-options.js';
 import type { Partition } from '../partition/partition.js';
 import type { RetentionStatus } from '../raft-node-port.js';
+import { replayLog, ReplayGap } from '../replay-log.js';
 import type { SnapshotManager } from '../snapshot/snapshot-manager.js';
 import { confAt, holdsEntries, isKnownConf, readEntries } from './base-replay.js';
 import type { BaseOffer, BaseTransfer } from './base-transfer.js';
@@ -212,7 +213,8 @@ export class BaseKeeper {
     if (start?.index === index) return true;
     try {
       if (index === partition.appliedIndex) await this.host.snapshots.take(partition);
-      else if (!(await this.replay(partition, start, index))) await this.fetch(partition, index);
+      else if (!(await this.replayBase(partition, start, index)))
+        await this.fetchBase(partition, index);
     } catch (error) {
       if (!this.options.log.isStorageFull()) throw error;
       // Only removing history frees a full disk. A base at the horizon is given up only if it can
@@ -223,7 +225,7 @@ export class BaseKeeper {
   }
 
   /** Writes the base by applying entries to `start`. Resolves with false if one is missing. */
-  private async replay(
+  private async replayBase(
     partition: Partition,
     start: SnapshotMeta | null,
     index: LogIndex,
@@ -233,23 +235,30 @@ export class BaseKeeper {
     if (!holdsEntries(partition, archive, after, index)) return false;
     const conf = confAt(partition, index);
     const machine = replayMachine(partition.id);
-    if (start) await machine.restore(start, this.options.snapshots.read(partition.id, after));
-    let last: Pick<SnapshotMeta, 'index' | 'term'> | null = null;
-    for await (const entries of readEntries(partition, archive, after, index)) {
-      for (const entry of entries) {
-        machine.apply(entry, undefined);
-        last = entry;
-        if (entry.index % this.limits.applyEntriesPerPartitionTurn === 0)
-          await this.nextTurn(partition);
-      }
+    try {
+      const last = await replayLog(machine, {
+        snapshot: start && {
+          meta: start,
+          chunks: this.options.snapshots.read(partition.id, after),
+        },
+        read: () => readEntries(partition, archive, after, index),
+        through: index,
+        afterEntry: (entry) =>
+          entry.index % this.limits.applyEntriesPerPartitionTurn === 0
+            ? this.nextTurn(partition)
+            : undefined,
+      });
+      if (last === null) return false;
+      const meta = { index, term: last.term, conf };
+      await this.host.snapshots.store(partition.id, meta, machine.capture());
+      return true;
+    } catch (error) {
+      if (error instanceof ReplayGap) return false;
+      throw error;
     }
-    if (last?.index !== index) return false;
-    const meta = { index, term: last.term, conf };
-    await this.host.snapshots.store(partition.id, meta, machine.capture());
-    return true;
   }
 
-  private async fetch(partition: Partition, index: LogIndex): Promise<void> {
+  private async fetchBase(partition: Partition, index: LogIndex): Promise<void> {
     for await (const offer of this.offersOf(partition, index)) {
       if (await this.host.transfer.fetch(offer, confAt(partition, index))) return;
     }

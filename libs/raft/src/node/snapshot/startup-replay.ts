@@ -1,8 +1,10 @@
 import { invariant, asLogIndex } from '@metad/foundation';
 import type { LogIndex, PartitionId } from '@metad/foundation';
+import type { Entry } from '../../core/index.js';
 import type { RecoveredPartition } from '../../storage/log-port.js';
 import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
 import type { Partition } from '../partition/partition.js';
+import { replayLog, ReplayGap } from '../replay-log.js';
 
 interface BacklogHost {
   /** Called at startup when a partition's state machine has applied the log up to `index`. */
@@ -15,7 +17,7 @@ interface Backlog {
   readonly to: LogIndex;
 }
 
-type Image = AsyncIterable<Uint8Array>;
+type SnapshotChunks = AsyncIterable<Uint8Array>;
 
 /**
  * Brings each partition's state machine up to date at startup, by applying the committed log
@@ -58,7 +60,7 @@ export class StartupStateMachineCatchUp {
   begin(partition: Partition, to: LogIndex): void {
     partition.state = 'installing';
     this.waiting.push({ partition, to });
-    if (!this.isWorking) void this.work();
+    if (!this.isWorking) void this.processBacklogs();
   }
 
   stop(): void {
@@ -72,13 +74,13 @@ export class StartupStateMachineCatchUp {
    * the background thread works on the next partition. At most two such snapshots are therefore in
    * memory.
    */
-  private async work(): Promise<void> {
+  private async processBacklogs(): Promise<void> {
     this.isWorking = true;
     let installed = Promise.resolve();
     for (let next = this.waiting.shift(); next !== undefined; next = this.waiting.shift()) {
-      const image = await this.replayed(next);
+      const chunks = await this.replayInBackground(next);
       await installed;
-      installed = next.partition.trackTask(this.install(next, image));
+      installed = next.partition.trackTask(this.install(next, chunks));
     }
     this.isWorking = false;
     this.options.replayer?.close();
@@ -88,7 +90,7 @@ export class StartupStateMachineCatchUp {
     return this.isStopped || state === 'stopped';
   }
 
-  private async replayed({ partition, to }: Backlog): Promise<Image | null> {
+  private async replayInBackground({ partition, to }: Backlog): Promise<SnapshotChunks | null> {
     const { id, appliedIndex } = partition;
     const { replayer } = this.options;
     if (replayer === undefined || this.sharedTo(id) !== to) return null;
@@ -102,15 +104,16 @@ export class StartupStateMachineCatchUp {
   }
 
   /**
-   * Loads `image`, the snapshot that the background thread built from the partition's log. If that
+   * Loads `chunks`, the snapshot that the background thread built from the partition's log. If that
    * snapshot is missing or damaged, applies the log entries in the main thread instead. Errors are
    * reported to `onFailed`.
    */
-  private async install(backlog: Backlog, image: Image | null): Promise<void> {
+  private async install(backlog: Backlog, chunks: SnapshotChunks | null): Promise<void> {
     const { partition, to } = backlog;
     if (this.isCancelled(partition)) return;
     try {
-      if (image === null || !(await this.takeOver(backlog, image))) await this.applyHere(backlog);
+      if (chunks === null || !(await this.restoreSnapshot(backlog, chunks)))
+        await this.replayInMainThread(backlog);
       if (!this.isStopped) this.host.onInstalled(partition, to);
     } catch (error) {
       if (!this.isStopped) this.host.onFailed(partition, error);
@@ -121,12 +124,15 @@ export class StartupStateMachineCatchUp {
    * Loads a snapshot from the background replay thread into the partition's state machine. If the
    * snapshot is damaged, returns false and leaves the state machine unchanged.
    */
-  private async takeOver({ partition, to }: Backlog, image: Image): Promise<boolean> {
+  private async restoreSnapshot(
+    { partition, to }: Backlog,
+    chunks: SnapshotChunks,
+  ): Promise<boolean> {
     const { id, machine, stored, replica } = partition;
     const term = stored.termAt(to);
     invariant(term !== null, 'the entries after the snapshot must be in the log');
     try {
-      await machine.restore({ index: to, term, conf: replica.status().conf }, image);
+      await machine.restore({ index: to, term, conf: replica.status().conf }, chunks);
       this.reportReplay(id, null);
       return true;
     } catch (error) {
@@ -135,15 +141,27 @@ export class StartupStateMachineCatchUp {
     }
   }
 
-  private async applyHere({ partition, to }: Backlog): Promise<void> {
-    const { machine, stored } = partition;
-    const { turns } = this.options;
-    while (machine.appliedIndex() < to && !this.isCancelled(partition)) {
-      const from = asLogIndex(machine.appliedIndex() + 1);
-      const entries = stored.entries(from, asLogIndex(to + 1), this.limits.committedBytesMax);
-      invariant(entries !== null, 'entries to apply are in the log');
-      for (const entry of entries) machine.apply(entry, undefined);
-      await new Promise<void>((resolve) => turns.next(resolve));
+  private async replayInMainThread(backlog: Backlog): Promise<void> {
+    const { partition, to } = backlog;
+    try {
+      await replayLog(partition.machine, {
+        read: (from) => this.readEntries(backlog, from),
+        through: to,
+        afterBatch: () => new Promise((resolve) => this.options.turns.next(resolve)),
+      });
+    } catch (error) {
+      if (!(error instanceof ReplayGap && this.isCancelled(partition))) throw error;
+    }
+  }
+
+  /** Yields the entries of the backlog. The iteration ends early if the catch-up is cancelled. */
+  private *readEntries({ partition, to }: Backlog, from: LogIndex): Generator<readonly Entry[]> {
+    const end = asLogIndex(to + 1);
+    for (let next = from; next < end && !this.isCancelled(partition);) {
+      const entries = partition.stored.entries(next, end, this.limits.committedBytesMax);
+      if (entries === null) return;
+      next = asLogIndex(next + entries.length);
+      yield entries;
     }
   }
 

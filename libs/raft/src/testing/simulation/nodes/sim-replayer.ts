@@ -1,5 +1,6 @@
 import { asLogIndex, seededRandom } from '@metad/foundation';
 import type { Random } from '@metad/foundation';
+import { replayLog } from '../../../node/replay-log.js';
 import type {
   BackgroundLogReplayer,
   PartitionLogReplayTask,
@@ -45,13 +46,16 @@ export class SimulatedLogReplayer implements BackgroundLogReplayer {
     if (this.random.below(4) === 0) throw new Error('the simulated replay thread has exited');
     const machine = new KvStateMachine(silent, NO_STATE_MACHINE_BUGS);
     const stored = from === 0 ? null : this.snapshots.newestUpTo(partition, from);
-    if (stored !== null) {
-      await machine.restore(stored.meta, this.snapshots.read(partition, stored.meta.index));
-    }
-    const log = this.log.partition(partition);
-    const end = asLogIndex(to + 1);
-    for (const entry of log.entries(asLogIndex(from + 1), end, Infinity) ?? [])
-      machine.apply(entry);
+    await replayLog(machine, {
+      snapshot: stored && {
+        meta: stored.meta,
+        chunks: this.snapshots.read(partition, stored.meta.index),
+      },
+      read: (first) => [
+        this.log.partition(partition).entries(first, asLogIndex(to + 1), Infinity) ?? [],
+      ],
+      through: to,
+    });
     return machine.capture().chunks();
   }
 
