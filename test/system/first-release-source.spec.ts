@@ -1,14 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import {
-  cpSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import {
@@ -25,13 +16,7 @@ import {
   type FirstReleaseData,
 } from '../fixtures/first-release-data.js';
 import { describeWith } from '../fixtures/needs.js';
-import {
-  buildRelease,
-  buildTimeoutMs,
-  currentBuild,
-  missingHistory,
-  releases,
-} from '../fixtures/releases.js';
+import { buildRelease, buildTimeoutMs, missingHistory, releases } from '../fixtures/releases.js';
 import { NamedNodes } from '../fixtures/secured/named-nodes.js';
 
 const segmentBytes = 64 * 1024 * 1024;
@@ -342,24 +327,5 @@ describeWith(missing, 'the data directories of the first release', () => {
       await nodes.kill('n2');
       expect((await expectWholeHistory(n1, copy)).warnings).toMatch(/a later release was started/);
     });
-  });
-});
-
-describe('an installation that was built without the git history', () => {
-  it("says how to get the first release's readers", () => {
-    const root = mkdtempSync(join(tmpdir(), 'metad-no-history-'));
-    const folder = 'dist/src/compat/migrate/source';
-    try {
-      const filter = (path: string) => !path.endsWith('.bundle.mjs');
-      cpSync(join(currentBuild.root, folder), join(root, folder), { recursive: true, filter });
-      writeFileSync(join(root, 'package.json'), '{ "type": "module" }');
-      const program = `import('./${folder}/index.js')
-        .then((source) => source.openFirstReleaseSource(['n1']))
-        .catch((error) => console.log(error.code, error.message))`;
-      const output = execFileSync(process.execPath, ['-e', program], { cwd: root });
-      expect(String(output)).toMatch(/^READER_MISSING .* in a full clone/);
-    } finally {
-      rmSync(root, { recursive: true });
-    }
   });
 });

@@ -7,7 +7,6 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { build } from 'esbuild';
-import { bundleFirstRelease } from './first-release.mjs';
 import { collectLicences } from './licences.mjs';
 import { repository } from './package.mjs';
 
@@ -110,4 +109,3 @@ const { metafile } = await build({
 skipNamingOfClosures(metafile);
 writeFileSync(join(target, 'THIRD-PARTY.txt'), collectLicences(metafile));
 writeFileSync(join(built, 'main.js'), `import 'reflect-metadata';\nimport './bundled/main.js';\n`);
-await bundleFirstRelease();

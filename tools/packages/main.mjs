@@ -8,7 +8,6 @@ import { createHash } from 'node:crypto';
 import { copyFileSync, cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { bundleFirstRelease } from './first-release.mjs';
 import { buildMetactlPackage } from './metactl.mjs';
 import { about, releaseNotes, repository } from './package.mjs';
 import { buildServerPackage } from './server.mjs';
@@ -35,10 +34,6 @@ function pack(folder, target = into, ...flags) {
 const MAKERS = {
   async server(folder) {
     buildServerPackage(folder);
-    // The build has no bundle of the first release if the git history was completed after it.
-    if (!(await bundleFirstRelease(folder))) {
-      console.error('the server package lacks "metad migrate": build it in a full clone');
-    }
     return pack(folder, into, '--ignore-scripts');
   },
   /**

@@ -4,11 +4,10 @@
  *
  *     npm run packages:publish -- --images registry.example.org/metad [--really] [--from <step>]
  */
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { FIRST_RELEASE_BUNDLE } from './first-release.mjs';
 import { about, releaseNotes, repository } from './package.mjs';
 
 const { values } = parseArgs({
@@ -41,13 +40,6 @@ const STEPS = [
 const git = (...args) => execFileSync('git', args, { cwd: repository, encoding: 'utf8' }).trim();
 const read = (file) => readFileSync(join(repository, file), 'utf8');
 
-/** True if the server package exists and was built without the git history. */
-function lacksFirstReleaseBundle() {
-  const archive = join(repository, made('metad-server'));
-  const args = ['-tzf', archive, `package/${FIRST_RELEASE_BUNDLE}`];
-  return existsSync(archive) && spawnSync('tar', args).status !== 0;
-}
-
 function obstacles() {
   const missing = ['metad-server', 'metad-client', 'metactl', 'metad']
     .map(made)
@@ -61,9 +53,6 @@ function obstacles() {
   const others = Object.entries(versions).filter(([, each]) => each !== version);
   return [
     ...missing.map((file) => `${file} is missing: run npm run packages`),
-    ...(lacksFirstReleaseBundle()
-      ? [`${made('metad-server')} cannot run "metad migrate": run npm run packages in a full clone`]
-      : []),
     ...others.map(([file, each]) => `${file} has version ${each}, package.json ${version}`),
     ...(releaseNotes().isDated
       ? []

@@ -162,7 +162,7 @@ export class PartitionComparison {
     let count = 0;
     let missing: string | null = null;
     for (const { commandId, outcome } of state.rememberedCommands()) {
-      // The first release's snapshots store command ids without a namespace, so a lookup in any
+      // Release 0.1's snapshots store command ids without a namespace, so a lookup in any
       // namespace finds such an id.
       const found = machine.outcomeOf(this.namespaces.get(commandId) ?? '', commandId);
       if (found === null) {

@@ -1,5 +1,5 @@
 /*
- * Converts what the first release stored to today's form. Only resources differ: their field `kind`
+ * Converts what release 0.1 stored to today's form. Only resources differ: their field `kind`
  * is now called `type`, and their owner and its time to live are no longer part of the value.
  */
 import { asLogIndex, asRaftTerm } from '@metad/foundation';
@@ -24,7 +24,7 @@ import type {
 } from './source/index.js';
 
 /**
- * Returns the log entry that replaces an entry of the first release, at the same index and term. A
+ * Returns the log entry that replaces an entry of release 0.1, at the same index and term. A
  * membership change becomes an empty entry, because the migrated cluster begins with one member.
  */
 export function convertEntry(source: SourceEntry): Entry {

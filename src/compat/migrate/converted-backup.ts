@@ -34,7 +34,7 @@ export interface ConversionOptions {
 }
 
 /**
- * Writes the logs of the first release into `directory` as a backup in today's format. Partitions
+ * Writes the logs of release 0.1 into `directory` as a backup in today's format. Partitions
  * are converted in turn, so only the state of one partition is in memory.
  */
 export async function writeConvertedBackup(

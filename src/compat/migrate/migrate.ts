@@ -10,10 +10,7 @@ import { fillDataDirectory, type RestoreResult } from '../../backup/restore/rest
 import { PartitionComparison, type ComparedPartition } from './compare.js';
 import { writeConvertedBackup } from './converted-backup.js';
 import { MigrationError } from './migration-error.js';
-import type { FirstReleaseSource } from './source/index.js';
-
-/** The kinds that the first release had. It had no kinds of applications. */
-const SOURCE_KINDS = ['tenant', 'resource', 'instance', 'shard-map', 'routing-table'];
+import { SOURCE_KINDS, type FirstReleaseSource } from './source/index.js';
 
 export type MigrationStage = 'converted' | 'restored' | 'compared';
 
@@ -36,7 +33,7 @@ export interface MigrationResult extends Pick<RestoreResult, 'cluster' | 'incarn
 }
 
 /**
- * Creates a node's data directory from the data of the first release: converts the logs to a
+ * Creates a node's data directory from the data of release 0.1: converts the logs to a
  * backup, restores the backup, and compares the result with the source. All of this happens in a
  * staging directory, so a node can start on the new directory only after the comparison has passed.
  */
@@ -68,7 +65,9 @@ export async function migrate(
 
 /** Throws unless this binary can serve the source's records. Returns the new partition map. */
 function checkSource(source: FirstReleaseSource, { registry }: CompiledInKinds): PartitionMap {
-  const missing = SOURCE_KINDS.filter((kind) => registry.kind(kind) === null);
+  const missing = SOURCE_KINDS.map(({ kind }) => kind).filter(
+    (kind) => registry.kind(kind) === null,
+  );
   if (missing.length > 0) {
     throw new MigrationError(
       `this binary lacks the built-in kinds ${missing.join(', ')}: migrate with a binary that has them`,

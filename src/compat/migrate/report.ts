@@ -19,8 +19,8 @@ export function describeMigration(
     );
   }
   steps.push(
-    'If programs written for the first release use the cluster, set METAD_FORM=flat on every node.',
-    'Keep the old directories until you have a backup, but do not start the first release on them again.',
+    'If programs written for release 0.1 use the cluster, set METAD_FORM=flat on every node.',
+    'Keep the old directories until you have a backup, but do not start release 0.1 on them again.',
   );
   return [
     `migrated cluster ${cluster} to ${directory}, with the new incarnation id ${incarnation}`,

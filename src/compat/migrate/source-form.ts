@@ -1,5 +1,5 @@
 /*
- * Converts today's records, events and results back to the form of the first release. The
+ * Converts today's records, events and results back to the form of release 0.1. The
  * comparison uses these functions instead of `convert.ts`, so that it also finds whatever the
  * conversion has lost.
  */

@@ -1,8 +1,8 @@
 import type { Replica } from './node-directory.js';
 import { SourceError } from './source-error.js';
 
-export const lastIndexOf = (replica: Replica): number => replica.log?.lastIndex() ?? 0;
-export const lastTermOf = (replica: Replica): number => replica.log?.lastTerm() ?? 0;
+export const lastIndexOf = (replica: Replica): number => replica.log?.lastIndex ?? 0;
+export const lastTermOf = (replica: Replica): number => replica.log?.lastTerm ?? 0;
 
 /**
  * Returns the replica that would win an election: the one with the highest last term and, within
@@ -46,7 +46,7 @@ function noMajorityError(
 /** Throws if the files of `witness` prove that an entry after the chosen log was committed. */
 export function assertNotBehind(partition: number, chosen: Replica, witness: Replica): void {
   const committed = [
-    witness.log?.hardState.commit ?? 0,
+    witness.log?.commitIndex ?? 0,
     ...witness.snapshotFiles.map(({ index }) => index),
     ...witness.archiveFiles.map(({ last }) => last),
   ].reduce((a, b) => Math.max(a, b));

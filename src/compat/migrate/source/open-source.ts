@@ -1,25 +1,21 @@
 import { resolve } from 'node:path';
-import { laterFormatError, NodeDirectory } from './node-directory.js';
+import { NodeDirectory } from './node-directory.js';
 import { PartitionHistory } from './partition-history.js';
-import { loadReleaseCode } from './release-code.js';
-import type { ReleaseCode, SystemState } from './release-code.js';
 import { applyOrExplain, replayPartition } from './replay-partition.js';
 import { SourceError } from './source-error.js';
 import type { FirstReleaseSource, SourcePartition } from './source-types.js';
+import { applySystemEntry, restoreSystemState, type SystemState } from './state/system-state.js';
 
 type Warn = (warning: string) => void;
 
 /**
- * Opens the data directories of a stopped cluster of the first release (12c62f1d) without writing
+ * Opens the data directories of a stopped cluster of release 0.1 without writing
  * to them. Throws `SourceError` if the directories may lack an acknowledged command.
  */
 export async function openFirstReleaseSource(
   paths: readonly string[],
 ): Promise<FirstReleaseSource> {
-  const code = await loadReleaseCode();
-  const directories = paths.map((path) =>
-    reading(path, () => new NodeDirectory(code, resolve(path))),
-  );
+  const directories = paths.map((path) => reading(path, () => new NodeDirectory(resolve(path))));
   const name = commonClusterName(directories);
   assertDistinctNodes(directories);
   const close = (): void => directories.forEach((directory) => directory.close());
@@ -28,12 +24,11 @@ export async function openFirstReleaseSource(
     const warnings = directories.flatMap((directory) => directory.warnings);
     const warn: Warn = (warning) => void (warnings.includes(warning) || warnings.push(warning));
     const { clusterId, incarnation, featureLevel, members, map } = await readSystemState(
-      code,
       directories,
       warn,
     );
     const partitions = map.partitions.map(({ partition, voters }) =>
-      openPartition(code, partition, voters, directories, warn),
+      openPartition(partition, voters, directories, warn),
     );
     return {
       cluster: { name, clusterId, incarnation, featureLevel, members, map },
@@ -59,8 +54,7 @@ function reading<Result>(path: string, read: () => Result): Result {
     return read();
   } catch (error) {
     if (error instanceof SourceError) throw error;
-    const { name, message } = error as Error;
-    if (name === 'UnknownLogFormat') throw laterFormatError(path);
+    const { message } = error as Error;
     throw new SourceError('UNREADABLE', `cannot read ${path}: ${message}`, { cause: error });
   }
 }
@@ -89,22 +83,19 @@ function assertDistinctNodes(directories: readonly NodeDirectory[]): void {
 }
 
 async function readSystemState(
-  code: ReleaseCode,
   directories: readonly NodeDirectory[],
   warn: Warn,
 ): Promise<SystemState> {
   const replicas = directories.map((directory) => directory.replica(0));
-  // The first release could not change members, so every log has the initial voters.
+  // Release 0.1 could not change members, so every log has the initial voters.
   const voters =
-    replicas.map(({ log }) => log?.snapshot().conf.voters).find((names) => names?.length) ??
+    replicas.map(({ log }) => log?.snapshot.voters).find((names) => names?.length) ??
     replicas.map(({ node }) => node);
-  const history = new PartitionHistory(code, 0, voters, replicas, warn);
-  const machine = new code.SystemMachine(() => undefined);
-  await history.restoreInto(machine);
+  const history = new PartitionHistory(0, voters, replicas, warn);
+  let state = history.restoreSnapshot(restoreSystemState);
   for await (const entry of history.entries()) {
-    applyOrExplain(0, entry, () => machine.apply(entry, undefined));
+    state = applyOrExplain(0, entry, () => applySystemEntry(state, entry));
   }
-  const state = machine.state();
   if (state === null) {
     const message =
       'the directories contain no cluster: the nodes never completed their first start';
@@ -137,20 +128,19 @@ function assertRegistered(
 }
 
 function openPartition(
-  code: ReleaseCode,
   partition: number,
   voters: readonly string[],
   directories: readonly NodeDirectory[],
   warn: Warn,
 ): SourcePartition {
   const replicas = directories.map((directory) => directory.replica(partition));
-  const history = new PartitionHistory(code, partition, voters, replicas, warn);
+  const history = new PartitionHistory(partition, voters, replicas, warn);
   history.assertComplete();
   const { node, snapshotIndex, lastIndex, lastTerm } = history;
   const absent = voters.filter((voter) => !replicas.some((replica) => replica.node === voter));
   if (snapshotIndex > 0 && absent.length > 0) {
     warn(`the directory of ${absent.join(' or ')} was not given and may contain earlier history`);
   }
-  const replay: SourcePartition['replay'] = () => replayPartition(code, history);
+  const replay: SourcePartition['replay'] = () => replayPartition(history);
   return { partition, node, snapshotIndex, lastIndex, lastTerm, replay };
 }

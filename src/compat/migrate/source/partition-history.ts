@@ -1,16 +1,10 @@
 import { assertNotBehind, chooseReplica, lastIndexOf, lastTermOf } from './choose-log.js';
-import type { ArchiveFile, Replica, SnapshotFile } from './node-directory.js';
-import type {
-  LogEntry,
-  PartitionLog,
-  ReleaseCode,
-  SnapshotMeta,
-  StateMachine,
-} from './release-code.js';
+import type { Replica } from './node-directory.js';
 import { SourceError } from './source-error.js';
-
-/** Number of bytes of entries that are read from a log at a time. */
-const READ_BYTES = 256 * 1024;
+import { readArchiveFile, type ArchiveFile } from './storage/archive-file.js';
+import type { LogEntry } from './storage/encoding.js';
+import type { PartitionLog } from './storage/partition-log.js';
+import { readSnapshotFile, type Snapshot, type SnapshotFile } from './storage/snapshot-file.js';
 
 /** Consecutive entries of the chosen history that one log or one archive file holds. */
 interface Span {
@@ -34,7 +28,6 @@ export class PartitionHistory {
   private readonly snapshot: SnapshotFile | null;
 
   constructor(
-    private readonly code: ReleaseCode,
     readonly partition: number,
     voters: readonly string[],
     private readonly replicas: readonly Replica[],
@@ -46,10 +39,7 @@ export class PartitionHistory {
     this.lastIndex = lastIndexOf(chosen);
     this.lastTerm = lastTermOf(chosen);
     this.spans = [chosen, ...replicas.filter((replica) => replica !== chosen)].flatMap(
-      (replica) => [
-        ...logSpans(replica.log, chosen.log),
-        ...replica.archiveFiles.map((file) => this.archiveSpan(file)),
-      ],
+      (replica) => [...logSpans(replica.log, chosen.log), ...replica.archiveFiles.map(archiveSpan)],
     );
     this.snapshot = this.findStartingSnapshot();
     for (const { node, damage } of replicas) {
@@ -67,15 +57,12 @@ export class PartitionHistory {
     for (const replica of this.replicas) assertNotBehind(this.partition, this.chosen, replica);
   }
 
-  /** Loads the starting snapshot, if there is one, into a new state machine. */
-  async restoreInto(machine: StateMachine): Promise<void> {
-    const { code, snapshot } = this;
-    if (snapshot === null) return;
-    const chunks = async function* (): AsyncGenerator<Uint8Array> {
-      yield* readSnapshotChunks(code, snapshot);
-    };
+  /** Returns the state that `restore` reads from the starting snapshot, or null if there is none. */
+  restoreSnapshot<State>(restore: (snapshot: Snapshot) => State): State | null {
+    const { snapshot } = this;
+    if (snapshot === null) return null;
     try {
-      await machine.restore(readSnapshotMeta(code, snapshot), chunks());
+      return restore(readSnapshotFile(snapshot));
     } catch (error) {
       const message = `cannot load ${snapshot.path}: ${(error as Error).message}`;
       throw new SourceError('DAMAGED', message, { cause: error });
@@ -111,22 +98,6 @@ export class PartitionHistory {
         this.warn((error as Error).message);
       }
     }
-  }
-
-  private archiveSpan(name: ArchiveFile): Span {
-    const { code } = this;
-    return {
-      first: name.first,
-      last: name.last,
-      async *read() {
-        const file = code.realFileSystem.open(name.path, 'read');
-        try {
-          yield* code.readArchiveFile(file, name);
-        } finally {
-          file.close();
-        }
-      },
-    };
   }
 
   /** Returns the lowest index from which every entry up to the last one is available. */
@@ -170,7 +141,7 @@ export class PartitionHistory {
 
   private isIntact(snapshot: SnapshotFile): boolean {
     try {
-      for (const chunk of readSnapshotChunks(this.code, snapshot)) void chunk;
+      readSnapshotFile(snapshot);
       return true;
     } catch (error) {
       this.warn(`a snapshot cannot be used: ${(error as Error).message}`);
@@ -193,35 +164,13 @@ export class PartitionHistory {
  */
 function logSpans(log: PartitionLog | null, chosen: PartitionLog | null): Span[] {
   if (log === null || chosen === null) return [];
-  const committed = Math.min(log.lastIndex(), Math.max(log.hardState.commit, log.snapshot().index));
-  let last = log.lastIndex();
+  const committed = Math.min(log.lastIndex, Math.max(log.commitIndex, log.snapshot.index));
+  let last = log.lastIndex;
   while (last > committed && log.termAt(last) !== chosen.termAt(last)) last -= 1;
-  if (last < log.firstIndex()) return [];
-  const read = function* (from: number): Generator<readonly LogEntry[]> {
-    for (let next = from; next <= last;) {
-      const run = log.entries(next, last + 1, READ_BYTES);
-      next += run.length;
-      yield run;
-    }
-  };
-  return [{ first: log.firstIndex(), last, read }];
+  if (last < log.firstIndex) return [];
+  return [{ first: log.firstIndex, last, read: (from) => log.read(from, last) }];
 }
 
-function readSnapshotMeta(code: ReleaseCode, snapshot: SnapshotFile): SnapshotMeta {
-  const file = code.realFileSystem.open(snapshot.path, 'read');
-  try {
-    return code.readFooter(file, snapshot).stored.meta;
-  } finally {
-    file.close();
-  }
-}
-
-/** Yields the chunks of a snapshot file, and throws if a checksum does not match. */
-function* readSnapshotChunks(code: ReleaseCode, snapshot: SnapshotFile): Generator<Uint8Array> {
-  const file = code.realFileSystem.open(snapshot.path, 'read');
-  try {
-    yield* code.chunksOf(file, snapshot.path, code.readFooter(file, snapshot));
-  } finally {
-    file.close();
-  }
+function archiveSpan(file: ArchiveFile): Span {
+  return { first: file.first, last: file.last, read: () => readArchiveFile(file) };
 }

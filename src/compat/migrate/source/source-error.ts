@@ -1,5 +1,4 @@
 export type SourceErrorCode =
-  | 'READER_MISSING'
   | 'NOT_A_DATA_DIRECTORY'
   | 'LATER_FORMAT'
   | 'NODE_RUNNING'
@@ -10,7 +9,7 @@ export type SourceErrorCode =
   | 'DAMAGED'
   | 'INCOMPLETE';
 
-/** The first release's directories cannot be migrated. The message is written for the operator. */
+/** The directories of release 0.1 cannot be migrated. The message is written for the operator. */
 export class SourceError extends Error {
   override readonly name = 'SourceError';
 

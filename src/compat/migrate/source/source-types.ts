@@ -1,5 +1,5 @@
 /*
- * What the first release (12c62f1d) stored, as its own state machine sees it. All values keep that
+ * What release 0.1 stored, as its own state machine sees it. All values keep that
  * release's form: a resource's type is the field `kind`, and owner and time to live are part of a
  * record's value. Times are milliseconds of log time.
  */
