@@ -3,13 +3,13 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
 import { eventually } from '../../test/fixtures/eventually.js';
 import { installExample, runIn } from '../../test/fixtures/installed-example.js';
-import { WholeCluster } from '../../test/fixtures/whole-cluster.js';
+import { TestCluster } from '../../test/fixtures/cluster/test-cluster.js';
 
 let folder: string | undefined;
-let cluster: WholeCluster | undefined;
+let cluster: TestCluster | undefined;
 
 afterAll(async () => {
-  await cluster?.stop();
+  await cluster?.close();
   if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
 });
 
@@ -17,8 +17,7 @@ it('builds against the published package and announces each move once', async ()
   folder = installExample('event-handlers');
   runIn(folder, 'npm', ['run', '--silent', 'build']);
   const file = join(folder, 'moves.log');
-  const settings = { METAD_NODE_PROGRAM: join(folder, 'dist/main.js'), MOVES_FILE: file };
-  cluster = await WholeCluster.start(2, undefined, settings);
+  cluster = await TestCluster.start({ database: true, program: join(folder, 'dist/main.js'), env: { MOVES_FILE: file } });
   for (const node of ['node-a', 'node-b', 'node-b', 'node-c']) {
     await cluster.client.command('AssignResource', { tenantId: 'acme', resourceId: 'db-1', node });
   }

@@ -10,7 +10,7 @@ import { installExample, runIn } from '../../test/fixtures/installed-example.js'
 import { LauncherUnderTest } from '../../test/fixtures/launcher.js';
 import { testPort } from '../../test/fixtures/ports.js';
 import { execute, openTestDatabase, type TestDatabase } from '../../test/fixtures/test-database.js';
-import { retryUntilFinalReply, type Reply } from '../../test/fixtures/whole-cluster.js';
+import { retryUntilFinalReply, type Reply } from '../../test/fixtures/cluster/replies.js';
 
 /** The example as a stranger has it: a folder of its own, and the package as it is published. */
 const repository = fileURLToPath(new URL('../..', import.meta.url));

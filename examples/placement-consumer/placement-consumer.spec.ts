@@ -7,27 +7,24 @@ import { MetadClient } from '@metad/client';
 import { METADATA_CLIENT } from '@metad/client/nest';
 import type { Repository } from 'typeorm';
 import { eventually } from '../../test/fixtures/eventually.js';
-import { RunningCluster } from '../../test/fixtures/running-cluster.js';
-import { openTestDatabase, type TestDatabase } from '../../test/fixtures/test-database.js';
+import { startOwnBroker } from '../../test/fixtures/broker/test-broker.js';
+import { TestCluster } from '../../test/fixtures/cluster/test-cluster.js';
 import { AppModule } from './app.module.js';
 import { Arrivals } from './arrivals.js';
 import { NodeLoad } from './node-load.js';
 import { PlacementService } from './placement.service.js';
 
 const environment = { ...process.env };
-let database: TestDatabase;
-let cluster: RunningCluster;
+let cluster: TestCluster;
 let app: INestApplication;
 let url: string;
 let scheduler: MetadClient;
 
 beforeAll(async () => {
-  database = await openTestDatabase();
-  const tables = { DATABASE_URL: database.url };
-  cluster = await RunningCluster.start({ nodes: 1, partitions: 2, environment: tables });
-  Object.assign(process.env, { NATS_URL: cluster.nats, ...tables });
-  scheduler = await MetadClient.connect({ servers: cluster.nats, namespace: 'prod' });
-  await startApp();
+  cluster = await TestCluster.start({ broker: await startOwnBroker(), database: true });
+Object.assign(process.env, { NATS_URL: cluster.broker.url, DATABASE_URL: cluster.database.url });
+scheduler = cluster.client;
+await startApp();
 });
 
 async function startApp(): Promise<void> {
@@ -38,9 +35,7 @@ async function startApp(): Promise<void> {
 
 afterAll(async () => {
   await app.close();
-  await scheduler.close();
-  await cluster.stop();
-  await database.close();
+  await cluster.close();
   process.env = environment;
 });
 

@@ -5,13 +5,14 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { runMetactl } from '../../test/fixtures/cli/metactl.js';
 import { eventually } from '../../test/fixtures/eventually.js';
 import { ProcessUnderTest } from '../../test/fixtures/process-under-test.js';
-import { RunningCluster } from '../../test/fixtures/running-cluster.js';
+import { startOwnBroker } from '../../test/fixtures/broker/test-broker.js';
+import { TestCluster } from '../../test/fixtures/cluster/test-cluster.js';
 
 const read = (path: string) => readFileSync(join(import.meta.dirname, path), 'utf8');
 
 const folder = mkdtempSync(join(tmpdir(), 'metad-shard-workers-'));
 const started: ProcessUnderTest[] = [];
-let cluster: RunningCluster;
+let cluster: TestCluster;
 
 beforeAll(async () => {
   // The copy of the example imports the built client, which is faster than installing the package.
@@ -24,17 +25,17 @@ beforeAll(async () => {
   mkdirSync(client, { recursive: true });
   writeFileSync(join(client, 'package.json'), '{ "type": "module", "exports": "./index.js" }');
   writeFileSync(join(client, 'index.js'), `export * from '${built.href}';`);
-  cluster = await RunningCluster.start({ nodes: 1, partitions: 2 });
+  cluster = await TestCluster.start({ broker: await startOwnBroker() });
 });
 
 afterAll(async () => {
   await Promise.all(started.map((child) => child.stop()));
-  await cluster.stop();
+  await cluster.close();
   rmSync(folder, { recursive: true, force: true });
 });
 
 function run(program: string, ...args: string[]): ProcessUnderTest {
-  const child = new ProcessUnderTest(join(folder, program), args, { NATS_URL: cluster.nats });
+  const child = new ProcessUnderTest(join(folder, program), args, { NATS_URL: cluster.broker.url });
   started.push(child);
   return child;
 }
@@ -44,7 +45,7 @@ const servedCount = ({ text }: ProcessUnderTest) =>
 
 it('shares the shards among the workers, and routes keys to the remaining worker', async () => {
   const [, create = ''] = /npx metactl (.*)/.exec(read('README.md')) ?? [];
-  expect(await runMetactl(cluster.nats, create.split(' '))).toMatchObject({ code: 0 });
+  expect(await runMetactl(cluster.broker.url, create.split(' '))).toMatchObject({ code: 0 });
   const [first, second] = [run('worker.mjs', 'w1'), run('worker.mjs', 'w2')];
   await eventually('each worker serves four shards', () =>
     [first, second].every((worker) => servedCount(worker) === 4),

@@ -1,41 +1,27 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ERROR_CODES } from '@metad/contract';
 import { seededRandom, type Random } from '@metad/foundation';
-import type { NatsConnection } from '@nats-io/transport-node';
-import { connectTo, openTestBroker, type TestBroker } from '../fixtures/broker/test-broker.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
+import type { TestNode } from '../fixtures/cluster/test-node.js';
 
 const envelopes = 10_000;
 const others = 2_000;
 const atOnce = 64;
 const inAnHour = new Date(Date.now() + 3_600_000).toISOString();
 
-let folder: string;
-let broker: TestBroker;
-let node: OneNode;
-let nats: NatsConnection;
+let cluster: TestCluster;
+let node: TestNode;
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'metad-hostile-'));
-  broker = await openTestBroker();
-  node = await OneNode.start(folder, {
-    NATS_URL: broker.url,
-    METAD_SUBJECT_PREFIX: broker.prefix,
-    METAD_CLUSTER: broker.cluster,
-    METAD_NODE_SECRET: 'a secret of this test',
-  });
-  nats = await connectTo(broker.url);
+cluster = await TestCluster.start();
+node = cluster.node('n1');
 });
 
 afterAll(async () => {
-  await nats.close();
-  expect(await node.stop()).toBe(0);
-  await broker.close();
-  rmSync(folder, { recursive: true, force: true });
+const code = await node.stop();
+await cluster.close();
+expect(code).toBe(0);
 });
 
 interface Reply {
@@ -50,7 +36,7 @@ interface Reply {
 function ask(subject: string, body: Uint8Array | string): Promise<Reply> {
   return eventually(`a last word on ${subject}`, async () => {
     const options = { timeout: patienceMs };
-    const message = await nats.request(`${broker.prefix}.${subject}`, body, options);
+    const message = await cluster.nats.request(`${cluster.broker.prefix}.${subject}`, body, options);
     const reply = message.json<Reply>();
     return reply.error?.code === 'OUTCOME_UNKNOWN' ? null : reply;
   });
@@ -243,11 +229,11 @@ describe('a node that receives malformed input', () => {
   );
 
   it('rejects and counts frames that are not signed with the cluster secret', async () => {
-    const subject = `${broker.prefix}.raft.${broker.cluster}.n1`;
+    const subject = `${cluster.broker.prefix}.raft.${cluster.broker.cluster}.n1`;
     for (let sent = 0; sent < 100; sent += 1) {
-      nats.publish(subject, Buffer.alloc(sent * 10, sent), { reply: '_INBOX.forger.1' });
+      cluster.nats.publish(subject, Buffer.alloc(sent * 10, sent), { reply: '_INBOX.forger.1' });
     }
-    await nats.flush();
+    await cluster.nats.flush();
     await isHealthy();
     const metrics = await (await fetch(`${node.http}/metrics`)).text();
     const counts = [...metrics.matchAll(/^metad_transport_refused_frames_total\{.*\} (\d+)$/gm)];

@@ -3,6 +3,7 @@ import { findNatsServer, findPostgres } from '../../tools/dev-cluster/index.js';
 import { freePort } from '../../tools/dev-cluster/process/free-port.js';
 import { NatsServer } from '../cluster/process/nats-server.js';
 import { PostgresServer } from '../cluster/process/postgres-server.js';
+import { SharedCluster } from './shared-cluster.js';
 
 export interface SharedServers {
   /** The variables by which suites find them. */
@@ -12,7 +13,8 @@ export interface SharedServers {
 
 /**
  * One nats-server and one PostgreSQL for all suites of a run, where this machine has them and the
- * environment names no others. Each suite uses them under names of its own.
+ * environment names no others. Each suite uses them under names of its own. A run that starts
+ * PostgreSQL also offers a shared cluster.
  */
 export async function startServers(directory: string): Promise<SharedServers> {
   const env: Record<string, string> = {};
@@ -31,7 +33,9 @@ export async function startServers(directory: string): Promise<SharedServers> {
       settings: { fsync: 'off', max_connections: '400' },
     });
     env['DATABASE_URL'] = database.url;
-    stops.push(() => database.stop());
+    const cluster = new SharedCluster(join(directory, 'cluster'), database.url);
+env['METAD_TEST_SHARED_CLUSTER'] = await cluster.listen();
+stops.push(() => cluster.stop(), () => database.stop());
   }
   const stop = async (): Promise<void> => {
     for (const each of stops) await each();

@@ -7,7 +7,7 @@ import { connectTo } from '../fixtures/broker/test-broker.js';
 import { patienceMs } from '../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../fixtures/needs.js';
 import { testPort } from '../fixtures/ports.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestNode } from '../fixtures/cluster/test-node.js';
 
 /** The deployed NATS configuration, which defines the permissions of nodes. */
 const deployed = readFileSync(new URL('../../deploy/nats/metad.conf', import.meta.url), 'utf8');
@@ -31,7 +31,7 @@ describeWith(missingNatsServer(), 'a caller of an account that imports the servi
       clientPort: await testPort(),
       settings: ACCOUNTS,
     });
-    const node = await OneNode.start(folder, {
+    const node = await TestNode.start(folder, {
       NATS_URL: broker.url.replace('//', '//node:node@'),
     });
     const caller = await connectTo(broker.url, { user: 'prod', pass: 'prod' });

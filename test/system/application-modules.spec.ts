@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { eventually } from '../fixtures/eventually.js';
-import { WholeCluster } from '../fixtures/whole-cluster.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 interface Line {
   readonly pid: number;
@@ -17,17 +17,14 @@ interface Line {
 
 const folder = mkdtempSync(join(tmpdir(), 'metad-application-'));
 const file = join(folder, 'events.jsonl');
-let cluster: WholeCluster;
+let cluster: TestCluster;
 
 beforeAll(async () => {
   writeFileSync(file, '');
-  cluster = await WholeCluster.start(3, undefined, {
-    METAD_NODE_PROGRAM: join(import.meta.dirname, '../fixtures/application-node.mjs'),
-    APPLICATION_EVENTS: file,
-  });
+  cluster = await TestCluster.start({ nodes: 3, partitions: 3, database: true, program: join(import.meta.dirname, '../fixtures/application-node.mjs'), env: { ...FREQUENT_SNAPSHOTS, APPLICATION_EVENTS: file } });
 });
 afterAll(async () => {
-  await cluster.stop();
+  await cluster.close();
   rmSync(folder, { recursive: true, force: true });
 });
 
@@ -78,8 +75,7 @@ describe("an application's @EventsHandler", () => {
 
   it('affects no projection by failing or by changing its event', async () => {
     await cluster.settled();
-    const log = cluster.nodes.map((node) => readFileSync(join(cluster.folder, `${node}.log`)));
-    expect(log.join()).toContain('this handler always fails');
+    expect(cluster.logs()).toContain('this handler always fails');
     const rows = await cluster.rows('n1', 'SELECT node, count(*)::int FROM resource GROUP BY node');
     expect(rows).toEqual([{ node: 'node-a', count: assigned.length }]);
   });
@@ -151,7 +147,8 @@ describe("an application's @EventsHandler", () => {
       const rows = await cluster.rows('n1', "SELECT 1 FROM resource WHERE tenant_id = 'acme'");
       return rows.length === 2;
     });
-    process.kill(pid, 'SIGKILL');
+    const holder = cluster.nodes.find((name) => cluster.node(name).pid === pid)!;
+await cluster.kill(holder);
     rmSync(`${file}.hold`);
     await allDelivered();
     expect(
@@ -160,6 +157,7 @@ describe("an application's @EventsHandler", () => {
         .slice(-2),
     ).toEqual(['acme/held', 'acme/next']);
     expect(received().at(-1)?.pid).not.toBe(pid);
+await cluster.start(holder);
   });
 });
 

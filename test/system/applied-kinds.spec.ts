@@ -6,7 +6,8 @@ import { sqlStateOf } from '@metad/projection';
 import { headers } from '@nats-io/transport-node';
 import { parse } from 'yaml';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
-import { retryUntilFinalReply, WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
+import { retryUntilFinalReply, type Reply } from '../fixtures/cluster/replies.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // Applies new kinds to running nodes under load and uses them immediately over NATS and HTTP,
 // without a client library.
@@ -20,14 +21,11 @@ const flag = example('feature-flag') as { kind: string };
 const a100 = { region: 'eu-1', pool: 'a100' };
 const partitions = 4;
 
-let cluster: WholeCluster;
+let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await WholeCluster.start(partitions);
-  // Nodes serve requests before their tables are open, and `kind.apply` reports a node as `silent`
-  // if opening them takes long.
-  await cluster.settled();
+  cluster = await TestCluster.start({ nodes: 3, partitions, database: true, env: FREQUENT_SNAPSHOTS });
 });
-afterAll(() => cluster.stop());
+afterAll(() => cluster.close());
 
 const kinds = (verb: string, body: object): Promise<Reply> =>
   cluster.request(`admin._any.kind.${verb}`, body);
@@ -174,7 +172,8 @@ describe('kinds that are applied to a running cluster', () => {
   });
 
   it('survive killing every node', async () => {
-    for (const node of cluster.nodes) await cluster.kill(node);
+    await cluster.kill(...cluster.nodes);
+await cluster.start(...cluster.nodes);
     const found = await eventually('the kind is known again', async () => {
       const reply = await command('PatchGpuPool', { ...a100, state: 'ready' });
       return reply.error === undefined ? reply : null;
@@ -197,11 +196,11 @@ describe('kinds that are applied to a running cluster', () => {
     for (const [turn, max] of sizes.entries()) {
       const fields = { ...pool.fields, size: { type: 'integer', min: 0, max } };
       const written = { ...pool, fields };
-      const ended = cluster.kill(node(turn));
+      const restarted = cluster.kill(node(turn)).then(() => cluster.start(node(turn)));
       const reply = await cluster.request(`admin.${node(turn + 1)}.kind.apply`, { written });
       // A maximum below 8 is rejected, because the existing record has size 8.
       expect(reply.error?.details['rule']).toBe(max < 8 ? 'records-fit' : undefined);
-      await ended;
+      await restarted;
       const size = { ...a100, size: max };
       const patched = await eventually('a last word', async () => {
         const answer = await command('PatchGpuPool', size);

@@ -1,33 +1,27 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
-import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
-let nodes: NamedNodes;
-let database: TestDatabase;
+let cluster: TestCluster;
 
 async function launch(): Promise<void> {
   const env = { METAD_PARTITIONS: '1', METAD_SNAPSHOT_ENTRIES: '100', METAD_ARCHIVE: '1s' };
-  nodes.launch('n1', ['n1'], { ...env, DATABASE_URL: database.url });
-  await nodes.ready('n1');
+  cluster.launch('n1', { env });
+  await cluster.ready('n1');
 }
 
 async function metactl(line: string): Promise<string> {
-  const env = { METAD_SUBJECT_PREFIX: nodes.broker.prefix };
-  const { code, out, err } = await runMetactl(nodes.broker.url, line.split(' '), env);
+  const { code, out, err } = await cluster.metactl(line.split(' '));
   expect(`exit ${code}: ${out}${err}`).toMatch(/^exit 0/);
   return out;
 }
 
-/** Waits until the node has connected to the database and has projected the first tenant. */
+
 async function readHistory(): Promise<string> {
-  let history = '';
-  await eventually('the history table has the first event', async () => {
-    history = await metactl('history tenant t0 -n prod -o json');
-    return history.includes('TenantPlaced');
-  });
-  return history;
+  await cluster.settled();
+const history = await metactl('history tenant t0 -n prod -o json');
+expect(history).toContain('TenantPlaced');
+return history;
 }
 
 /** Returns the rows of a reply without its position, which advances with every election. */
@@ -37,14 +31,10 @@ function itemsOf(json: string): unknown {
 }
 
 beforeAll(async () => {
-  database = await openTestDatabase();
-  nodes = await NamedNodes.open('archive-expiry');
+  cluster = await TestCluster.open({ database: true });
   await launch();
 });
-afterAll(async () => {
-  await nodes.close();
-  await database.close();
-});
+afterAll(() => cluster.close());
 
 describe('a node whose archive has a retention period', () => {
   it('rebuilds its tables after archived entries have expired, and loses no SQL history', async () => {
@@ -53,16 +43,16 @@ describe('a node whose archive has a retention period', () => {
     let tenants = 0;
     await eventually('the first 20 entries have expired', async () => {
       const place = () =>
-        nodes.client.command('PlaceTenant', { tenantId: `t${tenants++}`, cell: 'c' });
+        cluster.client.command('PlaceTenant', { tenantId: `t${tenants++}`, cell: 'c' });
       await Promise.all(Array.from({ length: 25 }, place));
-      const { items } = await nodes.admin('n1', 'partition.describe', { partition: 1 });
-      const { entries } = await nodes.admin('n1', 'log.entries', { partition: 1, from: 20 });
+      const { items } = await cluster.admin('n1', 'partition.describe', { partition: 1 });
+      const { entries } = await cluster.admin('n1', 'log.entries', { partition: 1, from: 20 });
       const isCompacted = (items as { firstIndex: number }[])[0]!.firstIndex > 20;
       return isCompacted && (entries as unknown[]).length === 0;
     });
     const history = await readHistory();
 
-    await nodes.stop('n1');
+    await cluster.stop('n1');
     await launch();
     await readHistory();
     for (const name of ['tenant', 'history']) await metactl(`projection rebuild ${name}`);

@@ -4,11 +4,11 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { findBackedUpLogRange } from '../../src/backup/read/history.js';
 import { readManifest } from '../../src/backup/read/open-backup.js';
-import { isRetryableFailure, runMetactl, startMetactl } from '../fixtures/cli/metactl.js';
+import { startMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
-import { execute, openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
+import { execute } from '../fixtures/test-database.js';
 
 // The tests share one cluster and run in order. Each write moves one tenant to a new cell.
 
@@ -17,32 +17,28 @@ const metad = fileURLToPath(new URL('../../dist/src/main.js', import.meta.url));
 const policy = { keepMs: 86_400_000, maxEntries: null };
 const tenant = { tenantId: 'acme' };
 
-let nodes: NamedNodes;
-let database: TestDatabase;
+let cluster: TestCluster;
 let backup: string;
 let restores = 0;
 
 const launch = (name: string) =>
-  nodes.launch(name, members, { DATABASE_URL: database.url, METAD_PARTITIONS: '1' });
-const environment = () => ({ METAD_SUBJECT_PREFIX: nodes.broker.prefix });
+  cluster.launch(name, { env: { METAD_PARTITIONS: '1' } });
+const environment = () => ({ METAD_SUBJECT_PREFIX: cluster.broker.prefix });
 const metactl = (...args: string[]) =>
-  eventually(`metactl ${args.join(' ')} has ended`, async () => {
-    const run = await runMetactl(nodes.broker.url, args, environment());
-    return !isRetryableFailure(run) && run;
-  });
-const moveTo = (cell: string) => nodes.client.command('PlaceTenant', { ...tenant, cell });
+  cluster.metactl(args);
+const moveTo = (cell: string) => cluster.client.command('PlaceTenant', { ...tenant, cell });
 const backedUpRange = async (place = backup) => findBackedUpLogRange(await readManifest(place), 1);
 
 async function retention() {
-  const { items, keepMs, maxEntries } = await nodes.admin('n1', 'retention.show');
+  const { items, keepMs, maxEntries } = await cluster.admin('n1', 'retention.show');
   const [{ horizon, nodes: replicas }] = items as [{ horizon: number; nodes: { base: number }[] }];
   return { policy: { keepMs, maxEntries }, horizon, bases: replicas.map(({ base }) => base) };
 }
 
 async function trim(): Promise<number> {
-  const { targets } = await nodes.admin('n1', 'retention.trim', { before: 'now' });
+  const { targets } = await cluster.admin('n1', 'retention.trim', { before: 'now' });
   await eventually('the history is removed', async () => {
-    return (await nodes.admin('n1', 'retention.check', { targets }))['done'] === true;
+    return (await cluster.admin('n1', 'retention.check', { targets }))['done'] === true;
   });
   return (await retention()).horizon;
 }
@@ -54,27 +50,27 @@ async function trim(): Promise<number> {
 async function restore(place: string, ...flags: string[]): Promise<void> {
   restores += 1;
   for (const name of members) {
-    await nodes.kill(name);
-    await rename(nodes.disk(name), `${nodes.disk(name)}-${restores}`);
+    await cluster.kill(name);
+    await rename(cluster.disk(name), `${cluster.disk(name)}-${restores}`);
   }
-  await execute(database.url, 'DROP SCHEMA metad CASCADE');
+  await execute(cluster.database.url, 'DROP SCHEMA metad CASCADE');
   const restoring = new ProcessUnderTest(metad, ['restore', place, ...flags], {
     METAD_NODE: 'n1',
     METAD_MEMBERS: members.join(','),
-    METAD_CLUSTER: nodes.broker.cluster,
-    METAD_DATA_DIR: nodes.disk('n1'),
+    METAD_CLUSTER: cluster.broker.cluster,
+    METAD_DATA_DIR: cluster.disk('n1'),
   });
   expect([await restoring.exited(), restoring.text]).toEqual([0, expect.stringContaining('n1')]);
   launch('n1');
-  await nodes.ready('n1');
+  await cluster.ready('n1');
 }
 
 /** Waits for the history table to have these cells, and checks that a rebuild gives the same. */
 async function expectHistory(...cells: string[]): Promise<void> {
   const hasCells = async () => {
-    await nodes.client.query('ListTenants', {});
+    await cluster.client.query('ListTenants', {});
     const sql = `SELECT record::text FROM metad.history ORDER BY valid_from_index`;
-    const rows = await execute(database.url, sql);
+    const rows = await execute(cluster.database.url, sql);
     expect(rows.map(({ record }) => /cell-\w+/.exec(String(record))?.[0])).toEqual(cells);
     return true;
   };
@@ -87,16 +83,13 @@ async function expectHistory(...cells: string[]): Promise<void> {
 }
 
 beforeAll(async () => {
-  [nodes, database] = await Promise.all([NamedNodes.open('backup-retention'), openTestDatabase()]);
-  backup = join(nodes.folder, 'backup');
+  cluster = await TestCluster.open({ nodes: members, database: true });
+  backup = join(cluster.folder, 'backup');
   members.forEach(launch);
-  await nodes.ready(...members);
-  await nodes.admin('n1', 'retention.set', policy);
+  await cluster.ready(...members);
+  await cluster.admin('n1', 'retention.set', policy);
 });
-afterAll(async () => {
-  await nodes.close();
-  await database.close();
-});
+afterAll(() => cluster.close());
 
 describe('a trimmed cluster', () => {
   let horizon: number;
@@ -122,7 +115,7 @@ describe('a trimmed cluster', () => {
     await restore(backup, '--at', moment);
     await expectHistory('cell-b', 'cell-c');
     launch('n2');
-    await nodes.ready('n2');
+    await cluster.ready('n2');
     await eventually('both nodes have the base', async () => {
       expect(await retention()).toEqual({ policy, horizon, bases: [horizon, horizon] });
       return true;
@@ -131,12 +124,12 @@ describe('a trimmed cluster', () => {
 
   it('is recovered from one node after the loss of its majority', async () => {
     await eventually('both nodes vote', async () => {
-      const { items } = await nodes.admin('n1', 'partition.describe');
+      const { items } = await cluster.admin('n1', 'partition.describe');
       return (items as { voters: string[] }[]).every(({ voters }) => voters.length === 2);
     });
     await moveTo('cell-d');
-    await nodes.kill('n2');
-    const [plan, rescue] = [join(nodes.folder, 'plan.json'), join(nodes.folder, 'rescue')];
+    await cluster.kill('n2');
+    const [plan, rescue] = [join(cluster.folder, 'plan.json'), join(cluster.folder, 'rescue')];
     await eventually('the recovery has saved the data', async () => {
       const planned = await metactl('recover', 'plan', '--dead', 'n2', '--node', 'n1');
       await writeFile(plan, planned.out);
@@ -149,15 +142,15 @@ describe('a trimmed cluster', () => {
     await expectHistory('cell-b', 'cell-c', 'cell-d');
     expect(await retention()).toMatchObject({ policy, horizon });
     launch('n2');
-    await nodes.ready('n2');
+    await cluster.ready('n2');
   });
 
   it('is restored from a backup that --keep has made shorter than the retained history', async () => {
-    const short = join(nodes.folder, 'short');
+    const short = join(cluster.folder, 'short');
     await moveTo('cell-e');
     const flags = ['--every', '200ms', '--keep', '1s'];
     const following = startMetactl(
-      nodes.broker.url,
+      cluster.broker.url,
       ['backup', 'follow', short, ...flags],
       environment(),
     );

@@ -2,25 +2,25 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { runMetactl, startMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 const members = ['n1', 'n2', 'n3'];
 const clients = 16;
 /** Frequent snapshots make nodes prune snapshots and compact the log during the backup. */
 const env = { METAD_SNAPSHOT_ENTRIES: '100' };
-let nodes: NamedNodes;
+let cluster: TestCluster;
 let folder: string;
 
 beforeEach(async () => {
-  nodes = await NamedNodes.open('backup');
-  folder = join(nodes.folder, 'backups');
-  for (const name of members) nodes.launch(name, members, env);
-  await nodes.ready(...members);
+  cluster = await TestCluster.open({ nodes: members });
+  folder = join(cluster.folder, 'backups');
+  for (const name of members) cluster.launch(name, { env });
+  await cluster.ready(...members);
 });
-afterEach(() => nodes.close());
+afterEach(() => cluster.close());
 
-const seen = () => ({ METAD_SUBJECT_PREFIX: nodes.broker.prefix, METAD_BACKUP: folder });
-const metactl = (...args: readonly string[]) => runMetactl(nodes.broker.url, args, seen());
+const seen = () => ({ METAD_SUBJECT_PREFIX: cluster.broker.prefix, METAD_BACKUP: folder });
+const metactl = (...args: readonly string[]) => runMetactl(cluster.broker.url, args, seen());
 
 /** Starts writers. The returned function stops them and counts the acknowledged commands. */
 function load(): () => Promise<number> {
@@ -30,7 +30,7 @@ function load(): () => Promise<number> {
       let count = 0;
       for (; !isOver; count += 1) {
         const data = { tenantId: `t${at}`, resourceId: `r${count % 20}`, node: `n${count}` };
-        await nodes.client.command('AssignResource', data);
+        await cluster.client.command('AssignResource', data);
       }
       return count;
     }),
@@ -56,11 +56,11 @@ describe('a backup of a running cluster', () => {
       code: 0,
       out: expect.stringMatching(/can restore .* from 20/),
     });
-    const following = startMetactl(nodes.broker.url, ['backup', 'follow', '--every', '1s'], seen());
+    const following = startMetactl(cluster.broker.url, ['backup', 'follow', '--every', '1s'], seen());
     for (const name of members) {
-      await nodes.kill(name);
-      nodes.launch(name, members, env);
-      await nodes.ready(name);
+      await cluster.kill(name);
+      cluster.launch(name, { env });
+      await cluster.ready(name);
       const restartedAt = new Date().toISOString();
       await eventually(`the backup goes on after ${name}`, async () => {
         return (await status()).until > restartedAt;

@@ -11,7 +11,7 @@ import {
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../fixtures/needs.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestNode } from '../fixtures/cluster/test-node.js';
 import { SecuredBroker } from '../fixtures/secured/secured-broker.js';
 
 // Three nodes, a client and metactl run against a nats-server with TLS and passwords, whose
@@ -25,7 +25,7 @@ let broker: SecuredBroker;
 let client: MetadClient;
 /** A plain connection whose password never changes. */
 let nats: NatsConnection;
-const nodes = new Map<string, OneNode>();
+const nodes = new Map<string, TestNode>();
 const processes: ProcessUnderTest[] = [];
 const state = { password: 'first', denied: '', maxPayload: 1_048_576, hasGuest: true };
 
@@ -43,7 +43,7 @@ function writeUrlFile(user: string) {
 }
 
 function launch(name: string) {
-  const node = OneNode.launch(folder, {
+  const node = new TestNode(folder, {
     METAD_NODE: name,
     METAD_MEMBERS: NAMES.join(),
     METAD_DATA_DIR: join(folder, name),

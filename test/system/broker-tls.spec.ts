@@ -11,7 +11,7 @@ import { describeWith, missingNatsServer } from '../fixtures/needs.js';
 import { testPort } from '../fixtures/ports.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
 import { makeCertificates, type Certificates } from '../fixtures/secured/broker-accounts.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestNode } from '../fixtures/cluster/test-node.js';
 
 const DIST = join(import.meta.dirname, '../../dist');
 const NO_TLS = /server does not support 'tls'/;
@@ -51,7 +51,7 @@ async function startBroker({ tls, port }: { tls?: boolean; port?: number } = {})
 const trusting = () => ({ PATH: process.env['PATH'], NODE_EXTRA_CA_CERTS: certificates.ca });
 
 function launchNode(env: NodeJS.ProcessEnv) {
-  const node = OneNode.launch(mkdtempSync(join(folder, 'node-')), { ...trusting(), ...env });
+  const node = new TestNode(mkdtempSync(join(folder, 'node-')), { ...trusting(), ...env });
   cleanups.push(() => (node.signal('SIGKILL'), node.exited()));
   return node;
 }
@@ -151,7 +151,7 @@ describeWith(missingNatsServer(), 'a tls:// URL', () => {
   it('keeps a node from logging in again after its broker has lost TLS', async () => {
     const secure = await startBroker({ tls: true });
     const node = launchNode({ NATS_URL: secure.url('tls') });
-    await node.says(/"msg":"ready"/);
+    await node.ready();
     await secure.server.stop();
     const plain = await startBroker({ port: secure.server.port });
     await node.says(/support 'tls'|connection restored/);

@@ -2,26 +2,24 @@ import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { parseLogPosition } from '@metad/contract';
-import { eventually, patienceMs } from '../fixtures/eventually.js';
-import { RunningCluster } from '../fixtures/running-cluster.js';
+import { eventually } from '../fixtures/eventually.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // Tests the shortcuts that a cluster takes under load: lists that skip unrelated changes, fair
 // queueing between namespaces, and brief replies.
 
-let cluster: RunningCluster;
+let cluster: TestCluster;
 let client: MetadClient;
+let addresses: string[];
 
 beforeAll(async () => {
-  const environment = { METAD_FAIR_WINDOW: '4' };
-  cluster = await RunningCluster.start({ nodes: 3, partitions: 4, database: true, environment });
-  const options = { servers: cluster.nats, namespace: 'prod', timeoutMs: patienceMs };
-  client = await MetadClient.connect(options);
+  const env = { METAD_FAIR_WINDOW: '4' };
+  cluster = await TestCluster.start({ nodes: 3, partitions: 4, database: true, env });
+  client = cluster.client;
+addresses = cluster.nodes.map((node) => cluster.httpOf(node));
 });
 
-afterAll(async () => {
-  await client.close();
-  await cluster.stop();
-});
+afterAll(() => cluster.close());
 
 interface Answer {
   readonly items?: readonly { readonly id: string }[];
@@ -58,7 +56,7 @@ describe('a linearizable list with a filter', () => {
     })();
     const expectInCell = (cell: string, ids: string[], namespace?: string) =>
       Promise.all(
-        cluster.http.map(async (address) => {
+        addresses.map(async (address) => {
           expect(idsOf(await listAt(address, { cell }, namespace))).toEqual(ids);
         }),
       );
@@ -80,19 +78,19 @@ describe('a linearizable list with a filter', () => {
   });
 
   it('waits only for the changes that affect it', async () => {
-    const [first = ''] = cluster.http;
+    const [first = ''] = addresses;
     await client.command('PlaceTenant', { tenantId: 'settled', cell: 'calm' });
-    for (const address of cluster.http) await listAt(address, {});
+    for (const address of addresses) await listAt(address, {});
     await client.admin('projection.pause', { name: 'tenant' });
     try {
       await eventually('all nodes have paused the projection', async () => {
-        const lists = cluster.http.map((one) => post(one, 'admin/_any/projection/list', {}));
+        const lists = addresses.map((one) => post(one, 'admin/_any/projection/list', {}));
         return (await Promise.all(lists)).every((one) => JSON.stringify(one).includes('"paused"'));
       });
       await client.in('other').command('PlaceTenant', { tenantId: 'foreign', cell: 'calm' });
       const written = await client.command('PlaceTenant', { tenantId: 'late', cell: 'busy' });
       const [[partition, index] = [0, 0]] = parseLogPosition(written.position).indexes;
-      for (const address of cluster.http) {
+      for (const address of addresses) {
         const answer = await listAt(address, { cell: 'calm' });
         expect(idsOf(answer)).toEqual(['settled']);
         const reached = parseLogPosition(answer.position).indexes.get(partition);

@@ -1,13 +1,10 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { MetadClient } from '@metad/client';
 import { parse } from 'yaml';
-import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
-import { isRetryableFailure, runMetactl, startMetactl } from '../fixtures/cli/metactl.js';
-import { eventually, patienceMs } from '../fixtures/eventually.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { startMetactl } from '../fixtures/cli/metactl.js';
+import { eventually } from '../fixtures/eventually.js';
+import { TestCluster, type SharedCluster } from '../fixtures/cluster/test-cluster.js';
 
 // metactl and the client send control characters and oversized commands to one real node.
 
@@ -16,43 +13,25 @@ const tricky = '\u001b]0;title\u0007\u009b2J\u202e\t\nversion  7';
 const body = { [tricky]: tricky, list: [tricky] };
 const about = 'Memos\twith a body';
 
-let folder: string;
-let broker: EmbeddedBroker;
-let node: OneNode;
-let client: MetadClient;
+let cluster: SharedCluster;
 
 const metactl = (...args: string[]) =>
-  eventually(`metactl ${args[0]} gets an answer`, async () => {
-    const run = await runMetactl(broker.url, args, { METAD_NAMESPACE: 'plain' });
-    return isRetryableFailure(run) ? undefined : run;
-  });
+  cluster.metactl(args, { METAD_NAMESPACE: cluster.namespace });
 
 function jsonFile(name: string, value: unknown) {
-  writeFileSync(join(folder, name), JSON.stringify(value));
-  return join(folder, name);
+  writeFileSync(join(cluster.folder, name), JSON.stringify(value));
+  return join(cluster.folder, name);
 }
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'metad-plain-'));
-  broker = await startBroker();
-  node = await OneNode.start(folder, { NATS_URL: broker.url });
+  cluster = await TestCluster.shared();
   const kind = { kind: 'memo', about, key: ['name'], fields: { body: { type: 'json' } } };
   expect(await metactl('kind', 'apply', '-f', jsonFile('memo.json', kind))).toMatchObject({
     code: 0,
   });
-  client = await MetadClient.connect({
-    servers: broker.url,
-    namespace: 'plain',
-    timeoutMs: patienceMs,
-  });
-  await client.command('PutMemo', { name: 'm1', body });
+  await cluster.client.command('PutMemo', { name: 'm1', body });
 });
-afterAll(async () => {
-  await client.close();
-  await node.stop();
-  await broker.close();
-  rmSync(folder, { recursive: true });
-});
+afterAll(() => cluster.close());
 
 describe('control characters', () => {
   it('are shown as escapes by get', async () => {
@@ -78,8 +57,8 @@ describe('control characters', () => {
   });
 
   it.each(['table', 'json', 'yaml'])('are escaped by watch -o %s', async (format) => {
-    const args = ['watch', '-n', 'plain', '--from', 'snapshot', '-o', format];
-    const watch = startMetactl(broker.url, args);
+    const args = ['watch', '-n', cluster.namespace, '--from', 'snapshot', '-o', format];
+    const watch = startMetactl(cluster.broker.url, args);
     await eventually('the record is printed', () => watch.text.out.includes('title'));
     watch.signal('SIGTERM');
     expect((await watch.ended).out).not.toMatch(CONTROL);
@@ -104,9 +83,9 @@ describe('an oversized command', () => {
   const memoOf = (length: number) => ({ name: 'large', body: 'x'.repeat(length) });
 
   it.each([300_000, 2_000_000])('of %d bytes gets TOO_LARGE in the client', async (length) => {
-    const sending = client.command('PutMemo', memoOf(length));
+    const sending = cluster.client.command('PutMemo', memoOf(length));
     await expect(sending).rejects.toMatchObject({ code: 'TOO_LARGE', definite: true });
-    expect((await client.command('PutMemo', memoOf(1))).record).toMatchObject({ id: 'large' });
+    expect((await cluster.client.command('PutMemo', memoOf(1))).record).toMatchObject({ id: 'large' });
   });
 
   it.each([300_000, 2_000_000])('of %d bytes gets TOO_LARGE in metactl', async (length) => {

@@ -5,23 +5,24 @@ import { parseKindDeclaration } from '@metad/kinds/rules';
 import { generateTypeScript } from '../../src/cli/metactl/kinds/typescript.js';
 import { patienceMs } from '../fixtures/eventually.js';
 import { PackedClient, repository, run } from './client-package/packed-client.js';
-import { RunningCluster } from '../fixtures/running-cluster.js';
+import { startOwnBroker } from '../fixtures/broker/test-broker.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { guideSnippetsChapter } from './client-package/guide-snippets.js';
 import { nestProjectsChapter } from './client-package/nest-projects.js';
 
 let packed: PackedClient;
 let folder: string;
-let cluster: RunningCluster;
+let cluster: TestCluster;
 
 beforeAll(async () => {
   packed = new PackedClient();
   folder = packed.newFolder();
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
-  cluster = await RunningCluster.start({ nodes: 1, partitions: 2 });
+  cluster = await TestCluster.start({ broker: await startOwnBroker() });
 });
 
 afterAll(async () => {
-  await cluster.stop();
+  await cluster.close();
   packed.remove();
 });
 
@@ -88,7 +89,7 @@ describe('the package @metad/client', () => {
     ['CommonJS', 'program.cjs', commonJsProgram],
   ])('works in plain Node, without Nest, from %s', (_what, file, text) => {
     writeFileSync(join(folder, file), text);
-    const args = [file, cluster.nats, String(patienceMs), file.replace('.', '-')];
+    const args = [file, cluster.broker.url, String(patienceMs), file.replace('.', '-')];
     expect(JSON.parse(run(process.execPath, args, folder))).toEqual({
       first: 'snapshot-end',
       outcome: 'applied',
@@ -174,7 +175,7 @@ describe('the package @metad/client', () => {
 nestProjectsChapter(() => packed);
 guideSnippetsChapter(
   () => packed,
-  () => cluster.nats,
+  () => cluster.broker.url,
 );
 
 /** What the compiler says of a strict program. */

@@ -2,7 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
-import { retryUntilFinalReply, WholeCluster } from '../fixtures/whole-cluster.js';
+import { retryUntilFinalReply } from '../fixtures/cluster/replies.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 const certificate = {
   kind: 'certificate',
@@ -21,21 +22,16 @@ const put = (tenantId: string, name: string, fields: object = {}) => {
   return cluster.client.command('PutCertificate', { tenantId, name, ...data });
 };
 
-let cluster: WholeCluster;
+let cluster: TestCluster;
 
 beforeAll(async () => {
   // With one partition, all partition keys share it.
-  cluster = await WholeCluster.start(1);
+  cluster = await TestCluster.start({ nodes: 3, partitions: 1, database: true, env: FREQUENT_SNAPSHOTS });
   const applied = await cluster.admin('_any', 'kind.apply', { written: certificate });
   expect(applied).not.toHaveProperty('error');
-  for (const node of cluster.nodes) {
-    await eventually(`${node} knows the kind`, async () => {
-      const shown = await cluster.admin<object>(node, 'kind.show', { kind: 'certificate' });
-      return 'declaration' in shown;
-    });
-  }
+  await cluster.settled();
 });
-afterAll(() => cluster.stop());
+afterAll(() => cluster.close());
 
 it('updates a custom kind that the client does not know, without losing a change', async () => {
   await put('updated', 'web');
@@ -102,11 +98,11 @@ it('closes watches without a warning, also for a client that sends no reply subj
     );
     return pages.every((page) => /^metad_watches\S* 0$/m.test(page));
   });
-  expect(cluster.launcher.text).not.toContain('ignored a request');
+  expect(cluster.logs()).not.toContain('ignored a request');
 
   // A request to open a watch still needs a reply subject.
   cluster.nats.publish(`${prefix}.watch.prod`, JSON.stringify({ watchId: 'w2', inbox }));
-  await cluster.launcher.says(/ignored a request/);
+  await eventually('a node warns', () => cluster.logs().includes('ignored a request'));
 });
 
 it('warns of a batch over two tenants on every node, over HTTP and for duplicates', async () => {

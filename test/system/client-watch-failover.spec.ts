@@ -4,7 +4,7 @@ import { formatMultiPartitionPosition } from '@metad/contract';
 import { seededRandom } from '@metad/foundation';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { testSeed } from '../fixtures/share.js';
-import { WholeCluster } from '../fixtures/whole-cluster.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 /** Number of node kills. Set KILLS=15 for a long run. */
 const kills = Number(process.env['KILLS'] ?? 3);
@@ -12,14 +12,14 @@ const partitions = 4;
 const tenants = ['acme', 'bolt', 'core', 'dune', 'echo'];
 const nodes = ['node-a', 'node-b', 'node-c'];
 
-let cluster: WholeCluster;
+let cluster: TestCluster;
 let readers: MetadClient[];
 
 beforeAll(async () => {
   // A node that falls behind the retained log receives a snapshot and cannot report earlier
   // changes, so its watchers restart. This test does not cover that case, so it keeps a longer log.
   const settings = { METAD_SNAPSHOT_ENTRIES: '1000' };
-  cluster = await WholeCluster.start(partitions, undefined, settings);
+  cluster = await TestCluster.start({ nodes: 3, partitions, database: true, env: settings });
   const { url, prefix } = cluster.broker;
   const options = { servers: url, namespace: 'prod', subjectPrefix: prefix, timeoutMs: patienceMs };
   readers = await Promise.all([MetadClient.connect(options), MetadClient.connect(options)]);
@@ -27,7 +27,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await Promise.all(readers.map((client) => client.close()));
-  await cluster.stop();
+  await cluster.close();
 });
 
 /** A watcher that records the changes it receives. */
@@ -122,10 +122,9 @@ describe('watchers of a cluster whose nodes are killed in turn', () => {
     };
     await goesOn();
     for (let kill = 0; kill < kills; kill += 1) {
-      const said = cluster.launcher.text.length;
-      await cluster.kill(cluster.nodes[kill % 3] ?? '');
-      await goesOn();
-      await cluster.launcher.says(/is back/, said);
+      const victim = cluster.nodes[kill % 3] ?? '';
+await cluster.kill(victim);
+      await Promise.all([goesOn(), cluster.start(victim)]);
     }
     isOver = true;
     await Promise.all(writing);

@@ -2,10 +2,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { seededRandom } from '@metad/foundation';
-import { isRetryableFailure, runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { ProcessUnderTest, whileStopped } from '../fixtures/process-under-test.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { testSeed } from '../fixtures/share.js';
 import { findEarlyStarts, findSafetyViolations } from './coordination/journal.js';
 import { Workers, type Worker } from './coordination/workers.js';
@@ -23,19 +22,19 @@ const LONG_TTL_MS = 120_000;
 const main = fileURLToPath(new URL('../../dist/src/main.js', import.meta.url));
 const random = seededRandom(testSeed);
 
-let nodes: NamedNodes;
+let cluster: TestCluster;
 let workers: Workers;
 
-const launch = (name: string, folder = nodes.folder) =>
-  nodes.launch(name, MEMBERS, { METAD_PARTITIONS: '3', METAD_DATA_DIR: join(folder, name) });
+const launch = (name: string, folder = cluster.folder) =>
+  cluster.launch(name, { env: { METAD_PARTITIONS: '3', METAD_DATA_DIR: join(folder, name) } });
 
 beforeAll(async () => {
-  nodes = await NamedNodes.open('coordination');
+  cluster = await TestCluster.open({ nodes: MEMBERS });
   for (const name of MEMBERS) launch(name);
-  await nodes.ready(...MEMBERS);
+  await cluster.ready(...MEMBERS);
 });
 afterEach(() => workers.close());
-afterAll(() => nodes.close());
+afterAll(() => cluster.close());
 
 /** Creates the map `orders` in a new namespace, and starts the given workers. */
 async function startWorkers(
@@ -44,7 +43,7 @@ async function startWorkers(
   shardsCount: number,
   instances: string[],
 ) {
-  workers = new Workers(nodes.broker, namespace, ttlMs, shardsCount);
+  workers = new Workers(cluster.broker, namespace, ttlMs, shardsCount);
   const width = 2 ** 32 / shardsCount;
   const shards = Array.from({ length: shardsCount }, (_, at) => ({
     shardId: `s${at}`,
@@ -57,7 +56,7 @@ async function startWorkers(
   return workers.settled();
 }
 
-const client = () => nodes.client.in(workers.namespace);
+const client = () => cluster.client.in(workers.namespace);
 
 const isRegistered = async (instanceId: string) =>
   (await client().find('GetInstance', { service: 'api', instanceId })) !== null;
@@ -67,12 +66,12 @@ const unregistered = ({ instance }: Worker) =>
 
 /** Asks every partition to move its leadership to another node. A transfer may fail. */
 async function moveLeaders(): Promise<void> {
-  const { items } = await nodes.admin('_any', 'partition.describe');
+  const { items } = await cluster.admin('_any', 'partition.describe');
   const transfers = (items as { partition: number; leader: string | null }[]).map(
     ({ partition, leader }) => {
       const others = MEMBERS.filter((name) => name !== leader);
       const to = others[random.below(others.length)];
-      return nodes.admin('_any', 'partition.transfer', { partition, to });
+      return cluster.admin('_any', 'partition.transfer', { partition, to });
     },
   );
   await Promise.all(transfers);
@@ -140,10 +139,10 @@ describe('workers that fail while the leaders of metad change', () => {
     },
     async killWithNode(victim: Worker) {
       const node = MEMBERS[random.below(MEMBERS.length)]!;
-      await Promise.all([nodes.kill(node), victim.end('SIGKILL')]);
+      await Promise.all([cluster.kill(node), victim.end('SIGKILL')]);
       launch(node);
       await workers.start(victim.instance);
-      await nodes.ready(node);
+      await cluster.ready(node);
     },
   };
 
@@ -193,28 +192,24 @@ describe('workers that fail while the leaders of metad change', () => {
 describe('workers of a cluster that is restored from a backup', () => {
   it('resume with fences above those of the lost history', async () => {
     await startWorkers('restore', SHORT_TTL_MS, 16, ['w1', 'w2']);
-    const backup = join(nodes.folder, 'backup');
-    const created = await eventually('the backup is complete', async () => {
-      const env = { METAD_SUBJECT_PREFIX: nodes.broker.prefix };
-      const run = await runMetactl(nodes.broker.url, ['backup', 'create', backup], env);
-      return !isRetryableFailure(run) && run;
-    });
+    const backup = join(cluster.folder, 'backup');
+    const created = await cluster.metactl(['backup', 'create', backup]);
     expect(created).toMatchObject({ code: 0 });
 
     // The backup contains neither the third worker nor the fences of the handovers below.
     await workers.start('w3');
     await (await workers.holderOf('election:scheduler')).end('SIGTERM');
     await workers.settled();
-    await Promise.all(MEMBERS.map((name) => nodes.kill(name)));
+    await Promise.all(MEMBERS.map((name) => cluster.kill(name)));
     await eventually('all signals abort without a cluster', () =>
       workers.running.every((worker) => worker.current().length === 0),
     );
 
-    const folder = join(nodes.folder, 'restored');
+    const folder = join(cluster.folder, 'restored');
     const restore = new ProcessUnderTest(main, ['restore', backup], {
       METAD_NODE: 'n1',
       METAD_MEMBERS: MEMBERS.join(),
-      METAD_CLUSTER: nodes.broker.cluster,
+      METAD_CLUSTER: cluster.broker.cluster,
       METAD_DATA_DIR: join(folder, 'n1'),
     });
     expect([await restore.exited(), restore.text]).toEqual([0, expect.any(String)]);

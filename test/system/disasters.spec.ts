@@ -2,9 +2,9 @@ import { writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { seededRandom } from '@metad/foundation';
 import { eventually, patienceFor, pause } from '../fixtures/eventually.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
-import { execute, openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
-import { ClusterUnderDisasters, MEMBERS, othersThan } from './disasters/cluster-under-disasters.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
+import { execute } from '../fixtures/test-database.js';
+import { Disasters, MEMBERS, othersThan } from './disasters/disasters.js';
 
 // Runs a seeded sequence of backups, kind changes, restores, recoveries, member replacements and
 // returning old disks on real nodes. After every step, only one history serves, fences and versions
@@ -26,9 +26,8 @@ interface Write {
   readonly extraFields: number;
 }
 
-let nodes: NamedNodes;
-let database: TestDatabase;
-let cluster: ClusterUnderDisasters;
+let cluster: TestCluster;
+let disasters: Disasters;
 /** The writes of the history that serves. A restore shortens or replaces this list. */
 let writes: Write[] = [];
 let extraFields = 0;
@@ -41,28 +40,25 @@ const highestVersions = new Map<string, number>();
 let written = 0;
 
 beforeAll(async () => {
-  [nodes, database] = await Promise.all([NamedNodes.open('disasters'), openTestDatabase()]);
-  cluster = new ClusterUnderDisasters(nodes, database.url);
+  cluster = await TestCluster.open({ nodes: MEMBERS, database: true, env: { METAD_SNAPSHOT_ENTRIES: '20' } });
+disasters = new Disasters(cluster);
 });
-afterAll(async () => {
-  await nodes.close();
-  await database.close();
-});
+afterAll(() => cluster.close());
 
 async function applyKind(): Promise<void> {
   const fields = { text: { type: 'text' } };
   for (let at = 1; at <= extraFields; at += 1) {
     fields[`extra${at}`] = { type: 'text', optional: true };
   }
-  const file = `${cluster.newPath('kind')}.json`;
+  const file = `${disasters.newPath('kind')}.json`;
   await writeFile(file, JSON.stringify({ kind: 'note', about: 'Notes', key: ['name'], fields }));
-  await cluster.metactl('kind', 'apply', '-f', file);
+  await disasters.metactl('kind', 'apply', '-f', file);
 }
 
 async function writeNotes(): Promise<void> {
   for (let count = 0; count < 30; count += 1) {
     const [id, text] = [`note-${random.below(8)}`, `text-${(written += 1)}`];
-    const { version, record } = await nodes.client.command('PutNote', { name: id, text });
+    const { version, record } = await cluster.client.command('PutNote', { name: id, text });
     expect(version).toBeGreaterThan(highestVersions.get(id) ?? 0);
     highestVersions.set(id, version);
     writes.push({ id, text, version, at: record.updatedAt, extraFields });
@@ -72,9 +68,9 @@ async function writeNotes(): Promise<void> {
 }
 
 async function passLockOn(): Promise<void> {
-  const { item } = await nodes.client.query('GetResource', lock);
+  const { item } = await cluster.client.query('GetResource', lock);
   const to = `owner-${written}`;
-  const { fence } = await nodes.client.command('TransferOwnership', {
+  const { fence } = await cluster.client.command('TransferOwnership', {
     ...lock,
     from: item.owner,
     to,
@@ -85,29 +81,29 @@ async function passLockOn(): Promise<void> {
 
 async function afterNewIncarnation(): Promise<void> {
   location = null;
-  const { item } = await nodes.client.query('GetResource', lock);
+  const { item } = await cluster.client.query('GetResource', lock);
   expect(item.fence).toBeGreaterThan(highestFence);
 }
 
 async function checkRecordsAndHistory(): Promise<void> {
   const wanted = new Map(writes.map(({ id, text }) => [id, text]));
-  const { items } = await eventually('a list', () => nodes.client.query('ListNotes', {}));
+  const { items } = await eventually('a list', () => cluster.client.query('ListNotes', {}));
   expect(new Map(items.map(({ id, data }) => [id, data.text]))).toEqual(wanted);
-  const declaration = await cluster.metactl('kind', 'show', 'note');
+  const declaration = await disasters.metactl('kind', 'show', 'note');
   expect(new Set(declaration.match(/extra\d+/g)).size).toBe(extraFields);
 
   const history = `SELECT version::float8 FROM metad.history WHERE kind = 'note' ORDER BY 1`;
   const versions = writes.map(({ version }) => ({ version })).sort((a, b) => a.version - b.version);
   await eventually('the whole history in SQL', async () => {
-    expect(await execute(database.url, history)).toEqual(versions);
+    expect(await execute(cluster.database.url, history)).toEqual(versions);
     return true;
   });
 }
 
 const STEPS = {
   async backup() {
-    location ??= cluster.newPath('backup');
-    await cluster.metactl('backup', 'create', location);
+    location ??= disasters.newPath('backup');
+    await disasters.metactl('backup', 'create', location);
     backups.set(location, [...writes]);
   },
   async kindChange() {
@@ -117,22 +113,22 @@ const STEPS = {
   async restore() {
     const [backup, saved] = pick([...backups]);
     const last = pick(saved);
-    await cluster.restore(pick(MEMBERS), backup, last.at);
+    await disasters.restore(pick(MEMBERS), backup, last.at);
     writes = saved.slice(0, saved.indexOf(last) + 1);
     ({ extraFields } = last);
     await afterNewIncarnation();
   },
   async recover() {
-    await cluster.recover(pick(MEMBERS));
+    await disasters.recover(pick(MEMBERS));
     await afterNewIncarnation();
   },
-  replace: () => cluster.replace(pick(MEMBERS)),
+  replace: () => disasters.replace(pick(MEMBERS)),
   async oldDisks() {
-    if (cluster.retired.length === 0) await STEPS.replace();
-    await cluster.untilAllVote();
-    const disks = pick(cluster.retired);
+    if (disasters.retired.length === 0) await STEPS.replace();
+    await disasters.untilAllVote();
+    const disks = pick(disasters.retired);
     const names = disks.size < MEMBERS.length ? [...disks.keys()] : othersThan(pick(MEMBERS));
-    await cluster.returnOldDisks(disks, names);
+    await disasters.returnOldDisks(disks, names);
   },
 };
 
@@ -148,27 +144,27 @@ it(
   async () => {
     await cluster.start(...MEMBERS);
     await applyKind();
-    await nodes.client.command('AssignResource', { ...lock, node: 'n1' });
-    await nodes.client.command('ClaimOwnership', { ...lock, owner: 'first' });
+    await cluster.client.command('AssignResource', { ...lock, node: 'n1' });
+    await cluster.client.command('ClaimOwnership', { ...lock, owner: 'first' });
     await writeNotes();
     const taken: string[] = [];
     for (const step of ['backup', ...drawSteps()] as const) {
       taken.push(step);
       try {
         await STEPS[step]();
-        await cluster.untilAllVote();
+        await disasters.untilAllVote();
         await checkRecordsAndHistory();
         await passLockOn();
         await writeNotes();
       } catch (cause) {
         throw new Error(
-          `after the steps ${taken.join(', ')}: ${String(cause)}\n${cluster.logs()}`,
+          `after the steps ${taken.join(', ')}: ${String(cause)}\n${cluster.logs(4_000)}`,
           { cause },
         );
       }
     }
     // A rebuild replays the archive, so it shows that the history is also whole outside PostgreSQL.
-    await cluster.metactl('projection', 'rebuild', 'history');
+    await disasters.metactl('projection', 'rebuild', 'history');
     await checkRecordsAndHistory();
   },
   patienceFor(stepCount),

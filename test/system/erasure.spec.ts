@@ -3,8 +3,8 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { filesHolding, tablesHolding } from '../fixtures/marked-value.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
-import { execute, openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
+import { execute } from '../fixtures/test-database.js';
 
 // The tests run in order on one cluster, in which every node has tables of its own.
 
@@ -14,26 +14,24 @@ const members = [...founders, 'n4'];
 const MARK = 'zq-marked';
 const record = { tenantId: 'acme', resourceId: `${MARK}-id` };
 
-let nodes: NamedNodes;
-let database: TestDatabase;
+let cluster: TestCluster;
 let targets: unknown = [];
 
 const launch = (name: string) =>
-  nodes.launch(name, founders, {
-    DATABASE_URL: database.url,
+  cluster.launch(name, { env: {
     METAD_TABLES: 'own',
     METAD_PARTITIONS: '1',
     METAD_SNAPSHOT_ENTRIES: '100',
-  });
+  } });
 
 const tablesOf = async (node: string, mark = MARK) =>
-  (await tablesHolding(database.url, `metad_${node}`, mark))
+  (await tablesHolding(cluster.database.url, `metad_${node}`, mark))
     .map((name) => name.split('.')[1])
     .filter((name) => name !== 'audit');
-const filesOf = (node: string, mark = MARK) => filesHolding(nodes.disk(node), mark);
+const filesOf = (node: string, mark = MARK) => filesHolding(cluster.disk(node), mark);
 
 async function admin(node: string, operation: string, body: object = {}) {
-  const reply = await nodes.admin(node, operation, body);
+  const reply = await cluster.admin(node, operation, body);
   expect(reply).not.toHaveProperty('error');
   return reply;
 }
@@ -68,7 +66,7 @@ let fillers = 0;
 const fill = () =>
   Promise.all(
     Array.from({ length: 25 }, () =>
-      nodes.client.command('PlaceTenant', {
+      cluster.client.command('PlaceTenant', {
         tenantId: `t${(fillers += 1) % 50}`,
         cell: `c${fillers}`,
       }),
@@ -76,18 +74,15 @@ const fill = () =>
   );
 
 beforeAll(async () => {
-  [nodes, database] = await Promise.all([NamedNodes.open('erasure'), openTestDatabase()]);
+  cluster = await TestCluster.open({ nodes: founders, database: true });
   for (const name of founders) launch(name);
-  await nodes.ready(...founders);
+  await cluster.ready(...founders);
 });
-afterAll(async () => {
-  await nodes.close();
-  await database.close();
-});
+afterAll(() => cluster.close());
 
 describe('a marked value', () => {
   it('is found in the tables, logs, snapshots and archives before the erasure', async () => {
-    const { client } = nodes;
+    const { client } = cluster;
     const meta = { reason: `${MARK}-reason` };
     const assign = (node: string) => ({ ...record, node: `${MARK}-${node}` });
     await client.command('AssignResource', { ...record, resourceId: 'kept', node: 'a' });
@@ -103,13 +98,13 @@ describe('a marked value', () => {
     await until('the founders have archived the value', async () => {
       await fill();
       for (const name of founders) {
-        expect(await filesHolding(join(nodes.disk(name), 'archive'), MARK)).not.toEqual([]);
+        expect(await filesHolding(join(cluster.disk(name), 'archive'), MARK)).not.toEqual([]);
       }
     });
     for (const name of ['history', 'resource']) await runJob('n1', 'rebuild', name);
     await admin('n1', 'member.add', { node: 'n4' });
     launch('n4');
-    await nodes.ready('n4');
+    await cluster.ready('n4');
     await client.command('ReleaseOwnership', { ...record, owner: `${MARK}-owner` });
     await client.command('ReleaseResource', record, { meta });
     await until('every node holds the value', async () => {
@@ -117,7 +112,7 @@ describe('a marked value', () => {
       for (const name of members) {
         expect((await tablesOf(name)).join()).toContain('history_v');
         for (const folder of ['archive', 'snapshots', 'log']) {
-          const files = await filesHolding(join(nodes.disk(name), folder), MARK);
+          const files = await filesHolding(join(cluster.disk(name), folder), MARK);
           expect(`${name}/${folder}: ${files.length > 0}`).toBe(`${name}/${folder}: true`);
         }
       }
@@ -125,7 +120,7 @@ describe('a marked value', () => {
   });
 
   it('is in no table of the running nodes after the erasure', async () => {
-    await nodes.stop('n3');
+    await cluster.stop('n3');
     const erased = { namespace: 'prod', kind: 'resource', id: `acme/${record.resourceId}` };
     ({ targets } = await admin('n1', 'record.erase', erased));
     await complied(['n3']);
@@ -135,7 +130,7 @@ describe('a marked value', () => {
     expect(await tablesOf('n2')).toEqual([]);
     const kept = `SELECT record ->> 'node' AS node FROM metad_n2.change
       WHERE record_id = 'acme/kept' ORDER BY index`;
-    expect(await execute(database.url, kept)).toEqual([{ node: 'a' }, { node: 'b' }]);
+    expect(await execute(cluster.database.url, kept)).toEqual([{ node: 'a' }, { node: 'b' }]);
   });
 
   it('is in no file of the running nodes once the horizon has passed the erasure', async () => {
@@ -165,7 +160,7 @@ describe('a marked value', () => {
       ['PlaceTenant', { tenantId: `${mark}-id`, cell: `${mark}-cell` }],
       ['EvictTenant', { tenantId: `${mark}-id` }],
     ] as const) {
-      await nodes.client.in('leaving').command(command, data);
+      await cluster.client.in('leaving').command(command, data);
     }
     await until('the value is stored', async () => {
       expect(await tablesOf('n1', mark)).not.toEqual([]);
@@ -173,8 +168,8 @@ describe('a marked value', () => {
     });
     await until('metactl reports the erasure', async () => {
       const line = 'erase -n leaving --now --wait --yes'.split(' ');
-      const env = { METAD_SUBJECT_PREFIX: nodes.broker.prefix };
-      expect(await runMetactl(nodes.broker.url, line, env)).toMatchObject({ code: 0 });
+      const env = { METAD_SUBJECT_PREFIX: cluster.broker.prefix };
+      expect(await runMetactl(cluster.broker.url, line, env)).toMatchObject({ code: 0 });
     });
     for (const name of members) {
       expect([...(await tablesOf(name, mark)), ...(await filesOf(name, mark))]).toEqual([]);

@@ -1,19 +1,19 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
-let nodes: NamedNodes;
+let cluster: TestCluster;
 
-beforeEach(async () => void (nodes = await NamedNodes.open('event-feed')));
-afterEach(() => nodes.close());
+beforeEach(async () => void (cluster = await TestCluster.open()));
+afterEach(() => cluster.close());
 
 describe('METAD_EVENT_FEED', () => {
   it.each([
     ['on', 2],
     ['off', 0],
   ])('%s: subscribers get %d of two events, and watches work', async (setting, count) => {
-    const { nats, client, broker } = nodes;
-    nodes.launch('n1', ['n1'], { METAD_EVENT_FEED: setting });
-    await nodes.ready('n1');
+    const { nats, client, broker } = cluster;
+    cluster.launch('n1', { env: { METAD_EVENT_FEED: setting } });
+    await cluster.ready('n1');
     // Subscribe on the client's connection, where an event arrives before its command's reply.
     const feed = nats.subscribe(`${broker.prefix}.evt.>`);
     const { position } = await client.command('PlaceTenant', { tenantId: 'acme', cell: 'eu-1' });

@@ -3,9 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { isRetryableFailure, runMetactl } from '../fixtures/cli/metactl.js';
-import { eventually } from '../fixtures/eventually.js';
-import { RunningCluster } from '../fixtures/running-cluster.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // Fills a namespace with seeded random kinds and values, exports it in each format, imports the
 // export into another namespace, and compares the lists of both.
@@ -120,15 +118,12 @@ const KINDS = Object.entries({
   ...Object.fromEntries(NAMES.map((name) => [name.toLowerCase(), `Put${name}`])),
 });
 
-let cluster: RunningCluster;
+let cluster: TestCluster;
 let folder: string;
 let original: Data[][];
 
 const run = (...args: string[]) =>
-  eventually(`metactl ${args.join(' ')}`, async () => {
-    const result = await runMetactl(cluster.nats, args);
-    return !isRetryableFailure(result) && result;
-  });
+  cluster.metactl(args);
 
 async function metactl(...args: string[]): Promise<string> {
   const { code, out, err } = await run(...args);
@@ -158,7 +153,7 @@ async function contentOf(namespace: string): Promise<Data[][]> {
 
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'export-round-trip-'));
-  cluster = await RunningCluster.start({ nodes: 1, partitions: 1, database: true });
+  cluster = await TestCluster.start({ partitions: 1, database: true });
   const kinds = join(folder, 'kinds.yaml');
   writeFileSync(
     kinds,
@@ -173,7 +168,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await cluster?.stop();
+  await cluster?.close();
   rmSync(folder, { recursive: true, force: true });
 });
 

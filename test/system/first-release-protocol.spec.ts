@@ -1,16 +1,14 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { openTestBroker } from '../fixtures/broker/test-broker.js';
 import { eventually } from '../fixtures/eventually.js';
-import { openTestDatabase } from '../fixtures/test-database.js';
-import { WholeCluster } from '../fixtures/whole-cluster.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 const FLAT_POSITION = /^m1\.\w+\.\d+\.\d+(,m1\.\w+\.\d+\.\d+)+$/;
 const NESTED_POSITION = /^m1\.\w+\.\d+\.\d+(,\d+\.\d+)+$/;
 const db = { tenantId: 'acme', resourceId: 'db' };
 
 describe.each(['nested', 'flat'])('the protocol of the first release in the %s form', (form) => {
-  let cluster: WholeCluster;
+  let cluster: TestCluster;
   let start: string;
   const isFlat = form === 'flat';
 
@@ -30,8 +28,7 @@ describe.each(['nested', 'flat'])('the protocol of the first release in the %s f
     (await query('Catchup', { after: start, filter })).items as Record<string, never>[];
 
   beforeAll(async () => {
-    const parts = { broker: await openTestBroker(), database: await openTestDatabase() };
-    cluster = await WholeCluster.start(2, parts, { METAD_FORM: form });
+    cluster = await TestCluster.start({ nodes: 3, database: true, env: { ...FREQUENT_SNAPSHOTS, METAD_FORM: form } });
     const { incarnation } = await cluster.admin('_any', 'cluster.map');
     start = `m1.${incarnation}.1.0,m1.${incarnation}.2.0`;
     await command('PlaceTenant', { tenantId: 'db', cell: 'c1' });
@@ -43,7 +40,7 @@ describe.each(['nested', 'flat'])('the protocol of the first release in the %s f
     await command('AssignResource', { tenantId: 'other', resourceId: 'db', node: 'n3' }, {}, 'dev');
   }, 120_000);
 
-  afterAll(() => cluster.stop(), 60_000);
+  afterAll(() => cluster.close(), 60_000);
 
   it('recognises a retry under either name of the type, on every node', async () => {
     const commandId = randomUUID();

@@ -8,24 +8,20 @@ import { EventSubscription } from '../../libs/client/src/cqrs/event-subscription
 import type { KeyMap } from '../../src/cli/mirror/key-mapping.js';
 import type { RecordMapper } from '../../src/cli/mirror/record-mapper.js';
 import { RecordStore } from '../../src/cli/mirror/record-store.js';
-import { isRetryableFailure, runMetactl, startMetactl } from '../fixtures/cli/metactl.js';
+import { startMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { describeWith } from '../fixtures/needs.js';
-import { WholeCluster } from '../fixtures/whole-cluster.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { missingChromium, WatchedPage } from './browser/browser.js';
 
 // Today's client, metactl and dashboard against a cluster with METAD_FORM=flat.
 
-let cluster: WholeCluster;
+let cluster: TestCluster;
 const acme = { tenantId: 'acme', resourceId: 'db-1' };
 const globex = { tenantId: 'globex', resourceId: 'db-1' };
 
 const metactl = (line: string, env = {}) =>
-  eventually(`a final answer to ${line}`, async () => {
-    const environment = { METAD_SUBJECT_PREFIX: cluster.broker.prefix, ...env };
-    const run = await runMetactl(cluster.broker.url, line.split(' '), environment);
-    return !isRetryableFailure(run) && run;
-  });
+  cluster.metactl(line.split(' '), env);
 
 async function output(line: string, env = {}): Promise<string> {
   const run = await metactl(line, env);
@@ -45,7 +41,7 @@ async function resourcesOf(namespace: string) {
 }
 
 beforeAll(async () => {
-  cluster = await WholeCluster.start(4, undefined, { METAD_FORM: 'flat', METAD_TABLES: 'own' });
+  cluster = await TestCluster.start({ nodes: 3, partitions: 4, database: true, env: { ...FREQUENT_SNAPSHOTS, METAD_FORM: 'flat', METAD_TABLES: 'own' } });
   const { client } = cluster;
   await client.command('PlaceTenant', { tenantId: 'acme', cell: 'eu' });
   // The type of the first resource is the name of another kind, which a flat record has in `kind`.
@@ -59,7 +55,7 @@ beforeAll(async () => {
   const route = { match: { host: 'example.org' }, targets: [{ backend: 'web', weight: 1 }] };
   await client.command('PutRoute', { table: 'edge', routeId: 'r1', ...route });
 });
-afterAll(() => cluster.stop());
+afterAll(() => cluster.close());
 
 describe('the client', () => {
   it('caches resources by their full id and follows their changes', async () => {

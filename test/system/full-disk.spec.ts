@@ -3,9 +3,8 @@ import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
-import { RunningCluster } from '../fixtures/running-cluster.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 const MIB = 1024 * 1024;
 const NODES = ['n1', 'n2', 'n3'];
@@ -31,8 +30,7 @@ interface Reply {
 
 describe('a cluster whose disks fill up', () => {
   let folder: string;
-  let cluster: RunningCluster;
-  let nats: NatsConnection;
+  let cluster: TestCluster;
 
   function leave(bytes: number, ...nodes: string[]) {
     for (const node of nodes) {
@@ -45,14 +43,12 @@ describe('a cluster whose disks fill up', () => {
     folder = mkdtempSync(join(tmpdir(), 'metad-space-'));
     leave(10_000 * MIB, ...NODES);
     const shim = `--import=data:text/javascript,${encodeURIComponent(freeSpaceFrom(folder))}`;
-    const environment = { NODE_OPTIONS: shim };
-    cluster = await RunningCluster.start({ nodes: 3, partitions: 1, environment });
-    nats = await connect({ servers: cluster.nats });
+    const env = { NODE_OPTIONS: shim };
+    cluster = await TestCluster.start({ nodes: 3, partitions: 1, env });
   });
 
   afterAll(async () => {
-    await nats?.close();
-    await cluster?.stop();
+    await cluster?.close();
     rmSync(folder, { recursive: true, force: true });
   });
 
@@ -60,7 +56,7 @@ describe('a cluster whose disks fill up', () => {
   const request = (subject: string, body: object, padding = 0): Promise<Reply> =>
     eventually(`an answer on ${subject}`, async () => {
       const payload = JSON.stringify(body).replace('{', `{${' '.repeat(padding)}`);
-      const reply = await nats.request(`metad.v1.${subject}`, payload, { timeout: patienceMs });
+      const reply = await cluster.nats.request(`${cluster.broker.prefix}.${subject}`, payload, { timeout: patienceMs });
       const answer = reply.json<Reply>();
       return answer.error?.retryable === true && answer.error.code !== 'STORAGE_FULL'
         ? null
@@ -73,11 +69,11 @@ describe('a cluster whose disks fill up', () => {
   const untilAccepted = () =>
     eventually('a change is accepted', async () => (await place()).outcome);
   const metric = async (node: string, name: string) => {
-    const text = await (await fetch(`${cluster.http[NODES.indexOf(node)]}/metrics`)).text();
+    const text = await (await fetch(`${cluster.httpOf(node)}/metrics`)).text();
     return Number(new RegExp(`^${name}(?:\\{.*\\})? (\\S+)$`, 'm').exec(text)?.[1]);
   };
   const readiness = async (node: string) =>
-    (await fetch(`${cluster.http[NODES.indexOf(node)]}/readyz?verbose`)).text();
+    (await fetch(`${cluster.httpOf(node)}/readyz?verbose`)).text();
 
   it('rejects changes when two of three disks are nearly full, and keeps the locks', async () => {
     const lock = { tenantId: 'acme', resourceId: 'db-1' };
@@ -139,7 +135,7 @@ describe('a cluster whose disks fill up', () => {
     leave(10_000 * MIB, 'n3');
     await eventually('n3 serves', async () => (await readiness('n3')).includes('[+] serving'));
     await eventually('n3 has the record', async () => {
-      const response = await fetch(`${cluster.http[2]}/api/v1/queries/prod/GetTenant`, {
+      const response = await fetch(`${cluster.httpOf('n3')}/api/v1/queries/prod/GetTenant`, {
         method: 'POST',
         headers: { 'Content-Type': 'application/json' },
         body: JSON.stringify({ params: { tenantId: 'late' } }),

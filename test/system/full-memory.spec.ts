@@ -1,11 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
 import { eventually } from '../fixtures/eventually.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
+import type { TestNode } from '../fixtures/cluster/test-node.js';
 
 // Clients fill a node that has little memory as fast as they can. The node must reject growth
 // before it runs out, keep serving requests that add no data, and restart with all its data.
@@ -13,29 +11,23 @@ import { OneNode } from '../fixtures/secured/one-node.js';
 const MEMORY_MIB = 384;
 const clients = 16;
 
-let folder: string;
-let broker: EmbeddedBroker;
-let node: OneNode;
+let cluster: TestCluster;
+let node: TestNode;
 
 const start = async (): Promise<void> => {
-  node = await OneNode.start(folder, {
-    NATS_URL: broker.url,
+  const env = {
     METAD_MEMORY_MAX: `${MEMORY_MIB}MiB`,
     // The heap size that V8 picks in a container of this size, and the image's semi-space size.
     NODE_OPTIONS: `--max-old-space-size=${MEMORY_MIB / 2} --max-semi-space-size=16`,
-  });
+};
+node = await cluster.launch('n1', { env }).ready();
 };
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'metad-memory-'));
-  broker = await startBroker();
-  await start();
+cluster = await TestCluster.open();
+await start();
 });
-afterAll(async () => {
-  await node.stop();
-  await broker.close();
-  rmSync(folder, { recursive: true });
-});
+afterAll(() => cluster.close());
 
 interface Answer {
   readonly outcome?: string;

@@ -1,18 +1,17 @@
 import { randomUUID } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { Agent, request } from 'node:http';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { createInbox, type NatsConnection } from '@nats-io/transport-node';
+import { createInbox } from '@nats-io/transport-node';
 import { Client } from 'pg';
 import { startBroker } from '../../tools/dev-cluster/index.js';
-import { connectTo, openTestBroker, type TestBroker } from '../fixtures/broker/test-broker.js';
 import { eventually } from '../fixtures/eventually.js';
 import { OwnPostgres } from '../fixtures/own-postgres.js';
 import { testPort } from '../fixtures/ports.js';
 import { whileStopped } from '../fixtures/process-under-test.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
+import type { TestNode } from '../fixtures/cluster/test-node.js';
 import { execute } from '../fixtures/test-database.js';
 
 // Stops a node that has clients on every interface: keep-alive HTTP connections, event streams and
@@ -21,31 +20,17 @@ import { execute } from '../fixtures/test-database.js';
 /** Time allowed for exit: well below the 65 s idle timeout, and ample for a busy machine. */
 const endMsMax = 45_000;
 
-let folder: string;
-let broker: TestBroker;
-let nats: NatsConnection;
-let node: OneNode;
+let cluster: TestCluster;
+let node: TestNode;
 
 beforeEach(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'metad-going-'));
-  broker = await openTestBroker();
-  nats = await connectTo(broker.url);
+cluster = await TestCluster.open();
 });
 
-afterEach(async () => {
-  node.signal('SIGKILL');
-  await nats.close();
-  await broker.close();
-  rmSync(folder, { recursive: true, force: true });
-});
+afterEach(() => cluster.close());
 
-const start = (env: NodeJS.ProcessEnv = {}): Promise<OneNode> =>
-  OneNode.start(folder, {
-    NATS_URL: broker.url,
-    METAD_CLUSTER: broker.cluster,
-    METAD_SUBJECT_PREFIX: broker.prefix,
-    ...env,
-  });
+const start = (env: NodeJS.ProcessEnv = {}): Promise<TestNode> =>
+  cluster.launch('n1', { env }).ready();
 
 interface Answer {
   /** HTTP status, or the code of the connection error. */
@@ -117,28 +102,28 @@ describe('a node that is stopped', () => {
     let over = false;
     const asking = Array.from({ length: 8 }, async () => {
       while (!over) {
-        const answer = await client.command();
+        const answer = await cluster.client.command();
         answers.push(answer);
         if (answer.status === 'ECONNREFUSED') return;
       }
     });
     const inbox = createInbox();
     const messages: string[] = [];
-    nats.subscribe(inbox, {
+    cluster.nats.subscribe(inbox, {
       callback: (_error, message) => {
         messages.push(message.string());
         message.respond();
       },
     });
     const open = { watchId: 'w1', filter: {}, inbox };
-    await nats.request(`${broker.prefix}.watch.prod`, JSON.stringify(open));
+    await cluster.nats.request(`${cluster.broker.prefix}.watch.prod`, JSON.stringify(open));
     const watch = await readStream(`${node.http}/api/v1/watch/prod`);
     const dashboard = await readStream(`${node.http}/api/v1/admin/dashboard/stream`);
     await eventually('commands are answered', () => answers.length > 100);
 
     node.signal('SIGTERM');
     await node.says(/"msg":"stopped"/);
-    expect((await client.command()).status).toBe('ECONNREFUSED');
+    expect((await cluster.client.command()).status).toBe('ECONNREFUSED');
     expect(await exitOf()).toBe(0);
     over = true;
     await Promise.all([...asking, watch.ended, dashboard.ended]);
@@ -222,7 +207,7 @@ const failingSync = (file: string): string => {
 
 describe('a node whose log fails', () => {
   it('stops serving immediately and exits', async () => {
-    const broken = join(folder, 'broken');
+    const broken = join(cluster.folder, 'broken');
     node = await start({ NODE_OPTIONS: failingSync(broken) });
     const client = new KeptAlive(node.http);
     const params = { tenantId: 'acme' };
@@ -233,18 +218,18 @@ describe('a node whose log fails', () => {
     const stream = await readStream(`${node.http}/api/v1/watch/prod`);
 
     writeFileSync(broken, '');
-    const last = client.command();
+    const last = cluster.client.command();
     await node.says(/stopping this node after a fatal error/);
     const after: (number | string)[] = [];
     let over = false;
     const asking = Array.from({ length: 4 }, async () => {
       while (!over) after.push((await look()).status);
     });
-    const subject = `${broker.prefix}.query.prod.GetTenant`;
+    const subject = `${cluster.broker.prefix}.query.prod.GetTenant`;
     const body = JSON.stringify({ params, consistency: 'any' });
     const askingNats = (async () => {
       while (!over) {
-        const reply = await nats.request(subject, body).catch(() => null);
+        const reply = await cluster.nats.request(subject, body).catch(() => null);
         if (reply !== null) after.push(reply.headers?.get('Nats-Service-Error-Code') ?? 200);
       }
     })();

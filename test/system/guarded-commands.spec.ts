@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadClient, type MetadError } from '@metad/client';
 import { patienceMs } from '../fixtures/eventually.js';
-import { RunningCluster } from '../fixtures/running-cluster.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 /** `program` below is an application that embeds metad with its own guard and interceptor. */
 const repository = join(import.meta.dirname, '../..');
@@ -30,23 +30,22 @@ await serve({ guards: [OnlyAcme], interceptors: [new Stamp()] });
 `;
 
 let folder: string;
-let cluster: RunningCluster;
+let cluster: TestCluster;
 const clients: MetadClient[] = [];
 
 beforeAll(async () => {
   folder = mkdtempSync(join(repository, 'dist/guarded-'));
   const path = join(folder, 'program.mjs');
   writeFileSync(path, program);
-  const environment = { METAD_NODE_PROGRAM: path };
-  cluster = await RunningCluster.start({ nodes: 1, partitions: 2, environment });
+  cluster = await TestCluster.start({ program: path });
   for (const routing of ['any', 'leader'] as const) {
-    const options = { servers: cluster.nats, namespace: 'prod', routing, timeoutMs: patienceMs };
+    const options = { servers: cluster.broker.url, subjectPrefix: cluster.broker.prefix, namespace: 'prod', routing, timeoutMs: patienceMs };
     clients.push(await MetadClient.connect(options));
   }
 });
 afterAll(async () => {
   for (const client of clients) await client.close();
-  await cluster.stop();
+  await cluster.close();
   rmSync(folder, { recursive: true, force: true });
 });
 
@@ -68,7 +67,7 @@ describe("an application's guards and interceptors", () => {
 
   it('see commands over HTTP, and pass errors of the service through', async () => {
     const send = async (command: string, data: object) => {
-      const response = await fetch(`${cluster.http[0]}/api/v1/commands/prod/${command}`, {
+      const response = await fetch(`${cluster.httpOf('n1')}/api/v1/commands/prod/${command}`, {
         method: 'POST',
         headers: { 'content-type': 'application/json' },
         body: JSON.stringify({ commandId: crypto.randomUUID(), data }),

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, it } from '@jest/globals';
-import { GuideCluster } from '../fixtures/cli/readers-cluster.js';
+import { GuideFolder } from '../fixtures/cli/guide-folder.js';
 import { expectGuideOutput } from '../fixtures/cli/typed-guide.js';
 import { eventually } from '../fixtures/eventually.js';
 
@@ -20,16 +20,16 @@ const GUIDES = [
   ].map((name) => `docs/guides/${name}.md`),
 ];
 
-const cluster = new GuideCluster();
+const folder = new GuideFolder();
 
-beforeAll(() => cluster.start());
-afterAll(() => cluster.close());
+beforeAll(() => folder.start());
+afterAll(() => folder.close());
 
 // The README kills the first node, and later guides send HTTP requests to that node.
 beforeEach(() =>
-  eventually('the first node is ready', async () => (await fetch(`${cluster.http}/readyz`)).ok),
+  eventually('the first node is ready', async () => (await fetch(`${folder.http}/readyz`)).ok),
 );
 
 it.each(GUIDES)('%s: every command prints what is shown', (name) =>
-  expectGuideOutput(name, cluster.shell(), cluster.http),
+  expectGuideOutput(name, folder.shell(), folder.http),
 );

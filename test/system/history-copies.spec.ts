@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // The tests run in order on one cluster.
 
@@ -15,17 +15,17 @@ const main = fileURLToPath(new URL('../../dist/src/main.js', import.meta.url));
 /** The tests compare the entries of partition 1 up to this index, which have left every log. */
 const compactedIndex = 150;
 
-let nodes: NamedNodes;
+let cluster: TestCluster;
 let history: readonly unknown[];
 
 const launch = (name: string, env = {}) =>
-  nodes.launch(name, members, { METAD_PARTITIONS: '1', METAD_SNAPSHOT_ENTRIES: '100', ...env });
+  cluster.launch(name, { env: { METAD_PARTITIONS: '1', METAD_SNAPSHOT_ENTRIES: '100', ...env } });
 
 /** Repeats a command until it prints `expected`, because leaders and peers can be slow. */
 const prints = (line: string, expected: RegExp) =>
   eventually(`metactl ${line} prints ${String(expected)}`, async () => {
-    const env = { METAD_SUBJECT_PREFIX: nodes.broker.prefix };
-    const { code, out, err } = await runMetactl(nodes.broker.url, line.split(' '), env);
+    const env = { METAD_SUBJECT_PREFIX: cluster.broker.prefix };
+    const { code, out, err } = await runMetactl(cluster.broker.url, line.split(' '), env);
     const text = `exit ${code}: ${out}${err}`;
     if (!expected.test(text)) throw new Error(text);
     return true;
@@ -35,7 +35,7 @@ const prints = (line: string, expected: RegExp) =>
 async function historyOn(node: string): Promise<readonly unknown[]> {
   const found: unknown[] = [];
   while (found.length < compactedIndex) {
-    const reply = await nodes.admin(node, 'log.entries', { partition: 1, from: found.length + 1 });
+    const reply = await cluster.admin(node, 'log.entries', { partition: 1, from: found.length + 1 });
     const entries = reply['entries'] as readonly unknown[];
     if (entries.length === 0) break;
     found.push(...entries);
@@ -54,32 +54,32 @@ async function expectHistoryOn(node: string): Promise<void> {
 const allVote = () =>
   eventually('every node knows that all three vote', async () => {
     const replies = await Promise.all(
-      members.map((node) => nodes.admin(node, 'partition.describe')),
+      members.map((node) => cluster.admin(node, 'partition.describe')),
     );
     const replicas = replies.flatMap(({ items }) => items as { voters: string[]; state: string }[]);
     return replicas.every(({ voters, state }) => voters.length === 3 && state !== 'joining');
   });
 
 const archiveFiles = (node: string) =>
-  readdirSync(join(nodes.disk(node), 'archive')).filter((name) => name.endsWith('.arc'));
+  readdirSync(join(cluster.disk(node), 'archive')).filter((name) => name.endsWith('.arc'));
 
 beforeAll(async () => {
-  nodes = await NamedNodes.open('history-copies');
+  cluster = await TestCluster.open({ nodes: members });
   for (const name of members) launch(name);
-  await nodes.ready(...members);
+  await cluster.ready(...members);
 });
-afterAll(() => nodes.close());
+afterAll(() => cluster.close());
 
 describe('the history', () => {
   it('is copied by a node that catches up from a snapshot', async () => {
-    await nodes.stop('n3');
+    await cluster.stop('n3');
     let sent = 0;
     await eventually('n1 and n2 have compacted their logs', async () => {
       const place = () =>
-        nodes.client.command('PlaceTenant', { tenantId: `t${(sent += 1)}`, cell: 'c' });
+        cluster.client.command('PlaceTenant', { tenantId: `t${(sent += 1)}`, cell: 'c' });
       await Promise.all(Array.from({ length: 25 }, place));
       const replies = await Promise.all(
-        ['n1', 'n2'].map((node) => nodes.admin(node, 'partition.describe', { partition: 1 })),
+        ['n1', 'n2'].map((node) => cluster.admin(node, 'partition.describe', { partition: 1 })),
       );
       return replies
         .flatMap(({ items }) => items as { firstIndex: number }[])
@@ -87,7 +87,7 @@ describe('the history', () => {
     });
     history = await historyOn('n1');
     expect(history).toHaveLength(compactedIndex);
-    const [, http] = await launch('n3').says(/"http":"([^"]+)".*"msg":"ready"/);
+    const { http } = await launch('n3').ready();
     await expectHistoryOn('n3');
     await prints('check history', /^exit 0: ok: history\n$/);
     await prints('cluster status', /^copies of the history: 3$/m);
@@ -97,30 +97,30 @@ describe('the history', () => {
   });
 
   it('survives the loss of the node on which a backup was restored', async () => {
-    const backup = join(nodes.folder, 'backup');
+    const backup = join(cluster.folder, 'backup');
     await prints(`backup create ${backup}`, /^exit 0/);
-    await nodes.stop(...members);
-    for (const name of members) await rm(nodes.disk(name), { recursive: true });
+    await cluster.stop(...members);
+    for (const name of members) await rm(cluster.disk(name), { recursive: true });
     const restoring = new ProcessUnderTest(main, ['restore', backup], {
       METAD_NODE: 'n1',
       METAD_MEMBERS: members.join(','),
-      METAD_CLUSTER: nodes.broker.cluster,
-      METAD_DATA_DIR: nodes.disk('n1'),
+      METAD_CLUSTER: cluster.broker.cluster,
+      METAD_DATA_DIR: cluster.disk('n1'),
     });
     expect(await restoring.exited()).toBe(0);
     launch('n1');
-    await nodes.ready('n1');
+    await cluster.ready('n1');
     await prints('check history', /^exit 7: degraded: .*partition 1 has 1 of 3 copies/);
     for (const name of ['n2', 'n3']) launch(name);
-    await nodes.ready('n2', 'n3');
+    await cluster.ready('n2', 'n3');
     await allVote();
     await prints('check history', /^exit 0/);
 
-    await nodes.kill('n1');
-    await rm(nodes.disk('n1'), { recursive: true });
+    await cluster.kill('n1');
+    await rm(cluster.disk('n1'), { recursive: true });
     await prints('member replace n1', /^exit 0/);
     launch('n1');
-    await nodes.ready('n1');
+    await cluster.ready('n1');
     for (const name of members) await expectHistoryOn(name);
     await allVote();
     await prints('check history', /^exit 0/);
@@ -131,11 +131,11 @@ describe('the history', () => {
       ['n2', '1ms'],
       ['n3', 'off'],
     ] as const) {
-      await nodes.stop(name);
+      await cluster.stop(name);
       const before = archiveFiles(name);
       expect(before).not.toEqual([]);
       launch(name, { METAD_ARCHIVE: retention });
-      await nodes.ready(name);
+      await cluster.ready(name);
       await eventually(`${name} has deleted its archive files`, () =>
         archiveFiles(name).every((file) => !before.includes(file)),
       );
@@ -148,11 +148,11 @@ describe('the history', () => {
     await prints('member remove n1', /^exit [1-9].*it has the only copy of log entries 1 to/s);
     for (const name of ['n2', 'n3']) {
       await eventually(`${name} has heard what n1 holds`, async () => {
-        const { unanswered } = await nodes.admin(name, 'log.copies');
+        const { unanswered } = await cluster.admin(name, 'log.copies');
         return (unanswered as string[]).length === 0;
       });
     }
-    await nodes.kill('n1');
+    await cluster.kill('n1');
     await prints('check history', /partition 1 has 0 of 3 copies.*no answer from n1/);
     await prints(
       'member replace n1',

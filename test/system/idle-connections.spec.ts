@@ -1,34 +1,27 @@
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
 import { request } from 'node:http';
 import { connect, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
 import { eventually } from '../fixtures/eventually.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
+import type { TestNode } from '../fixtures/cluster/test-node.js';
 
 // Opens more idle, unauthenticated connections than a node accepts. They must neither make its
 // probes fail nor block requests from other addresses.
 
 const idleConnections = 1_100;
 
-let folder: string;
-let broker: EmbeddedBroker;
-let node: OneNode;
+let cluster: TestCluster;
+let node: TestNode;
 const opened: Socket[] = [];
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'metad-idle-'));
-  broker = await startBroker();
-  node = await OneNode.start(folder, { NATS_URL: broker.url });
+cluster = await TestCluster.start();
+node = cluster.node('n1');
 });
 afterAll(async () => {
-  for (const socket of opened) socket.destroy();
-  await node.stop();
-  await broker.close();
-  rmSync(folder, { recursive: true });
+for (const socket of opened) socket.destroy();
+await cluster.close();
 });
 
 async function holdOne(port: number): Promise<void> {

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
 import { isRetryableFailure, runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestNode } from '../fixtures/cluster/test-node.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
 // Gives a real node and metactl their files as editors and Windows tools save them.
@@ -13,7 +13,7 @@ import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.j
 let folder: string;
 let broker: EmbeddedBroker;
 let database: TestDatabase;
-let node: OneNode;
+let node: TestNode;
 
 function fileWith(name: string, content: string | Buffer): string {
   const path = join(folder, name);
@@ -34,14 +34,14 @@ beforeAll(async () => {
   broker = await startBroker();
   database = await openTestDatabase();
   // These are the names that earlier releases derived from the settings file below.
-  const first = await OneNode.start(folder, {
+  const first = await TestNode.start(folder, {
     NATS_URL: broker.url,
     METAD_NODE: '7',
     METAD_CLUSTER: '200',
     METAD_DATA_DIR: join(folder, 'data'),
   });
   await first.stop();
-  node = await OneNode.start(folder, {
+  node = await TestNode.start(folder, {
     NATS_URL_FILE: fileWith('url', utf16(`${broker.url}\n`)),
     DATABASE_URL: database.url,
     METAD_NODE: undefined,

@@ -4,7 +4,8 @@ import { MetadClient, type WireConnection } from '@metad/client';
 import { leaderSearchTimeoutMs } from '../../src/command/leader-search.js';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { whileStopped } from '../fixtures/process-under-test.js';
-import { WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
+import type { Reply } from '../fixtures/cluster/replies.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // A client that does not retry, such as `nats req` or `curl`, must see a leader change only as a
 // delay. These tests move and kill leaders while raw requests arrive over NATS and HTTP, so the
@@ -13,11 +14,11 @@ import { WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
 const callers = 8;
 const partitions = 4;
 
-let cluster: WholeCluster;
+let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await WholeCluster.start(partitions);
+  cluster = await TestCluster.start({ nodes: 3, partitions, database: true, env: FREQUENT_SNAPSHOTS });
 });
-afterAll(() => cluster.stop());
+afterAll(() => cluster.close());
 
 /** Whether a node reported that there is no leader before it had searched for the full time. */
 function isHasty({ error }: Reply): boolean {
@@ -126,10 +127,9 @@ describe('while leaders change constantly, a raw request', () => {
         askByHttp(answers, http, isOver),
       ]);
       for (const victim of ['n2', 'n3', 'n2']) {
-        const said = cluster.launcher.text.length;
         await cluster.kill(victim);
         const before = answers.done;
-        await cluster.launcher.says(new RegExp(`${victim} is back`), said);
+        await cluster.start(victim);
         await eventually('requests are answered again', () => answers.done > before + callers);
         for (let turn = 0; turn < 6; turn += 1) await move(answers, turn);
         await pause(100);
@@ -157,7 +157,7 @@ describe('a raw request whose leader never answers', () => {
     });
     const partition = Number(String(written['position']).split('.')[2]);
     const leader = await leaderOf(partition, 'n1');
-    const { pid } = await cluster.admin<{ pid: number }>(leader, 'node.describe');
+    const { pid } = cluster.node(leader);
     const other = cluster.nodes.find((name) => name !== leader)!;
     const post = (path: string, body: object): Promise<Reply> =>
       fetch(`${cluster.httpOf(other)}/api/v1/${path}`, {
@@ -165,7 +165,6 @@ describe('a raw request whose leader never answers', () => {
         headers: { 'Content-Type': 'application/json' },
         body: JSON.stringify(body),
       }).then((response) => response.json() as Promise<Reply>);
-    const said = cluster.launcher.text.length;
 
     // The suspended leader receives requests and answers none.
     const [moved, found] = await whileStopped([pid], async () => {
@@ -176,10 +175,10 @@ describe('a raw request whose leader never answers', () => {
       ]);
       await leaderOf(partition, other, leader);
       // While the former leader is connected, the broker gives it a random share of the retries.
-      process.kill(pid, 'SIGKILL');
+      await cluster.kill(leader);
       return replies;
     });
-    await cluster.launcher.says(new RegExp(`${leader} is back`), said);
+    await cluster.start(leader);
 
     // The node may have sent the command to the new leader twice.
     const outcome = expect.stringMatching(/^(applied|duplicate)$/);
@@ -240,9 +239,8 @@ describe('requests that share messages', () => {
       );
       for (const victim of ['n1', 'n3']) {
         for (let turn = 0; turn < 12; turn += 1) await move(new Answers(), turn);
-        const said = cluster.launcher.text.length;
         await cluster.kill(victim);
-        await cluster.launcher.says(new RegExp(`${victim} is back`), said);
+        await cluster.start(victim);
       }
       over = true;
       const written = await writing;

@@ -1,7 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
-import { RunningCluster } from '../fixtures/running-cluster.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // The wall clock of n1 is two days ahead from startup.
 const WRONG = `if (process.env.METAD_NODE === 'n1') {
@@ -19,25 +18,22 @@ interface Reply {
 }
 
 describe('a cluster of real nodes in which one clock is two days ahead', () => {
-  let cluster: RunningCluster;
-  let nats: NatsConnection;
+  let cluster: TestCluster;
 
   beforeAll(async () => {
-    const environment = {
+    const env = {
       NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(WRONG)}`,
     };
-    cluster = await RunningCluster.start({ nodes: 3, partitions: 1, environment });
-    nats = await connect({ servers: cluster.nats });
+    cluster = await TestCluster.start({ nodes: 3, partitions: 1, env });
   });
 
   afterAll(async () => {
-    await nats?.close();
-    await cluster?.stop();
+    await cluster?.close();
   });
 
   async function ask(subject: string, body: object): Promise<Reply> {
     const options = { timeout: patienceMs };
-    return (await nats.request(`metad.v1.${subject}`, JSON.stringify(body), options)).json<Reply>();
+    return (await cluster.nats.request(`${cluster.broker.prefix}.${subject}`, JSON.stringify(body), options)).json<Reply>();
   }
 
   /** Sends a command, and retries while the reply is a retryable error. */

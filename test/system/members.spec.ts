@@ -4,16 +4,16 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { formatMultiPartitionPosition } from '@metad/contract';
 import { runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually, pause } from '../fixtures/eventually.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 const first = ['n1', 'n2', 'n3'];
 const all = [...first, 'n4', 'n5'];
 const clients = 64;
 const betweenMs = 200;
-/** Number of data partitions that `OneNode` configures. */
+/** Number of data partitions that `TestCluster` has by default. */
 const partitions = 2;
 
-let nodes: NamedNodes;
+let cluster: TestCluster;
 
 interface Member {
   readonly node: string;
@@ -23,7 +23,7 @@ interface Member {
 }
 
 async function members(): Promise<readonly Member[]> {
-  const { items } = await nodes.admin('_any', 'member.list');
+  const { items } = await cluster.admin('_any', 'member.list');
   return items as readonly Member[];
 }
 
@@ -37,19 +37,6 @@ const settled = (names: readonly string[], voters: number) =>
     return isWhole && isRight && votes === voters * (partitions + 1);
   });
 
-/** Waits until the named nodes report the same digest for every partition. */
-const equal = (names: readonly string[]) =>
-  eventually('the replicas are equal', async () => {
-    const digests = await Promise.all(
-      names.map(async (name) => {
-        const { items } = await nodes.admin(name, 'partition.describe');
-        return (items as Record<string, unknown>[])
-          .map(({ state, digest }) => (state === 'running' || state === 'quiet' ? digest : state))
-          .join();
-      }),
-    );
-    return new Set(digests).size === 1 && !digests[0]?.includes('joining');
-  });
 
 /** Reassigns resources until stopped. Each resource is written by one client. */
 class Load {
@@ -65,7 +52,7 @@ class Load {
     while (!this.isOver) {
       sent += 1;
       const data = { tenantId: `t${at}`, resourceId: 'r', node: `node-${sent}` };
-      const { outcome } = await nodes.client.command('AssignResource', data);
+      const { outcome } = await cluster.client.command('AssignResource', data);
       // A retry after a lost reply returns `duplicate`, which also counts as acknowledged.
       expect(['applied', 'duplicate']).toContain(outcome);
       await pause(betweenMs);
@@ -77,9 +64,9 @@ class Load {
   async verify(): Promise<void> {
     this.isOver = true;
     const counts = await this.counts;
-    const incarnation = nodes.client.position()?.split('.')[1] ?? '';
+    const incarnation = cluster.client.position()?.split('.')[1] ?? '';
     const beginning = Array.from({ length: partitions }, (_, at) => [at + 1, 0] as const);
-    const watch = nodes.client.watch(
+    const watch = cluster.client.watch(
       {},
       { from: formatMultiPartitionPosition(incarnation, beginning) },
     );
@@ -98,86 +85,85 @@ class Load {
 }
 
 beforeEach(async () => {
-  nodes = await NamedNodes.open('members');
-  for (const name of first) nodes.launch(name, first);
-  await nodes.ready(...first);
+  cluster = await TestCluster.open({ nodes: first });
+  await cluster.start(...first);
 });
-afterEach(() => nodes.close());
+afterEach(() => cluster.close());
 
 describe('the members of a cluster', () => {
   it('grow to five and shrink to a different three, under load and while nodes are killed', async () => {
     const load = new Load();
-    const n4 = nodes.launch('n4', first);
+    const n4 = cluster.launch('n4');
     await n4.says(/n4 is not a member yet; to accept it, run: metactl member add n4/);
     await eventually('it is seen to ask', async () =>
       (await members()).some(({ node, state }) => node === 'n4' && state === 'asks'),
     );
-    for (const node of ['n4', 'n5']) await nodes.admin('_any', 'member.add', { node });
-    nodes.launch('n5', first);
+    for (const node of ['n4', 'n5']) await cluster.admin('_any', 'member.add', { node });
+    cluster.launch('n5');
     await settled(all, 5);
-    await nodes.kill('n1');
-    nodes.launch('n1', first);
-    await nodes.ready(...all);
+    await cluster.kill('n1');
+    cluster.launch('n1');
+    await cluster.ready(...all);
     for (const node of ['n2', 'n3']) {
       await eventually(`${node} may go`, async () => {
         // A removal may have succeeded although its reply timed out.
         if ((await members()).every((member) => member.node !== node)) return true;
-        const { error } = await nodes.admin('_any', 'member.remove', { node });
+        const { error } = await cluster.admin('_any', 'member.remove', { node });
         if (error !== undefined) throw new Error(JSON.stringify(error));
         return true;
       });
     }
-    await nodes.kill('n5');
-    nodes.launch('n5', first);
+    await cluster.kill('n5');
+    cluster.launch('n5');
     await settled(['n1', 'n4', 'n5'], 3);
     await load.verify();
-    await equal(['n1', 'n4', 'n5']);
+    await cluster.settled(['n1', 'n4', 'n5']);
   });
 
   it('can replace a lost disk, and reject the old disk when it returns', async () => {
     const load = new Load();
-    const refused = await nodes.admin('_any', 'member.replace', { node: 'n3' });
+    const refused = await cluster.admin('_any', 'member.replace', { node: 'n3' });
     expect(refused).toMatchObject({
       error: { code: 'RULE_VIOLATED', details: { rule: 'disk-still-there' } },
     });
-    await nodes.kill('n3');
-    const aside = join(nodes.folder, 'aside');
-    await rename(nodes.disk('n3'), aside);
-    const emptied = nodes.launch('n3', first);
+    await cluster.kill('n3');
+    const aside = join(cluster.folder, 'aside');
+    await rename(cluster.disk('n3'), aside);
+    const emptied = cluster.launch('n3');
     await emptied.says(
       /this disk is empty, but n3 is registered with a different disk.*metactl member replace n3/,
     );
-    const prefix = { METAD_SUBJECT_PREFIX: nodes.broker.prefix };
+    const prefix = { METAD_SUBJECT_PREFIX: cluster.broker.prefix };
     const replacing = ['member', 'replace', 'n3', '--wait'];
-    expect(await runMetactl(nodes.broker.url, replacing, prefix)).toMatchObject({ code: 0 });
+    expect(await runMetactl(cluster.broker.url, replacing, prefix)).toMatchObject({ code: 0 });
     // After `--wait` another node may fail safely, because the new disk votes in every partition.
     expect((await members()).map(({ votes }) => votes)).toEqual(first.map(() => partitions + 1));
-    await nodes.ready('n3');
+    await cluster.ready('n3');
     await settled(first, 3);
-    await equal(first);
+    await cluster.settled(first);
 
-    await nodes.kill('n3');
-    await rename(nodes.disk('n3'), `${aside}-new`);
-    await rename(aside, nodes.disk('n3'));
-    const old = nodes.launch('n3', first);
+    await cluster.kill('n3');
+    await rename(cluster.disk('n3'), `${aside}-new`);
+    await rename(aside, cluster.disk('n3'));
+    const old = cluster.launch('n3');
     expect(await old.exited()).toBe(1);
     expect(old.text).toMatch(/reports that n3 is registered with a different disk/);
 
-    await rm(nodes.disk('n3'), { recursive: true });
-    await rename(`${aside}-new`, nodes.disk('n3'));
-    nodes.launch('n3', first);
-    await nodes.ready('n3');
+    await rm(cluster.disk('n3'), { recursive: true });
+    await rename(`${aside}-new`, cluster.disk('n3'));
+    cluster.launch('n3');
+    await cluster.ready('n3');
     await load.verify();
-    await equal(first);
+    await cluster.settled(first);
   });
 
   it('cannot be removed if the cluster would lose its quorum', async () => {
-    await nodes.kill('n1');
-    const refused = await nodes.admin('_any', 'member.remove', { node: 'n2' });
+    await cluster.kill('n1');
+    const refused = await cluster.admin('_any', 'member.remove', { node: 'n2' });
     expect(refused).toMatchObject({
       error: { details: { rule: 'cluster-keeps-quorum', partitions: [0, 1, 2] } },
     });
-    expect(await nodes.admin('_any', 'member.remove', { node: 'n9' })).toMatchObject({
+    expect(await cluster.admin('_any', 'member.remove', { node: 'n9' })).toMatchObject({
       error: { code: 'NOT_FOUND' },
     });
   });

@@ -6,16 +6,16 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
 import { testPort } from '../fixtures/ports.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestNode } from '../fixtures/cluster/test-node.js';
 
 // Checks what a node logs when it cannot start.
 
 let folder: string;
-let node: OneNode;
+let node: TestNode;
 let broker: EmbeddedBroker | null = null;
 let taken: Server | null = null;
 
-const linesOf = ({ text }: OneNode) =>
+const linesOf = ({ text }: TestNode) =>
   text
     .split('\n')
     .filter((line) => line !== '')
@@ -34,7 +34,7 @@ afterEach(async () => {
 
 describe('a node that starts', () => {
   it('names the variable with an invalid broker URL, and exits', async () => {
-    node = OneNode.launch(folder, { NATS_URL: '::::' });
+    node = new TestNode(folder, { NATS_URL: '::::' });
     expect(await node.exited()).toBe(1);
     expect(linesOf(node)).toEqual([
       expect.objectContaining({ level: 'fatal', variable: 'NATS_URL' }),
@@ -46,7 +46,7 @@ describe('a node that starts', () => {
     const away = await testPort();
     const password = 'sesame-opens';
     const servers = [`nats://ops:${password}@localhost:${port}`, `127.0.0.1:${away}`];
-    node = OneNode.launch(folder, { NATS_URL: servers.join(', '), METAD_RUN_ID: '7' });
+    node = new TestNode(folder, { NATS_URL: servers.join(', '), METAD_RUN_ID: '7' });
     await node.says(/cannot reach the NATS broker(.|\n)*cannot reach the NATS broker/);
     const [warning] = linesOf(node).filter(({ msg }) =>
       String(msg).startsWith('cannot reach the NATS'),
@@ -61,7 +61,7 @@ describe('a node that starts', () => {
     );
     expect(node.text).not.toContain(password);
     broker = await startBroker({ port });
-    await node.says(/"msg":"ready"/);
+    await node.ready();
     expect(node.text).not.toMatch(/ at .*\.js/);
   });
 
@@ -71,7 +71,7 @@ describe('a node that starts', () => {
     const server = createServer();
     taken = server;
     await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve));
-    node = OneNode.launch(folder, { NATS_URL: broker.url, [own]: String(port) });
+    node = new TestNode(folder, { NATS_URL: broker.url, [own]: String(port) });
     expect(await node.exited()).toBe(1);
     const fatal = linesOf(node).filter(({ level }) => level === 'fatal');
     expect(fatal).toEqual([expect.objectContaining({ variable: own, code: 'EADDRINUSE' })]);
@@ -82,7 +82,7 @@ describe('a node that starts', () => {
     broker = await startBroker();
     const tokens = { METAD_HTTP_TOKENS_FILE: join(folder, 'tokens.yaml') };
     await writeFile(tokens.METAD_HTTP_TOKENS_FILE, 'tokens: []');
-    node = OneNode.launch(folder, {
+    node = new TestNode(folder, {
       NATS_URL: broker.url,
       METAD_HTTP_HOST: '192.0.2.1',
       ...tokens,
@@ -95,7 +95,7 @@ describe('a node that starts', () => {
 
   it('starts without errors when it takes a snapshot after every entry', async () => {
     broker = await startBroker();
-    node = await OneNode.start(folder, { NATS_URL: broker.url, METAD_SNAPSHOT_ENTRIES: '1' });
+    node = await TestNode.start(folder, { NATS_URL: broker.url, METAD_SNAPSHOT_ENTRIES: '1' });
     expect(node.text).not.toMatch(/"level":"(error|fatal)"/);
   });
 });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { describeWith, installFromCondaForge, missingMicromamba } from '../fixtures/needs.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // Runs one node on each supported Node.js version, from the oldest that package.json allows.
 
@@ -12,17 +12,17 @@ const majors = [20, 22, 24];
 const members = majors.map((major) => `v${major}`);
 const run = promisify(execFile);
 const programs = new Map<string, string>();
-let nodes: NamedNodes;
+let cluster: TestCluster;
 
 interface Package {
   readonly engines: { readonly node: string };
 }
 
-const launch = (name: string) => nodes.launch(name, members, {}, undefined, programs.get(name));
+const launch = (name: string) => cluster.launch(name, { runtime: programs.get(name) });
 
 /** Installs the newest release of a major Node.js version, and returns the path of its binary. */
 async function programOf(major: number): Promise<string> {
-  const bin = await installFromCondaForge(join(nodes.folder, `node-${major}`), `nodejs=${major}`);
+  const bin = await installFromCondaForge(join(cluster.folder, `node-${major}`), `nodejs=${major}`);
   const program = join(bin, 'node');
   expect((await run(program, ['--version'])).stdout).toMatch(new RegExp(`^v${major}\\.`));
   return program;
@@ -30,22 +30,22 @@ async function programOf(major: number): Promise<string> {
 
 describeWith(missingMicromamba(), 'nodes on all supported Node.js versions', () => {
   beforeAll(async () => {
-    nodes = await NamedNodes.open('versions');
+    cluster = await TestCluster.open({ nodes: members });
     for (const major of majors) programs.set(`v${major}`, await programOf(major));
     members.forEach(launch);
-    await nodes.ready(...members);
+    await cluster.ready(...members);
   });
-  afterAll(() => nodes.close());
+  afterAll(() => cluster.close());
 
   it('form one cluster that survives the loss of any one of them', async () => {
     const { engines } = createRequire(import.meta.url)('../../package.json') as Package;
     expect(engines.node).toMatch(new RegExp(`^>=${majors[0]}\\.`));
     for (const name of members) {
-      await nodes.client.command('PlaceTenant', { tenantId: name, cell: 'eu-1' });
-      await nodes.kill(name);
-      await nodes.client.command('PlaceTenant', { tenantId: name, cell: 'eu-2' });
+      await cluster.client.command('PlaceTenant', { tenantId: name, cell: 'eu-1' });
+      await cluster.kill(name);
+      await cluster.client.command('PlaceTenant', { tenantId: name, cell: 'eu-2' });
       launch(name);
-      await nodes.ready(name);
+      await cluster.ready(name);
     }
   });
 });

@@ -1,13 +1,11 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { parse } from 'yaml';
 import { identifiersOf } from '../deploy/promql.js';
-import { openTestBroker, type TestBroker } from '../fixtures/broker/test-broker.js';
 import { eventually } from '../fixtures/eventually.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
-import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
+import type { TestNode } from '../fixtures/cluster/test-node.js';
 import { exportedMetrics } from '../reference/exported-metrics.js';
 
 // Dashboards and alerts are worth what they name: each metric and label in them must be exported by
@@ -39,21 +37,13 @@ function familiesOf(text: string): Map<string, Family> {
   return families;
 }
 
-let folder: string;
-let broker: TestBroker;
-let database: TestDatabase;
-let node: OneNode;
+let cluster: TestCluster;
+let node: TestNode;
 let families: Map<string, Family>;
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'metad-observed-'));
-  [broker, database] = await Promise.all([openTestBroker(), openTestDatabase()]);
-  node = await OneNode.start(folder, {
-    NATS_URL: broker.url,
-    METAD_SUBJECT_PREFIX: broker.prefix,
-    METAD_CLUSTER: broker.cluster,
-    DATABASE_URL: database.url,
-  });
+  cluster = await TestCluster.start({ database: true });
+node = cluster.node('n1');
   await post('commands/prod/PlaceTenant', {
     commandId: '0199d3a0-0000-7000-8000-000000000001',
     data: { tenantId: 'acme', cell: 'eu-1' },
@@ -61,12 +51,7 @@ beforeAll(async () => {
   await post('queries/prod/GetTenant', { params: { tenantId: 'acme' } });
   families = familiesOf(await metrics());
 });
-afterAll(async () => {
-  await node.stop();
-  await database.close();
-  await broker.close();
-  rmSync(folder, { recursive: true, force: true });
-});
+afterAll(() => cluster.close());
 
 const metrics = async (): Promise<string> => (await fetch(`${node.http}/metrics`)).text();
 

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { seededRandom, type Random } from '@metad/foundation';
 import { eventually } from '../fixtures/eventually.js';
 import { testSeed } from '../fixtures/share.js';
-import { WholeCluster } from '../fixtures/whole-cluster.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { randomCommand, type RandomCommand } from './random-commands.js';
 
 // Sixty-four clients send every command two to five times, through any node, while leaders are
@@ -21,14 +21,12 @@ interface Told {
   readonly answers: readonly Record<string, unknown>[];
 }
 
-let cluster: WholeCluster;
+let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await WholeCluster.start(4);
+  cluster = await TestCluster.start({ nodes: 3, partitions: 4, database: true, env: FREQUENT_SNAPSHOTS });
 });
-afterAll(async () => {
-  await cluster.stop();
-});
+afterAll(() => cluster.close());
 
 /** Retries a command until the reply states its outcome. */
 function definite(command: string, body: string): Promise<Record<string, unknown>> {
@@ -64,9 +62,9 @@ async function client(seed: number): Promise<Told[]> {
 /** Repeatedly kills the busiest leader and waits for its restart, until `isOver` is true. */
 async function killLeaders(isOver: () => boolean): Promise<void> {
   do {
-    const said = cluster.launcher.text.length;
-    await cluster.kill(await cluster.busiest());
-    await cluster.launcher.says(/is back/, said);
+    const leader = await cluster.busiest();
+await cluster.kill(leader);
+await cluster.start(leader);
   } while (!isOver());
 }
 

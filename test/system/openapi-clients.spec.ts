@@ -1,34 +1,27 @@
 import { execFile, spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { GPU_POOL_TEST_KIND } from '../../src/consensus/kinds/testing/applied.js';
-import { openTestBroker, type TestBroker } from '../fixtures/broker/test-broker.js';
 import { Shell } from '../fixtures/cli/console-session.js';
 import { expectGuideOutput } from '../fixtures/cli/typed-guide.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { describeWith, installFromCondaForge, missingMicromamba } from '../fixtures/needs.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
+import type { TestNode } from '../fixtures/cluster/test-node.js';
 
 // Clients for two languages are generated from what a node says of itself, as the guide shows it.
 
 const GUIDE = 'docs/guides/other-languages.md';
 const run = promisify(execFile);
 
-let folder: string;
-let broker: TestBroker;
-let node: OneNode;
+let cluster: TestCluster;
+let node: TestNode;
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'metad-openapi-'));
-  broker = await openTestBroker();
-  node = await OneNode.start(folder, {
-    NATS_URL: broker.url,
-    METAD_SUBJECT_PREFIX: broker.prefix,
-    METAD_CLUSTER: broker.cluster,
-  });
+  cluster = await TestCluster.start();
+node = cluster.node('n1');
   await eventually('a kind of an application', async () => {
     const response = await fetch(`${node.http}/api/v1/admin/_any/kind/apply`, {
       method: 'POST',
@@ -38,14 +31,10 @@ beforeAll(async () => {
     return response.ok;
   });
 });
-afterAll(async () => {
-  await node.stop();
-  await broker.close();
-  rmSync(folder, { recursive: true });
-});
+afterAll(() => cluster.close());
 
 const typed = (section: string, path = process.env['PATH']): Promise<void> =>
-  expectGuideOutput(GUIDE, new Shell(folder, { ...process.env, PATH: path }), node.http, section);
+  expectGuideOutput(GUIDE, new Shell(cluster.folder, { ...process.env, PATH: path }), node.http, section);
 
 describe('a client for TypeScript', () => {
   it('is generated, compiles and works', () => typed('TypeScript'));
@@ -72,7 +61,7 @@ describe('a client for TypeScript', () => {
       // @ts-expect-error nor such a field
       export const big: Schemas['PutGpuPoolData'] = { ...pool, state: 'ready', big: true };
     `;
-    const cwd = join(folder, 'typescript');
+    const cwd = join(cluster.folder, 'typescript');
     writeFileSync(join(cwd, 'kinds.ts'), program);
     const flags = ['--noEmit', '--strict', '--target', 'es2022', '--module', 'nodenext'];
     const compiler = join(cwd, 'node_modules/typescript/bin/tsc');
@@ -93,7 +82,7 @@ const missingJava = (): string | null =>
 
 describeWith(missingJava() ?? missingMicromamba(), 'a client for Python', () => {
   it('is generated and works', async () => {
-    const bin = await installFromCondaForge(join(folder, 'conda'), ...LIBRARIES);
+    const bin = await installFromCondaForge(join(cluster.folder, 'conda'), ...LIBRARIES);
     await typed('Python', [bin, process.env['PATH']].join(delimiter));
   });
 });

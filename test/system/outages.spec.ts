@@ -4,7 +4,8 @@ import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.
 import { eventually, pause } from '../fixtures/eventually.js';
 import { OwnPostgres } from '../fixtures/own-postgres.js';
 import { testPort } from '../fixtures/ports.js';
-import { WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
+import type { Reply } from '../fixtures/cluster/replies.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // The nodes, the database and the broker stop and restart in turn, while the client library keeps
 // the cluster busy. This test runs its own broker and database.
@@ -13,20 +14,18 @@ const writers = 8;
 
 let broker: EmbeddedBroker;
 let postgres: OwnPostgres;
-let cluster: WholeCluster;
+let cluster: TestCluster;
 
 beforeAll(async () => {
   broker = await startBroker({ port: await testPort() });
   postgres = await OwnPostgres.start();
   const names = { prefix: 'outage.v1', cluster: 'outage' };
-  cluster = await WholeCluster.start(6, {
-    broker: { url: broker.url, ...names, close: async () => undefined },
-    database: postgres,
-  });
+  cluster = await TestCluster.start({ nodes: 3, partitions: 6, broker: { url: broker.url, ...names, close: async () => undefined },
+    database: postgres, env: FREQUENT_SNAPSHOTS });
 });
 
 afterAll(async () => {
-  await cluster.stop();
+  await cluster.close();
   await broker.close();
 });
 

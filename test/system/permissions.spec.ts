@@ -7,17 +7,17 @@ import { MetadClient } from '@metad/client';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../fixtures/needs.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestNode } from '../fixtures/cluster/test-node.js';
 import { TenantBroker, type BrokerUser } from '../fixtures/secured/tenant-broker.js';
 
 let folder: string;
 let broker: TenantBroker;
-let node: OneNode;
+let node: TestNode;
 
 async function start(): Promise<void> {
   folder = mkdtempSync(join(tmpdir(), 'metad-permissions-'));
   broker = await TenantBroker.start(folder);
-  node = await OneNode.start(folder, broker.env);
+  node = await TestNode.start(folder, broker.env);
 }
 
 async function stop(): Promise<void> {

@@ -3,15 +3,15 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { connectTo } from '../fixtures/broker/test-broker.js';
-import { GuideCluster } from '../fixtures/cli/readers-cluster.js';
+import { GuideFolder } from '../fixtures/cli/guide-folder.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { describeWith, missingPostgres } from '../fixtures/needs.js';
 import { execute } from '../fixtures/test-database.js';
 
 // Three nodes on PGlite, over one data folder. The tests run in order.
 
-const cluster = new GuideCluster();
-const data = join(cluster.folder, 'data');
+const folder = new GuideFolder();
+const data = join(folder.path, 'data');
 const NODES = ['n1', 'n2', 'n3'];
 let assigned = 0;
 
@@ -21,13 +21,13 @@ function sql(text: string) {
 }
 
 async function metactl(command: string): Promise<string> {
-  const shell = cluster.shell();
+  const shell = folder.shell();
   return shell.type(`metactl ${command}`).finally(() => shell.close());
 }
 
 /** Assigns one new resource after another until `isDone` returns true. */
 async function assignUntil(isDone: () => boolean): Promise<void> {
-  const nats = await connectTo(cluster.nats);
+  const nats = await connectTo(folder.nats);
   const client = await MetadClient.over(nats, { namespace: 'prod', timeoutMs: patienceMs });
   do {
     const resource = { tenantId: `t-${assigned % 9}`, resourceId: `r-${assigned}`, node: 'a' };
@@ -48,8 +48,8 @@ async function expectCompleteTables(): Promise<void> {
   }
 }
 
-beforeAll(() => cluster.start('--broker', 'embedded', '--database', 'pglite'));
-afterAll(() => cluster.close());
+beforeAll(() => folder.start('--broker', 'embedded', '--database', 'pglite'));
+afterAll(() => folder.close());
 
 it('rebuilds projections while commands arrive, and audits the rebuilds', async () => {
   let isRebuilt = false;
@@ -78,24 +78,24 @@ it('loses no row when the nodes are killed in the middle of a transaction', asyn
   await eventually('a transaction is open', () => existsSync(join(data, 'pglite/cluster/inside')));
   for (const node of NODES) {
     process.kill(Number(readFileSync(join(data, node, 'pid'), 'utf8')), 'SIGKILL');
-    await cluster.launcher.says(new RegExp(`${node} \\(process \\d+\\) ended`));
+    await folder.launcher.says(new RegExp(`${node} \\(process \\d+\\) ended`));
   }
   writeFileSync(join(data, 'pglite/cluster/go'), '');
   await sql('DROP FUNCTION public.hold CASCADE');
-  for (const node of NODES) await cluster.launcher.says(new RegExp(`${node} is back`));
+  for (const node of NODES) await folder.launcher.says(new RegExp(`${node} is back`));
   await expectCompleteTables();
 });
 
 it('keeps PGlite and its audit rows after the launcher was killed', async () => {
-  cluster.launcher.signal('SIGKILL');
-  await cluster.launcher.exited();
+  folder.launcher.signal('SIGKILL');
+  await folder.launcher.exited();
   // The nodes drain by themselves and hold their data directories until then.
   for (const node of NODES) {
     const pid = Number(readFileSync(join(data, node, 'pid'), 'utf8'));
     await eventually(`${node} has ended`, () => !existsSync(`/proc/${pid}`));
   }
-  await cluster.start();
-  expect(cluster.launcher.text).toContain('metad: PGlite in');
+  await folder.start();
+  expect(folder.launcher.text).toContain('metad: PGlite in');
   await expectCompleteTables();
   expect(await metactl('audit list --node n2')).toContain('projection.rebuild');
 });
@@ -107,9 +107,9 @@ describeWith(await missingPostgres(), 'a data folder that changes its database',
   ])(
     'has every row in %s when it is ready, and reports that %s is unused',
     async (database, other) => {
-      await cluster.launcher.stop();
-      await cluster.start('--database', database);
-      expect(cluster.launcher.text).toContain(`${join(data, other)} is not used`);
+      await folder.launcher.stop();
+      await folder.start('--database', database);
+      expect(folder.launcher.text).toContain(`${join(data, other)} is not used`);
       const [row] = await sql('SELECT count(*)::int, version() FROM metad.resource');
       expect(row?.['count']).toBe(assigned);
       expect(String(row?.['version']).includes('PGlite')).toBe(database === 'pglite');

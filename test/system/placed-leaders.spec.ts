@@ -1,30 +1,24 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { eventually } from '../fixtures/eventually.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
-import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
-import type { DescribedPartition } from '../fixtures/whole-cluster.js';
+import type { DescribedPartition } from '../fixtures/cluster/progress.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 const members = ['n1', 'n2', 'n3', 'n4'];
-let nodes: NamedNodes;
-let database: TestDatabase;
+let cluster: TestCluster;
 
 beforeAll(async () => {
-  nodes = await NamedNodes.open('placed-leaders');
-  database = await openTestDatabase();
-  const env = { METAD_PARTITIONS: '6', METAD_REPLICAS: '3', DATABASE_URL: database.url };
+  cluster = await TestCluster.open({ nodes: members, database: true });
+  const env = { METAD_PARTITIONS: '6', METAD_REPLICAS: '3', };
   for (const name of members) {
-    nodes.launch(name, members, { ...env, METAD_ZONE: name === 'n4' ? 'west' : 'east' });
+    cluster.launch(name, { env: { ...env, METAD_ZONE: name === 'n4' ? 'west' : 'east' } });
   }
-  await nodes.ready(...members);
+  await cluster.ready(...members);
 });
 
-afterAll(async () => {
-  await nodes.close();
-  await database.close();
-});
+afterAll(() => cluster.close());
 
 async function countLedUserPartitions(node: string): Promise<number> {
-  const { items } = await nodes.admin(node, 'partition.describe');
+  const { items } = await cluster.admin(node, 'partition.describe');
   const partitions = items as DescribedPartition[];
   return partitions.filter(({ partition, leader }) => partition > 0 && leader === node).length;
 }

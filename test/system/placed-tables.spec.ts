@@ -1,33 +1,22 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import type { NatsConnection } from '@nats-io/transport-node';
 import type { Job } from '../../src/projection/jobs/job-store.js';
-import type { ProjectionStatus } from '../../src/projection/projection-status.js';
-import { connectTo, openTestBroker, type TestBroker } from '../fixtures/broker/test-broker.js';
 import { eventually, pause } from '../fixtures/eventually.js';
-import { RunningCluster } from '../fixtures/running-cluster.js';
-import { execute, openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
-import { answerMs, retryUntilFinalReply } from '../fixtures/whole-cluster.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
+import { execute } from '../fixtures/test-database.js';
 
 // Four nodes hold one partition with a replication factor of 3, so one node holds no records.
 
 const NODES = ['n1', 'n2', 'n3', 'n4'];
 const memo = { kind: 'memo', about: 'A note', key: ['name'], fields: {} };
 
-let broker: TestBroker;
-let database: TestDatabase;
-let cluster: RunningCluster;
-let nats: NatsConnection;
+let cluster: TestCluster;
 /** The node without a replica. */
 let outsider: string;
 let written = 0;
 
 async function request<Reply>(subject: string, body: object = {}): Promise<Reply> {
-  const reply = await retryUntilFinalReply(subject, async () => {
-    const options = { timeout: answerMs };
-    const full = `${broker.prefix}.${subject}`;
-    return (await nats.request(full, JSON.stringify(body), options)).json();
-  });
+  const reply = await cluster.request(subject, body);
   expect(reply.error).toBeUndefined();
   return reply as Reply;
 }
@@ -36,7 +25,7 @@ const admin = <Reply>(name: string, body: object = {}) =>
   request<Reply>(`admin.${outsider}.${name}`, body);
 const command = (name: string, data: object) =>
   request(`cmd.prod.${name}`, { commandId: randomUUID(), data });
-const sql = (text: string) => execute(database.url, text, '-c search_path=metad');
+const sql = (text: string) => execute(cluster.database.url, text, '-c search_path=metad');
 
 async function write(): Promise<void> {
   written += 1;
@@ -61,13 +50,6 @@ const settledReplicas = () =>
     return settled && items.find(({ partition }) => partition === 1)?.replicas;
   });
 
-const allLive = () =>
-  eventually('every projection is live and has no lag', async () => {
-    const { items } = await admin<{ items: ProjectionStatus[] }>('projection.list');
-    const late = items.filter(({ state, lagEntries }) => state !== 'live' || lagEntries > 0);
-    if (late.length > 0) throw new Error(JSON.stringify(late));
-    return items;
-  });
 
 async function runJob(verb: string, body: object): Promise<Job> {
   const { jobId } = await admin<Job>(`projection.${verb}`, body);
@@ -94,28 +76,14 @@ async function expectVerified(name: string): Promise<void> {
 }
 
 beforeAll(async () => {
-  [broker, database] = await Promise.all([openTestBroker(), openTestDatabase()]);
-  const environment = {
-    NATS_URL: broker.url,
-    DATABASE_URL: database.url,
-    METAD_CLUSTER: broker.cluster,
-    METAD_SUBJECT_PREFIX: broker.prefix,
-    METAD_SNAPSHOT_ENTRIES: '100',
-    METAD_REPLICAS: '3',
-  };
-  cluster = await RunningCluster.start({ nodes: 4, partitions: 1, environment });
-  nats = await connectTo(broker.url);
+  const env = { ...FREQUENT_SNAPSHOTS, METAD_REPLICAS: '3' };
+cluster = await TestCluster.start({ nodes: NODES, partitions: 1, database: true, env });
   const holders = await settledReplicas();
   outsider = NODES.find((node) => !holders.includes(node))!;
   for (let round = 0; round < 12; round += 1) await Promise.all(Array.from({ length: 50 }, write));
-  await allLive();
+  await cluster.settled();
 });
-afterAll(async () => {
-  await nats.close();
-  await cluster.stop();
-  await database.close();
-  await broker.close();
-});
+afterAll(() => cluster.close());
 
 describe('a node without a replica', () => {
   it('rebuilds and verifies the tables under writes', () =>
@@ -131,7 +99,7 @@ describe('a node without a replica', () => {
     const [{ projection, version }] = (await sql(
       `SELECT projection, version FROM checkpoint WHERE projection LIKE 'tenant%'`,
     )) as [{ projection: string; version: number }];
-    await allLive();
+    await cluster.settled();
     const table = `${projection}_v${version}`;
     await sql(`DELETE FROM ${table} WHERE ctid = (SELECT min(ctid) FROM ${table})`);
     expect(await runJob('verify', { name: 'tenant' })).toMatchObject({
@@ -157,7 +125,7 @@ describe('a node without a replica', () => {
       ]);
       return true;
     });
-    await allLive();
+    await cluster.settled();
     await expectEqualRebuild('memo');
   });
 
@@ -183,7 +151,7 @@ describe('a node without a replica', () => {
         await expectVerified('history');
       }
     });
-    await allLive();
+    await cluster.settled();
     await expectVerified('tenant');
   });
 });

@@ -3,9 +3,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { parseLogPosition } from '@metad/contract';
 import { eventually } from '../fixtures/eventually.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
-import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
-import { retryUntilFinalReply, type Reply } from '../fixtures/whole-cluster.js';
+import { retryUntilFinalReply, type Reply } from '../fixtures/cluster/replies.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // The tests run in order on one cluster with four nodes, two partitions and three replicas of each.
 
@@ -17,8 +16,7 @@ const written: string[] = [];
 /** The ids of the resources that were assigned during moves, for the application's handlers. */
 const assigned: string[] = [];
 const watches: Follower[] = [];
-let nodes: NamedNodes;
-let database: TestDatabase;
+let cluster: TestCluster;
 let started = 0;
 let beginning: string;
 
@@ -95,13 +93,12 @@ async function start(...names: string[]): Promise<void> {
     METAD_PARTITIONS: '2',
     METAD_REPLICAS: '3',
     METAD_SNAPSHOT_ENTRIES: '200',
-    DATABASE_URL: database.url,
-    APPLICATION_EVENTS: join(nodes.folder, 'events.jsonl'),
+    APPLICATION_EVENTS: join(cluster.folder, 'events.jsonl'),
   };
   await Promise.all(
     names.map(async (name) => {
       const ready = /"http":"([^"]+)".*"msg":"ready"/;
-      const [, http = ''] = await nodes.launch(name, members, env, program).says(ready);
+      const [, http = ''] = await cluster.launch(name, { env, program }).says(ready);
       addresses.set(name, http);
     }),
   );
@@ -111,7 +108,7 @@ const write = (count: number) =>
   Promise.all(
     Array.from({ length: count }, async () => {
       const tenantId = `t${(started += 1)}`;
-      await nodes.client.command('PlaceTenant', { tenantId, cell: 'c' });
+      await cluster.client.command('PlaceTenant', { tenantId, cell: 'c' });
       written.push(tenantId);
     }),
   );
@@ -119,18 +116,18 @@ const write = (count: number) =>
 async function assign(): Promise<void> {
   const tenantId = `t${assigned.length}`;
   assigned.push(`${tenantId}/r`);
-  await nodes.client.command('AssignResource', { tenantId, resourceId: 'r', node: 'a' });
+  await cluster.client.command('AssignResource', { tenantId, resourceId: 'r', node: 'a' });
 }
 
 async function placementOfFirst(asked = '_any') {
-  const { items } = await nodes.admin(asked, 'cluster.replicas');
+  const { items } = await cluster.admin(asked, 'cluster.replicas');
   const all = items as { partition: number; replicas: string[]; moving: boolean }[];
   return all.find(({ partition }) => partition === 1)!;
 }
 
 /** Moves partition 1 to `target` under writes. */
 async function move(target: string[]): Promise<void> {
-  const reply = await nodes.admin('_any', 'partition.pin', { partition: 1, voters: target });
+  const reply = await cluster.admin('_any', 'partition.pin', { partition: 1, voters: target });
   expect(reply).not.toHaveProperty('error');
   await eventually('the move has settled', async () => {
     await Promise.all([write(5), assign(), assign()]);
@@ -154,15 +151,13 @@ const catchUpOn = (node: string, body: object) =>
   }).then((response) => response.json() as Promise<Reply>);
 
 beforeAll(async () => {
-  nodes = await NamedNodes.open('placed-watches');
-  database = await openTestDatabase();
+  cluster = await TestCluster.open({ nodes: members, database: true });
   await start(...members);
 });
 
 afterAll(async () => {
   await Promise.all(watches.map((watch) => watch.close()));
-  await nodes.close();
-  await database.close();
+  await cluster.close();
 });
 
 describe('watches in a cluster with a replication factor', () => {
@@ -188,7 +183,7 @@ describe('watches in a cluster with a replication factor', () => {
   it('have no gap and no duplicate while a replica moves away and returns', async () => {
     const { replicas } = await placementOfFirst();
     const overNats: string[] = [];
-    const watch = nodes.client.watch({ kind: 'tenant' }, { from: beginning });
+    const watch = cluster.client.watch({ kind: 'tenant' }, { from: beginning });
     const reading = (async () => {
       for await (const message of watch) overNats.push((message as Message).id ?? message.event);
     })();
@@ -204,7 +199,7 @@ describe('watches in a cluster with a replication factor', () => {
   it("run beside an application's handlers, which miss no event during moves", async () => {
     // Delivery repeats events if a node loses its lease on a cursor, so repetitions are allowed.
     await eventually('every event has been handled', () => {
-      const handled = readFileSync(join(nodes.folder, 'events.jsonl'), 'utf8');
+      const handled = readFileSync(join(cluster.folder, 'events.jsonl'), 'utf8');
       return assigned.every((id) => handled.includes(`"id":"${id}"`));
     });
     expect(assigned).not.toEqual([]);
@@ -229,12 +224,12 @@ describe('watches in a cluster with a replication factor', () => {
     const { replicas } = await placementOfFirst();
     const [outsider] = othersThan(...replicas) as [string];
     const [first, ...others] = replicas as [string, ...string[]];
-    await Promise.all([write(50), nodes.kill(first)]);
+    await Promise.all([write(50), cluster.kill(first)]);
     await write(20);
     await expectEveryTenantOnce(watches.filter(({ node }) => node !== first));
 
     const stranded = watches.filter(({ node }) => node === outsider);
-    await Promise.all(others.map((node) => nodes.kill(node)));
+    await Promise.all(others.map((node) => cluster.kill(node)));
     await eventually('the watches are reset', () =>
       stranded.every(({ resets }) => resets.includes('PARTITION_UNAVAILABLE')),
     );

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestNode } from '../fixtures/cluster/test-node.js';
 
 const SECRETS = ['a-first-secret-of-nodes', 'a-second-secret-of-nodes'] as const;
 const tightened = /"closed":(\d+).*the data directory was accessible to other users/;
@@ -25,8 +25,8 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-const start = (): Promise<OneNode> =>
-  OneNode.start(folder, { NATS_URL: broker.url, METAD_NODE_SECRET_FILE: secretFile });
+const start = (): Promise<TestNode> =>
+  TestNode.start(folder, { NATS_URL: broker.url, METAD_NODE_SECRET_FILE: secretFile });
 
 const entries = (): string[] => [
   data,

@@ -4,11 +4,11 @@ import { seededRandom } from '@metad/foundation';
 import { queryNames, toPascalCase, valueAtPath, viewNameForKind } from '@metad/kinds';
 import { tableDefinitionForKind } from '@metad/kinds/queries';
 import { parseKindDeclaration } from '@metad/kinds/rules';
-import { openTestBroker } from '../fixtures/broker/test-broker.js';
 import { eventually } from '../fixtures/eventually.js';
 import { OwnPostgres } from '../fixtures/own-postgres.js';
 import { testSeed } from '../fixtures/share.js';
-import { WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
+import type { Reply } from '../fixtures/cluster/replies.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 import {
   isCollection,
   KIND_NAMES,
@@ -25,13 +25,11 @@ const runs = Number(process.env['METAD_KIND_RUNS'] ?? 3);
 const namespace = 'n'.repeat(64);
 const future = '2999-01-01T00:00:00Z';
 
-let cluster: WholeCluster;
+let cluster: TestCluster;
 beforeAll(async () => {
-  const parts = { broker: await openTestBroker(), database: await OwnPostgres.start() };
-  cluster = await WholeCluster.start(2, parts);
-  await cluster.settled();
+  cluster = await TestCluster.start({ database: await OwnPostgres.start(), env: FREQUENT_SNAPSHOTS });
 });
-afterAll(() => cluster.stop());
+afterAll(() => cluster.close());
 
 async function request(subject: string, body: object): Promise<Reply> {
   const reply = await cluster.request(subject, body);
@@ -78,7 +76,7 @@ class ModelledKind {
         const { items } = await request(`admin.${node}.projection.list`, {});
         const status = (items as Data[]).find(({ name }) => name === this.view);
         throw new Error(
-          `${JSON.stringify({ generation, known, status })}\n${cluster.launcher.text}`,
+          `${JSON.stringify({ generation, known, status })}\n${cluster.logs(4_000)}`,
         );
       });
     }

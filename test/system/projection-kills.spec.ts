@@ -1,11 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadError, parseLogPosition, type CommandReply, type RecordBody } from '@metad/contract';
 import { asPartitionId, seededRandom } from '@metad/foundation';
-import { openTestBroker } from '../fixtures/broker/test-broker.js';
 import { eventually, patienceFor, pause } from '../fixtures/eventually.js';
 import { OwnPostgres } from '../fixtures/own-postgres.js';
 import { testSeed } from '../fixtures/share.js';
-import { WholeCluster } from '../fixtures/whole-cluster.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // Sends SIGKILL to nodes and to the database at random moments while clients write and read. The
 // test runs with separate tables per node, and with one shared schema, where it kills leaders.
@@ -23,7 +22,7 @@ const resources = 80;
 const commandsBetween = 25;
 
 let postgres: OwnPostgres;
-let cluster: WholeCluster;
+let cluster: TestCluster;
 
 /** An acknowledged command, with its log position and its effect. */
 interface Acknowledged {
@@ -48,7 +47,7 @@ class Writers {
   async more(count: number): Promise<void> {
     const wanted = this.acknowledged.length + count;
     await eventually('commands are acknowledged', () => {
-      if (this.acknowledged.length < wanted) throw new Error(cluster.launcher.text);
+      if (this.acknowledged.length < wanted) throw new Error(cluster.logs(4_000));
       return true;
     });
   }
@@ -204,10 +203,9 @@ const title = `${kills} SIGKILLs at random moments under load (METAD_SEED=${test
 describe.each(['own', 'shared'])(`${title}, tables: %s`, (tables) => {
   beforeAll(async () => {
     postgres = await OwnPostgres.start();
-    const parts = { broker: await openTestBroker(), database: postgres };
-    cluster = await WholeCluster.start(4, parts, { METAD_TABLES: tables });
+    cluster = await TestCluster.start({ nodes: 3, partitions: 4, database: postgres, env: { ...FREQUENT_SNAPSHOTS, METAD_TABLES: tables } });
   });
-  afterAll(() => cluster.stop());
+  afterAll(() => cluster.close());
 
   const victim = async (): Promise<string> =>
     tables === 'shared' ? cluster.busiest() : (cluster.nodes[random.below(3)] ?? 'n1');
@@ -227,11 +225,14 @@ describe.each(['own', 'shared'])(`${title}, tables: %s`, (tables) => {
           await pause(random.below(500));
           await postgres.startAgain();
         } else {
-          await cluster.kill(await victim());
+          const name = await victim();
+await cluster.kill(name);
+cluster.launch(name);
         }
         if (isSilent) await holds(load.acknowledged);
         load.speak();
-      }
+await cluster.ready(...cluster.nodes);
+}
       await load.more(commandsBetween);
       const answers = await readers.stop();
       const acknowledged = await load.stop();

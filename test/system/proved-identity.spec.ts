@@ -5,7 +5,8 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { createToken } from '../../src/auth/tokens/create-token.js';
 import { runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
-import { retryUntilFinalReply, WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
+import { retryUntilFinalReply, type Reply } from '../fixtures/cluster/replies.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // The identity that one node authenticated is stored in the log, so every node can report it.
 
@@ -13,19 +14,19 @@ const ci = createToken(['--name', 'ci', '--role', 'writer', '--namespace', 'prod
 const tenants = Array.from({ length: 8 }, (_, at) => `t-${at}`);
 
 let folder: string;
-let cluster: WholeCluster;
+let cluster: TestCluster;
 
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'metad-proved-'));
   const tokens = join(folder, 'tokens.yaml');
   writeFileSync(tokens, ci.entry);
-  cluster = await WholeCluster.start(4, undefined, {
+  cluster = await TestCluster.start({ nodes: 3, partitions: 4, database: true, env: { ...FREQUENT_SNAPSHOTS,
     METAD_HTTP_TOKENS_FILE: tokens,
     METAD_AUDIT_FEED: 'on',
-  });
+  } });
 });
 afterAll(async () => {
-  await cluster.stop();
+  await cluster.close();
   rmSync(folder, { recursive: true, force: true });
 });
 

@@ -2,7 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { WatchMessage } from '@metad/client';
 import { eventually } from '../fixtures/eventually.js';
-import { WholeCluster, type Reply } from '../fixtures/whole-cluster.js';
+import type { Reply } from '../fixtures/cluster/replies.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 const load = {
   kind: 'load',
@@ -12,12 +13,11 @@ const load = {
 };
 const record = { kind: 'resource', id: 'acme/db' };
 
-let cluster: WholeCluster;
+let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await WholeCluster.start(1);
-  await cluster.settled();
+  cluster = await TestCluster.start({ partitions: 1, database: true, env: FREQUENT_SNAPSHOTS });
 });
-afterAll(() => cluster.stop());
+afterAll(() => cluster.close());
 
 async function succeed(subject: string, body: object): Promise<Reply> {
   const reply = await cluster.request(subject, body);

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { runMetactl, type MetactlRun } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // Two of three nodes are lost for good. The third is brought back to service by the commands of
 // docs/operations/backup-and-recovery.md; then the two return, first with their old disks, then with empty ones.
@@ -14,44 +14,44 @@ const members = ['n1', 'n2', 'n3'];
 const count = 60;
 const metad = fileURLToPath(new URL('../../dist/src/main.js', import.meta.url));
 
-let nodes: NamedNodes;
-const launch = (name: string) => nodes.launch(name, members);
+let cluster: TestCluster;
+const launch = (name: string) => cluster.launch(name);
 /** Who is not ready answers to its name only. */
 const alone = ['--node', 'n1'];
 const metactl = (...args: string[]): Promise<MetactlRun> =>
-  runMetactl(nodes.broker.url, args, { METAD_SUBJECT_PREFIX: nodes.broker.prefix });
+  runMetactl(cluster.broker.url, args, { METAD_SUBJECT_PREFIX: cluster.broker.prefix });
 
 const place = (tenantId: string): Promise<unknown> =>
-  nodes.client.command('PlaceTenant', { tenantId, cell: 'eu-1' });
+  cluster.client.command('PlaceTenant', { tenantId, cell: 'eu-1' });
 
 const cellOf = async (tenantId: string): Promise<unknown> => {
-  const { item } = await nodes.client.query('GetTenant', { tenantId });
+  const { item } = await cluster.client.query('GetTenant', { tenantId });
   return item.data.cell;
 };
 
 beforeAll(async () => {
-  nodes = await NamedNodes.open('recover');
+  cluster = await TestCluster.open({ nodes: members });
   for (const name of members) launch(name);
-  await nodes.ready(...members);
+  await cluster.ready(...members);
   for (let at = 0; at < count; at += 1) await place(`t-${at}`);
 });
-afterAll(() => nodes.close());
+afterAll(() => cluster.close());
 
 describe('a cluster that has lost its majority', () => {
   it('serves again from the node that is left', async () => {
-    const rescue = join(nodes.folder, 'rescue');
-    const file = join(nodes.folder, 'plan.json');
+    const rescue = join(cluster.folder, 'rescue');
+    const file = join(cluster.folder, 'plan.json');
     expect(await metactl('recover', 'plan', '--dead', 'n2,n3')).toMatchObject({
       code: 1,
       err: expect.stringMatching(/n2 is listed as dead but still responds/),
     });
     for (const name of ['n2', 'n3']) {
-      await nodes.kill(name);
-      await rename(nodes.disk(name), join(nodes.folder, `${name}-old`));
+      await cluster.kill(name);
+      await rename(cluster.disk(name), join(cluster.folder, `${name}-old`));
     }
 
     // Its machine was off, too: it comes back alone, and is not ready for anything else.
-    await nodes.kill('n1');
+    await cluster.kill('n1');
     launch('n1');
     await eventually('n1 has lost its majority', async () => {
       const { out, err } = await metactl('recover', 'inspect', ...alone);
@@ -68,21 +68,21 @@ describe('a cluster that has lost its majority', () => {
     expect(saved).toMatchObject({ code: 0 });
     const typed = /metad restore (.*)/.exec(saved.out)?.[1]?.split(' ') ?? [];
 
-    await nodes.stop('n1');
-    await rename(nodes.disk('n1'), join(nodes.folder, 'n1-old'));
-    const directory = ['--data-dir', nodes.disk('n1'), '--cluster', nodes.broker.cluster];
+    await cluster.stop('n1');
+    await rename(cluster.disk('n1'), join(cluster.folder, 'n1-old'));
+    const directory = ['--data-dir', cluster.disk('n1'), '--cluster', cluster.broker.cluster];
     const restoring = new ProcessUnderTest(metad, ['restore', ...typed, ...directory], {});
     expect([await restoring.exited(), restoring.text]).toEqual([0, expect.stringMatching(/n1/)]);
     launch('n1');
-    await nodes.ready('n1');
+    await cluster.ready('n1');
     for (let at = 0; at < count; at += 1) expect(await cellOf(`t-${at}`)).toBe('eu-1');
     await place('since');
   });
 
   it('keeps the disks of before out, also where they are a majority', async () => {
     const returned = ['n2', 'n3'].map((name) => {
-      const env = { METAD_DATA_DIR: join(nodes.folder, `${name}-old`) };
-      return nodes.launch(name, members, env);
+      const env = { METAD_DATA_DIR: join(cluster.folder, `${name}-old`) };
+      return cluster.launch(name, { env });
     });
     for (const node of returned) {
       expect(await node.exited()).toBe(1);
@@ -93,12 +93,12 @@ describe('a cluster that has lost its majority', () => {
 
   it('grows again, by empty disks', async () => {
     for (const name of ['n2', 'n3']) launch(name);
-    await nodes.ready('n2', 'n3');
+    await cluster.ready('n2', 'n3');
     await eventually('three nodes vote everywhere', async () => {
-      const { items } = await nodes.admin('n1', 'partition.describe');
+      const { items } = await cluster.admin('n1', 'partition.describe');
       return (items as { voters: string[] }[]).every(({ voters }) => voters.length === 3);
     });
-    await nodes.kill('n1');
+    await cluster.kill('n1');
     expect(await cellOf('since')).toBe('eu-1');
     await place('without n1');
   });

@@ -7,7 +7,7 @@ import { NatsServer } from '../cluster/process/nats-server.js';
 import { eventually } from '../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../fixtures/needs.js';
 import { testPort } from '../fixtures/ports.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestNode } from '../fixtures/cluster/test-node.js';
 
 // The broker may deny a node's subscriptions for a while, for example after a configuration
 // mistake. This test needs nats-server, because the embedded broker has no permissions.
@@ -29,7 +29,7 @@ describeWith(missingNatsServer(), 'a node whose subscriptions were denied', () =
         settings: configuration(denied),
       });
     let broker = await start('"metad.v1.cmd.>"');
-    const node = await OneNode.start(directory, {
+    const node = await TestNode.start(directory, {
       NATS_URL: broker.url.replace('//', '//node:node@'),
     });
     try {

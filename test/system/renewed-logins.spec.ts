@@ -7,7 +7,7 @@ import { connectTo } from '../fixtures/broker/test-broker.js';
 import { eventually } from '../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../fixtures/needs.js';
 import { testPort } from '../fixtures/ports.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestNode } from '../fixtures/cluster/test-node.js';
 import { execute, openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
 // A node reads its broker and database credentials from files. Both are rotated while it runs.
@@ -16,7 +16,7 @@ let folder: string;
 let port: number;
 let broker: NatsServer;
 let database: TestDatabase;
-let node: OneNode;
+let node: TestNode;
 const role = `renewed_${process.pid}`;
 
 const file = (name: string) => join(folder, name);
@@ -45,7 +45,7 @@ async function start(): Promise<void> {
   }
   writeLogins('first');
   const files = { NATS_URL_FILE: file('nats'), DATABASE_URL_FILE: file('database') };
-  node = await OneNode.start(folder, files);
+  node = await TestNode.start(folder, files);
 }
 
 async function stop(): Promise<void> {

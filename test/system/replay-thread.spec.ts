@@ -1,7 +1,5 @@
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { WholeCluster } from '../fixtures/whole-cluster.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // Restarts a killed node that has a long log to replay. A second thread replays half of it.
 
@@ -18,9 +16,9 @@ const deadly =
   `import { isMainThread, parentPort as port } from 'node:worker_threads';` +
   `if (!isMainThread) port.on('message', () => process.exit(9));`;
 
-let cluster: WholeCluster;
+let cluster: TestCluster;
 
-afterEach(() => cluster.stop());
+afterEach(() => cluster.close());
 
 async function write(): Promise<void> {
   const work = Array.from({ length: commands }, (_, at) => at).values();
@@ -40,7 +38,7 @@ const stateOf = async (node: string): Promise<readonly unknown[]> =>
 /** Returns the node's log messages about the replay thread. */
 const saidBy = (node: string): ReadonlySet<string> =>
   new Set(
-    readFileSync(join(cluster.folder, `${node}.log`), 'utf8').match(
+    cluster.node(node).text.match(
       /[^"]*in the worker thread[^"]*/g,
     ),
   );
@@ -57,12 +55,12 @@ describe('a node that starts with many entries after its snapshots', () => {
     const options = {
       NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(preloaded)}`,
     };
-    cluster = await WholeCluster.start(partitions, undefined, { ...settings, ...options });
+    cluster = await TestCluster.start({ nodes: 3, partitions, database: true, env: { ...settings, ...options } });
     await write();
     await cluster.settled();
     const before = await stateOf('n1');
     await cluster.kill('n2');
-    await cluster.launcher.says(/n2 is back/);
+    await cluster.start('n2');
     await cluster.settled();
     expect(await stateOf('n2')).toEqual(before);
     expect(saidBy('n2')).toEqual(new Set([said]));

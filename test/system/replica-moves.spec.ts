@@ -2,39 +2,39 @@ import { rm } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { ClusterReplicasReply } from '@metad/client';
 import { eventually } from '../fixtures/eventually.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // The tests run in order on one cluster with four partitions, while a client keeps writing.
 
 const founders = ['n1', 'n2', 'n3', 'n4'];
 
-let nodes: NamedNodes;
+let cluster: TestCluster;
 let written = 0;
 let isWriting = true;
 let writer: Promise<void>;
 
 const launch = (name: string, settings: NodeJS.ProcessEnv = {}) =>
-  nodes.launch(name, founders, {
+  cluster.launch(name, { env: {
     METAD_PARTITIONS: '4',
     METAD_SNAPSHOT_ENTRIES: '40',
     ...settings,
-  });
+  } });
 
 async function write(): Promise<void> {
   while (isWriting) {
-    await nodes.client.command('PlaceTenant', { tenantId: `t${written}`, cell: 'c' });
+    await cluster.client.command('PlaceTenant', { tenantId: `t${written}`, cell: 'c' });
     written += 1;
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
 }
 
 const replicas = async (body: object = {}) =>
-  (await nodes.admin('n1', 'cluster.replicas', body)) as unknown as ClusterReplicasReply;
+  (await cluster.admin('n1', 'cluster.replicas', body)) as unknown as ClusterReplicasReply;
 
 /** Repeats an operation until it is accepted, because a busy node can seem to be down. */
 const accepted = (operation: string, body: object) =>
   eventually(`${operation} is accepted`, async () => {
-    const reply = await nodes.admin('n1', operation, body);
+    const reply = await cluster.admin('n1', operation, body);
     expect(reply).not.toHaveProperty('error');
     return reply;
   });
@@ -49,7 +49,7 @@ const settledWith = (loads: Record<string, number>) =>
     if (!settled) throw new Error(JSON.stringify(items));
     for (const [node, load] of Object.entries(loads)) {
       const placed = items.filter((item) => item.replicas.includes(node));
-      const open = (await nodes.admin(node, 'partition.describe')).items as { partition: number }[];
+      const open = (await cluster.admin(node, 'partition.describe')).items as { partition: number }[];
       expect(placed).toHaveLength(load);
       expect(open.map(({ partition }) => partition)).toEqual([
         0,
@@ -60,15 +60,15 @@ const settledWith = (loads: Record<string, number>) =>
   });
 
 beforeAll(async () => {
-  nodes = await NamedNodes.open('replica-moves');
+  cluster = await TestCluster.open({ nodes: founders });
   for (const name of founders) launch(name, name === 'n4' ? { METAD_TABLES: 'own' } : {});
-  await nodes.ready(...founders);
+  await cluster.ready(...founders);
   writer = write();
   writer.catch(() => undefined); // The last test reports a failure of the writer.
 });
 afterAll(async () => {
   isWriting = false;
-  await nodes.close();
+  await cluster.close();
 });
 
 describe('the replicas of a running cluster', () => {
@@ -81,8 +81,8 @@ describe('the replicas of a running cluster', () => {
       return true;
     });
     expect(await replicas({ factor: 4 })).toMatchObject({ error: { code: 'INVALID_ARGUMENT' } });
-    await nodes.stop('n4');
-    await launch('n4').says(/"msg":"ready"/);
+    await cluster.stop('n4');
+    await launch('n4').ready();
   });
 
   it('are reduced to three, but not by a dry run', async () => {
@@ -95,11 +95,11 @@ describe('the replicas of a running cluster', () => {
   });
 
   it('are not served by a member that restarts with its own tables', async () => {
-    await nodes.stop('n4');
+    await cluster.stop('n4');
     const misconfigured = launch('n4', { METAD_TABLES: 'own' });
     await misconfigured.says(/replicas-need-shared-tables/);
     expect(await misconfigured.exited()).toBe(1);
-    await launch('n4').says(/"msg":"ready"/);
+    await launch('n4').ready();
   });
 
   it('are described and led through a node that does not hold them', async () => {
@@ -112,13 +112,13 @@ describe('the replicas of a running cluster', () => {
 
   it('return to a replaced node, which must use the shared tables', async () => {
     const before = await settledWith(even);
-    await nodes.kill('n3');
+    await cluster.kill('n3');
     expect(
-      await nodes.admin('n1', 'partition.pin', { partition: 1, voters: ['n3'] }),
+      await cluster.admin('n1', 'partition.pin', { partition: 1, voters: ['n3'] }),
     ).toMatchObject({
       error: { details: { rule: 'cluster-keeps-quorum' } },
     });
-    await rm(nodes.disk('n3'), { recursive: true });
+    await rm(cluster.disk('n3'), { recursive: true });
     await accepted('member.replace', { node: 'n3' });
     const misconfigured = launch('n3', { METAD_TABLES: 'own' });
     await misconfigured.says(/replicas-need-shared-tables/);
@@ -127,7 +127,7 @@ describe('the replicas of a running cluster', () => {
       const { items } = await replicas();
       return items.filter(({ step }) => step === 'awaiting-replacement').length === 3;
     });
-    await launch('n3').says(/"msg":"ready"/);
+    await launch('n3').ready();
     expect(await settledWith(even)).toEqual(before);
   });
 
@@ -135,12 +135,12 @@ describe('the replicas of a running cluster', () => {
     await accepted('member.remove', { node: 'n4' });
     await settledWith({ n1: 4, n2: 4, n3: 4 });
     await eventually('the node is gone', async () => {
-      return ((await nodes.admin('n1', 'member.list')).items as unknown[]).length === 3;
+      return ((await cluster.admin('n1', 'member.list')).items as unknown[]).length === 3;
     });
     await accepted('member.add', { node: 'n5' });
-    await launch('n5').says(/"msg":"ready"/);
+    await launch('n5').ready();
     await settledWith({ n1: 3, n2: 3, n3: 3, n5: 3 });
-    const { items } = await nodes.admin('n5', 'member.list');
+    const { items } = await cluster.admin('n5', 'member.list');
     expect(items).toContainEqual(expect.objectContaining({ node: 'n5', replicas: 3 }));
   });
 
@@ -150,10 +150,10 @@ describe('the replicas of a running cluster', () => {
     isWriting = false;
     await writer;
     await eventually('every node has the history', async () => {
-      return (await nodes.admin('n1', 'log.copies')).copies === 4;
+      return (await cluster.admin('n1', 'log.copies')).copies === 4;
     });
     const found = Array.from({ length: written }, async (_, at) => {
-      return (await nodes.client.query('GetTenant', { tenantId: `t${at}` })).item.data.cell;
+      return (await cluster.client.query('GetTenant', { tenantId: `t${at}` })).item.data.cell;
     });
     expect(new Set(await Promise.all(found))).toEqual(new Set(['c']));
   });

@@ -2,53 +2,48 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { isRetryableFailure, runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
-import { execute, openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
-import { answerMs, retryUntilFinalReply } from '../fixtures/whole-cluster.js';
+import { answerMs, retryUntilFinalReply } from '../fixtures/cluster/replies.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
+import { execute } from '../fixtures/test-database.js';
 
 const main = fileURLToPath(new URL('../../dist/src/main.js', import.meta.url));
 const pools = ['a', 'b', 'c', 'd', 'e', 'f'];
 
-let nodes: NamedNodes;
-let database: TestDatabase;
+let cluster: TestCluster;
 
 beforeAll(async () => {
-  [nodes, database] = await Promise.all([NamedNodes.open('removal'), openTestDatabase()]);
+  cluster = await TestCluster.open({ database: true });
 });
-afterAll(async () => {
-  await nodes.close();
-  await database.close();
-});
+afterAll(() => cluster.close());
 
-const sql = <Row>(text: string) => execute<Row>(database.url, text, '-c search_path=metad');
+const sql = <Row>(text: string) => execute<Row>(cluster.database.url, text, '-c search_path=metad');
 const kind = (name: string) => ({
   written: { kind: name, about: name, key: ['name'], fields: {} },
 });
 
 async function start(disk: string): Promise<void> {
-  const METAD_DATA_DIR = join(nodes.folder, disk);
-  nodes.launch('n1', ['n1'], { DATABASE_URL: database.url, METAD_DATA_DIR });
-  await nodes.ready('n1');
+  const METAD_DATA_DIR = join(cluster.folder, disk);
+  cluster.launch('n1', { env: { METAD_DATA_DIR } });
+  await cluster.ready('n1');
 }
 
 function putPool(name: string): Promise<Record<string, unknown>> {
-  const subject = `${nodes.broker.prefix}.cmd.prod.PutPool`;
+  const subject = `${cluster.broker.prefix}.cmd.prod.PutPool`;
   const body = JSON.stringify({ commandId: randomUUID(), data: { name } });
   return retryUntilFinalReply(subject, async () =>
-    (await nodes.nats.request(subject, body, { timeout: answerMs })).json(),
+    (await cluster.nats.request(subject, body, { timeout: answerMs })).json(),
   );
 }
 
 describe('a restore to the moment before the removal of a kind deleted its first record', () => {
   it('keeps the kind and its records, and leaves no later kind in SQL', async () => {
     await start('original');
-    await nodes.admin('n1', 'kind.apply', kind('pool'));
+    await cluster.admin('n1', 'kind.apply', kind('pool'));
     for (const name of pools) await putPool(name);
-    await nodes.admin('n1', 'kind.remove', { kind: 'pool', withRecords: true });
-    await nodes.admin('n1', 'kind.apply', kind('rack'));
+    await cluster.admin('n1', 'kind.remove', { kind: 'pool', withRecords: true });
+    await cluster.admin('n1', 'kind.apply', kind('rack'));
     await eventually('the later kind has its view', () => sql('SELECT FROM rack'));
     const deletions = await eventually('the history shows the deletions', async () => {
       const rows = await sql<{ at: Date }>(
@@ -56,21 +51,17 @@ describe('a restore to the moment before the removal of a kind deleted its first
       );
       return rows.length === pools.length && rows;
     });
-    const backup = join(nodes.folder, 'backup');
-    const env = { METAD_SUBJECT_PREFIX: nodes.broker.prefix };
-    const created = await eventually('the backup ends', async () => {
-      const run = await runMetactl(nodes.broker.url, ['backup', 'create', backup], env);
-      return !isRetryableFailure(run) && run;
-    });
+    const backup = join(cluster.folder, 'backup');
+    const created = await cluster.metactl(['backup', 'create', backup]);
     expect(created).toMatchObject({ code: 0 });
-    await nodes.stop('n1');
+    await cluster.stop('n1');
 
     const at = new Date(deletions[0]!.at.getTime() - 1).toISOString();
     const restoring = new ProcessUnderTest(main, ['restore', backup, '--at', at], {
       METAD_NODE: 'n1',
       METAD_MEMBERS: 'n1',
-      METAD_CLUSTER: nodes.broker.cluster,
-      METAD_DATA_DIR: join(nodes.folder, 'restored'),
+      METAD_CLUSTER: cluster.broker.cluster,
+      METAD_DATA_DIR: join(cluster.folder, 'restored'),
     });
     expect(await restoring.exited()).toBe(0);
     await start('restored');

@@ -1,12 +1,11 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { isRetryableFailure, runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
-import type { OneNode } from '../fixtures/secured/one-node.js';
-import { execute, openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
+import type { TestNode } from '../fixtures/cluster/test-node.js';
+import { execute } from '../fixtures/test-database.js';
 
 // One backup is restored several times. None of the resulting incarnations descends from another.
 
@@ -15,15 +14,14 @@ const metad = fileURLToPath(new URL('../../dist/src/main.js', import.meta.url));
 const db = { tenantId: 'acme', resourceId: 'db' };
 const SUPERSEDED = /the cluster was restored or recovered without this disk/;
 
-let nodes: NamedNodes;
-let database: TestDatabase;
+let cluster: TestCluster;
 let backup: string;
 let lostFence: number;
-const running: OneNode[] = [];
+const running: TestNode[] = [];
 
-function launch(disks: string, name: string, names = members): OneNode {
-  const env = { DATABASE_URL: database.url, METAD_DATA_DIR: join(nodes.folder, disks, name) };
-  const node = nodes.launch(name, names, env);
+function launch(disks: string, name: string, names = members): TestNode {
+  const env = { METAD_DATA_DIR: join(cluster.folder, disks, name) };
+  const node = cluster.launch(name, { members: names, env });
   running.push(node);
   return node;
 }
@@ -32,13 +30,13 @@ async function restore(disks: string, name: string, names = members): Promise<vo
   const restoring = new ProcessUnderTest(metad, ['restore', backup], {
     METAD_NODE: name,
     METAD_MEMBERS: names.join(','),
-    METAD_CLUSTER: nodes.broker.cluster,
-    METAD_DATA_DIR: join(nodes.folder, disks, name),
+    METAD_CLUSTER: cluster.broker.cluster,
+    METAD_DATA_DIR: join(cluster.folder, disks, name),
   });
   expect([await restoring.exited(), restoring.text]).toEqual([0, expect.stringContaining(name)]);
 }
 
-async function expectSuperseded(...stopping: readonly OneNode[]): Promise<void> {
+async function expectSuperseded(...stopping: readonly TestNode[]): Promise<void> {
   for (const node of stopping) {
     await node.says(SUPERSEDED);
     expect(await node.exited()).toBe(1);
@@ -48,16 +46,16 @@ async function expectSuperseded(...stopping: readonly OneNode[]): Promise<void> 
 /** Returns the fence of the restored owner, once a look-up, a list and SQL agree on it. */
 const restoredFence = (): Promise<number> =>
   eventually('the tables show the restored owner', async () => {
-    const { item } = await nodes.client.query('GetResource', db);
-    const { items } = await nodes.client.query('ListResources', {});
-    const rows = await execute(database.url, 'SELECT owner, fence::float8 FROM metad.resource');
+    const { item } = await cluster.client.query('GetResource', db);
+    const { items } = await cluster.client.query('ListResources', {});
+    const rows = await execute(cluster.database.url, 'SELECT owner, fence::float8 FROM metad.resource');
     expect(items).toMatchObject([{ owner: 'a', fence: item.fence }]);
     expect(rows).toEqual([{ owner: 'a', fence: item.fence }]);
     return item.fence ?? 0;
   });
 
 async function transferTo(to: string): Promise<number> {
-  const { fence } = await nodes.client.command('TransferOwnership', { ...db, from: 'a', to });
+  const { fence } = await cluster.client.command('TransferOwnership', { ...db, from: 'a', to });
   return fence ?? Infinity;
 }
 
@@ -67,41 +65,34 @@ const stopAll = async (): Promise<void> => {
 };
 
 beforeAll(async () => {
-  [nodes, database] = await Promise.all([NamedNodes.open('restore-twice'), openTestDatabase()]);
-  backup = join(nodes.folder, 'backup');
+  cluster = await TestCluster.open({ database: true });
+  backup = join(cluster.folder, 'backup');
   launch('original', 'n1', ['n1']);
-  await nodes.ready('n1');
-  await nodes.client.command('AssignResource', { ...db, node: 'n1' });
-  await nodes.client.command('ClaimOwnership', { ...db, owner: 'a' });
-  const env = { METAD_SUBJECT_PREFIX: nodes.broker.prefix };
-  const created = await eventually('the backup has ended', async () => {
-    const run = await runMetactl(nodes.broker.url, ['backup', 'create', backup], env);
-    return !isRetryableFailure(run) && run;
-  });
+  await cluster.ready('n1');
+  await cluster.client.command('AssignResource', { ...db, node: 'n1' });
+  await cluster.client.command('ClaimOwnership', { ...db, owner: 'a' });
+  const created = await cluster.metactl(['backup', 'create', backup]);
   expect(created).toMatchObject({ code: 0 });
   lostFence = await transferTo('b');
   await stopAll();
 });
 afterEach(stopAll);
-afterAll(async () => {
-  await nodes.close();
-  await database.close();
-});
+afterAll(() => cluster.close());
 
 describe('a backup that is restored twice', () => {
   it('gives one history with rising fences, although a majority of the first one returns', async () => {
     await restore('first', 'n1');
     launch('first', 'n1');
-    await nodes.ready('n1');
+    await cluster.ready('n1');
     expect(await restoredFence()).toBeGreaterThan(lostFence);
     for (const name of ['n2', 'n3']) launch('first', name);
-    await nodes.ready('n2', 'n3');
+    await cluster.ready('n2', 'n3');
     const firstFence = await transferTo('c');
     await stopAll();
 
     await restore('second', 'n1');
     launch('second', 'n1');
-    await nodes.ready('n1');
+    await cluster.ready('n1');
     await expectSuperseded(launch('first', 'n2'), launch('first', 'n3'));
     expect(await restoredFence()).toBeGreaterThan(firstFence);
 
@@ -112,21 +103,21 @@ describe('a backup that is restored twice', () => {
 
   it('serves from the last restore if it was restored on every node', async () => {
     for (const name of members) await restore('every', name);
-    const [n1, n2] = members.map((name) => launch('every', name)) as [OneNode, OneNode];
+    const [n1, n2] = members.map((name) => launch('every', name)) as [TestNode, TestNode];
     await expectSuperseded(n1, n2);
-    await nodes.ready('n3');
+    await cluster.ready('n3');
     expect(await restoredFence()).toBeGreaterThan(lostFence);
     launch('empty', 'n1');
-    await nodes.ready('n1');
+    await cluster.ready('n1');
   });
 
   it('stops the older history even if the two have no node name in common', async () => {
     await restore('apart', 'x1', ['x1']);
     const older = launch('apart', 'x1', ['x1']);
     await restore('apart', 'y1', ['y1']);
-    await nodes.ready('x1');
+    await cluster.ready('x1');
     launch('apart', 'y1', ['y1']);
     await expectSuperseded(older);
-    await nodes.ready('y1');
+    await cluster.ready('y1');
   });
 });

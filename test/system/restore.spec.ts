@@ -7,12 +7,11 @@ import { restoreDataDirectoryFromBackup } from '../../src/backup/restore/restore
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { loadRestoredNode } from '../../src/backup/testing/index.js';
 import { systemClock as clock } from '@metad/client';
-import { isRetryableFailure, runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { testSeed } from '../fixtures/share.js';
-import { execute, openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
+import { execute } from '../fixtures/test-database.js';
 import { WrittenHistory } from './written-history.js';
 
 // A cluster is backed up under load and then lost. What is restored from that is compared with what
@@ -27,47 +26,38 @@ const random = seededRandom(testSeed);
 const db = { tenantId: 'acme', resourceId: 'db' };
 const commandId = '00000000-0000-4000-8000-000000000001';
 
-let nodes: NamedNodes;
-let database: TestDatabase;
+let cluster: TestCluster;
 let history: WrittenHistory;
 let backup: string;
 
 const launch = (name: string, disks = '') =>
-  nodes.launch(name, members, {
+  cluster.launch(name, { env: {
     METAD_SNAPSHOT_ENTRIES: '100',
-    DATABASE_URL: database.url,
-    METAD_DATA_DIR: join(nodes.folder, disks, name),
-  });
+    METAD_DATA_DIR: join(cluster.folder, disks, name),
+  } });
 
 beforeAll(async () => {
-  [nodes, database] = await Promise.all([NamedNodes.open('restore'), openTestDatabase()]);
-  backup = join(nodes.folder, 'backup');
-  history = new WrittenHistory(nodes.client);
+  cluster = await TestCluster.open({ nodes: members, database: true });
+  backup = join(cluster.folder, 'backup');
+  history = new WrittenHistory(cluster.client);
   for (const name of members) launch(name);
-  await nodes.ready(...members);
-  await nodes.client.command('AssignResource', { ...db, node: 'n1' }, { commandId });
-  await nodes.client.command('ClaimOwnership', { ...db, owner: 'a' });
+  await cluster.ready(...members);
+  await cluster.client.command('AssignResource', { ...db, node: 'n1' }, { commandId });
+  await cluster.client.command('ClaimOwnership', { ...db, owner: 'a' });
   const write = async (writer: number): Promise<void> => {
     for (let at = 0; at < 150; at += 1) await history.place(`t${writer}-${at % 30}`, `c${at}`);
   };
   const load = Promise.all(Array.from({ length: writers }, (_, writer) => write(writer)));
-  await nodes.kill('n2');
+  await cluster.kill('n2');
   launch('n2');
   await load;
   await metactl('backup', 'create', backup);
 });
-afterAll(async () => {
-  await nodes.close();
-  await database.close();
-});
+afterAll(() => cluster.close());
 
 async function metactl(...args: readonly string[]): Promise<void> {
-  const env = { METAD_SUBJECT_PREFIX: nodes.broker.prefix };
   // Each node finds out by itself that it may use the tables.
-  const { code, err } = await eventually(`a last word on ${args.join(' ')}`, async () => {
-    const run = await runMetactl(nodes.broker.url, args, env);
-    return !isRetryableFailure(run) && run;
-  });
+  const { code, err } = await cluster.metactl(args);
   if (code !== 0) throw new Error(`metactl ${args.join(' ')}: ${err}`);
 }
 
@@ -86,28 +76,28 @@ describe('a backup made under load', () => {
 
   // Loses the cluster.
   it('goes on as a cluster of three, in another history than the one that was lost', async () => {
-    const { client } = nodes;
+    const { client } = cluster;
     const lost = await client.command('TransferOwnership', { ...db, from: 'a', to: 'b' });
     const watch = client.watch({ kind: 'resource' }, { from: lost.position });
-    await nodes.stop('n1');
+    await cluster.stop('n1');
     await restoreTo('early', history.span[0]);
     const early = launch('n1', 'early');
     await early.says(/n\d reports that n1 is registered with a different disk/);
     expect(await early.exited()).toBe(1);
-    await nodes.stop('n2', 'n3');
+    await cluster.stop('n2', 'n3');
     // Twice: people take a moment, look, and take an earlier one.
     for (const disks of ['first', 'second']) {
       const moment = randomMoment();
       await restoreAndStart(disks, moment);
       await hasTablesOf(moment);
-      await nodes.stop(...members);
+      await cluster.stop(...members);
     }
     await restoreAndStart('third', history.span[1]);
     for await (const message of watch) {
       expect(message).toEqual({ event: 'restart', reason: 'INCARNATION_CHANGED' });
       break;
     }
-    await nodes.stop('n3');
+    await cluster.stop('n3');
     const leftBehind = launch('n3');
     await leftBehind.says(/the cluster was restored or recovered without this disk/);
     expect(await leftBehind.exited()).toBe(1);
@@ -123,7 +113,7 @@ describe('a backup made under load', () => {
     const next = await client.command('TransferOwnership', { ...db, from: 'a', to: 'c' });
     expect(next.fence).toBeGreaterThan(fence);
     // The new history goes back to the beginning, and so does a backup of it.
-    const second = join(nodes.folder, 'second-backup');
+    const second = join(cluster.folder, 'second-backup');
     await metactl('backup', 'create', second);
     await metactl('backup', 'verify', second, '--replay');
     const moment = randomMoment();
@@ -133,7 +123,7 @@ describe('a backup made under load', () => {
 
 /** What a restored node finds, as clients know it. */
 async function tenantsIn(folder: string, moment: number): Promise<ReadonlyMap<string, string>> {
-  const directory = join(nodes.folder, 'restored');
+  const directory = join(cluster.folder, 'restored');
   await restoreDataDirectoryFromBackup({
     backup: folder,
     secret: '',
@@ -147,7 +137,7 @@ async function tenantsIn(folder: string, moment: number): Promise<ReadonlyMap<st
     onChecked: () => undefined,
     onReplayed: () => undefined,
   });
-  const { users } = await loadRestoredNode(directory, clock, nodes.broker.cluster);
+  const { users } = await loadRestoredNode(directory, clock, cluster.broker.cluster);
   await rm(directory, { recursive: true });
   const records = users.flatMap((user) => [...user.records.records()]);
   const tenants = records.filter(({ kind }) => kind === 'tenant');
@@ -161,8 +151,8 @@ async function restoreTo(disks: string, moment: number): Promise<void> {
   const settings = {
     METAD_NODE: 'n1',
     METAD_MEMBERS: members.join(','),
-    METAD_CLUSTER: nodes.broker.cluster,
-    METAD_DATA_DIR: join(nodes.folder, disks, 'n1'),
+    METAD_CLUSTER: cluster.broker.cluster,
+    METAD_DATA_DIR: join(cluster.folder, disks, 'n1'),
   };
   const restoring = new ProcessUnderTest(main, ['restore', backup, '--at', at], settings);
   expect([await restoring.exited(), restoring.text]).toEqual([0, expect.stringContaining(at)]);
@@ -172,11 +162,11 @@ async function restoreTo(disks: string, moment: number): Promise<void> {
 async function restoreAndStart(disks: string, moment: number): Promise<void> {
   await restoreTo(disks, moment);
   launch('n1', disks);
-  await nodes.ready('n1');
+  await cluster.ready('n1');
   for (const name of ['n2', 'n3']) launch(name, disks);
-  await nodes.ready('n2', 'n3');
+  await cluster.ready('n2', 'n3');
   await eventually('all three vote', async () => {
-    const { items } = await nodes.admin('n1', 'partition.describe');
+    const { items } = await cluster.admin('n1', 'partition.describe');
     return (items as { voters: string[] }[]).every(({ voters }) => voters.length === 3);
   });
 }
@@ -185,7 +175,7 @@ async function restoreAndStart(disks: string, moment: number): Promise<void> {
 async function hasTablesOf(moment: number): Promise<void> {
   const wanted = history.at(moment);
   await eventually('lists are of that moment', async () => {
-    const { items } = await nodes.client.query('ListTenants', {}, { limit: 1_000 });
+    const { items } = await cluster.client.query('ListTenants', {}, { limit: 1_000 });
     const found = items.map(({ id, version, data }) => [id, `${data.cell} v${version}`] as const);
     expect(new Map(found)).toEqual(wanted);
     return true;
@@ -193,7 +183,7 @@ async function hasTablesOf(moment: number): Promise<void> {
   const count = `SELECT count(*)::int AS n FROM metad.history WHERE kind = 'tenant'`;
   const changes = history.countUntil(moment);
   const isWhole = async (): Promise<boolean> => {
-    expect(await execute(database.url, count)).toEqual([{ n: changes }]);
+    expect(await execute(cluster.database.url, count)).toEqual([{ n: changes }]);
     return true;
   };
   await eventually('the history ends there', isWhole);

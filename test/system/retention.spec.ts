@@ -1,30 +1,22 @@
 import { rm } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { isRetryableFailure, runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
-import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // The tests run in order on one cluster.
 
 const members = ['n1', 'n2', 'n3'];
 
-let nodes: NamedNodes;
-let database: TestDatabase;
+let cluster: TestCluster;
 let http = '';
 /** A time at which the tenant `acme` existed, and which the first trim puts behind the horizon. */
 let early = '';
 
-const launch = (name: string) => nodes.launch(name, members, { DATABASE_URL: database.url });
+const launch = (name: string) => cluster.launch(name);
 
 /** Runs metactl, and repeats the command after an error that a leader change can cause. */
 const metactl = (line: string) =>
-  eventually(`metactl ${line} gets a final reply`, async () => {
-    const env = { METAD_SUBJECT_PREFIX: nodes.broker.prefix, METAD_NAMESPACE: 'prod' };
-    const run = await runMetactl(nodes.broker.url, line.split(' '), env);
-    if (isRetryableFailure(run)) throw new Error(run.err);
-    return run;
-  });
+  cluster.metactl(line.split(' '), { METAD_NAMESPACE: 'prod' });
 
 async function outputOf(line: string): Promise<string> {
   const { code, out, err } = await metactl(line);
@@ -45,7 +37,7 @@ async function json(line: string) {
 }
 
 const place = (tenantId: string, cell: string) =>
-  nodes.client.command('PlaceTenant', { tenantId, cell });
+  cluster.client.command('PlaceTenant', { tenantId, cell });
 
 const historyOf = async (id: string): Promise<{ type: string; validFrom: string }[]> =>
   json(`history tenant ${id}`);
@@ -59,19 +51,16 @@ async function metric(name: string): Promise<number> {
 }
 
 beforeAll(async () => {
-  [nodes, database] = await Promise.all([NamedNodes.open('retention'), openTestDatabase()]);
+  cluster = await TestCluster.open({ nodes: members, database: true });
   const [n1] = members.map(launch);
-  await nodes.ready(...members);
+  await cluster.ready(...members);
   [, http = ''] = (await n1?.says(/"http":"([^"]+)".*"msg":"ready"/)) ?? [];
   for (const cell of ['eu-1', 'eu-2', 'eu-3']) {
     await Promise.all(['acme', 'globex', 'initech'].map((tenant) => place(tenant, cell)));
   }
   early = (await historyOf('acme')).map(({ validFrom }) => validFrom).sort()[0] ?? '';
 });
-afterAll(async () => {
-  await nodes.close();
-  await database.close();
-});
+afterAll(() => cluster.close());
 
 describe('retention and erasure through metactl', () => {
   it.each([
@@ -116,12 +105,12 @@ describe('retention and erasure through metactl', () => {
   });
 
   it('names a node that is down, which trims when it returns', async () => {
-    await nodes.kill('n3');
+    await cluster.kill('n3');
     expect(await outputOf('retention trim --before now --yes --wait --wait-ms 0')).toMatch(
       /^exit 7: .*n3 is unreachable/s,
     );
     launch('n3');
-    await nodes.ready('n3');
+    await cluster.ready('n3');
     const { check } = await json('retention trim --before now --yes --wait');
     expect(check).toMatchObject({ done: true, unreachable: [], behind: [] });
     expect(await historyOf('acme')).toMatchObject([{ type: 'HistoryBegins' }]);
@@ -132,11 +121,11 @@ describe('retention and erasure through metactl', () => {
     await place('acme', 'eu-4');
     const trimmed = await historyOf('acme');
     expect(trimmed).toHaveLength(2);
-    await nodes.kill('n2');
-    await rm(nodes.disk('n2'), { recursive: true });
+    await cluster.kill('n2');
+    await rm(cluster.disk('n2'), { recursive: true });
     await eventually('n2 is replaced', async () => json('member replace n2'));
     launch('n2');
-    await nodes.ready('n2');
+    await cluster.ready('n2');
     await eventually('every node has the base of every partition', async () => {
       const { items } = await json('retention show');
       return (items as { horizon: number; nodes: { base: number }[] }[]).every(

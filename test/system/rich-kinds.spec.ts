@@ -5,13 +5,9 @@ import { randomUUID } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { parseAllDocuments } from 'yaml';
-import { openTestBroker, type TestBroker } from '../fixtures/broker/test-broker.js';
-import { isRetryableFailure, runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
-import { openTestDatabase } from '../fixtures/test-database.js';
-import { WholeCluster } from '../fixtures/whole-cluster.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // Converts two deep CRDs to kinds, which are then applied, filled, queried, changed, rebuilt and
 // restored. Each test builds on the tests before it.
@@ -21,25 +17,19 @@ const main = fileURLToPath(new URL('../../dist/src/main.js', import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), 'metad-rich-kinds-'));
 const kindsFile = join(folder, 'kinds.json');
 
-let cluster: WholeCluster;
+let cluster: TestCluster;
 /** The broker to which metactl connects. The last test switches to that of the restored node. */
-let broker: TestBroker;
 beforeAll(async () => {
-  cluster = await WholeCluster.start(2);
-  broker = cluster.broker;
-  await cluster.settled();
+  // The second node lets `check digest` compare two replicas of the nested records.
+cluster = await TestCluster.start({ nodes: 2, database: true, env: FREQUENT_SNAPSHOTS });
 });
 afterAll(async () => {
-  await cluster.stop();
+  await cluster.close();
   rmSync(folder, { recursive: true });
 });
 
 const run = (...args: string[]) =>
-  eventually(`a final result of metactl ${args.join(' ')}`, async () => {
-    const env = { METAD_SUBJECT_PREFIX: broker.prefix, METAD_NAMESPACE: 'prod' };
-    const result = await runMetactl(broker.url, args, env);
-    return isRetryableFailure(result) ? null : result;
-  });
+  cluster.metactl(args, { METAD_NAMESPACE: 'prod' });
 
 async function metactl(...args: string[]): Promise<string> {
   const { code, out, err } = await run(...args);
@@ -250,33 +240,16 @@ describe('kinds that are converted from CRDs', () => {
     const before = await allRecords();
     const backup = join(folder, 'backup');
     await metactl('backup', 'create', backup);
-    const [otherBroker, database] = await Promise.all([openTestBroker(), openTestDatabase()]);
-    const settings = {
-      METAD_NODE: 'n1',
-      METAD_CLUSTER: otherBroker.cluster,
-      METAD_DATA_DIR: join(folder, 'n1'),
-    };
-    let node: OneNode | undefined;
-    try {
-      const restoring = new ProcessUnderTest(main, ['restore', backup], settings);
-      expect([await restoring.exited(), restoring.text]).toEqual([0, expect.any(String)]);
-      node = await OneNode.start(folder, {
-        ...settings,
-        NATS_URL: otherBroker.url,
-        METAD_SUBJECT_PREFIX: otherBroker.prefix,
-        DATABASE_URL: database.url,
-      });
-      broker = otherBroker;
-      await eventually('the restored node lists all records', async () => {
-        expect(await allRecords()).toEqual(before);
-        return true;
-      });
-      await expectQueriesToMatch();
-      await metactl('kind', 'diff', '-f', join(folder, 'changed.json'));
-    } finally {
-      await node?.stop();
-      await database.close();
-      await otherBroker.close();
-    }
+    await cluster.close();
+cluster = await TestCluster.open({ database: true });
+const restoring = new ProcessUnderTest(main, ['restore', backup], { METAD_NODE: 'n1', METAD_CLUSTER: cluster.broker.cluster, METAD_DATA_DIR: cluster.disk('n1') });
+expect([await restoring.exited(), restoring.text]).toEqual([0, expect.any(String)]);
+await cluster.start('n1');
+await eventually('the restored node lists all records', async () => {
+expect(await allRecords()).toEqual(before);
+return true;
+});
+await expectQueriesToMatch();
+await metactl('kind', 'diff', '-f', join(folder, 'changed.json'));
   });
 });

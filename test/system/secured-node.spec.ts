@@ -15,7 +15,7 @@ import {
 import { NatsServer } from '../cluster/process/nats-server.js';
 import { describeWith, missingNatsServer } from '../fixtures/needs.js';
 import { testPort } from '../fixtures/ports.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestNode } from '../fixtures/cluster/test-node.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
 const metactl = fileURLToPath(new URL('../../dist/src/cli/metactl/main.js', import.meta.url));
@@ -27,7 +27,7 @@ let folder: string;
 let certificates: Certificates;
 let broker: NatsServer;
 let database: TestDatabase;
-let node: OneNode;
+let node: TestNode;
 let env: NodeJS.ProcessEnv;
 let credentials: string;
 
@@ -67,7 +67,7 @@ async function start(): Promise<void> {
     METAD_HTTP_TLS_KEY: certificates.key,
     METAD_LOG_LEVEL: 'trace',
   };
-  node = await OneNode.start(folder, env);
+  node = await TestNode.start(folder, env);
 }
 
 async function stop(): Promise<void> {
@@ -227,7 +227,7 @@ describeWith(missingNatsServer(), 'a secured node', () => {
     const { NATS_CREDS: creds, DATABASE_URL: url, ...rest } = env;
     expect([creds, url]).not.toContain(undefined);
     const own = { ...rest, NATS_URL: `tls://127.0.0.1:${second.port}`, NATS_NKEY: seedFile };
-    const other = await OneNode.start(join(folder, 'other'), own);
+    const other = await TestNode.start(join(folder, 'other'), own);
     const kept = env;
     env = own;
     const status = await runMetactl('partition', 'list', '-o', 'json');

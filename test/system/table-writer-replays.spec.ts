@@ -1,49 +1,28 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { createNatsSubjectBuilders } from '@metad/contract';
-import { connect, type NatsConnection } from '@nats-io/transport-node';
-import { openTestBroker, type TestBroker } from '../fixtures/broker/test-broker.js';
 import { eventually } from '../fixtures/eventually.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
-import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
+import type { TestNode } from '../fixtures/cluster/test-node.js';
 
-let folder: string;
-let broker: TestBroker;
-let database: TestDatabase;
-let node: OneNode;
-let connection: NatsConnection;
+let cluster: TestCluster;
+let node: TestNode;
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'metad-replays-'));
-  [broker, database] = await Promise.all([openTestBroker(), openTestDatabase()]);
-  node = await OneNode.start(folder, {
-    NATS_URL: broker.url,
-    METAD_SUBJECT_PREFIX: broker.prefix,
-    METAD_CLUSTER: broker.cluster,
-    DATABASE_URL: database.url,
-  });
-  connection = await connect({ servers: broker.url });
+cluster = await TestCluster.start({ database: true });
+node = cluster.node('n1');
 });
-afterAll(async () => {
-  await connection.close();
-  await node.stop();
-  await database.close();
-  await broker.close();
-  rmSync(folder, { recursive: true, force: true });
-});
+afterAll(() => cluster.close());
 
 function request(subject: string, body: object): Promise<unknown> {
   return eventually(`a reply to ${subject}`, async () => {
-    const reply = await connection.request(subject, JSON.stringify(body), { timeout: 15_000 });
+    const reply = await cluster.nats.request(subject, JSON.stringify(body), { timeout: 15_000 });
     if (reply.json<{ error?: object }>().error) throw new Error(reply.string());
     return true;
   });
 }
 
 it('the table writer needs no replay under bursts of commands while no watch is open', async () => {
-  const subjects = createNatsSubjectBuilders(broker.prefix);
+  const subjects = createNatsSubjectBuilders(cluster.broker.prefix);
   const awaitTables = () => request(subjects.query('prod', 'ListTenants'), { params: {} });
   const place = (serial: number) =>
     request(subjects.command('prod', 'PlaceTenant'), {

@@ -10,7 +10,7 @@ import { connectTo } from '../fixtures/broker/test-broker.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../fixtures/needs.js';
 import { testPort } from '../fixtures/ports.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestNode } from '../fixtures/cluster/test-node.js';
 
 // Runs the topology of docker-compose.yml without Docker: three clustered brokers with their
 // configuration file, and three nodes with their settings. Only addresses and paths differ.
@@ -27,7 +27,7 @@ interface Broker {
 
 let folder: string;
 const brokers = new Map<string, Broker>();
-const nodes = new Map<string, OneNode>();
+const nodes = new Map<string, TestNode>();
 let nats: NatsConnection;
 let client: MetadClient;
 
@@ -66,14 +66,14 @@ async function routesOf(name: string): Promise<number> {
   return new Set(routes.map((route) => route.remote_id)).size;
 }
 
-function startNode(name: string): Promise<OneNode> {
+function startNode(name: string): Promise<TestNode> {
   const settings = services[name]?.environment ?? {};
   const urls = (settings['NATS_URL'] ?? '').split(',').map((url) => {
     const broker = brokers.get(new URL(url).hostname);
     if (!broker) throw new Error(`${url} is no broker of the file`);
     return broker.server.url;
   });
-  return OneNode.start(folder, {
+  return TestNode.start(folder, {
     ...settings,
     NATS_URL: urls.join(','),
     DATABASE_URL: '',

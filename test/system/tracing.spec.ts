@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { headers } from '@nats-io/transport-node';
 import { getPartitionKey, loadKeyHashFunction } from '@metad/contract';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
-import { WholeCluster } from '../fixtures/whole-cluster.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // Three real nodes send their spans to a small OTLP receiver that stands in for a collector.
 
@@ -31,7 +31,7 @@ interface Export {
 
 const spans: Span[] = [];
 let receiver: Server;
-let cluster: WholeCluster;
+let cluster: TestCluster;
 
 beforeAll(async () => {
   await loadKeyHashFunction();
@@ -46,18 +46,18 @@ beforeAll(async () => {
   }).listen(0, '127.0.0.1');
   await once(receiver, 'listening');
   const { port } = receiver.address() as AddressInfo;
-  cluster = await WholeCluster.start(4, undefined, {
+  cluster = await TestCluster.start({ nodes: 3, partitions: 4, database: true, env: { ...FREQUENT_SNAPSHOTS,
     OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${port}`,
     // Export more often than the default of every 5 s.
     OTEL_BSP_SCHEDULE_DELAY: '200',
     // Use long timeouts, so that a slow export is not dropped.
     OTEL_BSP_EXPORT_TIMEOUT: String(patienceMs),
     OTEL_EXPORTER_OTLP_TIMEOUT: String(patienceMs),
-  });
+  } });
 });
 
 afterAll(async () => {
-  await cluster.stop();
+  await cluster.close();
   receiver.close();
 });
 

@@ -3,14 +3,13 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { EraseReply, RetentionCheckReply, RetentionReply, TrimReply } from '@metad/client';
 import { ADMIN_REPLY_SCHEMAS } from '../../src/admin/reply-schemas.js';
 import { eventually } from '../fixtures/eventually.js';
-import { WholeCluster } from '../fixtures/whole-cluster.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 
-let cluster: WholeCluster;
+let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await WholeCluster.start(2);
-  await cluster.settled();
+  cluster = await TestCluster.start({ nodes: 3, database: true, env: FREQUENT_SNAPSHOTS });
 });
-afterAll(() => cluster.stop());
+afterAll(() => cluster.close());
 
 /** Runs an operation that must succeed, and checks its reply against the published schema. */
 async function admin<Reply>(name: keyof typeof ADMIN_REPLY_SCHEMAS, body: object = {}) {

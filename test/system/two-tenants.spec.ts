@@ -7,7 +7,7 @@ import { MetadClient, type Watch } from '@metad/client';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../fixtures/needs.js';
-import { OneNode } from '../fixtures/secured/one-node.js';
+import { TestNode } from '../fixtures/cluster/test-node.js';
 import { TenantBroker } from '../fixtures/secured/tenant-broker.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
@@ -84,7 +84,7 @@ class Service {
 let folder: string;
 let broker: TenantBroker;
 let database: TestDatabase;
-let nodes: OneNode[];
+let nodes: TestNode[];
 let acme: Service;
 let bolt: NatsConnection;
 let ops: NatsConnection;
@@ -94,7 +94,7 @@ async function start(): Promise<void> {
   broker = await TenantBroker.start(folder);
   database = await openTestDatabase();
   nodes = MEMBERS.map((name) =>
-    OneNode.launch(folder, {
+    new TestNode(folder, {
       METAD_NODE: name,
       METAD_MEMBERS: MEMBERS.join(','),
       DATABASE_URL: database.url,
@@ -103,7 +103,7 @@ async function start(): Promise<void> {
       ...broker.env,
     }),
   );
-  await Promise.all(nodes.map((node) => node.says(/"msg":"ready"/)));
+  await Promise.all(nodes.map((node) => node.ready()));
   [bolt, ops] = [await broker.connect('bolt'), await broker.connect('ops')];
   acme = await Service.start(await broker.connect('acme'));
 }

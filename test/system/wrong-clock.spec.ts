@@ -1,7 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { connect, type NatsConnection } from '@nats-io/transport-node';
-import { eventually, patienceMs } from '../fixtures/eventually.js';
-import { RunningCluster } from '../fixtures/running-cluster.js';
+import { eventually } from '../fixtures/eventually.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // The wall clock of n1 is a year ahead from startup, so n1 initially leads every partition.
 const YEAR_MS = 365 * 86_400_000;
@@ -11,43 +10,23 @@ const WRONG = `if (process.env.METAD_NODE === 'n1') {
 }`;
 const PARTITIONS = 4;
 
-interface Reply {
-  readonly error?: {
-    readonly code: string;
-    readonly retryable: boolean;
-    readonly details: unknown;
-  };
-  readonly outcome?: string;
-  readonly items?: readonly { readonly leader: string | null }[];
-}
 
 describe('a cluster in which the clock of one node is a year ahead', () => {
-  let cluster: RunningCluster;
-  let nats: NatsConnection;
+  let cluster: TestCluster;
 
   beforeAll(async () => {
     const shim = `--import=data:text/javascript,${encodeURIComponent(WRONG)}`;
-    const environment = { NODE_OPTIONS: shim };
-    cluster = await RunningCluster.start({ nodes: 3, partitions: PARTITIONS, environment });
-    nats = await connect({ servers: cluster.nats });
+    const env = { NODE_OPTIONS: shim };
+    cluster = await TestCluster.start({ nodes: 3, partitions: PARTITIONS, env });
   });
 
   afterAll(async () => {
-    await nats?.close();
-    await cluster?.stop();
+    await cluster?.close();
   });
 
-  /** Sends a request, and retries while the reply is a retryable error. */
-  const request = (subject: string, body: unknown): Promise<Reply> =>
-    eventually(`a last word on ${subject}`, async () => {
-      const payload = typeof body === 'string' ? body : JSON.stringify(body);
-      const reply = await nats.request(`metad.v1.${subject}`, payload, { timeout: patienceMs });
-      const answer = reply.json<Reply>();
-      return answer.error?.retryable === true ? null : answer;
-    });
 
-  const place = (tenantId: string, deadlineMs: number): Promise<Reply> =>
-    request('cmd.prod.PlaceTenant', {
+  const place = (tenantId: string, deadlineMs: number) =>
+    cluster.request('cmd.prod.PlaceTenant', {
       commandId: crypto.randomUUID(),
       data: { tenantId, cell: 'eu' },
       deadline: new Date(Date.now() + deadlineMs).toISOString(),
@@ -55,15 +34,15 @@ describe('a cluster in which the clock of one node is a year ahead', () => {
 
   it('reports the clock offset on that node, which gives up all leadership', async () => {
     await eventually('n1 leads nothing', async () => {
-      const { items = [] } = await request('admin.n1.partition.describe', {});
+      const items = await cluster.partitions('n1');
       const leaders = items.map(({ leader }) => leader);
       return leaders.length > PARTITIONS && !leaders.includes('n1') && !leaders.includes(null)
         ? true
         : null;
     });
-    const ready = await fetch(`${cluster.http[0]}/readyz?verbose`);
+    const ready = await fetch(`${cluster.httpOf('n1')}/readyz?verbose`);
     expect([ready.status, await ready.text()]).toEqual([503, expect.stringMatching(/\[-\] clock/)]);
-    const metrics = await (await fetch(`${cluster.http[0]}/metrics`)).text();
+    const metrics = await (await fetch(`${cluster.httpOf('n1')}/metrics`)).text();
     expect(metrics).toMatch(/metad_clock_offset_seconds\{[^}]*\} 3153\d{4}/);
   });
 
@@ -76,8 +55,8 @@ describe('a cluster in which the clock of one node is a year ahead', () => {
   it('rejects a number that replicas cannot store, even inside a ClientProxy packet', async () => {
     const command = `{"commandId":"${crypto.randomUUID()}",
       "data":{"tenantId":"t0","cell":"us"},"expect":{"cell":1e400}}`;
-    const packet = `{"pattern":"metad.v1.cmd.prod.PlaceTenant","id":"7","data":${command}}`;
-    const refused = await request('cmd.prod.PlaceTenant', packet);
+    const packet = `{"pattern":"${cluster.broker.prefix}.cmd.prod.PlaceTenant","id":"7","data":${command}}`;
+    const refused = await cluster.request('cmd.prod.PlaceTenant', packet);
     expect(JSON.stringify(refused)).toContain('expect.cell');
     expect(JSON.stringify(refused)).toContain('INVALID_ARGUMENT');
   });

@@ -4,11 +4,9 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import type { Page } from 'playwright-core';
 import type { ClusterStatusSnapshot } from '../../../src/dashboard/cluster/snapshot.js';
 import { openTestBroker } from '../../fixtures/broker/test-broker.js';
-import { openTestDatabase } from '../../fixtures/test-database.js';
 import { film } from './film.js';
 import { describeWith } from '../../fixtures/needs.js';
-import { whileStopped } from '../../fixtures/process-under-test.js';
-import { WholeCluster } from '../../fixtures/whole-cluster.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { accessibilityFaults } from './accessibility.js';
 import { missingChromium, WatchedPage } from './browser.js';
 import { Door } from './door.js';
@@ -41,7 +39,7 @@ const takesPictures = process.env['SCREENSHOTS'] === '1';
 const inBrowser = (name: string, body: () => void): void =>
   describeWith(missingChromium(), name, body);
 
-let cluster: WholeCluster;
+let cluster: TestCluster;
 let base: string;
 let desk: WatchedPage;
 let access: ReturnType<typeof writeTokensFile>;
@@ -49,10 +47,9 @@ let access: ReturnType<typeof writeTokensFile>;
 beforeAll(async () => {
   // A name that reads well in the pictures; what keeps runs apart is the prefix.
   access = writeTokensFile();
-  process.env['METAD_HTTP_TOKENS_FILE'] = access.file; // The launcher hands it to its nodes.
   const broker = { ...(await openTestBroker()), cluster: 'eu-west' };
-  cluster = await WholeCluster.start(partitions, { broker, database: await openTestDatabase() });
-  base = (/http=([^,\s]+)/.exec(cluster.launcher.text) ?? [])[1] ?? '';
+  cluster = await TestCluster.start({ nodes: 3, partitions, broker, database: true, env: { ...FREQUENT_SNAPSHOTS, METAD_HTTP_TOKENS_FILE: access.file } });
+  base = cluster.httpOf('n1');
   await fill(base, resources);
   await cluster.settled();
   desk = await WatchedPage.open(base);
@@ -60,8 +57,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await desk.close();
-  await cluster.stop();
-  delete process.env['METAD_HTTP_TOKENS_FILE'];
+  await cluster.close();
   rmSync(access.folder, { recursive: true });
 });
 
@@ -332,16 +328,13 @@ inBrowser('a failure', () => {
   it('of a node is seen at once, and its partitions move', async () => {
     const page = await desk.show('overview');
     const victim = (await leadersOtherThan('n1')) ?? 'n2';
-    const { pid } = await cluster.admin<{ pid: number }>(victim, 'node.describe');
     const failover = async (): Promise<void> => {
-      // Nobody starts it again before that is seen.
-      await whileStopped([cluster.launcher.pid], async () => {
-        process.kill(pid, 'SIGKILL');
+      await cluster.kill(victim);
         await page.locator('tr', { hasText: `${victim}Down for` }).waitFor();
         const words = `${victim} is down; every partition still has a leader`;
         await page.locator('h1', { hasText: words }).waitFor();
-      });
-      await page.locator('h1', { hasText: 'Everything is in order' }).waitFor();
+await cluster.start(victim);
+await page.locator('h1', { hasText: 'Everything is in order' }).waitFor();
     };
     if (!takesPictures) return failover();
     const load = trickle(base, 20_000);

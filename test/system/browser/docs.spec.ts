@@ -1,33 +1,27 @@
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { openTestBroker, type TestBroker } from '../../fixtures/broker/test-broker.js';
 import { describeWith } from '../../fixtures/needs.js';
-import { OneNode } from '../../fixtures/secured/one-node.js';
+import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
+import type { TestNode } from '../../fixtures/cluster/test-node.js';
 import { accessibilityFaults } from './accessibility.js';
 import { missingChromium, WatchedPage } from './browser.js';
 import { tokens, writeTokensFile } from './tokens.js';
 
 let access: ReturnType<typeof writeTokensFile>;
-let broker: TestBroker;
-let node: OneNode;
+let cluster: TestCluster;
+let node: TestNode;
 let desk: WatchedPage;
 
 beforeAll(async () => {
   access = writeTokensFile();
-  broker = await openTestBroker();
-  node = await OneNode.start(access.folder, {
-    NATS_URL: broker.url,
-    METAD_SUBJECT_PREFIX: broker.prefix,
-    METAD_CLUSTER: broker.cluster,
-    METAD_HTTP_TOKENS_FILE: access.file,
-  });
+  cluster = await TestCluster.start({ env: { METAD_HTTP_TOKENS_FILE: access.file } });
+node = cluster.node('n1');
   desk = await WatchedPage.open(node.http, { token: '' });
 });
 afterAll(async () => {
   await desk.close();
-  await node.stop();
-  await broker.close();
+  await cluster.close();
   rmSync(access.folder, { recursive: true });
 });
 

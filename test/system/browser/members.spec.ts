@@ -1,24 +1,24 @@
 import { rm } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { describeWith } from '../../fixtures/needs.js';
-import { NamedNodes } from '../../fixtures/secured/named-nodes.js';
+import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { missingChromium, WatchedPage } from './browser.js';
 
 const first = ['n1', 'n2', 'n3'];
 
-let nodes: NamedNodes;
+let cluster: TestCluster;
 let desk: WatchedPage;
 
 beforeEach(async () => {
-  nodes = await NamedNodes.open('member-page');
-  const [n1] = first.map((name) => nodes.launch(name, first));
-  await nodes.ready(...first);
+  cluster = await TestCluster.open({ nodes: first });
+  const [n1] = first.map((name) => cluster.launch(name));
+  await cluster.ready(...first);
   const [, base = ''] = (await n1?.says(/"http":"([^"]+)"/)) ?? [];
   desk = await WatchedPage.open(base, { token: '' });
 });
 afterEach(async () => {
   await desk.close();
-  await nodes.close();
+  await cluster.close();
 });
 
 describeWith(missingChromium(), 'the members of a cluster, on the dashboard', () => {
@@ -31,21 +31,21 @@ describeWith(missingChromium(), 'the members of a cluster, on the dashboard', ()
 
   it('are accepted when they ask to join, and replaced when their disk is lost', async () => {
     await desk.show('overview');
-    nodes.launch('n4', first);
+    cluster.launch('n4');
     await desk.page.getByRole('button', { name: 'Accept n4' }).click();
     await confirm('Accept');
-    await nodes.ready('n4');
+    await cluster.ready('n4');
     await desk.page.locator('tr', { hasText: 'n4' }).waitFor();
 
-    await nodes.kill('n3');
-    await rm(nodes.disk('n3'), { recursive: true });
+    await cluster.kill('n3');
+    await rm(cluster.disk('n3'), { recursive: true });
     await desk.page.locator('tr', { hasText: /n3\s*Down for/ }).waitFor();
     await desk.page.getByRole('button', { name: 'Actions for n3' }).click();
     await desk.page.getByRole('button', { name: /^Replace/ }).click();
     await confirm('Replace');
     await desk.page.getByText('n3 is accepted but has not joined yet').waitFor();
-    nodes.launch('n3', first);
-    await nodes.ready('n3');
+    cluster.launch('n3');
+    await cluster.ready('n3');
     await desk.page.locator('h1', { hasText: 'Everything is in order' }).waitFor();
     expect(desk.faults).toEqual([]);
   });

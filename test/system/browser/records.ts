@@ -1,13 +1,13 @@
 import { expect, it } from '@jest/globals';
 import type { Page } from 'playwright-core';
-import type { WholeCluster } from '../../fixtures/whole-cluster.js';
+import type { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import type { WatchedPage } from './browser.js';
 import { send } from './sample-records.js';
 
 /** Fixtures shared by the groups of dashboard tests. */
 export interface Desk {
   readonly base: string;
-  readonly cluster: WholeCluster;
+  readonly cluster: TestCluster;
   readonly desk: WatchedPage;
   readonly picture: (page: Page, name: string) => Promise<void>;
 }

@@ -1,11 +1,10 @@
 import { randomUUID } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { openTestBroker, type TestBroker } from '../../fixtures/broker/test-broker.js';
 import { describeWith } from '../../fixtures/needs.js';
-import { OneNode } from '../../fixtures/secured/one-node.js';
+import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
+import type { TestNode } from '../../fixtures/cluster/test-node.js';
 import { TestProvider } from '../../fixtures/secured/open-id-provider.js';
 import { accessibilityFaults } from './accessibility.js';
 import { missingChromium, WatchedPage } from './browser.js';
@@ -17,37 +16,31 @@ const FILE = {
   ],
 };
 
-let folder: string;
-let broker: TestBroker;
 let provider: TestProvider;
-let node: OneNode;
+let cluster: TestCluster;
+let node: TestNode;
 let desk: WatchedPage;
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'metad-sign-in-'));
-  const file = join(folder, 'groups.json');
+  cluster = await TestCluster.open();
+  const file = join(cluster.folder, 'groups.json');
   writeFileSync(file, JSON.stringify(FILE));
   provider = await TestProvider.start({
     ann: { email: 'ann@example.com', groups: ['platform', 'chess'] },
     bob: { email: 'bob@example.com', groups: ['support'] },
   });
-  broker = await openTestBroker();
-  node = await OneNode.start(folder, {
-    NATS_URL: broker.url,
-    METAD_SUBJECT_PREFIX: broker.prefix,
-    METAD_CLUSTER: broker.cluster,
+  const env = {
     METAD_HTTP_TOKENS_FILE: file,
     METAD_OIDC_ISSUER: provider.issuer,
     METAD_OIDC_CLIENT_ID: provider.clientId,
-  });
+};
+node = await cluster.launch('n1', { env }).ready();
   desk = await WatchedPage.open(node.http, { token: '' });
 });
 afterAll(async () => {
   await desk.close();
-  await node.stop();
-  await provider.stop();
-  await broker.close();
-  rmSync(folder, { recursive: true });
+  await cluster.close();
+await provider.stop();
 });
 
 async function signIn(who: string): Promise<void> {

@@ -162,19 +162,14 @@ export function nodesChapter(operator: () => Operator): void {
 
   describe('a node that is stopped', () => {
     it('exits immediately at the second signal, and is reported unreachable until restarted', async () => {
-      const { launcher } = operator().cluster;
-      const { pid } = await factsOf('n2');
-      const said = launcher.text.length;
-      // Suspend the launcher so that it cannot restart n2 before the health check notices.
-      await whileStopped([launcher.pid], async () => {
-        for (const signal of ['SIGTERM', 'SIGINT'] as const) process.kill(pid, signal);
+      const { cluster } = operator();
+for (const signal of ['SIGTERM', 'SIGINT'] as const) cluster.node('n2').signal(signal);
+expect(await cluster.node('n2').exited()).toBe(130);
         await eventually('n2 is missed', async () => {
-          // A request that reaches n2 while it exits is never answered, hence the timeout.
           const { code, out } = await metactl('check', 'health', '--timeout', '2000');
           return code === 7 && /^degraded: .*n2 is not reachable/.test(out);
         });
-      });
-      await launcher.says(new RegExp(`n2 \\(process ${pid}\\) ended: exit code 130`), said);
+      await cluster.start('n2');
       await succeeds('check', 'health');
     });
   });

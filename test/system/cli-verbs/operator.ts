@@ -2,15 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { CommandReply } from '@metad/client';
-import {
-  isRetryableFailure,
-  runMetactl,
-  startMetactl,
-  type MetactlRun,
-  type RunningMetactl,
-} from '../../fixtures/cli/metactl.js';
-import { eventually } from '../../fixtures/eventually.js';
-import { WholeCluster } from '../../fixtures/whole-cluster.js';
+import { startMetactl, type MetactlRun, type RunningMetactl } from '../../fixtures/cli/metactl.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../../fixtures/cluster/test-cluster.js';
 
 export type Row = Readonly<Record<string, unknown>>;
 
@@ -18,25 +11,25 @@ export type Row = Readonly<Record<string, unknown>>;
 export class Operator {
   readonly folder = mkdtempSync(join(tmpdir(), 'metactl-verbs-'));
 
-  private constructor(readonly cluster: WholeCluster) {}
+  private constructor(readonly cluster: TestCluster) {}
 
   static async start(): Promise<Operator> {
-    return new Operator(await WholeCluster.start(4));
+    return new Operator(await TestCluster.start({ nodes: 3, partitions: 4, database: true, env: FREQUENT_SNAPSHOTS }));
   }
 
   async stop(): Promise<void> {
-    await this.cluster.stop();
+    await this.cluster.close();
     rmSync(this.folder, { recursive: true, force: true });
   }
 
   /** Runs metactl, and retries while the service returns a transient error. */
   metactl(...args: string[]): Promise<MetactlRun> {
-    return this.run(args, {});
+    return this.cluster.metactl(args);
   }
 
   /** Runs metactl as on a terminal of 80 columns. */
   narrow(...args: string[]): Promise<MetactlRun> {
-    return this.run(args, { COLUMNS: '80' });
+    return this.cluster.metactl(args, { COLUMNS: '80' });
   }
 
   /** Runs a subcommand with `-o json` and parses its output, ignoring stderr. Throws on failure. */
@@ -56,13 +49,6 @@ export class Operator {
     return this.cluster.client.command('AssignResource', data, { meta: { actor: 'suite' } });
   }
 
-  private run(args: readonly string[], env: NodeJS.ProcessEnv): Promise<MetactlRun> {
-    const all = { ...this.environment, ...env };
-    return eventually(`a last word on ${args.join(' ')}`, async () => {
-      const run = await runMetactl(this.cluster.broker.url, args, all);
-      return !isRetryableFailure(run) && run;
-    });
-  }
 
   private get environment(): NodeJS.ProcessEnv {
     return { METAD_SUBJECT_PREFIX: this.cluster.broker.prefix };

@@ -1,10 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import type { NatsConnection } from '@nats-io/transport-node';
 import { GPU_POOL_TEST_KIND } from '../../../src/consensus/kinds/testing/applied.js';
-import { connectTo } from '../../fixtures/broker/test-broker.js';
 import { eventually } from '../../fixtures/eventually.js';
-import { RunningCluster } from '../../fixtures/running-cluster.js';
+import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { partitions, type Bench } from './checklist/bench.js';
 import { commandsChapter } from './checklist/commands.js';
 import { CONSISTENCIES } from './checklist/contract-names.js';
@@ -17,7 +15,6 @@ import { replyOf, Wire, type Answer, type Fields } from './checklist/wire.js';
 // Runs four nodes with replication factor 3. The first tests move all replicas off n4, and the
 // conformance chapters then send their requests to that node.
 
-const PREFIX = 'metad.v1';
 const HOLDERS = ['n1', 'n2', 'n3'];
 const PARTITIONS = Array.from({ length: partitions }, (_, at) => at + 1);
 const TENANTS = Array.from({ length: 24 }, (_, at) => `placed-${at}`);
@@ -30,10 +27,10 @@ const ROUTES: Readonly<Record<string, string>> = {
 /** Sends the requests that any node may answer to one node, through its HTTP API. */
 class NodeWire extends Wire {
   constructor(
-    nats: NatsConnection,
+    
     private readonly address: string,
   ) {
-    super(nats, PREFIX, new Ledger());
+    super(cluster.nats, cluster.broker.prefix, new Ledger());
   }
 
   override async askOnce(subject: string, body: Fields): Promise<Answer> {
@@ -48,27 +45,22 @@ class NodeWire extends Wire {
   }
 }
 
-let cluster: RunningCluster;
-let nats: NatsConnection;
+let cluster: TestCluster;
 let wires: NodeWire[];
 /** Sends requests to n4. */
 let wire: NodeWire;
 let written: string;
 
 beforeAll(async () => {
-  const environment = { METAD_REPLICAS: '3', METAD_SUBJECT_PREFIX: PREFIX };
-  cluster = await RunningCluster.start({ nodes: 4, partitions, database: true, environment });
-  nats = await connectTo(cluster.nats);
-  wires = cluster.http.map((address) => new NodeWire(nats, address));
+  const env = { METAD_REPLICAS: '3' };
+  cluster = await TestCluster.start({ nodes: 4, partitions, database: true, env });
+  wires = cluster.nodes.map((node) => new NodeWire(cluster.httpOf(node)));
   wire = wires[3] as NodeWire;
   written = await writeSample(wire);
   await placeTenants();
 });
 
-afterAll(async () => {
-  await nats.close();
-  await cluster.stop();
-});
+afterAll(() => cluster.close());
 
 const itemsOf = (reply: Fields): Fields[] => reply['items'] as Fields[];
 
@@ -208,18 +200,18 @@ describe('a node that holds nothing, while other nodes are unresponsive', () => 
   beforeAll(placeTenants);
 
   it('answers while the node of a replica is unresponsive', async () => {
-    cluster.signal('n1', 'SIGSTOP');
+    cluster.node('n1').signal('SIGSTOP');
     try {
       for (const tenantId of TENANTS.slice(0, 4)) await expectChangeVisible(tenantId, [wire]);
     } finally {
-      cluster.signal('n1', 'SIGCONT');
+      cluster.node('n1').signal('SIGCONT');
     }
   });
 
   it('answers weak queries, and rejects linearizable ones, without a quorum', async () => {
     await expectChangeVisible(TENANTS[0] ?? '', wires);
     const request = (consistency: string) => ({ params: { tenantId: TENANTS[1] }, consistency });
-    for (const node of ['n1', 'n2']) cluster.signal(node, 'SIGSTOP');
+    for (const node of ['n1', 'n2']) cluster.node(node).signal('SIGSTOP');
     try {
       const found = await wire.query('GetTenant', request('any'), 'placed');
       expect(replyOf(found)['item']).toMatchObject({ id: TENANTS[1] });
@@ -231,7 +223,7 @@ describe('a node that holds nothing, while other nodes are unresponsive', () => 
         details: { partition: expect.any(Number) },
       });
     } finally {
-      for (const node of ['n1', 'n2']) cluster.signal(node, 'SIGCONT');
+      for (const node of ['n1', 'n2']) cluster.node(node).signal('SIGCONT');
     }
   });
 });

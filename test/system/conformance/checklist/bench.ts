@@ -2,8 +2,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createToken } from '../../../../src/auth/tokens/create-token.js';
-import { OneNode } from '../../../fixtures/secured/one-node.js';
-import { WholeCluster } from '../../../fixtures/whole-cluster.js';
+import { FREQUENT_SNAPSHOTS, TestCluster } from '../../../fixtures/cluster/test-cluster.js';
+import { TestNode } from '../../../fixtures/cluster/test-node.js';
 import { HandWatch } from './hand-watch.js';
 import { Ledger } from './ledger.js';
 import { writeSample } from './sample.js';
@@ -11,7 +11,7 @@ import { Wire } from './wire.js';
 
 /** Fixtures of the conformance tests: a default three-node cluster and a restricted node. */
 export interface Bench {
-  readonly cluster: WholeCluster;
+  readonly cluster: TestCluster;
   readonly wire: Wire;
   readonly ledger: Ledger;
   /** HTTP addresses of n1, n2, n3. */
@@ -26,7 +26,7 @@ export interface Bench {
 
 /** A single-node cluster with no database, a tokens file and very low request limits. */
 export interface Narrow {
-  readonly node: OneNode;
+  readonly node: TestNode;
   readonly wire: Wire;
   /** Token with the reader role for namespace `prod`. */
   readonly token: string;
@@ -38,23 +38,23 @@ export const inboxPrefix = 'suite.inbox';
 
 export async function openBench(): Promise<Bench> {
   const ledger = new Ledger();
-  const cluster = await WholeCluster.start(partitions);
+  const cluster = await TestCluster.start({ nodes: 3, partitions, database: true, env: FREQUENT_SNAPSHOTS });
   const wire = new Wire(cluster.nats, cluster.broker.prefix, ledger);
-  const [, http = ''] = /metad ready {2}http=(\S+)/.exec(cluster.launcher.text) ?? [];
+  const http = cluster.nodes.map((node) => cluster.httpOf(node));
   const narrow = await openNarrow(cluster, ledger);
   const silent = await new HandWatch(wire, 'w-silence', false).open('now', {});
   const answering = await new HandWatch(wire, 'w-silence').open('now', {});
   const written = await writeSample(wire);
-  return { cluster, wire, ledger, http: http.split(','), written, narrow, silent, answering };
+  return { cluster, wire, ledger, http, written, narrow, silent, answering };
 }
 
 export async function closeBench({ cluster, narrow }: Bench): Promise<void> {
   await narrow.node.stop();
   await rm(narrow.node.folder, { recursive: true, force: true });
-  await cluster.stop();
+  await cluster.close();
 }
 
-async function openNarrow({ broker, nats }: WholeCluster, ledger: Ledger): Promise<Narrow> {
+async function openNarrow({ broker, nats }: TestCluster, ledger: Ledger): Promise<Narrow> {
   const folder = await mkdtemp(join(tmpdir(), 'metad-narrow-'));
   const { token, entry } = createToken(
     ['--role', 'reader', '--namespace', 'prod', '--name', 'suite'],
@@ -62,7 +62,7 @@ async function openNarrow({ broker, nats }: WholeCluster, ledger: Ledger): Promi
   );
   await writeFile(join(folder, 'tokens.yaml'), entry);
   const prefix = `${broker.prefix.split('.')[0] ?? ''}.narrow`;
-  const node = await OneNode.start(folder, {
+  const node = await TestNode.start(folder, {
     NATS_URL: broker.url,
     METAD_CLUSTER: `${broker.cluster}-narrow`,
     METAD_SUBJECT_PREFIX: prefix,

@@ -3,7 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import { getPrefixPartitionKey, loadKeyHashFunction } from '@metad/contract';
 import { eventually } from '../../../fixtures/eventually.js';
 import { whileStopped } from '../../../fixtures/process-under-test.js';
-import type { DescribedPartition } from '../../../fixtures/whole-cluster.js';
+import type { DescribedPartition } from '../../../fixtures/cluster/progress.js';
 import { partitions, type Bench } from './bench.js';
 import type { Answer, Fields, Wire } from './wire.js';
 

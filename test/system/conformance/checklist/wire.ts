@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { patienceMs } from '../../../fixtures/eventually.js';
-import { retryUntilFinalReply } from '../../../fixtures/whole-cluster.js';
+import { retryUntilFinalReply } from '../../../fixtures/cluster/replies.js';
 import { CONSISTENCIES, ERRORS, EXPECTATIONS } from './contract-names.js';
 import type { Ledger } from './ledger.js';
 
