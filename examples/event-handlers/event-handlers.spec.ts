@@ -17,7 +17,11 @@ it('builds against the published package and announces each move once', async ()
   folder = installExample('event-handlers');
   runIn(folder, 'npm', ['run', '--silent', 'build']);
   const file = join(folder, 'moves.log');
-  cluster = await TestCluster.start({ database: true, program: join(folder, 'dist/main.js'), env: { MOVES_FILE: file } });
+  cluster = await TestCluster.start({
+    database: true,
+    program: join(folder, 'dist/main.js'),
+    env: { MOVES_FILE: file },
+  });
   for (const node of ['node-a', 'node-b', 'node-b', 'node-c']) {
     await cluster.client.command('AssignResource', { tenantId: 'acme', resourceId: 'db-1', node });
   }

@@ -22,9 +22,9 @@ let scheduler: MetadClient;
 
 beforeAll(async () => {
   cluster = await TestCluster.start({ broker: await startOwnBroker(), database: true });
-Object.assign(process.env, { NATS_URL: cluster.broker.url, DATABASE_URL: cluster.database.url });
-scheduler = cluster.client;
-await startApp();
+  Object.assign(process.env, { NATS_URL: cluster.broker.url, DATABASE_URL: cluster.database.url });
+  scheduler = cluster.client;
+  await startApp();
 });
 
 async function startApp(): Promise<void> {

@@ -14,6 +14,6 @@ it('every command of the README prints what is shown, on the embedded broker and
   expectGuideOutput('README.md', folder.shell(), folder.http));
 
 it('drains on SIGTERM and leaves nothing running', async () => {
-expect(await folder.launcher.stop()).toBe(0);
-expect(folder.launcher.text).toContain('nothing is left running');
+  expect(await folder.launcher.stop()).toBe(0);
+  expect(folder.launcher.text).toContain('nothing is left running');
 });

@@ -14,14 +14,14 @@ let cluster: TestCluster;
 let node: TestNode;
 
 beforeAll(async () => {
-cluster = await TestCluster.start();
-node = cluster.node('n1');
+  cluster = await TestCluster.start();
+  node = cluster.node('n1');
 });
 
 afterAll(async () => {
-const code = await node.stop();
-await cluster.close();
-expect(code).toBe(0);
+  const code = await node.stop();
+  await cluster.close();
+  expect(code).toBe(0);
 });
 
 interface Reply {
@@ -36,7 +36,11 @@ interface Reply {
 function ask(subject: string, body: Uint8Array | string): Promise<Reply> {
   return eventually(`a last word on ${subject}`, async () => {
     const options = { timeout: patienceMs };
-    const message = await cluster.nats.request(`${cluster.broker.prefix}.${subject}`, body, options);
+    const message = await cluster.nats.request(
+      `${cluster.broker.prefix}.${subject}`,
+      body,
+      options,
+    );
     const reply = message.json<Reply>();
     return reply.error?.code === 'OUTCOME_UNKNOWN' ? null : reply;
   });

@@ -77,7 +77,12 @@ describe('three nodes, a broker and a database', () => {
   beforeAll(async () => {
     // The snapshot interval is small so that every partition compacts its log within a few hundred
     // commands.
-    cluster = await TestCluster.start({ nodes: 3, partitions: 4, database: true, env: { METAD_SNAPSHOT_ENTRIES: '30' } });
+    cluster = await TestCluster.start({
+      nodes: 3,
+      partitions: 4,
+      database: true,
+      env: { METAD_SNAPSHOT_ENTRIES: '30' },
+    });
   });
   afterAll(() => cluster.close());
 
@@ -293,6 +298,6 @@ describe('three nodes, a broker and a database', () => {
 
   it('drain on SIGTERM', async () => {
     const codes = await Promise.all(cluster.nodes.map((name) => cluster.node(name).stop()));
-expect(codes).toEqual([0, 0, 0]);
+    expect(codes).toEqual([0, 0, 0]);
   });
 });

@@ -34,8 +34,11 @@ export async function startServers(directory: string): Promise<SharedServers> {
     });
     env['DATABASE_URL'] = database.url;
     const cluster = new SharedCluster(join(directory, 'cluster'), database.url);
-env['METAD_TEST_SHARED_CLUSTER'] = await cluster.listen();
-stops.push(() => cluster.stop(), () => database.stop());
+    env['METAD_TEST_SHARED_CLUSTER'] = await cluster.listen();
+    stops.push(
+      () => cluster.stop(),
+      () => database.stop(),
+    );
   }
   const stop = async (): Promise<void> => {
     for (const each of stops) await each();

@@ -63,7 +63,7 @@ export class SharedCluster {
     this.stops.push(() => node.stop());
     await node.start(readyMsMax);
     const [, http = ''] = /"http":"([^"]+)".*"msg":"ready"/.exec(node.logSince(0)) ?? [];
-return { broker: broker.url, database, http };
+    return { broker: broker.url, database, http };
   }
 
   private async createDatabase(): Promise<string> {

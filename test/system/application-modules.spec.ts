@@ -21,7 +21,13 @@ let cluster: TestCluster;
 
 beforeAll(async () => {
   writeFileSync(file, '');
-  cluster = await TestCluster.start({ nodes: 3, partitions: 3, database: true, program: join(import.meta.dirname, '../fixtures/application-node.mjs'), env: { ...FREQUENT_SNAPSHOTS, APPLICATION_EVENTS: file } });
+  cluster = await TestCluster.start({
+    nodes: 3,
+    partitions: 3,
+    database: true,
+    program: join(import.meta.dirname, '../fixtures/application-node.mjs'),
+    env: { ...FREQUENT_SNAPSHOTS, APPLICATION_EVENTS: file },
+  });
 });
 afterAll(async () => {
   await cluster.close();
@@ -148,7 +154,7 @@ describe("an application's @EventsHandler", () => {
       return rows.length === 2;
     });
     const holder = cluster.nodes.find((name) => cluster.node(name).pid === pid)!;
-await cluster.kill(holder);
+    await cluster.kill(holder);
     rmSync(`${file}.hold`);
     await allDelivered();
     expect(
@@ -157,7 +163,7 @@ await cluster.kill(holder);
         .slice(-2),
     ).toEqual(['acme/held', 'acme/next']);
     expect(received().at(-1)?.pid).not.toBe(pid);
-await cluster.start(holder);
+    await cluster.start(holder);
   });
 });
 

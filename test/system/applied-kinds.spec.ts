@@ -23,7 +23,12 @@ const partitions = 4;
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3, partitions, database: true, env: FREQUENT_SNAPSHOTS });
+  cluster = await TestCluster.start({
+    nodes: 3,
+    partitions,
+    database: true,
+    env: FREQUENT_SNAPSHOTS,
+  });
 });
 afterAll(() => cluster.close());
 
@@ -173,7 +178,7 @@ describe('kinds that are applied to a running cluster', () => {
 
   it('survive killing every node', async () => {
     await cluster.kill(...cluster.nodes);
-await cluster.start(...cluster.nodes);
+    await cluster.start(...cluster.nodes);
     const found = await eventually('the kind is known again', async () => {
       const reply = await command('PatchGpuPool', { ...a100, state: 'ready' });
       return reply.error === undefined ? reply : null;

@@ -16,12 +16,11 @@ async function metactl(line: string): Promise<string> {
   return out;
 }
 
-
 async function readHistory(): Promise<string> {
   await cluster.settled();
-const history = await metactl('history tenant t0 -n prod -o json');
-expect(history).toContain('TenantPlaced');
-return history;
+  const history = await metactl('history tenant t0 -n prod -o json');
+  expect(history).toContain('TenantPlaced');
+  return history;
 }
 
 /** Returns the rows of a reply without its position, which advances with every election. */

@@ -21,11 +21,9 @@ let cluster: TestCluster;
 let backup: string;
 let restores = 0;
 
-const launch = (name: string) =>
-  cluster.launch(name, { env: { METAD_PARTITIONS: '1' } });
+const launch = (name: string) => cluster.launch(name, { env: { METAD_PARTITIONS: '1' } });
 const environment = () => ({ METAD_SUBJECT_PREFIX: cluster.broker.prefix });
-const metactl = (...args: string[]) =>
-  cluster.metactl(args);
+const metactl = (...args: string[]) => cluster.metactl(args);
 const moveTo = (cell: string) => cluster.client.command('PlaceTenant', { ...tenant, cell });
 const backedUpRange = async (place = backup) => findBackedUpLogRange(await readManifest(place), 1);
 

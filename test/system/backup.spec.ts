@@ -56,7 +56,11 @@ describe('a backup of a running cluster', () => {
       code: 0,
       out: expect.stringMatching(/can restore .* from 20/),
     });
-    const following = startMetactl(cluster.broker.url, ['backup', 'follow', '--every', '1s'], seen());
+    const following = startMetactl(
+      cluster.broker.url,
+      ['backup', 'follow', '--every', '1s'],
+      seen(),
+    );
     for (const name of members) {
       await cluster.kill(name);
       cluster.launch(name, { env });

@@ -16,7 +16,7 @@ beforeAll(async () => {
   const env = { METAD_FAIR_WINDOW: '4' };
   cluster = await TestCluster.start({ nodes: 3, partitions: 4, database: true, env });
   client = cluster.client;
-addresses = cluster.nodes.map((node) => cluster.httpOf(node));
+  addresses = cluster.nodes.map((node) => cluster.httpOf(node));
 });
 
 afterAll(() => cluster.close());

@@ -85,7 +85,9 @@ describe('an oversized command', () => {
   it.each([300_000, 2_000_000])('of %d bytes gets TOO_LARGE in the client', async (length) => {
     const sending = cluster.client.command('PutMemo', memoOf(length));
     await expect(sending).rejects.toMatchObject({ code: 'TOO_LARGE', definite: true });
-    expect((await cluster.client.command('PutMemo', memoOf(1))).record).toMatchObject({ id: 'large' });
+    expect((await cluster.client.command('PutMemo', memoOf(1))).record).toMatchObject({
+      id: 'large',
+    });
   });
 
   it.each([300_000, 2_000_000])('of %d bytes gets TOO_LARGE in metactl', async (length) => {

@@ -26,7 +26,12 @@ let cluster: TestCluster;
 
 beforeAll(async () => {
   // With one partition, all partition keys share it.
-  cluster = await TestCluster.start({ nodes: 3, partitions: 1, database: true, env: FREQUENT_SNAPSHOTS });
+  cluster = await TestCluster.start({
+    nodes: 3,
+    partitions: 1,
+    database: true,
+    env: FREQUENT_SNAPSHOTS,
+  });
   const applied = await cluster.admin('_any', 'kind.apply', { written: certificate });
   expect(applied).not.toHaveProperty('error');
   await cluster.settled();

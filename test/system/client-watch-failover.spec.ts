@@ -123,7 +123,7 @@ describe('watchers of a cluster whose nodes are killed in turn', () => {
     await goesOn();
     for (let kill = 0; kill < kills; kill += 1) {
       const victim = cluster.nodes[kill % 3] ?? '';
-await cluster.kill(victim);
+      await cluster.kill(victim);
       await Promise.all([goesOn(), cluster.start(victim)]);
     }
     isOver = true;

@@ -40,8 +40,12 @@ const highestVersions = new Map<string, number>();
 let written = 0;
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({ nodes: MEMBERS, database: true, env: { METAD_SNAPSHOT_ENTRIES: '20' } });
-disasters = new Disasters(cluster);
+  cluster = await TestCluster.open({
+    nodes: MEMBERS,
+    database: true,
+    env: { METAD_SNAPSHOT_ENTRIES: '20' },
+  });
+  disasters = new Disasters(cluster);
 });
 afterAll(() => cluster.close());
 

@@ -18,11 +18,13 @@ let cluster: TestCluster;
 let targets: unknown = [];
 
 const launch = (name: string) =>
-  cluster.launch(name, { env: {
-    METAD_TABLES: 'own',
-    METAD_PARTITIONS: '1',
-    METAD_SNAPSHOT_ENTRIES: '100',
-  } });
+  cluster.launch(name, {
+    env: {
+      METAD_TABLES: 'own',
+      METAD_PARTITIONS: '1',
+      METAD_SNAPSHOT_ENTRIES: '100',
+    },
+  });
 
 const tablesOf = async (node: string, mark = MARK) =>
   (await tablesHolding(cluster.database.url, `metad_${node}`, mark))

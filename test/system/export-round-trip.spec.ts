@@ -122,8 +122,7 @@ let cluster: TestCluster;
 let folder: string;
 let original: Data[][];
 
-const run = (...args: string[]) =>
-  cluster.metactl(args);
+const run = (...args: string[]) => cluster.metactl(args);
 
 async function metactl(...args: string[]): Promise<string> {
   const { code, out, err } = await run(...args);

@@ -28,7 +28,11 @@ describe.each(['nested', 'flat'])('the protocol of release 0.1 in the %s form', 
     (await query('Catchup', { after: start, filter })).items as Record<string, never>[];
 
   beforeAll(async () => {
-    cluster = await TestCluster.start({ nodes: 3, database: true, env: { ...FREQUENT_SNAPSHOTS, METAD_FORM: form } });
+    cluster = await TestCluster.start({
+      nodes: 3,
+      database: true,
+      env: { ...FREQUENT_SNAPSHOTS, METAD_FORM: form },
+    });
     const { incarnation } = await cluster.admin('_any', 'cluster.map');
     start = `m1.${incarnation}.1.0,m1.${incarnation}.2.0`;
     await command('PlaceTenant', { tenantId: 'db', cell: 'c1' });

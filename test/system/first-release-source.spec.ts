@@ -32,7 +32,7 @@ import {
   missingHistory,
   releases,
 } from '../fixtures/releases.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 const segmentBytes = 64 * 1024 * 1024;
 const firstSegment = 'log/000000000001.log';
@@ -299,47 +299,47 @@ describeWith(missing, 'the data directories of the first release', () => {
   });
 
   describe('after other nodes were started', () => {
-    let nodes: NamedNodes;
-    beforeAll(async () => void (nodes = await NamedNodes.open('first-release-others')));
-    afterAll(() => nodes?.close());
+    let cluster: TestCluster;
+    beforeAll(async () => void (cluster = await TestCluster.open()));
+    afterAll(() => cluster?.close());
 
     async function launch(commit: string, name: string, members: string[], env = {}) {
-      return nodes.launch(name, members, env, (await buildRelease(commit)).node);
+      return cluster.launch(name, { members, env, program: (await buildRelease(commit)).node });
     }
 
     it('are rejected while a node runs, and if a node ran during the read', async () => {
-      const [copy] = await copyDirectories([n1], nodes.folder);
+      const [copy] = await copyDirectories([n1], cluster.folder);
       const source = await openFirstReleaseSource([copy, n2]);
       source.close();
       const env = { METAD_CLUSTER: data.cluster };
       const node = await launch(firstRelease.commit, 'n1', ['n1', 'n2', 'n3'], env);
       await node.says(/log recovered/);
       await expectRejection([copy, n2], 'NODE_RUNNING', /in use by process \d+/);
-      await nodes.kill('n1');
+      await cluster.kill('n1');
       expect(() => source.assertUnchanged()).toThrow(/changed while it was being read/);
     });
 
     it('are rejected with a directory of another cluster of the same name', async () => {
       await launch(firstRelease.commit, 'n3', ['n3'], { METAD_CLUSTER: data.cluster });
-      await nodes.ready('n3');
-      await nodes.kill('n3');
-      const paths = [n2, nodes.disk('n3')];
+      await cluster.ready('n3');
+      await cluster.kill('n3');
+      const paths = [n2, cluster.disk('n3')];
       await expectRejection(paths, 'DIFFERENT_CLUSTERS', /another cluster of the same name/);
     });
 
     it('are rejected if a later release wrote them', async () => {
-      await nodes.launch('later', ['later']).says(/"msg":"ready"/);
-      await nodes.kill('later');
-      const later = nodes.disk('later');
+      await cluster.launch('later', { members: ['later'] }).ready();
+      await cluster.kill('later');
+      const later = cluster.disk('later');
       await expectRejection([later], 'LATER_FORMAT', /needs no migration/);
       await expectRejection([n1, n2, later], 'LATER_FORMAT', /needs no migration/);
     });
 
     it('are read whole although release 3d220426 tried to start on them', async () => {
-      const [copy] = await copyDirectories([n2], nodes.folder);
+      const [copy] = await copyDirectories([n2], cluster.folder);
       const env = { METAD_CLUSTER: data.cluster };
       await (await launch(secondRelease, 'n2', ['n1', 'n2', 'n3'], env)).says(/log recovered/);
-      await nodes.kill('n2');
+      await cluster.kill('n2');
       expect((await expectWholeHistory(n1, copy)).warnings).toMatch(/a later release was started/);
     });
   });

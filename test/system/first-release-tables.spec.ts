@@ -5,12 +5,11 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { eventually, patienceMs } from '../fixtures/eventually.js';
+import { eventually } from '../fixtures/eventually.js';
 import { describeWith } from '../fixtures/needs.js';
 import { buildRelease, buildTimeoutMs, missingHistory, releases } from '../fixtures/releases.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { execute, openTestDatabase } from '../fixtures/test-database.js';
-import { retryUntilFinalReply } from '../fixtures/whole-cluster.js';
 
 const FIRST_RELEASE = releases[0].commit;
 const OLD = 'metad_n1_first_release';
@@ -48,30 +47,23 @@ function commands(typeField: string): [string, object][] {
 describeWith(missingHistory(FIRST_RELEASE), 'the SQL views of release 0.1', () => {
   const suffix = randomBytes(4).toString('hex');
   const [fullReader, narrowReader] = [`full_${suffix}`, `narrow_${suffix}`];
-  let nodes;
+  let cluster: TestCluster;
   let database;
   let flatNode;
   let nestedLog: string;
   let positions: string[];
 
   const sql = (text: string) => execute(database.url, text, '-c search_path=metad_n1');
-  const request = (subject: string, body: object) =>
-    retryUntilFinalReply(subject, async () => {
-      const whole = `${nodes.broker.prefix}.${subject}`;
-      const reply = await nodes.nats.request(whole, JSON.stringify(body), { timeout: patienceMs });
-      return reply.json();
-    });
+  const request = (subject: string, body: object) => cluster.request(subject, body);
   const launch = (env: object, program?: string) =>
-    nodes.launch(
-      'n1',
-      ['n1'],
-      { DATABASE_URL: database.url, METAD_PARTITIONS: '4', ...env },
+    cluster.launch('n1', {
+      env: { DATABASE_URL: database.url, METAD_PARTITIONS: '4', ...env },
       program,
-    );
+    });
 
   /** Runs the commands, waits until the views show them, and returns their positions. */
   async function write(typeField: string): Promise<string[]> {
-    await nodes.ready('n1');
+    await cluster.ready('n1');
     const written: string[] = [];
     for (const [name, data] of commands(typeField)) {
       const body = { commandId: randomUUID(), data };
@@ -112,11 +104,11 @@ describeWith(missingHistory(FIRST_RELEASE), 'the SQL views of release 0.1', () =
 
   beforeAll(async () => {
     const first = await buildRelease(FIRST_RELEASE);
-    [nodes, database] = [await NamedNodes.open('flat-tables'), await openTestDatabase()];
+    [cluster, database] = [await TestCluster.open(), await openTestDatabase()];
     launch({}, first.node);
     await write('kind');
-    await nodes.stop('n1');
-    await rm(nodes.disk('n1'), { recursive: true });
+    await cluster.stop('n1');
+    await rm(cluster.disk('n1'), { recursive: true });
     await sql(`INSERT INTO audit (at, kind, via, action, outcome)
         VALUES (now(), 'access', 'http', 'old', 'done');
       CREATE ROLE ${fullReader}; CREATE ROLE ${narrowReader};
@@ -131,14 +123,14 @@ describeWith(missingHistory(FIRST_RELEASE), 'the SQL views of release 0.1', () =
     const nestedNode = launch({ METAD_TABLES: 'own' });
     await nestedNode.says(/was left unchanged/);
     nestedLog = nestedNode.text;
-    await nodes.stop('n1');
+    await cluster.stop('n1');
 
     flatNode = launch({ METAD_FORM: 'flat' });
     positions = await write('type');
   }, buildTimeoutMs);
 
   afterAll(async () => {
-    await nodes?.close();
+    await cluster?.close();
     await sql(`DROP OWNED BY ${fullReader}, ${narrowReader};
       DROP ROLE ${fullReader}, ${narrowReader}`).finally(() => database?.close());
   });
@@ -187,12 +179,12 @@ describeWith(missingHistory(FIRST_RELEASE), 'the SQL views of release 0.1', () =
 
   it('shows the projection name service_instance in admin replies and metrics', async () => {
     for (const name of ['service_instance', 'instance']) {
-      const { items } = await nodes.admin('n1', 'projection.list', { name });
+      const { items } = await cluster.admin('n1', 'projection.list', { name });
       expect(items).toMatchObject([{ name: 'service_instance' }]);
     }
-    const { jobId } = await nodes.admin('n1', 'projection.verify', { name: 'service_instance' });
+    const { jobId } = await cluster.admin('n1', 'projection.verify', { name: 'service_instance' });
     const job = await eventually('the verification ends', async () => {
-      const shown = await nodes.admin('n1', 'job.show', { jobId });
+      const shown = await cluster.admin('n1', 'job.show', { jobId });
       return shown['state'] === 'running' ? null : shown;
     });
     expect(job).toMatchObject({ projection: 'service_instance', state: 'done' });
@@ -233,7 +225,7 @@ describeWith(missingHistory(FIRST_RELEASE), 'the SQL views of release 0.1', () =
   it('keeps the views through rebuilds from the log and from a snapshot', async () => {
     const rebuilds = [...VIEWS.map((name) => ({ name })), { name: 'resource', source: 'snapshot' }];
     for (const body of rebuilds) {
-      const { jobId } = await nodes.admin('n1', 'projection.rebuild', body);
+      const { jobId } = await cluster.admin('n1', 'projection.rebuild', body);
       const state = await eventually(`the rebuild of ${body.name} ends`, async () => {
         const [job] = await sql(`SELECT state FROM projection_job WHERE job_id = '${jobId}'`);
         return ['done', 'failed'].includes(job['state'] as string) ? job['state'] : null;
@@ -248,7 +240,7 @@ describeWith(missingHistory(FIRST_RELEASE), 'the SQL views of release 0.1', () =
     const hasColumn = async (view: string, column: string) =>
       (await columnsOf('metad_n1', view)).some(({ attname }) => attname === column);
     for (const form of ['nested', 'flat']) {
-      await nodes.stop('n1');
+      await cluster.stop('n1');
       launch({ METAD_FORM: form, METAD_TABLES: 'own' });
       await eventually(`the views are ${form}`, async () => {
         const found = [
@@ -274,9 +266,9 @@ describeWith(missingHistory(FIRST_RELEASE), 'the SQL views of release 0.1', () =
     const data = { service: 'api', instanceId: 'i1' };
     await request('cmd.prod.DeregisterInstance', { commandId: randomUUID(), data });
     const erased = { namespace: 'prod', kind: 'instance', id: 'api/i1' };
-    const { targets } = await nodes.admin('n1', 'record.erase', erased);
+    const { targets } = await cluster.admin('n1', 'record.erase', erased);
     await eventually('the erasure is complete', async () => {
-      const reply = await nodes.admin('n1', 'retention.check', { targets });
+      const reply = await cluster.admin('n1', 'retention.check', { targets });
       expect(reply).toMatchObject({ done: true });
       return true;
     });

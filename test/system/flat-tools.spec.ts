@@ -20,8 +20,7 @@ let cluster: TestCluster;
 const acme = { tenantId: 'acme', resourceId: 'db-1' };
 const globex = { tenantId: 'globex', resourceId: 'db-1' };
 
-const metactl = (line: string, env = {}) =>
-  cluster.metactl(line.split(' '), env);
+const metactl = (line: string, env = {}) => cluster.metactl(line.split(' '), env);
 
 async function output(line: string, env = {}): Promise<string> {
   const run = await metactl(line, env);
@@ -41,7 +40,12 @@ async function resourcesOf(namespace: string) {
 }
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3, partitions: 4, database: true, env: { ...FREQUENT_SNAPSHOTS, METAD_FORM: 'flat', METAD_TABLES: 'own' } });
+  cluster = await TestCluster.start({
+    nodes: 3,
+    partitions: 4,
+    database: true,
+    env: { ...FREQUENT_SNAPSHOTS, METAD_FORM: 'flat', METAD_TABLES: 'own' },
+  });
   const { client } = cluster;
   await client.command('PlaceTenant', { tenantId: 'acme', cell: 'eu' });
   // The type of the first resource is the name of another kind, which a flat record has in `kind`.

@@ -56,7 +56,9 @@ describe('a cluster whose disks fill up', () => {
   const request = (subject: string, body: object, padding = 0): Promise<Reply> =>
     eventually(`an answer on ${subject}`, async () => {
       const payload = JSON.stringify(body).replace('{', `{${' '.repeat(padding)}`);
-      const reply = await cluster.nats.request(`${cluster.broker.prefix}.${subject}`, payload, { timeout: patienceMs });
+      const reply = await cluster.nats.request(`${cluster.broker.prefix}.${subject}`, payload, {
+        timeout: patienceMs,
+      });
       const answer = reply.json<Reply>();
       return answer.error?.retryable === true && answer.error.code !== 'STORAGE_FULL'
         ? null

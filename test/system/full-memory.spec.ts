@@ -19,13 +19,13 @@ const start = async (): Promise<void> => {
     METAD_MEMORY_MAX: `${MEMORY_MIB}MiB`,
     // The heap size that V8 picks in a container of this size, and the image's semi-space size.
     NODE_OPTIONS: `--max-old-space-size=${MEMORY_MIB / 2} --max-semi-space-size=16`,
-};
-node = await cluster.launch('n1', { env }).ready();
+  };
+  node = await cluster.launch('n1', { env }).ready();
 };
 
 beforeAll(async () => {
-cluster = await TestCluster.open();
-await start();
+  cluster = await TestCluster.open();
+  await start();
 });
 afterAll(() => cluster.close());
 

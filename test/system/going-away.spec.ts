@@ -24,7 +24,7 @@ let cluster: TestCluster;
 let node: TestNode;
 
 beforeEach(async () => {
-cluster = await TestCluster.open();
+  cluster = await TestCluster.open();
 });
 
 afterEach(() => cluster.close());
@@ -102,7 +102,7 @@ describe('a node that is stopped', () => {
     let over = false;
     const asking = Array.from({ length: 8 }, async () => {
       while (!over) {
-        const answer = await cluster.client.command();
+        const answer = await client.command();
         answers.push(answer);
         if (answer.status === 'ECONNREFUSED') return;
       }
@@ -123,7 +123,7 @@ describe('a node that is stopped', () => {
 
     node.signal('SIGTERM');
     await node.says(/"msg":"stopped"/);
-    expect((await cluster.client.command()).status).toBe('ECONNREFUSED');
+    expect((await client.command()).status).toBe('ECONNREFUSED');
     expect(await exitOf()).toBe(0);
     over = true;
     await Promise.all([...asking, watch.ended, dashboard.ended]);
@@ -218,7 +218,7 @@ describe('a node whose log fails', () => {
     const stream = await readStream(`${node.http}/api/v1/watch/prod`);
 
     writeFileSync(broken, '');
-    const last = cluster.client.command();
+    const last = client.command();
     await node.says(/stopping this node after a fatal error/);
     const after: (number | string)[] = [];
     let over = false;

@@ -39,7 +39,13 @@ beforeAll(async () => {
   writeFileSync(path, program);
   cluster = await TestCluster.start({ program: path });
   for (const routing of ['any', 'leader'] as const) {
-    const options = { servers: cluster.broker.url, subjectPrefix: cluster.broker.prefix, namespace: 'prod', routing, timeoutMs: patienceMs };
+    const options = {
+      servers: cluster.broker.url,
+      subjectPrefix: cluster.broker.prefix,
+      namespace: 'prod',
+      routing,
+      timeoutMs: patienceMs,
+    };
     clients.push(await MetadClient.connect(options));
   }
 });

@@ -35,7 +35,10 @@ const prints = (line: string, expected: RegExp) =>
 async function historyOn(node: string): Promise<readonly unknown[]> {
   const found: unknown[] = [];
   while (found.length < compactedIndex) {
-    const reply = await cluster.admin(node, 'log.entries', { partition: 1, from: found.length + 1 });
+    const reply = await cluster.admin(node, 'log.entries', {
+      partition: 1,
+      from: found.length + 1,
+    });
     const entries = reply['entries'] as readonly unknown[];
     if (entries.length === 0) break;
     found.push(...entries);

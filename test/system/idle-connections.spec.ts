@@ -16,12 +16,12 @@ let node: TestNode;
 const opened: Socket[] = [];
 
 beforeAll(async () => {
-cluster = await TestCluster.start();
-node = cluster.node('n1');
+  cluster = await TestCluster.start();
+  node = cluster.node('n1');
 });
 afterAll(async () => {
-for (const socket of opened) socket.destroy();
-await cluster.close();
+  for (const socket of opened) socket.destroy();
+  await cluster.close();
 });
 
 async function holdOne(port: number): Promise<void> {

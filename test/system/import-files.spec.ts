@@ -29,7 +29,7 @@ async function tenant(namespace: string, tenantId: string) {
 }
 
 beforeAll(async () => {
-cluster = await TestCluster.shared();
+  cluster = await TestCluster.shared();
 });
 
 afterAll(() => cluster.close());
@@ -66,7 +66,9 @@ describe('metactl import', () => {
       'resumed.csv.import-state.json',
       JSON.stringify({ version: 1, lines: 2, digest, counts }),
     );
-    expect(JSON.parse((await importTenants(file, own('resumed'))).out)).toMatchObject({ applied: 2 });
+    expect(JSON.parse((await importTenants(file, own('resumed'))).out)).toMatchObject({
+      applied: 2,
+    });
     expect(await tenant(own('resumed'), 'a')).toBeNull();
     expect(await tenant(own('resumed'), 'b')).not.toBeNull();
   });

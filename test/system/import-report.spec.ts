@@ -53,7 +53,9 @@ const place = (tenantId: string, more = {}) => ({
 });
 
 async function get(namespace: string, query: string, key: Record<string, string>) {
-  const reply = await cluster.client.in(namespace).find(query, key, { consistency: 'linearizable' });
+  const reply = await cluster.client
+    .in(namespace)
+    .find(query, key, { consistency: 'linearizable' });
   return (reply as { item: Record<string, unknown> } | null)?.item ?? null;
 }
 const tenant = (namespace: string, tenantId: string) => get(namespace, 'GetTenant', { tenantId });
@@ -73,9 +75,9 @@ function editState(file: string, changes: object) {
 }
 
 beforeAll(async () => {
-cluster = await TestCluster.shared();
-const run = await cluster.metactl(['kind', 'apply', '-f', write('yaml', KINDS)]);
-expect(run).toMatchObject({ code: 0 });
+  cluster = await TestCluster.shared();
+  const run = await cluster.metactl(['kind', 'apply', '-f', write('yaml', KINDS)]);
+  expect(run).toMatchObject({ code: 0 });
 });
 
 afterAll(() => cluster.close());
@@ -117,7 +119,9 @@ describe('importing a file again', () => {
     few.push('--column', 'tenantId=id', 'cell=region');
     await importFile(...few);
     await importFile(...few, 'tier=plan');
-    expect(await tenant(own('order'), 'acme')).toMatchObject({ data: { cell: 'us-1', tier: 'gold' } });
+    expect(await tenant(own('order'), 'acme')).toMatchObject({
+      data: { cell: 'us-1', tier: 'gold' },
+    });
   });
 
   it('sends all lines to another cluster, or with another label', async () => {
@@ -161,7 +165,10 @@ describe('importing a file again', () => {
 
 describe('lines that name a namespace', () => {
   it('stay there with a warning, unless --into redirects them', async () => {
-    const file = ndjson(place('a', { namespace: own('live') }), place('b', { namespace: own('live') }));
+    const file = ndjson(
+      place('a', { namespace: own('live') }),
+      place('b', { namespace: own('live') }),
+    );
     const warned = await importFile(file, '-n', own('copy'));
     expect(warned.err.match(/names the namespace \S+-live.*--into \S+-copy/g)).toHaveLength(1);
     expect(await tenant(own('copy'), 'a')).toBeNull();

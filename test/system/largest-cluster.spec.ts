@@ -10,8 +10,8 @@ const members = Array.from({ length: 6 }, (_, at) => `${at + 1}`.padEnd(64, 'n')
 let cluster: TestCluster;
 
 beforeAll(async () => {
-cluster = await TestCluster.open({ nodes: members, partitions });
-await cluster.start(...members);
+  cluster = await TestCluster.open({ nodes: members, partitions });
+  await cluster.start(...members);
 });
 
 afterAll(() => cluster.close());
@@ -19,7 +19,8 @@ afterAll(() => cluster.close());
 describe('the largest cluster', () => {
   it('becomes ready, takes commands and answers on every node', async () => {
     const ids = Array.from({ length: 40 }, (_, at) => `t-${at}`);
-    for (const tenantId of ids) await cluster.client.command('PlaceTenant', { tenantId, cell: 'eu-1' });
+    for (const tenantId of ids)
+      await cluster.client.command('PlaceTenant', { tenantId, cell: 'eu-1' });
     const strictly = { consistency: 'linearizable' } as const;
     for (const tenantId of ids) {
       const { item } = await cluster.client.query('GetTenant', { tenantId }, strictly);

@@ -16,7 +16,12 @@ const partitions = 4;
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3, partitions, database: true, env: FREQUENT_SNAPSHOTS });
+  cluster = await TestCluster.start({
+    nodes: 3,
+    partitions,
+    database: true,
+    env: FREQUENT_SNAPSHOTS,
+  });
 });
 afterAll(() => cluster.close());
 

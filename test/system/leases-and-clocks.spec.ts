@@ -33,7 +33,13 @@ describe('a cluster of real nodes in which one clock is two days ahead', () => {
 
   async function ask(subject: string, body: object): Promise<Reply> {
     const options = { timeout: patienceMs };
-    return (await cluster.nats.request(`${cluster.broker.prefix}.${subject}`, JSON.stringify(body), options)).json<Reply>();
+    return (
+      await cluster.nats.request(
+        `${cluster.broker.prefix}.${subject}`,
+        JSON.stringify(body),
+        options,
+      )
+    ).json<Reply>();
   }
 
   /** Sends a command, and retries while the reply is a retryable error. */

@@ -11,7 +11,6 @@ const count = 20;
 const members = ['n1', 'n2', 'n3'];
 
 let cluster: TestCluster;
-const launch = (name: string) => cluster.launch(name);
 
 const place = (at: number): Promise<unknown> =>
   cluster.client.command('PlaceTenant', { tenantId: `t-${at}`, cell: 'eu-1' });
@@ -32,8 +31,7 @@ const areAllThere = () =>
 
 beforeEach(async () => {
   cluster = await TestCluster.open({ nodes: members });
-  for (const name of members) launch(name);
-  await cluster.ready(...members);
+  await cluster.start(...members);
 });
 afterEach(() => cluster.close());
 
@@ -44,13 +42,13 @@ describe('a node that restarts', () => {
     await cluster.stop('n1', 'n3');
     await rm(cluster.disk('n3'), { recursive: true });
 
-    launch('n2');
-    const emptied = launch('n3');
+    cluster.launch('n2');
+    const emptied = cluster.launch('n3');
     await emptied.says(
       /this disk is empty, but n3 is registered with a different disk.*metactl member replace n3/,
     );
 
-    launch('n1');
+    cluster.launch('n1');
     await cluster.ready('n1', 'n2');
     await areAllThere();
     await place(count);
@@ -62,10 +60,10 @@ describe('a node that restarts', () => {
     // n2 can recognise the copy only if it has heard from n3 since the copy was made. Being ready
     // does not show that, since n3 may have talked to n1 alone; a commit without n1 does.
     await cluster.stop('n1');
-    launch('n3');
+    cluster.launch('n3');
     await cluster.ready('n3');
     await place(count + 1);
-    launch('n1');
+    cluster.launch('n1');
     await cluster.ready('n1');
     await cluster.stop('n2');
     await placeAll();
@@ -73,11 +71,11 @@ describe('a node that restarts', () => {
     await rm(cluster.disk('n3'), { recursive: true });
     await cp(join(cluster.folder, 'copy'), cluster.disk('n3'), { recursive: true });
 
-    const [behind, older] = [launch('n2'), launch('n3')];
+    const [behind, older] = [cluster.launch('n2'), cluster.launch('n3')];
     await older.says(/n2 has seen a later state of this node/);
     expect(behind.text + older.text).not.toMatch(/"msg":"ready"/);
 
-    launch('n1');
+    cluster.launch('n1');
     await cluster.ready(...members);
     await areAllThere();
     await place(count);

@@ -37,7 +37,6 @@ const settled = (names: readonly string[], voters: number) =>
     return isWhole && isRight && votes === voters * (partitions + 1);
   });
 
-
 /** Reassigns resources until stopped. Each resource is written by one client. */
 class Load {
   private isOver = false;

@@ -11,13 +11,11 @@ import {
   type SourceEntry,
 } from '../../src/compat/migrate/source/index.js';
 import { stateOf } from '../compatibility/first-release-directory.js';
-import { isRetryableFailure, runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { storeFirstReleaseData, type FirstReleaseData } from '../fixtures/first-release-data.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { execute, openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
-import { answerMs, retryUntilFinalReply } from '../fixtures/whole-cluster.js';
 
 const MAIN = join(import.meta.dirname, '../../dist/src/main.js');
 const KILLER = join(import.meta.dirname, '../fixtures/kill-before-rename.mjs');
@@ -26,20 +24,20 @@ const members = ['n1', 'n2', 'n3'];
 let whole: FirstReleaseData;
 let trimmed: FirstReleaseData;
 let original: object[][];
-let nodes: NamedNodes;
+let cluster: TestCluster;
 let database: TestDatabase;
 
 beforeAll(async () => {
-  [whole, trimmed, nodes, database] = await Promise.all([
+  [whole, trimmed, cluster, database] = await Promise.all([
     storeFirstReleaseData(),
     storeFirstReleaseData({ archive: 'off' }),
-    NamedNodes.open('migrate'),
+    TestCluster.open({ nodes: members }),
     openTestDatabase(),
   ]);
   original = whole.directories.map(stateOf);
 });
 afterAll(async () => {
-  await nodes.close();
+  await cluster.close();
   await Promise.all([whole.close(), trimmed.close(), database.close()]);
 });
 
@@ -52,20 +50,12 @@ const migrateTo = (target: string, sources: readonly string[], env: NodeJS.Proce
   metad(['migrate', ...sources, '--node', 'n1', '--data-dir', target], env);
 
 async function metactl(...args: readonly string[]): Promise<void> {
-  const env = { METAD_SUBJECT_PREFIX: nodes.broker.prefix };
-  const run = await eventually(`a final answer to metactl ${args.join(' ')}`, async () => {
-    const attempt = await runMetactl(nodes.broker.url, args, env);
-    return !isRetryableFailure(attempt) && attempt;
-  });
+  const run = await cluster.metactl(args);
   expect(run).toMatchObject({ code: 0 });
 }
 
 function send(namespace: string, command: string, request: object) {
-  const subject = `${nodes.broker.prefix}.cmd.${namespace}.${command}`;
-  return retryUntilFinalReply(subject, async () => {
-    const reply = await nodes.nats.request(subject, JSON.stringify(request), { timeout: answerMs });
-    return reply.json();
-  });
+  return cluster.request(`cmd.${namespace}.${command}`, request);
 }
 
 async function expectFirstResultsOnRetry({ commands }: FirstReleaseData): Promise<void> {
@@ -96,7 +86,7 @@ function countsIn(text: string) {
 
 describe('metad migrate', () => {
   it('can be repeated after being killed at any stage', async () => {
-    const target = join(nodes.folder, 'killed');
+    const target = join(cluster.folder, 'killed');
     const stages = [
       'converted/archive/',
       'restoring/snapshots/',
@@ -116,7 +106,7 @@ describe('metad migrate', () => {
   });
 
   it('creates a cluster that takes members, answers retries, and can be backed up and restored', async () => {
-    const { code, text } = await migrateTo(nodes.disk('n1'), whole.directories);
+    const { code, text } = await migrateTo(cluster.disk('n1'), whole.directories);
     expect({ code, text }).toMatchObject({ code: 0 });
     expect(text).toContain('--members n1,n2,n3');
     expect(text).not.toContain('The history of partition');
@@ -124,8 +114,8 @@ describe('metad migrate', () => {
     expect(ids).toBe(whole.commands.length);
 
     const settings = { METAD_CLUSTER: whole.cluster, DATABASE_URL: database.url };
-    for (const name of members) nodes.launch(name, members, settings);
-    await nodes.ready(...members);
+    for (const name of members) cluster.launch(name, { env: settings });
+    await cluster.ready(...members);
     await historyHas(changes);
 
     await expectFirstResultsOnRetry(whole);
@@ -134,7 +124,7 @@ describe('metad migrate', () => {
     );
     const fence = claim?.reply['fence'] as number;
     const leased = { tenantId: 'acme', resourceId: 'leased' };
-    const { client } = nodes;
+    const { client } = cluster;
     const renewed = await client.command(
       'ClaimOwnership',
       { ...leased, owner: 'worker-1' },
@@ -150,16 +140,23 @@ describe('metad migrate', () => {
 
     await metactl('projection', 'rebuild', 'history');
     await historyHas(changes + 1);
-    const backup = join(nodes.folder, 'backup');
+    const backup = join(cluster.folder, 'backup');
     await metactl('backup', 'create', backup);
-    await nodes.stop(...members);
+    await cluster.stop(...members);
     await metactl('backup', 'verify', backup);
-    const restore = ['restore', backup, '--node', 'n1', '--data-dir', join(nodes.folder, 'again')];
+    const restore = [
+      'restore',
+      backup,
+      '--node',
+      'n1',
+      '--data-dir',
+      join(cluster.folder, 'again'),
+    ];
     expect((await metad(restore)).text).toContain(`restored ${records} records`);
   });
 
   it('begins at a snapshot if entries were deleted, and says what is lost', async () => {
-    const target = join(nodes.folder, 'trimmed');
+    const target = join(cluster.folder, 'trimmed');
     const { code, text } = await migrateTo(target, trimmed.directories);
     expect({ code, text }).toMatchObject({ code: 0 });
     expect(text).toContain('The history of partitions 1, 2, whose early log entries');
@@ -169,16 +166,16 @@ describe('metad migrate', () => {
 
     await execute(database.url, 'DROP SCHEMA IF EXISTS metad CASCADE');
     const settings = { METAD_CLUSTER: trimmed.cluster, DATABASE_URL: database.url };
-    nodes.launch('n1', members, { ...settings, METAD_DATA_DIR: target });
-    await nodes.ready('n1');
+    cluster.launch('n1', { env: { ...settings, METAD_DATA_DIR: target } });
+    await cluster.ready('n1');
     await historyHas(changes, "type <> 'HistoryBegins'");
     await expectFirstResultsOnRetry(trimmed);
-    await nodes.stop('n1');
+    await cluster.stop('n1');
   });
 
   it('rejects a new directory that overlaps an old one or holds other files', async () => {
     const [n1] = whole.directories;
-    const link = join(nodes.folder, 'link');
+    const link = join(cluster.folder, 'link');
     symlinkSync(n1, link);
     for (const target of [n1, join(link, 'new/n1'), dirname(n1)]) {
       expect(await migrateTo(target, whole.directories)).toEqual({
@@ -186,7 +183,7 @@ describe('metad migrate', () => {
         text: expect.stringContaining(`${target} overlaps the old directory ${n1}`),
       });
     }
-    const used = join(nodes.folder, 'used');
+    const used = join(cluster.folder, 'used');
     mkdirSync(used);
     writeFileSync(join(used, 'notes.txt'), 'mine');
     expect((await migrateTo(used, whole.directories)).text).toContain('is not empty');
@@ -194,7 +191,7 @@ describe('metad migrate', () => {
   });
 
   it('creates nothing if the old directories are missing or too few', async () => {
-    const target = join(nodes.folder, 'nothing');
+    const target = join(cluster.folder, 'nothing');
     expect((await migrateTo(target, [])).text).toContain('name the old data directory');
     expect(await migrateTo(target, whole.directories.slice(0, 1))).toEqual({
       code: 1,
@@ -218,10 +215,10 @@ describe('the checks of a migration', () => {
     message: RegExp,
     program = BUILT_IN_COMPILED_KINDS,
   ) {
-    const directory = join(nodes.folder, 'failed');
-    const { cluster, directories, partitions } = source;
+    const directory = join(cluster.folder, 'failed');
+    const { directories, partitions } = source;
     const given = {
-      cluster,
+      cluster: source.cluster,
       directories,
       partitions,
       warnings: [],

@@ -43,7 +43,7 @@ let families: Map<string, Family>;
 
 beforeAll(async () => {
   cluster = await TestCluster.start({ database: true });
-node = cluster.node('n1');
+  node = cluster.node('n1');
   await post('commands/prod/PlaceTenant', {
     commandId: '0199d3a0-0000-7000-8000-000000000001',
     data: { tenantId: 'acme', cell: 'eu-1' },

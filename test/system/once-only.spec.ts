@@ -24,7 +24,12 @@ interface Told {
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3, partitions: 4, database: true, env: FREQUENT_SNAPSHOTS });
+  cluster = await TestCluster.start({
+    nodes: 3,
+    partitions: 4,
+    database: true,
+    env: FREQUENT_SNAPSHOTS,
+  });
 });
 afterAll(() => cluster.close());
 
@@ -63,8 +68,8 @@ async function client(seed: number): Promise<Told[]> {
 async function killLeaders(isOver: () => boolean): Promise<void> {
   do {
     const leader = await cluster.busiest();
-await cluster.kill(leader);
-await cluster.start(leader);
+    await cluster.kill(leader);
+    await cluster.start(leader);
   } while (!isOver());
 }
 

@@ -21,7 +21,7 @@ let node: TestNode;
 
 beforeAll(async () => {
   cluster = await TestCluster.start();
-node = cluster.node('n1');
+  node = cluster.node('n1');
   await eventually('a kind of an application', async () => {
     const response = await fetch(`${node.http}/api/v1/admin/_any/kind/apply`, {
       method: 'POST',
@@ -34,7 +34,12 @@ node = cluster.node('n1');
 afterAll(() => cluster.close());
 
 const typed = (section: string, path = process.env['PATH']): Promise<void> =>
-  expectGuideOutput(GUIDE, new Shell(cluster.folder, { ...process.env, PATH: path }), node.http, section);
+  expectGuideOutput(
+    GUIDE,
+    new Shell(cluster.folder, { ...process.env, PATH: path }),
+    node.http,
+    section,
+  );
 
 describe('a client for TypeScript', () => {
   it('is generated, compiles and works', () => typed('TypeScript'));

@@ -20,8 +20,13 @@ beforeAll(async () => {
   broker = await startBroker({ port: await testPort() });
   postgres = await OwnPostgres.start();
   const names = { prefix: 'outage.v1', cluster: 'outage' };
-  cluster = await TestCluster.start({ nodes: 3, partitions: 6, broker: { url: broker.url, ...names, close: async () => undefined },
-    database: postgres, env: FREQUENT_SNAPSHOTS });
+  cluster = await TestCluster.start({
+    nodes: 3,
+    partitions: 6,
+    broker: { url: broker.url, ...names, close: async () => undefined },
+    database: postgres,
+    env: FREQUENT_SNAPSHOTS,
+  });
 });
 
 afterAll(async () => {
@@ -103,7 +108,7 @@ describe('a node that is left without a quorum', () => {
   it('rejects a default list, naming the partition, but answers with consistency any', async () => {
     const record = { tenantId: 'cut-off', resourceId: 'r', node: 'node-a' };
     const { position } = await cluster.client.command('AssignResource', record);
-    const [node, ...others] = cluster.nodes;
+    const [node = '', ...others] = cluster.nodes;
     const found = await eventually('its tables', async () => {
       const { items } = await listAt(node, { consistency: 'session', position });
       return items as unknown[] | undefined;

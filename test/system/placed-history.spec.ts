@@ -27,11 +27,13 @@ let backup: string;
 const othersThan = (...names: string[]) => members.filter((name) => !names.includes(name));
 
 const launch = (name: string) =>
-  cluster.launch(name, { env: {
-    METAD_PARTITIONS: '2',
-    METAD_REPLICAS: '3',
-    METAD_SNAPSHOT_ENTRIES: '40',
-  } });
+  cluster.launch(name, {
+    env: {
+      METAD_PARTITIONS: '2',
+      METAD_REPLICAS: '3',
+      METAD_SNAPSHOT_ENTRIES: '40',
+    },
+  });
 
 async function start(...names: string[]): Promise<void> {
   for (const name of names) launch(name);

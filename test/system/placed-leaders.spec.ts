@@ -8,7 +8,7 @@ let cluster: TestCluster;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ nodes: members, database: true });
-  const env = { METAD_PARTITIONS: '6', METAD_REPLICAS: '3', };
+  const env = { METAD_PARTITIONS: '6', METAD_REPLICAS: '3' };
   for (const name of members) {
     cluster.launch(name, { env: { ...env, METAD_ZONE: name === 'n4' ? 'west' : 'east' } });
   }

@@ -50,7 +50,6 @@ const settledReplicas = () =>
     return settled && items.find(({ partition }) => partition === 1)?.replicas;
   });
 
-
 async function runJob(verb: string, body: object): Promise<Job> {
   const { jobId } = await admin<Job>(`projection.${verb}`, body);
   return eventually(`the end of the ${verb}`, async () => {
@@ -77,7 +76,7 @@ async function expectVerified(name: string): Promise<void> {
 
 beforeAll(async () => {
   const env = { ...FREQUENT_SNAPSHOTS, METAD_REPLICAS: '3' };
-cluster = await TestCluster.start({ nodes: NODES, partitions: 1, database: true, env });
+  cluster = await TestCluster.start({ nodes: NODES, partitions: 1, database: true, env });
   const holders = await settledReplicas();
   outsider = NODES.find((node) => !holders.includes(node))!;
   for (let round = 0; round < 12; round += 1) await Promise.all(Array.from({ length: 50 }, write));

@@ -10,7 +10,6 @@ import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 const members = ['n1', 'n2', 'n3', 'n4'];
 const program = join(import.meta.dirname, '../fixtures/application-node.mjs');
-const addresses = new Map<string, string>();
 /** The ids of the tenants that have been written, each with one command. */
 const written: string[] = [];
 /** The ids of the resources that were assigned during moves, for the application's handlers. */
@@ -62,7 +61,7 @@ class Follower {
   private async stream(): Promise<void> {
     if (this.lastEventId === '') this.tenants.length = 0;
     const query = `kind=tenant&from=${this.lastEventId || this.from}`;
-    const url = `${addresses.get(this.node)}/api/v1/watch/prod?${query}`;
+    const url = `${cluster.httpOf(this.node)}/api/v1/watch/prod?${query}`;
     const response = await fetch(url, { signal: this.closing.signal });
     let text = '';
     for await (const chunk of response.body!.pipeThrough(new TextDecoderStream())) {
@@ -95,13 +94,7 @@ async function start(...names: string[]): Promise<void> {
     METAD_SNAPSHOT_ENTRIES: '200',
     APPLICATION_EVENTS: join(cluster.folder, 'events.jsonl'),
   };
-  await Promise.all(
-    names.map(async (name) => {
-      const ready = /"http":"([^"]+)".*"msg":"ready"/;
-      const [, http = ''] = await cluster.launch(name, { env, program }).says(ready);
-      addresses.set(name, http);
-    }),
-  );
+  await Promise.all(names.map((name) => cluster.launch(name, { env, program }).ready()));
 }
 
 const write = (count: number) =>
@@ -144,7 +137,7 @@ async function expectEveryTenantOnce(followers = watches): Promise<void> {
 }
 
 const catchUpOn = (node: string, body: object) =>
-  fetch(`${addresses.get(node)}/api/v1/queries/prod/Catchup`, {
+  fetch(`${cluster.httpOf(node)}/api/v1/queries/prod/Catchup`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify(body),

@@ -27,7 +27,10 @@ const future = '2999-01-01T00:00:00Z';
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await TestCluster.start({ database: await OwnPostgres.start(), env: FREQUENT_SNAPSHOTS });
+  cluster = await TestCluster.start({
+    database: await OwnPostgres.start(),
+    env: FREQUENT_SNAPSHOTS,
+  });
 });
 afterAll(() => cluster.close());
 
@@ -75,9 +78,7 @@ class ModelledKind {
         if (known['isShown'] === true) return true;
         const { items } = await request(`admin.${node}.projection.list`, {});
         const status = (items as Data[]).find(({ name }) => name === this.view);
-        throw new Error(
-          `${JSON.stringify({ generation, known, status })}\n${cluster.logs(4_000)}`,
-        );
+        throw new Error(`${JSON.stringify({ generation, known, status })}\n${cluster.logs(4_000)}`);
       });
     }
     this.declaration = written;

@@ -203,7 +203,12 @@ const title = `${kills} SIGKILLs at random moments under load (METAD_SEED=${test
 describe.each(['own', 'shared'])(`${title}, tables: %s`, (tables) => {
   beforeAll(async () => {
     postgres = await OwnPostgres.start();
-    cluster = await TestCluster.start({ nodes: 3, partitions: 4, database: postgres, env: { ...FREQUENT_SNAPSHOTS, METAD_TABLES: tables } });
+    cluster = await TestCluster.start({
+      nodes: 3,
+      partitions: 4,
+      database: postgres,
+      env: { ...FREQUENT_SNAPSHOTS, METAD_TABLES: tables },
+    });
   });
   afterAll(() => cluster.close());
 
@@ -226,13 +231,13 @@ describe.each(['own', 'shared'])(`${title}, tables: %s`, (tables) => {
           await postgres.startAgain();
         } else {
           const name = await victim();
-await cluster.kill(name);
-cluster.launch(name);
+          await cluster.kill(name);
+          cluster.launch(name);
         }
         if (isSilent) await holds(load.acknowledged);
         load.speak();
-await cluster.ready(...cluster.nodes);
-}
+        await cluster.ready(...cluster.nodes);
+      }
       await load.more(commandsBetween);
       const answers = await readers.stop();
       const acknowledged = await load.stop();

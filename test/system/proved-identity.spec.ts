@@ -20,10 +20,12 @@ beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'metad-proved-'));
   const tokens = join(folder, 'tokens.yaml');
   writeFileSync(tokens, ci.entry);
-  cluster = await TestCluster.start({ nodes: 3, partitions: 4, database: true, env: { ...FREQUENT_SNAPSHOTS,
-    METAD_HTTP_TOKENS_FILE: tokens,
-    METAD_AUDIT_FEED: 'on',
-  } });
+  cluster = await TestCluster.start({
+    nodes: 3,
+    partitions: 4,
+    database: true,
+    env: { ...FREQUENT_SNAPSHOTS, METAD_HTTP_TOKENS_FILE: tokens, METAD_AUDIT_FEED: 'on' },
+  });
 });
 afterAll(async () => {
   await cluster.close();

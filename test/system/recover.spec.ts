@@ -15,7 +15,6 @@ const count = 60;
 const metad = fileURLToPath(new URL('../../dist/src/main.js', import.meta.url));
 
 let cluster: TestCluster;
-const launch = (name: string) => cluster.launch(name);
 /** Who is not ready answers to its name only. */
 const alone = ['--node', 'n1'];
 const metactl = (...args: string[]): Promise<MetactlRun> =>
@@ -31,8 +30,7 @@ const cellOf = async (tenantId: string): Promise<unknown> => {
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ nodes: members });
-  for (const name of members) launch(name);
-  await cluster.ready(...members);
+  await cluster.start(...members);
   for (let at = 0; at < count; at += 1) await place(`t-${at}`);
 });
 afterAll(() => cluster.close());
@@ -52,7 +50,7 @@ describe('a cluster that has lost its majority', () => {
 
     // Its machine was off, too: it comes back alone, and is not ready for anything else.
     await cluster.kill('n1');
-    launch('n1');
+    cluster.launch('n1');
     await eventually('n1 has lost its majority', async () => {
       const { out, err } = await metactl('recover', 'inspect', ...alone);
       return /lost/.test(out) && /metactl recover plan --dead n2,n3/.test(err);
@@ -73,7 +71,7 @@ describe('a cluster that has lost its majority', () => {
     const directory = ['--data-dir', cluster.disk('n1'), '--cluster', cluster.broker.cluster];
     const restoring = new ProcessUnderTest(metad, ['restore', ...typed, ...directory], {});
     expect([await restoring.exited(), restoring.text]).toEqual([0, expect.stringMatching(/n1/)]);
-    launch('n1');
+    cluster.launch('n1');
     await cluster.ready('n1');
     for (let at = 0; at < count; at += 1) expect(await cellOf(`t-${at}`)).toBe('eu-1');
     await place('since');
@@ -92,7 +90,7 @@ describe('a cluster that has lost its majority', () => {
   });
 
   it('grows again, by empty disks', async () => {
-    for (const name of ['n2', 'n3']) launch(name);
+    for (const name of ['n2', 'n3']) cluster.launch(name);
     await cluster.ready('n2', 'n3');
     await eventually('three nodes vote everywhere', async () => {
       const { items } = await cluster.admin('n1', 'partition.describe');

@@ -37,11 +37,7 @@ const stateOf = async (node: string): Promise<readonly unknown[]> =>
 
 /** Returns the node's log messages about the replay thread. */
 const saidBy = (node: string): ReadonlySet<string> =>
-  new Set(
-    cluster.node(node).text.match(
-      /[^"]*in the worker thread[^"]*/g,
-    ),
-  );
+  new Set(cluster.node(node).text.match(/[^"]*in the worker thread[^"]*/g));
 
 describe('a node that starts with many entries after its snapshots', () => {
   it.each([
@@ -55,7 +51,12 @@ describe('a node that starts with many entries after its snapshots', () => {
     const options = {
       NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(preloaded)}`,
     };
-    cluster = await TestCluster.start({ nodes: 3, partitions, database: true, env: { ...settings, ...options } });
+    cluster = await TestCluster.start({
+      nodes: 3,
+      partitions,
+      database: true,
+      env: { ...settings, ...options },
+    });
     await write();
     await cluster.settled();
     const before = await stateOf('n1');

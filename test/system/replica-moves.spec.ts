@@ -14,11 +14,13 @@ let isWriting = true;
 let writer: Promise<void>;
 
 const launch = (name: string, settings: NodeJS.ProcessEnv = {}) =>
-  cluster.launch(name, { env: {
-    METAD_PARTITIONS: '4',
-    METAD_SNAPSHOT_ENTRIES: '40',
-    ...settings,
-  } });
+  cluster.launch(name, {
+    env: {
+      METAD_PARTITIONS: '4',
+      METAD_SNAPSHOT_ENTRIES: '40',
+      ...settings,
+    },
+  });
 
 async function write(): Promise<void> {
   while (isWriting) {
@@ -49,7 +51,9 @@ const settledWith = (loads: Record<string, number>) =>
     if (!settled) throw new Error(JSON.stringify(items));
     for (const [node, load] of Object.entries(loads)) {
       const placed = items.filter((item) => item.replicas.includes(node));
-      const open = (await cluster.admin(node, 'partition.describe')).items as { partition: number }[];
+      const open = (await cluster.admin(node, 'partition.describe')).items as {
+        partition: number;
+      }[];
       expect(placed).toHaveLength(load);
       expect(open.map(({ partition }) => partition)).toEqual([
         0,

@@ -4,7 +4,6 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
-import { answerMs, retryUntilFinalReply } from '../fixtures/cluster/replies.js';
 import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { execute } from '../fixtures/test-database.js';
 
@@ -30,11 +29,9 @@ async function start(disk: string): Promise<void> {
 }
 
 function putPool(name: string): Promise<Record<string, unknown>> {
-  const subject = `${cluster.broker.prefix}.cmd.prod.PutPool`;
+  const subject = `cmd.prod.PutPool`;
   const body = JSON.stringify({ commandId: randomUUID(), data: { name } });
-  return retryUntilFinalReply(subject, async () =>
-    (await cluster.nats.request(subject, body, { timeout: answerMs })).json(),
-  );
+  return cluster.request(subject, body);
 }
 
 describe('a restore to the moment before the removal of a kind deleted its first record', () => {

@@ -48,7 +48,10 @@ const restoredFence = (): Promise<number> =>
   eventually('the tables show the restored owner', async () => {
     const { item } = await cluster.client.query('GetResource', db);
     const { items } = await cluster.client.query('ListResources', {});
-    const rows = await execute(cluster.database.url, 'SELECT owner, fence::float8 FROM metad.resource');
+    const rows = await execute(
+      cluster.database.url,
+      'SELECT owner, fence::float8 FROM metad.resource',
+    );
     expect(items).toMatchObject([{ owner: 'a', fence: item.fence }]);
     expect(rows).toEqual([{ owner: 'a', fence: item.fence }]);
     return item.fence ?? 0;

@@ -31,10 +31,12 @@ let history: WrittenHistory;
 let backup: string;
 
 const launch = (name: string, disks = '') =>
-  cluster.launch(name, { env: {
-    METAD_SNAPSHOT_ENTRIES: '100',
-    METAD_DATA_DIR: join(cluster.folder, disks, name),
-  } });
+  cluster.launch(name, {
+    env: {
+      METAD_SNAPSHOT_ENTRIES: '100',
+      METAD_DATA_DIR: join(cluster.folder, disks, name),
+    },
+  });
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ nodes: members, database: true });

@@ -12,11 +12,8 @@ let http = '';
 /** A time at which the tenant `acme` existed, and which the first trim puts behind the horizon. */
 let early = '';
 
-const launch = (name: string) => cluster.launch(name);
-
 /** Runs metactl, and repeats the command after an error that a leader change can cause. */
-const metactl = (line: string) =>
-  cluster.metactl(line.split(' '), { METAD_NAMESPACE: 'prod' });
+const metactl = (line: string) => cluster.metactl(line.split(' '), { METAD_NAMESPACE: 'prod' });
 
 async function outputOf(line: string): Promise<string> {
   const { code, out, err } = await metactl(line);
@@ -52,9 +49,8 @@ async function metric(name: string): Promise<number> {
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ nodes: members, database: true });
-  const [n1] = members.map(launch);
-  await cluster.ready(...members);
-  [, http = ''] = (await n1?.says(/"http":"([^"]+)".*"msg":"ready"/)) ?? [];
+  await cluster.start(...members);
+  http = cluster.httpOf('n1');
   for (const cell of ['eu-1', 'eu-2', 'eu-3']) {
     await Promise.all(['acme', 'globex', 'initech'].map((tenant) => place(tenant, cell)));
   }
@@ -109,7 +105,7 @@ describe('retention and erasure through metactl', () => {
     expect(await outputOf('retention trim --before now --yes --wait --wait-ms 0')).toMatch(
       /^exit 7: .*n3 is unreachable/s,
     );
-    launch('n3');
+    cluster.launch('n3');
     await cluster.ready('n3');
     const { check } = await json('retention trim --before now --yes --wait');
     expect(check).toMatchObject({ done: true, unreachable: [], behind: [] });
@@ -124,7 +120,7 @@ describe('retention and erasure through metactl', () => {
     await cluster.kill('n2');
     await rm(cluster.disk('n2'), { recursive: true });
     await eventually('n2 is replaced', async () => json('member replace n2'));
-    launch('n2');
+    cluster.launch('n2');
     await cluster.ready('n2');
     await eventually('every node has the base of every partition', async () => {
       const { items } = await json('retention show');

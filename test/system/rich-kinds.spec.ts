@@ -21,15 +21,14 @@ let cluster: TestCluster;
 /** The broker to which metactl connects. The last test switches to that of the restored node. */
 beforeAll(async () => {
   // The second node lets `check digest` compare two replicas of the nested records.
-cluster = await TestCluster.start({ nodes: 2, database: true, env: FREQUENT_SNAPSHOTS });
+  cluster = await TestCluster.start({ nodes: 2, database: true, env: FREQUENT_SNAPSHOTS });
 });
 afterAll(async () => {
   await cluster.close();
   rmSync(folder, { recursive: true });
 });
 
-const run = (...args: string[]) =>
-  cluster.metactl(args, { METAD_NAMESPACE: 'prod' });
+const run = (...args: string[]) => cluster.metactl(args, { METAD_NAMESPACE: 'prod' });
 
 async function metactl(...args: string[]): Promise<string> {
   const { code, out, err } = await run(...args);
@@ -241,15 +240,19 @@ describe('kinds that are converted from CRDs', () => {
     const backup = join(folder, 'backup');
     await metactl('backup', 'create', backup);
     await cluster.close();
-cluster = await TestCluster.open({ database: true });
-const restoring = new ProcessUnderTest(main, ['restore', backup], { METAD_NODE: 'n1', METAD_CLUSTER: cluster.broker.cluster, METAD_DATA_DIR: cluster.disk('n1') });
-expect([await restoring.exited(), restoring.text]).toEqual([0, expect.any(String)]);
-await cluster.start('n1');
-await eventually('the restored node lists all records', async () => {
-expect(await allRecords()).toEqual(before);
-return true;
-});
-await expectQueriesToMatch();
-await metactl('kind', 'diff', '-f', join(folder, 'changed.json'));
+    cluster = await TestCluster.open({ database: true });
+    const restoring = new ProcessUnderTest(main, ['restore', backup], {
+      METAD_NODE: 'n1',
+      METAD_CLUSTER: cluster.broker.cluster,
+      METAD_DATA_DIR: cluster.disk('n1'),
+    });
+    expect([await restoring.exited(), restoring.text]).toEqual([0, expect.any(String)]);
+    await cluster.start('n1');
+    await eventually('the restored node lists all records', async () => {
+      expect(await allRecords()).toEqual(before);
+      return true;
+    });
+    await expectQueriesToMatch();
+    await metactl('kind', 'diff', '-f', join(folder, 'changed.json'));
   });
 });

@@ -8,8 +8,8 @@ let cluster: TestCluster;
 let node: TestNode;
 
 beforeAll(async () => {
-cluster = await TestCluster.start({ database: true });
-node = cluster.node('n1');
+  cluster = await TestCluster.start({ database: true });
+  node = cluster.node('n1');
 });
 afterAll(() => cluster.close());
 

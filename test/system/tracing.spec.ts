@@ -46,14 +46,20 @@ beforeAll(async () => {
   }).listen(0, '127.0.0.1');
   await once(receiver, 'listening');
   const { port } = receiver.address() as AddressInfo;
-  cluster = await TestCluster.start({ nodes: 3, partitions: 4, database: true, env: { ...FREQUENT_SNAPSHOTS,
-    OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${port}`,
-    // Export more often than the default of every 5 s.
-    OTEL_BSP_SCHEDULE_DELAY: '200',
-    // Use long timeouts, so that a slow export is not dropped.
-    OTEL_BSP_EXPORT_TIMEOUT: String(patienceMs),
-    OTEL_EXPORTER_OTLP_TIMEOUT: String(patienceMs),
-  } });
+  cluster = await TestCluster.start({
+    nodes: 3,
+    partitions: 4,
+    database: true,
+    env: {
+      ...FREQUENT_SNAPSHOTS,
+      OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${port}`,
+      // Export more often than the default of every 5 s.
+      OTEL_BSP_SCHEDULE_DELAY: '200',
+      // Use long timeouts, so that a slow export is not dropped.
+      OTEL_BSP_EXPORT_TIMEOUT: String(patienceMs),
+      OTEL_EXPORTER_OTLP_TIMEOUT: String(patienceMs),
+    },
+  });
 });
 
 afterAll(async () => {

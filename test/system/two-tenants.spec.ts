@@ -93,15 +93,16 @@ async function start(): Promise<void> {
   folder = mkdtempSync(join(tmpdir(), 'metad-tenants-'));
   broker = await TenantBroker.start(folder);
   database = await openTestDatabase();
-  nodes = MEMBERS.map((name) =>
-    new TestNode(folder, {
-      METAD_NODE: name,
-      METAD_MEMBERS: MEMBERS.join(','),
-      DATABASE_URL: database.url,
-      METAD_DATA_DIR: join(folder, name),
-      METAD_NODE_SECRET: 'a secret of this test',
-      ...broker.env,
-    }),
+  nodes = MEMBERS.map(
+    (name) =>
+      new TestNode(folder, {
+        METAD_NODE: name,
+        METAD_MEMBERS: MEMBERS.join(','),
+        DATABASE_URL: database.url,
+        METAD_DATA_DIR: join(folder, name),
+        METAD_NODE_SECRET: 'a secret of this test',
+        ...broker.env,
+      }),
   );
   await Promise.all(nodes.map((node) => node.ready()));
   [bolt, ops] = [await broker.connect('bolt'), await broker.connect('ops')];

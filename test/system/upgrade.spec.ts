@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { isRetryableFailure, runMetactl, type MetactlRun } from '../fixtures/cli/metactl.js';
+import type { MetactlRun } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { describeWith } from '../fixtures/needs.js';
 import {
@@ -10,7 +10,7 @@ import {
   inPlaceReleases,
   missingHistory,
 } from '../fixtures/releases.js';
-import { NamedNodes } from '../fixtures/secured/named-nodes.js';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // Upgrades three nodes of each release one by one while a client writes, with one downgrade
 // in between. The current code runs with an extra feature level injected, so that there is always a
@@ -28,44 +28,39 @@ const laterRelease = {
 
 type Release = 'earlier' | 'later';
 
-let nodes: NamedNodes;
+let cluster: TestCluster;
 let earlier: string;
 const launch = (name: string, release: Release) =>
   release === 'earlier'
-    ? nodes.launch(name, members, {}, earlier)
-    : nodes.launch(name, members, laterRelease, unbundledNode);
+    ? cluster.launch(name, { program: earlier })
+    : cluster.launch(name, { env: laterRelease, program: unbundledNode });
 
 /** Restarts the nodes one at a time, as an operator does. */
 async function roll(release: Release, ...names: string[]): Promise<void> {
   for (const name of names) {
-    await nodes.stop(name);
+    await cluster.stop(name);
     launch(name, release);
-    await nodes.ready(name);
+    await cluster.ready(name);
   }
 }
 
-const metactl = (...args: string[]): Promise<MetactlRun> =>
-  eventually(`a last word on ${args.join(' ')}`, async () => {
-    const { url, prefix } = nodes.broker;
-    const run = await runMetactl(url, args, { METAD_SUBJECT_PREFIX: prefix });
-    return !isRetryableFailure(run) && run;
-  });
+const metactl = (...args: string[]): Promise<MetactlRun> => cluster.metactl(args);
 
 function testUpgradeFrom(commit: string): void {
   beforeEach(async () => {
-    nodes = await NamedNodes.open('upgrade');
+    cluster = await TestCluster.open({ nodes: members });
     earlier = (await buildRelease(commit)).node;
     for (const name of members) launch(name, 'earlier');
-    await nodes.ready(...members);
+    await cluster.ready(...members);
   }, buildTimeoutMs);
-  afterEach(() => nodes.close());
+  afterEach(() => cluster.close());
 
   it('upgrades, downgrades and upgrades, and raises the level once all nodes support it', async () => {
     let isOver = false;
     let written = 0;
     const writing = (async (): Promise<void> => {
       for (; !isOver; written += 1) {
-        await nodes.client.command('PlaceTenant', { tenantId: `t-${written}`, cell: 'eu-1' });
+        await cluster.client.command('PlaceTenant', { tenantId: `t-${written}`, cell: 'eu-1' });
         await sleep(pauseMs);
       }
     })();
@@ -75,25 +70,25 @@ function testUpgradeFrom(commit: string): void {
     expect(refused).toMatchObject({ code: 4, err: expect.stringMatching(/n3 \(metad .*does not/) });
     await roll('earlier', 'n2');
     await roll('later', 'n2', 'n3');
-    const backup = join(nodes.folder, 'backup');
+    const backup = join(cluster.folder, 'backup');
     const raised = await metactl('cluster', 'level', '--raise', '--backup', backup);
     expect(raised).toMatchObject({
       code: 0,
       out: expect.stringMatching(/was raised from \d+ to \d+/),
     });
 
-    await nodes.stop('n3');
+    await cluster.stop('n3');
     const older = launch('n3', 'earlier');
     expect(await older.exited()).toBe(1);
     expect(older.text).toMatch(/cannot read feature level \d .*: upgrade this node to/);
     launch('n3', 'later');
-    await nodes.ready('n3');
+    await cluster.ready('n3');
 
     isOver = true;
     await writing;
     const strictly = { consistency: 'linearizable' } as const;
     for (let at = 0; at < written; at += 1) {
-      const { item } = await nodes.client.query('GetTenant', { tenantId: `t-${at}` }, strictly);
+      const { item } = await cluster.client.query('GetTenant', { tenantId: `t-${at}` }, strictly);
       expect(item.data.cell).toBe('eu-1');
     }
     await eventually('all replicas are equal', async () => {

@@ -10,7 +10,6 @@ const WRONG = `if (process.env.METAD_NODE === 'n1') {
 }`;
 const PARTITIONS = 4;
 
-
 describe('a cluster in which the clock of one node is a year ahead', () => {
   let cluster: TestCluster;
 
@@ -23,7 +22,6 @@ describe('a cluster in which the clock of one node is a year ahead', () => {
   afterAll(async () => {
     await cluster?.close();
   });
-
 
   const place = (tenantId: string, deadlineMs: number) =>
     cluster.request('cmd.prod.PlaceTenant', {

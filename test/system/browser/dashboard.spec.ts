@@ -48,7 +48,13 @@ beforeAll(async () => {
   // A name that reads well in the pictures; what keeps runs apart is the prefix.
   access = writeTokensFile();
   const broker = { ...(await openTestBroker()), cluster: 'eu-west' };
-  cluster = await TestCluster.start({ nodes: 3, partitions, broker, database: true, env: { ...FREQUENT_SNAPSHOTS, METAD_HTTP_TOKENS_FILE: access.file } });
+  cluster = await TestCluster.start({
+    nodes: 3,
+    partitions,
+    broker,
+    database: true,
+    env: { ...FREQUENT_SNAPSHOTS, METAD_HTTP_TOKENS_FILE: access.file },
+  });
   base = cluster.httpOf('n1');
   await fill(base, resources);
   await cluster.settled();
@@ -330,11 +336,11 @@ inBrowser('a failure', () => {
     const victim = (await leadersOtherThan('n1')) ?? 'n2';
     const failover = async (): Promise<void> => {
       await cluster.kill(victim);
-        await page.locator('tr', { hasText: `${victim}Down for` }).waitFor();
-        const words = `${victim} is down; every partition still has a leader`;
-        await page.locator('h1', { hasText: words }).waitFor();
-await cluster.start(victim);
-await page.locator('h1', { hasText: 'Everything is in order' }).waitFor();
+      await page.locator('tr', { hasText: `${victim}Down for` }).waitFor();
+      const words = `${victim} is down; every partition still has a leader`;
+      await page.locator('h1', { hasText: words }).waitFor();
+      await cluster.start(victim);
+      await page.locator('h1', { hasText: 'Everything is in order' }).waitFor();
     };
     if (!takesPictures) return failover();
     const load = trickle(base, 20_000);

@@ -16,7 +16,7 @@ let desk: WatchedPage;
 beforeAll(async () => {
   access = writeTokensFile();
   cluster = await TestCluster.start({ env: { METAD_HTTP_TOKENS_FILE: access.file } });
-node = cluster.node('n1');
+  node = cluster.node('n1');
   desk = await WatchedPage.open(node.http, { token: '' });
 });
 afterAll(async () => {

@@ -11,10 +11,8 @@ let desk: WatchedPage;
 
 beforeEach(async () => {
   cluster = await TestCluster.open({ nodes: first });
-  const [n1] = first.map((name) => cluster.launch(name));
-  await cluster.ready(...first);
-  const [, base = ''] = (await n1?.says(/"http":"([^"]+)"/)) ?? [];
-  desk = await WatchedPage.open(base, { token: '' });
+  await cluster.start(...first);
+  desk = await WatchedPage.open(cluster.httpOf('n1'), { token: '' });
 });
 afterEach(async () => {
   await desk.close();

@@ -33,14 +33,14 @@ beforeAll(async () => {
     METAD_HTTP_TOKENS_FILE: file,
     METAD_OIDC_ISSUER: provider.issuer,
     METAD_OIDC_CLIENT_ID: provider.clientId,
-};
-node = await cluster.launch('n1', { env }).ready();
+  };
+  node = await cluster.launch('n1', { env }).ready();
   desk = await WatchedPage.open(node.http, { token: '' });
 });
 afterAll(async () => {
   await desk.close();
   await cluster.close();
-await provider.stop();
+  await provider.stop();
 });
 
 async function signIn(who: string): Promise<void> {

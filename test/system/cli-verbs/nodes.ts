@@ -163,12 +163,12 @@ export function nodesChapter(operator: () => Operator): void {
   describe('a node that is stopped', () => {
     it('exits immediately at the second signal, and is reported unreachable until restarted', async () => {
       const { cluster } = operator();
-for (const signal of ['SIGTERM', 'SIGINT'] as const) cluster.node('n2').signal(signal);
-expect(await cluster.node('n2').exited()).toBe(130);
-        await eventually('n2 is missed', async () => {
-          const { code, out } = await metactl('check', 'health', '--timeout', '2000');
-          return code === 7 && /^degraded: .*n2 is not reachable/.test(out);
-        });
+      for (const signal of ['SIGTERM', 'SIGINT'] as const) cluster.node('n2').signal(signal);
+      expect(await cluster.node('n2').exited()).toBe(130);
+      await eventually('n2 is missed', async () => {
+        const { code, out } = await metactl('check', 'health', '--timeout', '2000');
+        return code === 7 && /^degraded: .*n2 is not reachable/.test(out);
+      });
       await cluster.start('n2');
       await succeeds('check', 'health');
     });

@@ -14,7 +14,9 @@ export class Operator {
   private constructor(readonly cluster: TestCluster) {}
 
   static async start(): Promise<Operator> {
-    return new Operator(await TestCluster.start({ nodes: 3, partitions: 4, database: true, env: FREQUENT_SNAPSHOTS }));
+    return new Operator(
+      await TestCluster.start({ nodes: 3, partitions: 4, database: true, env: FREQUENT_SNAPSHOTS }),
+    );
   }
 
   async stop(): Promise<void> {
@@ -48,7 +50,6 @@ export class Operator {
     const data = { tenantId: 'acme', resourceId, node, type: 'db' };
     return this.cluster.client.command('AssignResource', data, { meta: { actor: 'suite' } });
   }
-
 
   private get environment(): NodeJS.ProcessEnv {
     return { METAD_SUBJECT_PREFIX: this.cluster.broker.prefix };

@@ -26,10 +26,7 @@ const ROUTES: Readonly<Record<string, string>> = {
 
 /** Sends the requests that any node may answer to one node, through its HTTP API. */
 class NodeWire extends Wire {
-  constructor(
-    
-    private readonly address: string,
-  ) {
+  constructor(private readonly address: string) {
     super(cluster.nats, cluster.broker.prefix, new Ledger());
   }
 

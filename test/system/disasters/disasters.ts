@@ -12,7 +12,6 @@ const metad = fileURLToPath(new URL('../../../dist/src/main.js', import.meta.url
 /** Data directories that were taken out of service together, by node name. */
 export type RetiredDisks = ReadonlyMap<string, string>;
 
-
 export const othersThan = (...names: string[]): string[] =>
   MEMBERS.filter((name) => !names.includes(name));
 
@@ -21,11 +20,7 @@ export class Disasters {
   readonly retired: RetiredDisks[] = [];
   private paths = 0;
 
-  constructor(
-    private readonly cluster: TestCluster,
-    
-  ) {}
-
+  constructor(private readonly cluster: TestCluster) {}
 
   newPath(name: string): string {
     return join(this.cluster.folder, `${name}-${(this.paths += 1)}`);
@@ -37,7 +32,6 @@ export class Disasters {
     if (run.code !== 0) throw new Error(`metactl ${args.join(' ')}: ${run.out}${run.err}`);
     return run.out;
   }
-
 
   /** Loses the whole cluster, and restores `backup` on the node `first`. */
   async restore(first: string, backup: string, at?: string): Promise<void> {
@@ -76,7 +70,9 @@ export class Disasters {
    */
   async returnOldDisks(disks: RetiredDisks, names: readonly string[]): Promise<void> {
     await this.cluster.stop(...names);
-    const returned = names.map((name) => this.cluster.launch(name, { env: { METAD_DATA_DIR: disks.get(name) } }));
+    const returned = names.map((name) =>
+      this.cluster.launch(name, { env: { METAD_DATA_DIR: disks.get(name) } }),
+    );
     for (const node of returned) {
       await node.says(/restored or recovered|different disk|was replaced/);
       expect(await node.exited()).toBe(1);
@@ -98,7 +94,6 @@ export class Disasters {
       return copies === MEMBERS.length;
     });
   }
-
 
   private async restoreAndGrow(first: string, backup: string, at?: string): Promise<void> {
     const restoring = new ProcessUnderTest(
@@ -122,5 +117,4 @@ export class Disasters {
     for (const [name, path] of disks) await rename(this.cluster.disk(name), path);
     this.retired.push(disks);
   }
-
 }

@@ -1,16 +1,12 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { execFile } from 'node:child_process';
 import type * as ClientModule from '@metad/client';
-import { NatsServer } from '../../cluster/process/nats-server.js';
 import { isRetryableFailure, type MetactlRun } from '../../fixtures/cli/metactl.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
-import { testPort } from '../../fixtures/ports.js';
 import type { Build } from '../../fixtures/releases.js';
-import { NamedNodes } from '../../fixtures/secured/named-nodes.js';
-import { execute, openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
+import { startOwnBroker } from '../../fixtures/broker/test-broker.js';
+import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
+import { execute } from '../../fixtures/test-database.js';
 
 export type Row = Record<string, unknown>;
 
@@ -19,62 +15,29 @@ export const members = ['n1', 'n2', 'n3'];
 /** This is low enough that a small data set produces snapshots and archive files. */
 export const snapshotEntries = 50;
 
-/** Nodes, three by default, on a real nats-server and PostgreSQL. Any build can be started on their data. */
+/** Runs the nodes, the client and the executables of any build on the data of one `TestCluster`. */
 export class Cluster {
   private readonly clients: ClientModule.MetadClient[] = [];
-  private launch?: (name: string) => void;
 
-  private constructor(
-    readonly nodes: NamedNodes,
-    private readonly database: TestDatabase,
-    private readonly names: readonly string[],
-  ) {}
+  private constructor(readonly nodes: TestCluster) {}
 
   static async open(names: readonly string[] = members): Promise<Cluster> {
-    const directory = await mkdtemp(join(tmpdir(), 'metad-release-nats-'));
-    const clientPort = await testPort();
-    const server = await NatsServer.start({ name: 'release', directory, clientPort });
-    const nodes = await NamedNodes.open('release', {
-      url: server.url,
-      prefix: 'metad.v1',
-      cluster: 'metad',
-      async close() {
-        await server.stop();
-        await rm(directory, { recursive: true, force: true });
-      },
-    });
-    return new Cluster(nodes, await openTestDatabase(), names);
+    const env = { METAD_SNAPSHOT_ENTRIES: String(snapshotEntries) };
+    const broker = await startOwnBroker();
+    return new Cluster(await TestCluster.open({ nodes: names, broker, database: true, env }));
   }
 
-  /** Resolves when all nodes are ready and all projections are live. */
-  async start(build: Build, extraSettings: NodeJS.ProcessEnv = {}): Promise<void> {
-    const settings = {
-      DATABASE_URL: this.database.url,
-      METAD_SNAPSHOT_ENTRIES: String(snapshotEntries),
-      ...extraSettings,
-    };
-    this.launch = (name) => void this.nodes.launch(name, this.names, settings, build.node);
-    for (const name of this.names) this.launch(name);
-    await this.nodes.ready(...this.names);
-    await this.projectionsAreLive();
+  /** Starts all nodes from a build, and waits until they have settled. */
+  async start(build: Build, env: NodeJS.ProcessEnv = {}): Promise<void> {
+    const options = { env, program: build.node };
+    await Promise.all(this.nodes.nodes.map((name) => this.nodes.launch(name, options).ready()));
+    await this.nodes.settled();
   }
 
   /** Starts a stopped node with the build and the settings of the last `start`. */
   async restart(name: string): Promise<void> {
-    this.launch?.(name);
-    await this.nodes.ready(name);
-    await this.projectionsAreLive();
-  }
-
-  async projectionsAreLive(): Promise<void> {
-    for (const name of this.names) {
-      await eventually(`the projections of ${name} are live`, async () => {
-        const reply = await this.nodes.admin(name, 'projection.list');
-        const items = (reply['items'] ?? []) as Row[];
-        if (items.length > 0 && items.every(({ state }) => state === 'live')) return true;
-        throw new Error(JSON.stringify(reply));
-      });
-    }
+    await this.nodes.start(name);
+    await this.nodes.settled();
   }
 
   /** Connects the built client of a build, in the namespace `prod`. */
@@ -117,12 +80,11 @@ export class Cluster {
   }
 
   sql(statement: string, schema = 'metad'): Promise<Row[]> {
-    return execute(this.database.url, statement, `-c search_path=${schema}`);
+    return execute(this.nodes.database.url, statement, `-c search_path=${schema}`);
   }
 
   async close(): Promise<void> {
     for (const client of this.clients) await client.close();
     await this.nodes.close();
-    await this.database.close();
   }
 }

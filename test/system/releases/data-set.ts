@@ -154,7 +154,7 @@ export async function storeDataSet(
   });
   await fillUntilArchived(cluster, client);
 
-  await cluster.projectionsAreLive();
+  await cluster.nodes.settled();
   const job = await cluster.metactl(release, 'projection rebuild resource --node n1');
   expect(job).toMatchObject({ state: 'done' });
   await storeRecords(sendIn('staging'));

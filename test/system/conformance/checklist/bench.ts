@@ -38,7 +38,12 @@ export const inboxPrefix = 'suite.inbox';
 
 export async function openBench(): Promise<Bench> {
   const ledger = new Ledger();
-  const cluster = await TestCluster.start({ nodes: 3, partitions, database: true, env: FREQUENT_SNAPSHOTS });
+  const cluster = await TestCluster.start({
+    nodes: 3,
+    partitions,
+    database: true,
+    env: FREQUENT_SNAPSHOTS,
+  });
   const wire = new Wire(cluster.nats, cluster.broker.prefix, ledger);
   const http = cluster.nodes.map((node) => cluster.httpOf(node));
   const narrow = await openNarrow(cluster, ledger);

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { createInbox } from '@nats-io/transport-node';
 import { eventually } from '../../../fixtures/eventually.js';
-import { answerMs } from '../../../fixtures/whole-cluster.js';
+import { answerMs } from '../../../fixtures/cluster/replies.js';
 import type { Cluster, Row } from '../cluster.js';
 import { commands, filters, queries, type Command, type Query } from './requests.js';
 
