@@ -33,7 +33,7 @@ export async function startServers(directory: string): Promise<SharedServers> {
       settings: { fsync: 'off', max_connections: '400' },
     });
     env['DATABASE_URL'] = database.url;
-    const cluster = new SharedCluster(join(directory, 'cluster'), database.url);
+    const cluster = new SharedCluster(directory, database.url);
     env['METAD_TEST_SHARED_CLUSTER'] = await cluster.listen();
     stops.push(
       () => cluster.stop(),

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
 import { Client } from 'pg';
 import { startBroker } from '../../tools/dev-cluster/index.js';
 import { MetadNode } from '../cluster/process/metad-node.js';
@@ -12,17 +13,29 @@ export interface SharedClusterAddresses {
 }
 
 const readyMsMax = 240_000;
+/** An idle node uses CPU time too, so it is stopped if no suite has needed it for this long. */
+const idleMsMax = 120_000;
 
 /**
- * The cluster behind `TestCluster.shared`. It starts when the first suite requests its addresses
- * over HTTP, so a run without such a suite does not pay for it.
+ * The cluster behind `TestCluster.shared`. A suite acquires it with an HTTP POST, which returns its
+ * addresses, and releases it with a DELETE. It runs only while suites need it.
  */
 export class SharedCluster {
   private starting: Promise<SharedClusterAddresses> | undefined;
+  private stopping = Promise.resolve();
   private readonly stops: (() => Promise<void>)[] = [];
-  private readonly server = createServer((_request, response) => {
-    this.starting ??= this.start();
-    this.starting.then(
+  private users = 0;
+  private idleTimer: NodeJS.Timeout | undefined;
+  private starts = 0;
+  private readonly server = createServer((request, response) => {
+    // A busy suite could send its next request just as an idle connection times out.
+    response.setHeader('connection', 'close');
+    if (request.method === 'DELETE') {
+      this.release();
+      response.end();
+      return;
+    }
+    this.acquire().then(
       (addresses) => response.end(JSON.stringify(addresses)),
       (error: unknown) => response.writeHead(500).end(String(error)),
     );
@@ -42,18 +55,40 @@ export class SharedCluster {
   async stop(): Promise<void> {
     this.server.close();
     await this.starting?.catch(() => undefined); // The suites have reported the error.
-    for (const stop of this.stops.reverse()) await stop();
+    clearTimeout(this.idleTimer);
+    await this.stopping;
+    await this.stopNodeAndBroker();
+  }
+
+  private acquire(): Promise<SharedClusterAddresses> {
+    this.users += 1;
+    clearTimeout(this.idleTimer);
+    return (this.starting ??= this.stopping.then(() => this.start()));
+  }
+
+  private release(): void {
+    this.users -= 1;
+    if (this.users > 0) return;
+    this.idleTimer = setTimeout(() => {
+      this.starting = undefined;
+      this.stopping = this.stopNodeAndBroker();
+    }, idleMsMax);
+  }
+
+  private async stopNodeAndBroker(): Promise<void> {
+    for (const stop of this.stops.splice(0).reverse()) await stop();
   }
 
   private async start(): Promise<SharedClusterAddresses> {
     // The node uses the default subject prefix, so it needs a broker of its own.
     const broker = await startBroker();
     this.stops.push(() => broker.close());
-    const database = await this.createDatabase();
+    const name = `shared_cluster_${(this.starts += 1)}`;
+    const database = await this.createDatabase(name);
     const node = new MetadNode({
       name: 'n1',
       members: ['n1'],
-      directory: this.directory,
+      directory: join(this.directory, name),
       natsUrl: broker.url,
       databaseUrl: database,
       partitions: 2,
@@ -66,10 +101,10 @@ export class SharedCluster {
     return { broker: broker.url, database, http };
   }
 
-  private async createDatabase(): Promise<string> {
+  private async createDatabase(name: string): Promise<string> {
     const client = new Client({ connectionString: this.postgresUrl });
     await client.connect();
-    await client.query('CREATE DATABASE shared_cluster').finally(() => client.end());
-    return new URL('/shared_cluster', this.postgresUrl).href;
+    await client.query(`CREATE DATABASE ${name}`).finally(() => client.end());
+    return new URL(`/${name}`, this.postgresUrl).href;
   }
 }

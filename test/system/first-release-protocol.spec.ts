@@ -42,9 +42,9 @@ describe.each(['nested', 'flat'])('the protocol of release 0.1 in the %s form', 
     await command('AssignResource', { tenantId: 'acme-2', resourceId: 'db', node: 'n2' });
     await command('AssignResource', { tenantId: 'zeta', resourceId: 'cache', node: 'n2' });
     await command('AssignResource', { tenantId: 'other', resourceId: 'db', node: 'n3' }, {}, 'dev');
-  }, 120_000);
+  });
 
-  afterAll(() => cluster.close(), 60_000);
+  afterAll(() => cluster.close());
 
   it('recognises a retry under either name of the type, on every node', async () => {
     const commandId = randomUUID();

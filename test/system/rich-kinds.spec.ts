@@ -18,7 +18,7 @@ const folder = mkdtempSync(join(tmpdir(), 'metad-rich-kinds-'));
 const kindsFile = join(folder, 'kinds.json');
 
 let cluster: TestCluster;
-/** The broker to which metactl connects. The last test switches to that of the restored node. */
+
 beforeAll(async () => {
   // The second node lets `check digest` compare two replicas of the nested records.
   cluster = await TestCluster.start({ nodes: 2, database: true, env: FREQUENT_SNAPSHOTS });

@@ -8,6 +8,7 @@ const WRONG = `if (process.env.METAD_NODE === 'n1') {
   const { now } = Date;
   Date.now = () => now() + ${YEAR_MS};
 }`;
+const HOUR_MS = 3_600_000;
 const PARTITIONS = 4;
 
 describe('a cluster in which the clock of one node is a year ahead', () => {
@@ -23,12 +24,29 @@ describe('a cluster in which the clock of one node is a year ahead', () => {
     await cluster?.close();
   });
 
-  const place = (tenantId: string, deadlineMs: number) =>
-    cluster.request('cmd.prod.PlaceTenant', {
-      commandId: crypto.randomUUID(),
-      data: { tenantId, cell: 'eu' },
-      deadline: new Date(Date.now() + deadlineMs).toISOString(),
+  const send = (command: string, data: object, more: object = {}) =>
+    cluster.request(`cmd.prod.${command}`, { commandId: crypto.randomUUID(), data, ...more });
+
+  const place = (tenantId: string, deadlineMs: number) => {
+    const deadline = new Date(Date.now() + deadlineMs).toISOString();
+    return send('PlaceTenant', { tenantId, cell: 'eu' }, { deadline });
+  };
+
+  const transfer = (partition: number, to: string) =>
+    cluster.requestOnce('admin.n2.partition.transfer', { partition, to });
+  const transferAll = (to: string) =>
+    Promise.all(Array.from({ length: PARTITIONS }, (_, at) => transfer(at + 1, to)));
+
+  it('accepts deadlines and writes the right time, whichever node leads', async () => {
+    await eventually('n1 knows the time of the others', async () => {
+      return (await cluster.admin('n1', 'node.clock'))['agreed'];
     });
+    await transferAll('n1');
+    const reply = await place('acme', HOUR_MS);
+    expect(reply).toMatchObject({ outcome: 'applied' });
+    const { updatedAt } = reply['record'] as { updatedAt: string };
+    expect(Math.abs(Date.parse(updatedAt) - Date.now())).toBeLessThan(HOUR_MS);
+  });
 
   it('reports the clock offset on that node, which gives up all leadership', async () => {
     await eventually('n1 leads nothing', async () => {
@@ -48,6 +66,27 @@ describe('a cluster in which the clock of one node is a year ahead', () => {
     for (let nth = 0; nth < 4 * PARTITIONS; nth += 1) {
       expect(await place(`t${nth}`, 600_000)).toMatchObject({ outcome: 'applied' });
     }
+  });
+
+  it('stops giving that node the lead, and names the cause', async () => {
+    const error = await eventually('a transfer to n1 is rejected', async () => {
+      const { error: found } = await transfer(1, 'n1');
+      return found?.message.includes('accepts no leadership') === true ? found : null;
+    });
+    expect(error.message).toContain('its clock is wrong');
+  });
+
+  it('ends a lease that nobody renews while the leadership keeps moving', async () => {
+    const lock = { tenantId: 'acme', resourceId: 'lock' };
+    await send('AssignResource', { ...lock, node: 'n1' });
+    const claim = (owner: string) => send('ClaimOwnership', { ...lock, owner, ttlMs: 2_000 });
+    expect(await claim('a')).toMatchObject({ outcome: 'applied' });
+    let moves = 0;
+    await eventually('another owner gets the lock', async () => {
+      moves += 1;
+      await transferAll(moves % 2 === 0 ? 'n2' : 'n3');
+      return (await claim('b'))['outcome'] === 'applied';
+    });
   });
 
   it('rejects a number that replicas cannot store, even inside a ClientProxy packet', async () => {
