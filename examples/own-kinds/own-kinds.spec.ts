@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { connectTo } from '../../test/fixtures/broker/test-broker.js';
 import { eventually, patienceMs } from '../../test/fixtures/eventually.js';
-import { installExample, runIn } from '../../test/fixtures/installed-example.js';
+import { installExample, installTimeoutMs, runIn } from '../../test/fixtures/packages.js';
 import { LauncherUnderTest } from '../../test/fixtures/launcher.js';
 import { testPort } from '../../test/fixtures/ports.js';
 import { execute, openTestDatabase, type TestDatabase } from '../../test/fixtures/test-database.js';
@@ -34,8 +34,8 @@ await serve({ kinds: [{ ...pool, rules: { ...poolRules, version } }], projection
 
 beforeAll(async () => {
   database = await openTestDatabase();
-  folder = installExample('own-kinds');
-});
+  folder = await installExample('own-kinds');
+}, installTimeoutMs);
 
 afterAll(async () => {
   await nats.close();

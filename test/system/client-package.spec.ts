@@ -4,7 +4,8 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { parseKindDeclaration } from '@metad/kinds/rules';
 import { generateTypeScript } from '../../src/cli/metactl/kinds/typescript.js';
 import { patienceMs } from '../fixtures/eventually.js';
-import { PackedClient, repository, run } from './client-package/packed-client.js';
+import { installTimeoutMs, repository, runIn, tarballOf } from '../fixtures/packages.js';
+import { PackedClient } from './client-package/packed-client.js';
 import { startOwnBroker } from '../fixtures/broker/test-broker.js';
 import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { guideSnippetsChapter } from './client-package/guide-snippets.js';
@@ -15,11 +16,11 @@ let folder: string;
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  packed = new PackedClient();
+  packed = new PackedClient(await tarballOf('client'));
   folder = packed.newFolder();
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
   cluster = await TestCluster.start({ broker: await startOwnBroker() });
-});
+}, installTimeoutMs);
 
 afterAll(async () => {
   await cluster.close();
@@ -67,11 +68,12 @@ console.log(JSON.stringify({ isOne, holdsService: /state-machine|zod/.test(loade
 
 describe('the package @metad/client', () => {
   it('holds its code, its types, its README, and what its double for tests decides by', () => {
-    const files = run('tar', ['-tzf', packed.tarball], folder).split('\n').filter(Boolean);
+    const files = runIn(folder, 'tar', ['-tzf', packed.tarball]).split('\n').filter(Boolean);
     expect(files).toContain('package/dist/client/src/index.js');
     expect(files).toContain('package/dist/client/src/index.d.ts');
     const parts = new Set(files.map((file) => file.split('/').slice(1, 3).join('/')));
     expect([...parts].sort()).toEqual([
+      'LICENSE',
       'README.md',
       'dist/client',
       'dist/contract',
@@ -90,7 +92,7 @@ describe('the package @metad/client', () => {
   ])('works in plain Node, without Nest, from %s', (_what, file, text) => {
     writeFileSync(join(folder, file), text);
     const args = [file, cluster.broker.url, String(patienceMs), file.replace('.', '-')];
-    expect(JSON.parse(run(process.execPath, args, folder))).toEqual({
+    expect(JSON.parse(runIn(folder, process.execPath, args))).toEqual({
       first: 'snapshot-end',
       outcome: 'applied',
       node: 'node-a',
@@ -101,7 +103,7 @@ describe('the package @metad/client', () => {
 
   it('is one, however it is loaded, and holds no code of the service until a test wants it', () => {
     writeFileSync(join(folder, 'both.mjs'), BOTH);
-    const said = run(process.execPath, ['both.mjs'], folder);
+    const said = runIn(folder, process.execPath, ['both.mjs']);
     expect(JSON.parse(said)).toEqual({ isOne: true, holdsService: false });
   });
 
@@ -183,5 +185,5 @@ function compile(file: string): string {
   const flags = ['--noEmit', '--strict', '--target', 'es2022', '--module', 'nodenext'];
   const types = ['--typeRoots', join(repository, 'node_modules/@types'), '--types', 'node'];
   const compiler = join(repository, 'node_modules/typescript/bin/tsc');
-  return run(process.execPath, [compiler, ...flags, ...types, file], folder);
+  return runIn(folder, process.execPath, [compiler, ...flags, ...types, file]);
 }

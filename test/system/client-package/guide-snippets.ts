@@ -5,7 +5,8 @@ import { parse } from 'yaml';
 import { parseKindDeclaration } from '@metad/kinds/rules';
 import { generateTypeScript } from '../../../src/cli/metactl/kinds/typescript.js';
 import { nodeNext } from './nest-projects.js';
-import { repository, run, type PackedClient } from './packed-client.js';
+import { repository, runIn } from '../../fixtures/packages.js';
+import type { PackedClient } from './packed-client.js';
 
 // Compiles the TypeScript snippets of the client's pages against the packed client, with the
 // compiler options of `nest new`, and runs those that need no database.
@@ -38,7 +39,7 @@ function build(folder: string, type: 'module' | 'commonjs', files: Record<string
   mkdirSync(join(folder, 'src'));
   for (const [name, code] of Object.entries(sources))
     writeFileSync(join(folder, 'src', name), code);
-  run(process.execPath, [join(repository, 'node_modules/typescript/bin/tsc')], folder);
+  runIn(folder, process.execPath, [join(repository, 'node_modules/typescript/bin/tsc')]);
 }
 
 /** Starts the guide's modules, moves a resource, and waits until the event handler has logged it. */
@@ -75,7 +76,7 @@ void main();
 
 export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => string): void {
   const runMain = (folder: string) =>
-    run(process.execPath, ['dist/main.js'], folder, { NATS_URL: natsUrl() });
+    runIn(folder, process.execPath, ['dist/main.js'], { NATS_URL: natsUrl() });
 
   /** Every `console.log` of a page is followed by a comment with its output. */
   function expectOutputAsShown(page: string): string {
@@ -90,7 +91,7 @@ export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => 
   describe('the TypeScript snippets', () => {
     it('of the Node client guide compile and print what the guide shows', () => {
       const folder = expectOutputAsShown('docs/guides/node-client.md');
-      const report = run(process.execPath, ['--test', 'dist/lease.test.js'], folder);
+      const report = runIn(folder, process.execPath, ['--test', 'dist/lease.test.js']);
       expect(report).toMatch(/^. pass 1$/m);
     });
 

@@ -1,7 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { repository, run, type PackedClient } from './packed-client.js';
+import { npmInstall, repository, runIn } from '../../fixtures/packages.js';
+import type { PackedClient } from './packed-client.js';
 
 // Installs the client package into projects like those that `nest new` creates. The type check
 // includes the declarations of all libraries.
@@ -132,15 +133,14 @@ function write(folder: string, manifest: object, compilerOptions: object): void 
 function projectOf(packed: PackedClient, versions: readonly string[], options: object): string {
   const folder = packed.newEmptyFolder();
   write(folder, { jest }, { ...commonJs, ...options });
-  const flags = ['--silent', '--no-audit', '--no-fund', '--prefer-offline'];
   const always = ['reflect-metadata@0.2', 'rxjs@7', '@types/node@20', packed.tarball];
-  run('npm', ['install', ...flags, ...versions, ...always], folder);
+  npmInstall(folder, ...versions, ...always);
   return folder;
 }
 
 /** Type-checks the project, by default with its own compiler, and returns the output. */
 const check = (folder: string, compiler = folder): string =>
-  run(process.execPath, [join(compiler, 'node_modules/typescript/bin/tsc'), '--noEmit'], folder);
+  runIn(folder, process.execPath, [join(compiler, 'node_modules/typescript/bin/tsc'), '--noEmit']);
 
 export function nestProjectsChapter(packed: () => PackedClient): void {
   describe('the client package in a Nest project', () => {
@@ -151,7 +151,7 @@ export function nestProjectsChapter(packed: () => PackedClient): void {
       expect(check(folder)).toBe('');
       writeFileSync(join(folder, 'src/application.spec.ts'), test);
       writeFileSync(join(folder, 'src/election.spec.ts'), electionTest);
-      run(process.execPath, ['node_modules/jest/bin/jest.js'], folder);
+      runIn(folder, process.execPath, ['node_modules/jest/bin/jest.js']);
     });
 
     it('type-checks with Nest 11', () => {
