@@ -16,7 +16,7 @@ export const SYSTEM_ONLY = [
   'src/backup/create/make-backup.spec.ts',
   'src/backup/restore/restore-order.spec.ts',
   'src/backup/restore/restore-trimmed.spec.ts',
-  'src/backup/restore/restored-kinds.spec.ts',
+  'src/backup/restore/restored-kinds-resolver.spec.ts',
   'src/cli/metactl/kinds/from-crd/convert.spec.ts',
   'src/cli/mirror/mirror.spec.ts',
   'src/files/files.spec.ts',

@@ -4,7 +4,7 @@ import { ApplicationModule } from './application/application.module.js';
 import { AuditModule } from './audit/audit.module.js';
 import { CommandModule } from './command/command.module.js';
 import { LifecycleHooks } from './common/lifecycle-hooks.js';
-import { ProtocolCompatibilityModule } from './compat/protocol/protocol.module.js';
+import { ProtocolCompatibilityModule } from './compat/protocol/protocol-compatibility.module.js';
 import { SqlCompatibilityModule } from './compat/sql/sql-compatibility.module.js';
 import { ConsensusModule } from './consensus/consensus.module.js';
 import { DashboardModule } from './dashboard/dashboard.module.js';

@@ -5,8 +5,8 @@ import { UnknownFlagError } from './config/command-line.js';
 import { ConfigurationError, type Configuration } from './config/configuration.js';
 import { createLogger } from './common/logger.js';
 import { withFlatViews } from './compat/sql/flat-tables.js';
-import { NodeRecordKindCatalog } from './consensus/known-kinds.js';
-import { listProjectionDefinitions } from './projection/projected-kinds.js';
+import { KnownKinds } from './consensus/known-kinds.js';
+import { listProjectionDefinitions } from './projection/projection-definition-provider.js';
 import { parseSchemaFlags, generateSchemaSetupScript } from './projection/schema/schema-script.js';
 import { readPackageVersion } from './cli/version.js';
 import { runNode } from './run-node.js';
@@ -166,7 +166,7 @@ async function printSchema(
   const wanted = orReportErrors(() => parseSchemaFlags(args, process.env));
   if (program === null || wanted === null) return 1;
   const { registry, projections } = program;
-  const definitions = listProjectionDefinitions(new NodeRecordKindCatalog(registry), projections);
+  const definitions = listProjectionDefinitions(new KnownKinds(registry), projections);
   const isFlat = process.env['METAD_FORM'] === 'flat';
   return printResult(
     await generateSchemaSetupScript(isFlat ? withFlatViews(definitions) : definitions, wanted),

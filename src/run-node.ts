@@ -8,25 +8,28 @@ import { DirectoryError, LockedError, UnknownLogFormat } from '@metad/raft';
 import { AppModule } from './app.module.js';
 import { deniedAccessToAuditEvent } from './audit/audit-event-mappers.js';
 import type { NodeBootstrapOptions } from './node/core.module.js';
-import { ReplyCloningInterceptor } from './application/reply-copy.interceptor.js';
-import { LeaderWaitQueue } from './command/leader-search.js';
-import { HttpConnectionDrainer } from './http/http-drain.js';
-import { HTTP_LIMITS, ConnectionLimitingExpressAdapter } from './http/http-server.js';
+import { ReplyCopyInterceptor } from './application/reply-copy.interceptor.js';
+import { LeaderWaitQueue } from './command/leader-wait-queue.js';
+import { HttpDrain } from './http/http-drain.js';
+import {
+  HTTP_LIMITS,
+  ConnectionLimitingExpressAdapter,
+} from './http/connection-limiting-express-adapter.js';
 import { explainListenError } from './http/listen-error.js';
 import {
   droppedConnectionMetrics,
   installHttpAuthenticator,
 } from './http/install-http-authenticator.js';
 import { LifecycleHooks } from './common/lifecycle-hooks.js';
-import { NodeLifecycle } from './node/lifecycle.js';
-import { LocalNodeIdentityAndState } from './common/local-node-info.js';
+import { NodeLifecycle } from './node/node-lifecycle.js';
+import { LocalNodeInfo } from './common/local-node-info.js';
 import { createNestLogger, type Logger } from './common/logger.js';
-import { connectNats } from './transport/nats/nats-connection.js';
+import { connectNats } from './transport/nats/nats-connection-monitor.js';
 import { NatsServerStrategy } from './transport/nats/nats-server.strategy.js';
-import { MetricsRegistry } from './telemetry/metrics.js';
+import { MetricsRegistry } from './telemetry/metrics-registry.js';
 import { requestMetrics } from './node/process-metrics.js';
 import { startOpenTelemetryTracing } from './telemetry/tracing/open-tracing.js';
-import type { CommandTracer } from './telemetry/tracing/tracing.js';
+import type { CommandTracer } from './telemetry/tracing/command-tracer.js';
 import { ServiceDiscovery } from './node/service-discovery.js';
 import { waitForPromiseOrTimeout } from './common/wait-at-most.js';
 
@@ -53,9 +56,9 @@ export async function runNode(
     (await startOpenTelemetryTracing(configuration.tracing, { node, cluster, version }));
   const module = AppModule.forRoot({ ...program, connection, tracing });
   const options = { logger: createNestLogger(logger), abortOnError: false, bodyParser: false };
-  const cutOffs = new DroppedConnectionCounter(logger);
+  const droppedConnections = new DroppedConnectionCounter(logger);
   const limits = { ...HTTP_LIMITS, connectionsMax: http.connectionsMax };
-  const adapter = new ConnectionLimitingExpressAdapter(http.tls, cutOffs, limits);
+  const adapter = new ConnectionLimitingExpressAdapter(http.tls, droppedConnections, limits);
   const app = await NestFactory.create<NestExpressApplication>(module, adapter, options).catch(
     (error) => reportStartupError(error, logger),
   );
@@ -68,13 +71,13 @@ export async function runNode(
     logger.warn(wide, 'the data directory was accessible to other users');
   const { imports, interceptors } = program.extensions;
   if (imports.length + interceptors.length > 0)
-    app.useGlobalInterceptors(new ReplyCloningInterceptor());
+    app.useGlobalInterceptors(new ReplyCopyInterceptor());
   const strategy = app.get(NatsServerStrategy);
   app.connectMicroservice({ strategy }, { inheritAppConfig: true });
   app.connectMicroservice({ strategy: strategy.peerTransport });
   app.disable('x-powered-by');
   const audit = app.get(AuditLog);
-  const httpDrain = new HttpConnectionDrainer(app.getHttpServer(), cutOffs);
+  const httpDrain = new HttpDrain(app.getHttpServer(), droppedConnections);
   app.use(httpDrain.handle);
   const authenticator = installHttpAuthenticator(app, http, logger, (refused) =>
     audit.record(deniedAccessToAuditEvent(refused)),
@@ -93,17 +96,17 @@ export async function runNode(
   }
   const scheme = http.tls === null ? 'http' : 'https';
   const url = (await app.getUrl()).replace('[::1]', '127.0.0.1').replace(/^https?/, scheme);
-  const facts = app.get(LocalNodeIdentityAndState);
-  facts.http = url;
+  const nodeInfo = app.get(LocalNodeInfo);
+  nodeInfo.http = url;
   const probes = url.replace(/\d+$/, String(probePort));
-  app.get(MetricsRegistry).expose(droppedConnectionMetrics(cutOffs));
+  app.get(MetricsRegistry).expose(droppedConnectionMetrics(droppedConnections));
   app.get(MetricsRegistry).expose(requestMetrics(strategy.statistics, () => strategy.unanswerable));
   const discovery = app.get(ServiceDiscovery);
   discovery.start();
   const lifecycle = app.get(NodeLifecycle);
-  const searches = app.get(LeaderWaitQueue);
+  const leaderWaitQueue = app.get(LeaderWaitQueue);
   for (const part of [strategy, httpDrain]) lifecycle.onFailure(() => part.rejectRequests());
-  lifecycle.onFailure(() => searches.stop());
+  lifecycle.onFailure(() => leaderWaitQueue.stop());
   // The HTTP server starts last and stops first, because it needs all other components to answer
   // the requests that it has accepted.
   app.get(LifecycleHooks).add({ name: 'http', stop: (ms) => httpDrain.drain(ms) });
@@ -117,8 +120,8 @@ export async function runNode(
   return code;
 }
 
-const endTracing = (tracing: CommandTracer, logger: Logger): Promise<void> =>
-  tracing.shutdown().catch((error: unknown) => {
+const endTracing = (tracer: CommandTracer, logger: Logger): Promise<void> =>
+  tracer.shutdown().catch((error: unknown) => {
     logger.warn({ err: error }, 'failed to export the last trace spans');
   });
 

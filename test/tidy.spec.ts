@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { basename, join, relative } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 
 const ROOT = join(import.meta.dirname, '..');
@@ -16,8 +16,8 @@ function sourcesIn(folder: string): string[] {
 const sources = ['src', 'libs', 'migrations', 'tools', 'test', 'benchmark'].flatMap((folder) =>
   sourcesIn(join(ROOT, folder)),
 );
-const containing = (pattern: RegExp) => (path: string) =>
-  pattern.test(readFileSync(join(ROOT, path), 'utf8'));
+const read = (path: string) => readFileSync(join(ROOT, path), 'utf8');
+const containing = (pattern: RegExp) => (path: string) => pattern.test(read(path));
 
 describe('the repository', () => {
   it('has no top-level file whose name needs quoting in a shell', () => {
@@ -27,6 +27,32 @@ describe('the repository', () => {
   it('lists the exports of every index file by name', () => {
     const indexes = sources.filter((path) => path.endsWith('/index.ts'));
     expect(indexes.filter(containing(/export \*/))).toEqual([]);
+  });
+
+  it('names a file after its class if it exports no other value', () => {
+    const letters = (name: string) => name.toLowerCase().replace(/\.tsx?$|[.-]/g, '');
+    const misnamed = sources.filter((path) => {
+      if (!/^(src|libs|tools)\//.test(path)) return false;
+      const values =
+        read(path).match(/^export (abstract |async )?(class|function|const)\b.*/gm) ?? [];
+      // An error class stays in the file of the interface whose methods throw it.
+      const [, name] = /\bclass (\w+)\b(?! extends \w*Error)/.exec(values[0] ?? '') ?? [];
+      return values.length === 1 && name !== undefined && letters(name) !== letters(basename(path));
+    });
+    expect(misnamed).toEqual([]);
+  });
+
+  it.each(['ARCHITECTURE.md', 'CONTRIBUTING.md'])('has the names that %s mentions', (page) => {
+    const words = new Set(sources.flatMap((path) => read(path).match(/\w+/g) ?? []));
+    const quoted = [...read(page).matchAll(/`@?([\w./-]+)(\(\.*\))?`/g)].map(
+      ([, name = '']) => name,
+    );
+    const identifiers = quoted.filter((name) => /^[\w.]*[A-Z][\w.]*$/.test(name));
+    expect(identifiers.filter((name) => !name.split('.').every((word) => words.has(word)))).toEqual(
+      [],
+    );
+    const files = quoted.filter((name) => name.endsWith('.ts'));
+    expect(files.filter((name) => !sources.some((path) => path.endsWith(name)))).toEqual([]);
   });
 
   it('has no skipped or focused test and no marker of unfinished work', () => {

@@ -11,15 +11,15 @@ import { NamespaceLimiters } from '../../src/limits/namespace-limiters.js';
 import { systemClock } from '@metad/client';
 import { DEFAULT_NAMESPACE_QUOTA, toApiRecordBody } from '@metad/state-machine';
 import { LifecycleHooks } from '../../src/common/lifecycle-hooks.js';
-import { CommittedEventNatsPublisher } from '../../src/watch/channel/event-feed.js';
-import { WatchEventDispatcher } from '../../src/watch/channel/watch-hub.js';
-import { NatsInboxWatchSender } from '../../src/watch/inbox-delivery.js';
+import { EventFeed } from '../../src/watch/channel/event-feed.js';
+import { WatchHub } from '../../src/watch/channel/watch-hub.js';
+import { InboxDelivery } from '../../src/watch/inbox-delivery.js';
 import { WatchSessions } from '../../src/watch/session/watch-sessions.js';
 import { WatchConcurrencyLimits } from '../../src/watch/session/watch-concurrency-limits.js';
-import { FakeWatchLog } from '../../src/watch/testing/watched-log.js';
-import { WatchMessageEncoder } from '../../src/watch/watch-message.js';
+import { FakeWatchLog } from '../../src/watch/testing/fake-watch-log.js';
+import { WatchMessageEncoder } from '../../src/watch/watch-message-encoder.js';
 import { WatchService } from '../../src/watch/watch.service.js';
-import { createStubKindDeclarationRefresher } from '../../src/consensus/kinds/testing/applied.js';
+import { createStubKindsRefresher } from '../../src/consensus/kinds/testing/applied.js';
 
 /**
  * Measures the CPU cost of watch delivery in isolation. This process writes a log and runs one
@@ -45,8 +45,8 @@ class BenchmarkLog extends FakeWatchLog {
 class Stage {
   readonly log = new BenchmarkLog(partitions);
   leads = false;
-  private readonly hub: WatchEventDispatcher;
-  private readonly feed: CommittedEventNatsPublisher;
+  private readonly hub: WatchHub;
+  private readonly feed: EventFeed;
   private readonly service: WatchService;
 
   constructor(readonly connection: NatsConnection) {
@@ -55,16 +55,9 @@ class Stage {
     const logger = console as unknown as Logger;
     const messages = new WatchMessageEncoder(log);
     const consensus = { serves: (): boolean => this.leads };
-    this.feed = new CommittedEventNatsPublisher(
-      log,
-      consensus,
-      messages,
-      connection,
-      subjects,
-      logger,
-    );
-    this.hub = new WatchEventDispatcher(log, log, messages, logger);
-    const shares = new WatchConcurrencyLimits(
+    this.feed = new EventFeed(log, consensus, messages, connection, subjects, logger);
+    this.hub = new WatchHub(log, log, messages, logger);
+    const concurrencyLimits = new WatchConcurrencyLimits(
       new NamespaceLimiters({ of: () => QUOTA }, systemClock),
     );
     const sessions = new WatchSessions(
@@ -73,17 +66,17 @@ class Stage {
       log,
       log,
       messages,
-      shares,
+      concurrencyLimits,
       systemClock,
       logger,
     );
-    const inboxes = new NatsInboxWatchSender(connection, subjects, sessions);
+    const inboxDelivery = new InboxDelivery(connection, subjects, sessions);
     const configuration = { node: 'n1', nats: { inboxPrefix: null } } as Configuration;
     this.service = new WatchService(
       sessions,
-      inboxes,
+      inboxDelivery,
       log,
-      createStubKindDeclarationRefresher(),
+      createStubKindsRefresher(),
       systemClock,
       configuration,
       new LifecycleHooks(),

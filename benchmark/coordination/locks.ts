@@ -1,5 +1,5 @@
 import { median } from '../load/rounds.js';
-import type { SystemUnderTest } from '../load/side.js';
+import type { SystemUnderTest } from '../load/system-under-test.js';
 import { resumeExclusively } from '../load/wake.js';
 import { connectLocks, connectPeer } from '../peers/clients.js';
 import type { ClientKind, LockClient } from '../peers/peer.js';

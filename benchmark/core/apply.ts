@@ -1,6 +1,6 @@
 import { asLogIndex, asLogTime, asPartitionId, seededRandom, asRaftTerm } from '@metad/foundation';
 import type { Entry } from '@metad/raft';
-import { encodeCommandLogEntry, UserPartitionStateMachine } from '@metad/state-machine';
+import { encodeCommandLogEntry, PartitionStateMachine } from '@metad/state-machine';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 
 // Measures the cost of applying one entry during log replay. Eight partitions are fed in slices, as
@@ -44,7 +44,7 @@ function entryAt(index: number, partition: number): Entry {
 }
 
 const machines = Array.from({ length: PARTITIONS }, (_, at) => {
-  return new UserPartitionStateMachine({
+  return new PartitionStateMachine({
     partition: asPartitionId(at + 1),
     registry: BUILT_IN_KINDS,
     hashSeed: at,
@@ -62,7 +62,7 @@ for (let from = 1; from <= perPartition; from += SLICE) {
   const before = process.cpuUsage();
   const begin = process.hrtime.bigint();
   for (const [at, slice] of slices.entries()) {
-    const machine = machines[at] as UserPartitionStateMachine;
+    const machine = machines[at] as PartitionStateMachine;
     for (const entry of slice) machine.apply(entry, undefined);
   }
   elapsedNs += process.hrtime.bigint() - begin;

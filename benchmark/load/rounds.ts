@@ -1,6 +1,6 @@
 import type { ClientKind } from '../peers/peer.js';
 import type { LoadPlan, LoadResult } from './load-plan.js';
-import type { SystemUnderTest } from './side.js';
+import type { SystemUnderTest } from './system-under-test.js';
 
 /** A workload and its name in result tables, such as `commands@256`. */
 export interface Load {

@@ -6,7 +6,7 @@ import {
   missingHistory,
 } from '../../test/cluster/process/release-builds.js';
 import { measureAlternating, medianThroughputRatio } from '../load/rounds.js';
-import { SystemUnderTest } from '../load/side.js';
+import { SystemUnderTest } from '../load/system-under-test.js';
 import { resumeExclusively } from '../load/wake.js';
 import { startMetad } from '../peers/metad/servers.js';
 import { assertInstalled, CannotStart } from '../peers/packages.js';

@@ -4,7 +4,7 @@ import type { Report, ReportRow } from '../report/report.js';
 import { measureAlternating } from '../load/rounds.js';
 import type { Load } from '../load/rounds.js';
 import type { Operation } from '../load/load-plan.js';
-import { SystemUnderTest } from '../load/side.js';
+import { SystemUnderTest } from '../load/system-under-test.js';
 import type { VersusOptions } from './versus.js';
 
 const shape = { records: 10_000, valueBytes: 256 };

@@ -5,7 +5,7 @@ import type { NodeReport, Plan } from '../raft/plan.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
 import { median } from '../load/rounds.js';
-import { ensureFolder } from '../load/side.js';
+import { ensureFolder } from '../load/system-under-test.js';
 import type { VersusOptions } from './versus.js';
 
 const brokerPort = 20545;

@@ -1,6 +1,6 @@
 import { measureLocks, warmUpLocks, type LockSide } from '../coordination/locks.js';
 import { measureShards } from '../coordination/shards.js';
-import { SystemUnderTest } from '../load/side.js';
+import { SystemUnderTest } from '../load/system-under-test.js';
 import { resumeExclusively } from '../load/wake.js';
 import { startEtcd } from '../peers/etcd/servers.js';
 import { startMetad } from '../peers/metad/servers.js';

@@ -10,7 +10,7 @@ import { describeMachine } from '../report/machine.js';
 import type { FigureReport } from '../report/report.js';
 import { median } from '../load/rounds.js';
 import type { VersusOptions } from './versus.js';
-import { ensureFolder } from '../load/side.js';
+import { ensureFolder } from '../load/system-under-test.js';
 
 const everyMs = 10;
 const settleMs = 3_000;

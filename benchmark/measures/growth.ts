@@ -2,7 +2,7 @@ import { startMetad } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
 import { measureAlternating } from '../load/rounds.js';
-import { ensureFolder, SystemUnderTest } from '../load/side.js';
+import { ensureFolder, SystemUnderTest } from '../load/system-under-test.js';
 import { growthOverRecords } from './record-growth.js';
 import type { VersusOptions } from './versus.js';
 

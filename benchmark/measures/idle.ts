@@ -5,7 +5,7 @@ import { startMetad } from '../peers/metad/servers.js';
 import type { PeerServers } from '../peers/peer.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
-import { ensureFolder, SystemUnderTest } from '../load/side.js';
+import { ensureFolder, SystemUnderTest } from '../load/system-under-test.js';
 import type { VersusOptions } from './versus.js';
 
 const idleSeconds = 30;

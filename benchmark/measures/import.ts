@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { packageRoot } from '../../test/cluster/process/metad-node.js';
 import { cpuByComponent } from '../load/cpu-breakdown.js';
 import { median } from '../load/rounds.js';
-import { SystemUnderTest } from '../load/side.js';
+import { SystemUnderTest } from '../load/system-under-test.js';
 import { startEtcd } from '../peers/etcd/servers.js';
 import { nodeNameOfRecord, tenantOf } from '../peers/metad/client.js';
 import { benchRecords } from '../peers/metad/records.js';

@@ -3,7 +3,7 @@ import { totalCpuSeconds } from '../load/processor-use.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { FigureReport } from '../report/report.js';
-import { ensureFolder } from '../load/side.js';
+import { ensureFolder } from '../load/system-under-test.js';
 import type { VersusOptions } from './versus.js';
 
 const rounds = 3;

@@ -3,7 +3,7 @@ import { declarations } from '../peers/metad/records.js';
 import { describeMachine } from '../report/machine.js';
 import type { FigureReport } from '../report/report.js';
 import { measureAlternating, medianThroughputRatio } from '../load/rounds.js';
-import { ensureFolder, SystemUnderTest } from '../load/side.js';
+import { ensureFolder, SystemUnderTest } from '../load/system-under-test.js';
 import type { VersusOptions } from './versus.js';
 
 const shape = { records: 50_000, valueBytes: 256 };

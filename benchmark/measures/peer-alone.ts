@@ -1,7 +1,7 @@
 import type { PeerName } from '../peers/peer.js';
 import { startPeer } from '../peers/servers.js';
 import { measureAlternating } from '../load/rounds.js';
-import { SystemUnderTest } from '../load/side.js';
+import { SystemUnderTest } from '../load/system-under-test.js';
 
 /** Benchmarks one store alone, to check that its adapter works before using it in a comparison. */
 export async function measurePeer(

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { cpuSecondsByProcess } from '../load/processor-use.js';
 import { formatLoadResult, median } from '../load/rounds.js';
-import { SystemUnderTest } from '../load/side.js';
+import { SystemUnderTest } from '../load/system-under-test.js';
 import { resumeExclusively } from '../load/wake.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';

@@ -4,7 +4,7 @@ import { totalCpuSeconds as cpuOf } from '../load/processor-use.js';
 import { startMetad } from '../peers/metad/servers.js';
 import type { VersusOptions } from './versus.js';
 import { formatLoadResult } from '../load/rounds.js';
-import { SystemUnderTest } from '../load/side.js';
+import { SystemUnderTest } from '../load/system-under-test.js';
 
 const topMax = 45;
 

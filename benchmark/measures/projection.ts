@@ -6,7 +6,7 @@ import { largestLag, type ProjectionListReply } from '../projection/lag.js';
 import { ListClient } from '../projection/list-client.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
-import { SystemUnderTest } from '../load/side.js';
+import { SystemUnderTest } from '../load/system-under-test.js';
 import type { VersusOptions } from './versus.js';
 
 const loadSeconds = 10;

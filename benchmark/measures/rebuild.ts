@@ -3,7 +3,7 @@ import { Client } from 'pg';
 import { eventually } from '../../test/cluster/process/child.js';
 import { PostgresServer } from '../../test/cluster/process/postgres-server.js';
 import { median } from '../load/rounds.js';
-import { SystemUnderTest } from '../load/side.js';
+import { SystemUnderTest } from '../load/system-under-test.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { largestLag } from '../projection/lag.js';
 import { timeBaselineUpserts, rebuildInNode } from '../projection/node-rebuild.js';

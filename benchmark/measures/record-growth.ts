@@ -1,7 +1,7 @@
 import type { MetadNode } from '../../test/cluster/process/metad-node.js';
 import { residentBytes } from '../load/processor-use.js';
 import { median } from '../load/rounds.js';
-import { SystemUnderTest } from '../load/side.js';
+import { SystemUnderTest } from '../load/system-under-test.js';
 import { resumeExclusively } from '../load/wake.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import type { Figure } from '../report/report.js';

@@ -1,7 +1,7 @@
 import { LoadProcess } from '../load/load-process.js';
 import type { Arrival, LoadPlan, LoadResult } from '../load/load-plan.js';
 import { median } from '../load/rounds.js';
-import { ensureFolder } from '../load/side.js';
+import { ensureFolder } from '../load/system-under-test.js';
 import { startMetad } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { FigureReport } from '../report/report.js';

@@ -7,7 +7,7 @@ import type { Report, ReportRow } from '../report/report.js';
 import { describeMachine } from '../report/machine.js';
 import { measureAlternating } from '../load/rounds.js';
 import type { Load, RoundOptions } from '../load/rounds.js';
-import { SystemUnderTest } from '../load/side.js';
+import { SystemUnderTest } from '../load/system-under-test.js';
 import { resumeExclusively } from '../load/wake.js';
 
 const valueBytes = 256;

@@ -12,7 +12,7 @@ import {
 } from '@metad/foundation';
 import {
   directCallProjectionEventBus,
-  LiveProjectionProcessor,
+  ProjectionProcessor,
   openLiveProjectionVersions,
   sortAndValidateProjections,
   PgDatabase,
@@ -143,7 +143,7 @@ async function serverMicros(client: Client): Promise<number> {
   return nanos.reduce((sum, one) => sum + Number(one) / 1_000, 0);
 }
 
-async function shown(log: PreparedLog, processor: LiveProjectionProcessor, count: number) {
+async function shown(log: PreparedLog, processor: ProjectionProcessor, count: number) {
   const each = Math.ceil((rate * stepMs) / 1_000);
   const started = performance.now();
   for (let done = 0; done < count; done += each) {
@@ -173,7 +173,7 @@ async function main(): Promise<void> {
   );
   const versions = await openLiveProjectionVersions(database, definitions);
   const ports = { source: log, database, clock, incarnation: 'cost' };
-  const processor = new LiveProjectionProcessor(
+  const processor = new ProjectionProcessor(
     { eventBus: directCallProjectionEventBus, ...ports, partitions: () => log.partitions },
     versions,
   );

@@ -3,7 +3,7 @@ import pg from 'pg';
 import { measure, outstanding, type Rate } from '../client/look-ups.js';
 import { cpuByComponent } from '../load/cpu-breakdown.js';
 import { median } from '../load/rounds.js';
-import { SystemUnderTest } from '../load/side.js';
+import { SystemUnderTest } from '../load/system-under-test.js';
 import type { VersusOptions } from '../measures/versus.js';
 import { nodeNameOfRecord } from '../peers/metad/client.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';

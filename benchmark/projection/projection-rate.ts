@@ -10,7 +10,7 @@ import {
 } from '@metad/foundation';
 import {
   directCallProjectionEventBus,
-  LiveProjectionProcessor,
+  ProjectionProcessor,
   openLiveProjectionVersions,
   sortAndValidateProjections,
   ProjectionJobThrottle,
@@ -194,13 +194,13 @@ class Asker {
 async function live(
   source: AssignmentLog,
   database: PgDatabase,
-): Promise<[LiveProjectionProcessor, number]> {
+): Promise<[ProjectionProcessor, number]> {
   const [definition] = sortAndValidateProjections([
     getProjectionDefinition(new KIND_PROJECTIONS[1]())!,
   ]);
   const ports = { source, database, clock, incarnation, partitions: () => partitions };
   const versions = await openLiveProjectionVersions(database, [definition!]);
-  const processor = new LiveProjectionProcessor(
+  const processor = new ProjectionProcessor(
     { ...ports, eventBus: directCallProjectionEventBus },
     versions,
     {
@@ -225,7 +225,7 @@ interface Rebuilt {
 async function rebuild(
   source: AssignmentLog,
   database: PgDatabase,
-  processor: LiveProjectionProcessor,
+  processor: ProjectionProcessor,
 ): Promise<Rebuilt> {
   const [{ definition }] = processor.versions as [ProjectionVersion];
   const made = await database.transaction((s) => createProjectionVersion(s, definition, 'log'));

@@ -1,7 +1,7 @@
 import { MetadClient } from '@metad/client';
 import pg from 'pg';
 import { median } from '../load/rounds.js';
-import { SystemUnderTest } from '../load/side.js';
+import { SystemUnderTest } from '../load/system-under-test.js';
 import type { VersusOptions } from '../measures/versus.js';
 import { namespace } from '../peers/metad/records.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';

@@ -1,6 +1,6 @@
 import { measureAlternating, medianThroughputRatio } from '../load/rounds.js';
 import type { Measured } from '../load/rounds.js';
-import { SystemUnderTest } from '../load/side.js';
+import { SystemUnderTest } from '../load/system-under-test.js';
 import { startMetad } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';

@@ -4,7 +4,7 @@ import { parseLogPosition } from '@metad/contract';
 import pg from 'pg';
 import { eventually } from '../../test/cluster/process/child.js';
 import { median } from '../load/rounds.js';
-import { ensureFolder } from '../load/side.js';
+import { ensureFolder } from '../load/system-under-test.js';
 import { partitionOfRecord, tenantOf } from '../peers/metad/client.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';

@@ -84,7 +84,11 @@ const makeLog = async (root: string, node: NodeName): Promise<NodeWriteAheadLog>
     ? new MemoryNodeLog()
     : openNodeLog({ directory: join(root, node), clock, cluster: 'bench', node });
 
-async function startNode(hub: MemoryNetwork, root: string, self: NodeName): Promise<RaftNode> {
+async function startNode(
+  memoryNetwork: MemoryNetwork,
+  root: string,
+  self: NodeName,
+): Promise<RaftNode> {
   const stop = (error: Error): never => {
     throw error;
   };
@@ -94,7 +98,7 @@ async function startNode(hub: MemoryNetwork, root: string, self: NodeName): Prom
     turns: setImmediateScheduler,
     snapshots: noSnapshots,
     log: await makeLog(root, self),
-    transport: hub.transport(self),
+    transport: memoryNetwork.transport(self),
     stateMachine: () => new MapMachine(partitions),
     random: seededRandom(self.charCodeAt(1)),
     onFatal: stop,
@@ -147,9 +151,9 @@ async function main(): Promise<void> {
   const root = mkdtempSync(join(values.directory, 'metad-one-'));
   try {
     runTimers();
-    const hub = new MemoryNetwork(clock);
+    const memoryNetwork = new MemoryNetwork(clock);
     const nodes: RaftNode[] = [];
-    for (const name of names) nodes.push(await startNode(hub, root, name));
+    for (const name of names) nodes.push(await startNode(memoryNetwork, root, name));
     const leaders = await leadersOf(nodes);
     for (let run = 0; run < Number(values.repeat); run += 1) {
       const before = cpuMs();

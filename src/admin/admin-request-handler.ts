@@ -10,7 +10,7 @@ import {
   type NatsSubjectBuilders,
 } from '@metad/contract';
 import { NODE_NAME, NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
-import { KindDeclarationRefresher } from '../consensus/kinds/kinds-refresher.js';
+import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
 import { ADDRESSEE_FIELD, addresseeSchema } from '../consensus/placement/replica-requests.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
@@ -33,8 +33,8 @@ export class AdminRequestHandler {
     private readonly requester: NatsRequester,
     @Inject(NATS_SUBJECTS_TOKEN) private readonly subjects: NatsSubjectBuilders,
     @Inject(NODE_NAME) private readonly node: string,
-    @Inject(KindDeclarationRefresher)
-    private readonly kinds: Pick<KindDeclarationRefresher, 'withRefresh'>,
+    @Inject(KindsRefresher)
+    private readonly kinds: Pick<KindsRefresher, 'withRefresh'>,
     @Inject(ReplicaLocator) private readonly locator: Pick<ReplicaLocator, 'requireAddressee'>,
   ) {}
 

@@ -7,30 +7,30 @@ import { AdminOperationExplorer } from './admin-operation-explorer.js';
 import { AdminController } from './admin.controller.js';
 import { ClusterRecords } from './cluster-records.js';
 import { ClusterOperations } from './cluster.operations.js';
-import { RecordKindAdminService } from './kind-administration.js';
-import { RecordKindAdminOperations } from './kind.operations.js';
+import { KindAdministration } from './kind-administration.js';
+import { KindOperations } from './kind.operations.js';
 import { LogLevelOperations } from './log-level.operations.js';
 import { BackupOperations } from './log/backup.operations.js';
 import { HistoryReplicaRouter } from './log/history-replica-router.js';
 import { EntryStreamOperations } from './log/entry-stream.operations.js';
 import { HistoryOperations } from './log/history.operations.js';
-import { RaftLogAdminOperations } from './log/log.operations.js';
-import { ClusterMemberAdminService } from './members/member-administration.js';
+import { LogOperations } from './log/log.operations.js';
+import { MemberAdministration } from './members/member-administration.js';
 import { MemberOperations } from './members/member.operations.js';
-import { NodeAdminOperations } from './node.operations.js';
-import { PartitionLeadershipTransfer } from './partition-transfer.js';
+import { NodeOperations } from './node.operations.js';
+import { PartitionTransfer } from './partition-transfer.js';
 import { PartitionOperations } from './partition.operations.js';
 import { PlacementStatusService } from './placement/placement-status.service.js';
 import { PlacementOperations } from './placement/placement.operations.js';
 import { QuorumCheckService } from './placement/quorum-check.service.js';
 import { ReplicationFactorService } from './placement/replication-factor.service.js';
 import { DeadLetterOperations } from './projections/dead-letter.operations.js';
-import { ProjectionJobAdminOperations } from './projections/job.operations.js';
+import { JobOperations } from './projections/job.operations.js';
 import { ProjectionOperations } from './projections/projection.operations.js';
-import { DatabaseSchemaAdminOperations } from './projections/schema.operations.js';
+import { SchemaOperations } from './projections/schema.operations.js';
 import { VerificationMetricsProvider } from './projections/verification-metrics.provider.js';
 import { QuotaOperations } from './quota.operations.js';
-import { SetRecordAdminOperations } from './record.operations.js';
+import { RecordOperations } from './record.operations.js';
 import { ReplicaOperations } from './replica.operations.js';
 import { ErasureService } from './retention/erasure.service.js';
 import { HistoryInspector } from './retention/history-inspector.js';
@@ -39,7 +39,7 @@ import { HistoryTrimService } from './retention/history-trim.service.js';
 import { RetentionEntrySender } from './retention/retention-entry-sender.js';
 import { RetentionStatusService } from './retention/retention-status.service.js';
 import { RetentionOperations } from './retention/retention.operations.js';
-import { SystemPartitionLeaderRouter } from './system-leader.js';
+import { SystemLeaderRouter } from './system-leader-router.js';
 
 /** Provides the administrative operations, which inspect and control this node and the cluster. */
 @Module({
@@ -48,11 +48,11 @@ import { SystemPartitionLeaderRouter } from './system-leader.js';
   providers: [
     AdminRequestHandler,
     AdminOperationExplorer,
-    RecordKindAdminService,
-    ClusterMemberAdminService,
-    PartitionLeadershipTransfer,
-    SystemPartitionLeaderRouter,
-    RaftLogAdminOperations,
+    KindAdministration,
+    MemberAdministration,
+    PartitionTransfer,
+    SystemLeaderRouter,
+    LogOperations,
     EntryStreamOperations,
     HistoryOperations,
     HistoryReplicaRouter,
@@ -60,7 +60,7 @@ import { SystemPartitionLeaderRouter } from './system-leader.js';
     BackupOperations,
     ClusterOperations,
     ClusterRecords,
-    NodeAdminOperations,
+    NodeOperations,
     MemberOperations,
     PlacementOperations,
     PlacementStatusService,
@@ -70,12 +70,12 @@ import { SystemPartitionLeaderRouter } from './system-leader.js';
     ReplicaOperations,
     QuotaOperations,
     ProjectionOperations,
-    DatabaseSchemaAdminOperations,
-    ProjectionJobAdminOperations,
+    SchemaOperations,
+    JobOperations,
     VerificationMetricsProvider,
     DeadLetterOperations,
-    RecordKindAdminOperations,
-    SetRecordAdminOperations,
+    KindOperations,
+    RecordOperations,
     RetentionOperations,
     RetentionEntrySender,
     RetentionStatusService,

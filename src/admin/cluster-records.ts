@@ -2,9 +2,9 @@ import { Injectable } from '@nestjs/common';
 import { asPartitionId, type PartitionId } from '@metad/foundation';
 import type { NamespaceRecordUsage } from '@metad/state-machine';
 import { z } from 'zod';
-import { LeaderWaitQueue } from '../command/leader-search.js';
-import { ClusterTopologyCache } from '../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../consensus/partition-machines.js';
+import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
 import { requireLocalMachine } from '../consensus/placement/local-machine.js';
 import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
 import { BrokerLimits } from '../transport/nats/broker-limits.js';
@@ -40,9 +40,9 @@ interface UsagePage {
 export class ClusterRecords {
   constructor(
     private readonly machines: PartitionStateMachines,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     private readonly locator: ReplicaLocator,
-    private readonly searches: LeaderWaitQueue,
+    private readonly leaderWaitQueue: LeaderWaitQueue,
     private readonly broker: BrokerLimits,
   ) {}
 
@@ -111,6 +111,6 @@ export class ClusterRecords {
 
   private forEachPartition<Result>(ask: (id: PartitionId) => Promise<Result>): Promise<Result[]> {
     const partitions = this.directory.map().partitions();
-    return mapInGroups(partitions, (id) => this.searches.withRetries(() => ask(id)));
+    return mapInGroups(partitions, (id) => this.leaderWaitQueue.withRetries(() => ask(id)));
   }
 }

@@ -2,15 +2,15 @@ import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { FeatureLevelRaiseResult } from '@metad/contract';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
-import { ConsensusService } from '../consensus/consensus.js';
+import { ConsensusService } from '../consensus/consensus.service.js';
 import { FeatureLevelRaiser } from '../consensus/membership/feature-level-raiser.js';
-import { ClusterTopologyCache } from '../consensus/partition-directory.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
 import {
   MutatingAdminOperation,
   EMPTY_BODY_SCHEMA,
   ReadOnlyAdminOperation,
 } from './admin-operation.js';
-import { SystemPartitionLeaderRouter } from './system-leader.js';
+import { SystemLeaderRouter } from './system-leader-router.js';
 
 const raiseBody = z.strictObject({ dryRun: z.boolean().default(false) });
 /**
@@ -23,9 +23,9 @@ const raiseMs = 5_000;
 @Injectable()
 export class ClusterOperations {
   constructor(
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     private readonly consensus: ConsensusService,
-    private readonly leader: SystemPartitionLeaderRouter,
+    private readonly leader: SystemLeaderRouter,
     private readonly levels: FeatureLevelRaiser,
     private readonly adapter: ProtocolAdapter,
   ) {}

@@ -19,14 +19,14 @@ import {
   type RejectedKindDeclarationChange,
 } from '@metad/kinds/rules';
 import { CLOCK, COMPILED_RECORD_KINDS_TOKEN } from '../common/tokens.js';
-import { ConsensusService } from '../consensus/consensus.js';
-import { PeerAdminClient } from '../consensus/membership/peer-admin.js';
-import { KindChangeCoordinator } from '../consensus/kinds/kind-changes.js';
-import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
-import { ClusterTopologyCache } from '../consensus/partition-directory.js';
+import { ConsensusService } from '../consensus/consensus.service.js';
+import { PeerAdminClient } from '../consensus/membership/peer-admin-client.js';
+import { KindChangeCoordinator } from '../consensus/kinds/kind-change-coordinator.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { ProjectionService } from '../projection/projection.service.js';
 import { ClusterRecords } from './cluster-records.js';
-import { SystemPartitionLeaderRouter } from './system-leader.js';
+import { SystemLeaderRouter } from './system-leader-router.js';
 
 const pollMs = 20;
 /**
@@ -66,16 +66,16 @@ interface BlockingRecordsReply {
 
 /** Lists the cluster's kinds, and creates, changes and removes dynamic kinds. */
 @Injectable()
-export class RecordKindAdminService {
+export class KindAdministration {
   constructor(
     private readonly consensus: ConsensusService,
-    private readonly kinds: NodeRecordKindCatalog,
+    private readonly kinds: KnownKinds,
     @Inject(COMPILED_RECORD_KINDS_TOKEN)
     private readonly application: Pick<CompiledInKinds, 'projections'>,
     private readonly changes: KindChangeCoordinator,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     private readonly peers: PeerAdminClient,
-    private readonly leader: SystemPartitionLeaderRouter,
+    private readonly leader: SystemLeaderRouter,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(ClusterRecords) private readonly records: Pick<ClusterRecords, 'existing'>,

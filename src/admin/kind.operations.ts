@@ -1,13 +1,13 @@
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { KindList, KindOutcome } from '@metad/contract';
-import { KindRecordValidator } from '../consensus/kinds/kind-check.js';
+import { KindRecordValidator } from '../consensus/kinds/kind-record-validator.js';
 import {
   MutatingAdminOperation,
   EMPTY_BODY_SCHEMA,
   ReadOnlyAdminOperation,
 } from './admin-operation.js';
-import { RecordKindAdminService } from './kind-administration.js';
+import { KindAdministration } from './kind-administration.js';
 
 const kind = z.string().min(1).max(64);
 const written = z.record(z.string(), z.unknown());
@@ -29,9 +29,9 @@ const checkBody = z.strictObject({
 
 /** Lists the kinds, and applies and removes dynamic kinds. */
 @Injectable()
-export class RecordKindAdminOperations {
+export class KindOperations {
   constructor(
-    private readonly kinds: RecordKindAdminService,
+    private readonly kinds: KindAdministration,
     private readonly kindCheck: KindRecordValidator,
   ) {}
 

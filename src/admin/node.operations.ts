@@ -2,11 +2,11 @@ import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { JoinHandshake } from '@metad/raft';
 import type { ClusterClock } from '../common/cluster-clock.js';
-import { LocalNodeIdentityAndState } from '../common/local-node-info.js';
+import { LocalNodeInfo } from '../common/local-node-info.js';
 import { CLOCK } from '../common/tokens.js';
 import { FeatureLevelRaiser } from '../consensus/membership/feature-level-raiser.js';
-import { BusinessRulesFingerprintVerifier } from '../consensus/membership/rules-agreement.js';
-import { MembershipReconciler } from '../consensus/membership/membership.js';
+import { RulesAgreement } from '../consensus/membership/rules-agreement.js';
+import { MembershipReconciler } from '../consensus/membership/membership-reconciler.js';
 import { PeerHandshake } from '../consensus/membership/peer-handshake.js';
 import {
   MutatingAdminOperation,
@@ -29,17 +29,17 @@ const rulesBody = z.strictObject({
 });
 
 /**
- * Describes this node to operators and peers. `NodeDrainAdminOperations` and `NodeStatusReportOperations`, which
+ * Describes this node to operators and peers. `DrainOperations` and `NodeReportOperations`, which
  * belong to higher layers, implement the other `node.*` operations.
  */
 @Injectable()
-export class NodeAdminOperations {
+export class NodeOperations {
   constructor(
-    private readonly facts: LocalNodeIdentityAndState,
+    private readonly nodeInfo: LocalNodeInfo,
     private readonly levels: FeatureLevelRaiser,
     private readonly handshake: PeerHandshake,
     private readonly membership: MembershipReconciler,
-    private readonly agreement: BusinessRulesFingerprintVerifier,
+    private readonly rulesAgreement: RulesAgreement,
     @Inject(CLOCK) private readonly clock: ClusterClock,
   ) {}
 
@@ -55,7 +55,7 @@ export class NodeAdminOperations {
 
   @ReadOnlyAdminOperation('node.describe', EMPTY_BODY_SCHEMA)
   describe(): object {
-    return { ...this.facts, ...this.levels.own() };
+    return { ...this.nodeInfo, ...this.levels.own() };
   }
 
   /** Returns the wall-clock time of this node. */
@@ -70,7 +70,7 @@ export class NodeAdminOperations {
    */
   @MutatingAdminOperation('node.rules', rulesBody)
   async rules(body: z.infer<typeof rulesBody>): Promise<object> {
-    await this.agreement.register(body);
+    await this.rulesAgreement.register(body);
     return {};
   }
 }

@@ -4,10 +4,10 @@ import { invalidFieldError, MetadError, type NatsSubjectBuilders } from '@metad/
 import { asNodeName, asPartitionId, type NodeName, type PartitionId } from '@metad/foundation';
 import { NoLeaderError, type RaftNode } from '@metad/raft';
 import { placementOf } from '@metad/state-machine';
-import { LeaderWaitQueue } from '../command/leader-search.js';
+import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
 import { NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
-import { RAFT_NODE } from '../consensus/opened-raft.js';
-import { ClusterTopologyCache } from '../consensus/partition-directory.js';
+import { RAFT_NODE } from '../consensus/raft-node-resources.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { proposalDroppedError } from '../consensus/proposal-outcome.js';
 import { PlacementStatusService } from './placement/placement-status.service.js';
 
@@ -25,14 +25,14 @@ const forwardMs = 10_000;
  * forwards the request to the leader that it knows.
  */
 @Injectable()
-export class PartitionLeadershipTransfer {
+export class PartitionTransfer {
   constructor(
     @Inject(RAFT_NODE) private readonly node: RaftNode,
     private readonly requester: NatsRequester,
     @Inject(NATS_SUBJECTS_TOKEN) private readonly subjects: NatsSubjectBuilders,
-    private readonly searches: LeaderWaitQueue,
+    private readonly leaderWaitQueue: LeaderWaitQueue,
     private readonly placement: PlacementStatusService,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
   ) {}
 
   /**
@@ -42,7 +42,7 @@ export class PartitionLeadershipTransfer {
   run(request: TransferRequest): Promise<object> {
     // Do not retry a forwarded request here, because the node that forwarded it does the retrying.
     if (request.forwarded === true) return this.attempt(request);
-    return this.searches.withRetries(() => this.attempt(request));
+    return this.leaderWaitQueue.withRetries(() => this.attempt(request));
   }
 
   private async attempt({ partition, to, forwarded }: TransferRequest): Promise<object> {

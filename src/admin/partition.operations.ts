@@ -4,11 +4,11 @@ import { MetadError } from '@metad/contract';
 import { asPartitionId, type PartitionId } from '@metad/foundation';
 import type { PartitionStatus, RaftNode } from '@metad/raft';
 import { maxPartitionsPerDigestRequest } from '../consensus/comparison/replica-divergence-detector.js';
-import { RAFT_NODE } from '../consensus/opened-raft.js';
-import { PartitionStateMachines } from '../consensus/partition-machines.js';
+import { RAFT_NODE } from '../consensus/raft-node-resources.js';
+import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
 import { MutatingAdminOperation, ReadOnlyAdminOperation } from './admin-operation.js';
-import { ClusterMemberAdminService } from './members/member-administration.js';
-import { PartitionLeadershipTransfer } from './partition-transfer.js';
+import { MemberAdministration } from './members/member-administration.js';
+import { PartitionTransfer } from './partition-transfer.js';
 import { partitionNumberSchema, pinnedVotersSchema } from './schemas.js';
 
 const replicasBody = z.strictObject({ partition: partitionNumberSchema });
@@ -29,8 +29,8 @@ export class PartitionOperations {
   constructor(
     @Inject(RAFT_NODE) private readonly node: RaftNode,
     private readonly machines: PartitionStateMachines,
-    private readonly members: ClusterMemberAdminService,
-    private readonly transfers: PartitionLeadershipTransfer,
+    private readonly members: MemberAdministration,
+    private readonly transfers: PartitionTransfer,
   ) {}
 
   @ReadOnlyAdminOperation('partition.replicas', replicasBody)

@@ -9,16 +9,16 @@ import {
   type SystemCommand,
 } from '@metad/state-machine';
 import { z } from 'zod';
-import { MembershipReconciler } from '../consensus/membership/membership.js';
-import { PartitionStateMachines } from '../consensus/partition-machines.js';
-import { NamespaceQuotaCache } from '../consensus/quotas.js';
+import { MembershipReconciler } from '../consensus/membership/membership-reconciler.js';
+import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
+import { QuotaCache } from '../consensus/quota-cache.js';
 import {
   MutatingAdminOperation,
   EMPTY_BODY_SCHEMA,
   ReadOnlyAdminOperation,
 } from './admin-operation.js';
 import { ClusterRecords } from './cluster-records.js';
-import { SystemPartitionLeaderRouter } from './system-leader.js';
+import { SystemLeaderRouter } from './system-leader-router.js';
 
 const changeMs = 5_000;
 /**
@@ -49,9 +49,9 @@ type SetBody = z.infer<typeof setBody>;
 export class QuotaOperations {
   constructor(
     private readonly machines: PartitionStateMachines,
-    private readonly quotas: NamespaceQuotaCache,
+    private readonly quotas: QuotaCache,
     private readonly membership: MembershipReconciler,
-    private readonly leader: SystemPartitionLeaderRouter,
+    private readonly leader: SystemLeaderRouter,
     private readonly records: ClusterRecords,
   ) {}
 

@@ -6,7 +6,7 @@ import {
   type SetRecordRequest,
 } from '@metad/contract/requests';
 import type { z } from 'zod';
-import { SetRecordCommandSender } from '../command/set-record.service.js';
+import { SetRecordService } from '../command/set-record.service.js';
 import { MutatingAdminOperation } from './admin-operation.js';
 import type { AdminCaller } from './admin-router.js';
 
@@ -15,8 +15,8 @@ import type { AdminCaller } from './admin-router.js';
  * clients cannot send that command.
  */
 @Injectable()
-export class SetRecordAdminOperations {
-  constructor(private readonly records: SetRecordCommandSender) {}
+export class RecordOperations {
+  constructor(private readonly records: SetRecordService) {}
 
   @MutatingAdminOperation('record.set', setRecordSchema)
   set(setting: SetRecordRequest, caller: AdminCaller): Promise<CommandReply> {

@@ -4,10 +4,10 @@ import { MetadError } from '@metad/contract';
 import { asNodeName, asPartitionId } from '@metad/foundation';
 import type { RaftNode } from '@metad/raft';
 import { z } from 'zod';
-import { PeerMemoryPressure } from '../command/peer-memory.js';
-import { RAFT_NODE } from '../consensus/opened-raft.js';
+import { PeerMemoryPressure } from '../command/peer-memory-pressure.js';
+import { RAFT_NODE } from '../consensus/raft-node-resources.js';
 import { LookUpForPeerQuery } from '../consensus/placement/look-up-for-peer.query.js';
-import { ReplicaLagEstimator } from '../consensus/placement/replica-lag.js';
+import { ReplicaLagEstimator } from '../consensus/placement/replica-lag-estimator.js';
 import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
 import {
   partitionsPerRequestMax,

@@ -4,10 +4,10 @@ import type { ApplicationNestComponents } from '../common/extensions.js';
 import { EventBusModule } from '../events/event-bus.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
 import { restrictGuardToCommands, restrictInterceptorToCommands } from './command-enhancers.js';
-import { CommittedEventDeliveryService } from './event-delivery.js';
+import { EventDelivery } from './event-delivery.js';
 
 /** Loads the modules, guards and interceptors that an application passes to `serve()`. */
-@Module({ imports: [EventBusModule, ProjectionModule], providers: [CommittedEventDeliveryService] })
+@Module({ imports: [EventBusModule, ProjectionModule], providers: [EventDelivery] })
 export class ApplicationModule {
   static forRoot({ imports, guards, interceptors }: ApplicationNestComponents): DynamicModule {
     const providers: Provider[] = [

@@ -7,7 +7,7 @@ import type { CallHandler, CanActivate, ExecutionContext, NestInterceptor } from
 import type { Reflector } from '@nestjs/core';
 import { ExecutionContextHost } from '@nestjs/core/helpers/execution-context-host.js';
 import { AcceptsCommands } from '../command/accepts-commands.decorator.js';
-import { InFlightCommand } from '../command/command-submission.js';
+import { InFlightCommand } from '../command/in-flight-command.js';
 import { incomingRequestOf } from './incoming-request-of.js';
 
 /**

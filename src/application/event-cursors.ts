@@ -26,7 +26,7 @@ const leaseEnd = (): string =>
  * Lets one node read, lease and advance the event delivery cursors in PostgreSQL. A cursor is the
  * last log index of a partition whose events the application has handled.
  */
-export class EventDeliveryCursorStore {
+export class EventCursors {
   private constructor(
     private readonly repository: Repository<EventCursorEntity>,
     private readonly incarnation: string,
@@ -37,9 +37,9 @@ export class EventDeliveryCursorStore {
     database: SqlSession,
     incarnation: string,
     node: string,
-  ): Promise<EventDeliveryCursorStore> {
+  ): Promise<EventCursors> {
     await database.run({ text: CREATE_EVENT_CURSOR_TABLE_SQL });
-    return new EventDeliveryCursorStore(
+    return new EventCursors(
       await typeOrmRepositoryForSession(database, EventCursorEntity),
       incarnation,
       node,

@@ -26,13 +26,13 @@ import { describeFailure } from '@metad/projection';
 import type { Logger } from '../common/logger.js';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
-import { RaftNodeResources } from '../consensus/opened-raft.js';
-import { ClusterTopologyCache } from '../consensus/partition-directory.js';
-import { ApplicationEventHandlers } from '../events/application-handlers.js';
+import { RaftNodeResources } from '../consensus/raft-node-resources.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { ApplicationHandlers } from '../events/application-handlers.js';
 import { PositionCompacted } from '../events/event-source.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import { ProjectionService, type ConnectedReadModel } from '../projection/projection.service.js';
-import { EventDeliveryCursorStore, eventDeliveryCursorLeaseMs } from './event-cursors.js';
+import { EventCursors, eventDeliveryCursorLeaseMs } from './event-cursors.js';
 
 /** Interval between two polls of all partitions for new events to deliver. */
 const pollMs = 50;
@@ -45,7 +45,7 @@ const observeMs = 1_000;
 const readEntriesMax = 512;
 
 @Injectable()
-export class CommittedEventDeliveryService implements OnApplicationBootstrap {
+export class EventDelivery implements OnApplicationBootstrap {
   /** Identifies this service as a reader of the log. */
   readonly readerType = 'application';
   readonly mayReadBeforeHorizon = true;
@@ -56,7 +56,7 @@ export class CommittedEventDeliveryService implements OnApplicationBootstrap {
   private readonly indexAtStart = new Map<PartitionId, number>();
   /** The last log index whose events this node has delivered, for each partition assigned to it. */
   private readonly delivered = new Map<PartitionId, number>();
-  private opened: { session: ConnectedReadModel; cursors: EventDeliveryCursorStore } | null = null;
+  private opened: { session: ConnectedReadModel; cursors: EventCursors } | null = null;
   /**
    * For each partition, the event delivery position that this node last read from PostgreSQL. It is
    * kept in memory so that the position can be restored if the cursor table is dropped.
@@ -68,9 +68,9 @@ export class CommittedEventDeliveryService implements OnApplicationBootstrap {
 
   constructor(
     private readonly eventBus: EventBus,
-    private readonly handlers: ApplicationEventHandlers,
+    private readonly handlers: ApplicationHandlers,
     private readonly source: ClusterEntrySource,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     private readonly raft: RaftNodeResources,
     private readonly hooks: LifecycleHooks,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
@@ -233,14 +233,10 @@ export class CommittedEventDeliveryService implements OnApplicationBootstrap {
     return this.indexAtStart.get(partition) ?? (isFounder ? 0 : this.source.head(partition));
   }
 
-  private async cursorsOf(session: ConnectedReadModel): Promise<EventDeliveryCursorStore> {
+  private async cursorsOf(session: ConnectedReadModel): Promise<EventCursors> {
     if (this.opened?.session !== session) {
       const { database, incarnation } = session;
-      const cursors = await EventDeliveryCursorStore.open(
-        database,
-        incarnation,
-        this.raft.node.self,
-      );
+      const cursors = await EventCursors.open(database, incarnation, this.raft.node.self);
       this.opened = { session, cursors };
     }
     return this.opened.cursors;

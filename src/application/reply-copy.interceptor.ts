@@ -1,6 +1,6 @@
 import type { CallHandler, ExecutionContext, NestInterceptor } from '@nestjs/common';
 import { map, type Observable } from 'rxjs';
-import { encodeJson } from '../transport/json-text.js';
+import { encodeJson } from '../transport/pre-encoded-json-reply.js';
 import { incomingRequestOf } from './incoming-request-of.js';
 
 /**
@@ -8,7 +8,7 @@ import { incomingRequestOf } from './incoming-request-of.js';
  * original reply is either a JSON string or shares objects with the state machine. This interceptor
  * must run closest to the controller.
  */
-export class ReplyCloningInterceptor implements NestInterceptor {
+export class ReplyCopyInterceptor implements NestInterceptor {
   intercept(context: ExecutionContext, next: CallHandler): Observable<unknown> {
     if (incomingRequestOf(context) === undefined) return next.handle();
     return next.handle().pipe(map((reply): unknown => JSON.parse(encodeJson(reply))));

@@ -2,7 +2,7 @@ import type { AuditEventKind, StoredAuditEvent } from './audit-event.js';
 import {
   hashAuditEvent,
   parseAuditLogTruncationEvent,
-  type AuditHashChainLink,
+  type AuditChainLink,
 } from './audit-chain.js';
 
 export interface AuditChainVerification {
@@ -25,13 +25,13 @@ export interface AuditChainVerification {
  */
 export class AuditChainVerifier {
   private rows = 0;
-  private newest: AuditHashChainLink | null = null;
+  private newest: AuditChainLink | null = null;
   /**
    * The audit row that was checked most recently. Each row's hash covers the hash of the row before
    * it. Rows are read newest first, so this row's hash can be verified only after the next row is
    * read.
    */
-  private above: (StoredAuditEvent & AuditHashChainLink) | null = null;
+  private above: (StoredAuditEvent & AuditChainLink) | null = null;
   /** The most recently read audit row if that row has no hash, and otherwise null. */
   private bare: StoredAuditEvent | null = null;
   /**
@@ -85,7 +85,7 @@ export class AuditChainVerifier {
    * Checks that `row` directly follows `before` in the hash chain, and records an error if not.
    * `before` is the previous stored row, or the newest row that retention deleted.
    */
-  private compare(row: StoredAuditEvent & AuditHashChainLink, before: AuditHashChainLink): void {
+  private compare(row: StoredAuditEvent & AuditChainLink, before: AuditChainLink): void {
     const missing = row.place - before.place - 1;
     if (missing > 0) {
       this.fault = `${missing} row(s) removed before ${describeRow(row)}`;

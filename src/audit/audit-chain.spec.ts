@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
-import { AuditHashChain, createAuditLogTruncationEvent } from './audit-chain.js';
+import { AuditChain, createAuditLogTruncationEvent } from './audit-chain.js';
 import type { AuditEvent, StoredAuditEvent } from './audit-event.js';
 import { AuditChainVerifier } from './audit-chain-verifier.js';
 
@@ -18,7 +18,7 @@ const event = (action: string): AuditEvent => ({
 });
 
 /** Returns the events as chained rows, oldest first, as a store would hold them. */
-function rowsOf(events: readonly AuditEvent[], chain = new AuditHashChain('n1', [])) {
+function rowsOf(events: readonly AuditEvent[], chain = new AuditChain('n1', [])) {
   return events.map((each, at): StoredAuditEvent => ({ id: 11 + at, ...chain.add(each) }));
 }
 const ROWS = rowsOf(['a', 'b', 'c', 'd', 'e'].map(event));
@@ -99,7 +99,7 @@ describe('an audit hash chain', () => {
   });
 
   it('still verifies after a trim, but not after other rows are removed', () => {
-    const chain = new AuditHashChain('n1', []);
+    const chain = new AuditChain('n1', []);
     const kept = rowsOf([event('a'), event('b'), event('c')], chain);
     const [, last] = kept as [StoredAuditEvent, StoredAuditEvent];
     const note = createAuditLogTruncationEvent(

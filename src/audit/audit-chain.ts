@@ -3,7 +3,7 @@ import { canonicalJson } from '@metad/foundation';
 import type { AuditEvent, AuditEventKind, ChainedAuditEvent } from './audit-event.js';
 
 /** An audit row's sequence number in its hash chain, counted from 1 without gaps, and its hash. */
-export interface AuditHashChainLink {
+export interface AuditChainLink {
   readonly place: number;
   readonly hash: string;
 }
@@ -33,13 +33,13 @@ export function hashAuditEvent(
  * of one kind can be deleted without breaking the other chains. Each node has its own chains, so
  * nodes that share the audit table never wait for each other.
  */
-export class AuditHashChain {
-  private readonly newest: Map<AuditEventKind, AuditHashChainLink>;
+export class AuditChain {
+  private readonly newest: Map<AuditEventKind, AuditChainLink>;
 
   constructor(
     private readonly node: string,
     /** The sequence number and hash of the newest stored row, for each kind of audit event. */
-    newest: Iterable<readonly [AuditEventKind, AuditHashChainLink]>,
+    newest: Iterable<readonly [AuditEventKind, AuditChainLink]>,
   ) {
     this.newest = new Map(newest);
   }
@@ -61,7 +61,7 @@ const TRIMMED = 'audit.trim';
  */
 export const createAuditLogTruncationEvent = (
   kind: AuditEventKind,
-  { place, hash }: AuditHashChainLink,
+  { place, hash }: AuditChainLink,
   at: number,
 ): AuditEvent => ({
   at,
@@ -86,7 +86,7 @@ export function parseAuditLogTruncationEvent({
   action,
   outcome,
   details,
-}: AuditEvent): AuditHashChainLink | null {
+}: AuditEvent): AuditChainLink | null {
   if (action !== TRIMMED || outcome !== 'done') return null;
   return { place: Number(details['place']), hash: String(details['hash']) };
 }

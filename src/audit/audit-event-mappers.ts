@@ -1,5 +1,5 @@
 import type { AdminOperationRecord } from '../admin/admin-router.js';
-import type { CommandRejection } from '../command/command-rejections.js';
+import type { CommandRejection } from '../command/command-rejection-emitter.js';
 import type { AccessDenial } from '../http/access/http-authenticator.js';
 import type { AuditEvent } from './audit-event.js';
 

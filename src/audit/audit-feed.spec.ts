@@ -1,7 +1,7 @@
 import { createNatsSubjectBuilders } from '@metad/contract';
 import { expect, it } from '@jest/globals';
 import type { StoredAuditEvent } from './audit-event.js';
-import { AuditEventNatsPublisher } from './audit-feed.js';
+import { AuditFeed } from './audit-feed.js';
 
 const subjects = createNatsSubjectBuilders('metad.v1');
 
@@ -44,7 +44,7 @@ class SlowBroker {
 
 it('skips and counts rows instead of buffering them while the broker is slow or unreachable', async () => {
   const broker = new SlowBroker();
-  const feed = new AuditEventNatsPublisher('n1', broker, broker, subjects);
+  const feed = new AuditFeed('n1', broker, broker, subjects);
   const settled = () => new Promise((resolve) => setImmediate(resolve));
   feed.take([row(1), row(2)]);
   feed.take([row(3)]);

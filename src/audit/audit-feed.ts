@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import type { NatsConnection } from '@nats-io/transport-node';
 import type { NatsSubjectBuilders } from '@metad/contract';
 import { NATS_CONNECTION, NODE_NAME, NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
-import { NatsConnectionMonitor } from '../transport/nats/nats-connection.js';
+import { NatsConnectionMonitor } from '../transport/nats/nats-connection-monitor.js';
 import { formatAuditEvent, type StoredAuditEvent } from './audit-event.js';
 
 /**
@@ -12,7 +12,7 @@ import { formatAuditEvent, type StoredAuditEvent } from './audit-event.js';
  * numbers (`place`) and can fetch those rows from the node.
  */
 @Injectable()
-export class AuditEventNatsPublisher {
+export class AuditFeed {
   private isSending = false;
   private counted = { sent: 0, skipped: 0 };
 

@@ -1,12 +1,9 @@
-import type { AuditEventNatsPublisher } from './audit-feed.js';
+import type { AuditFeed } from './audit-feed.js';
 import type { AuditLog } from './audit-log.js';
-import type { MetricDefinitions } from '../telemetry/metrics.js';
+import type { MetricDefinitions } from '../telemetry/metrics-registry.js';
 
 /** Defines the metrics for audit events that were recorded, dropped, queued and published. */
-export const auditMetrics = (
-  audit: AuditLog,
-  feed: AuditEventNatsPublisher,
-): MetricDefinitions => ({
+export const auditMetrics = (audit: AuditLog, feed: AuditFeed): MetricDefinitions => ({
   'metad_audit_events_total{kind}': [
     'Admin operations, rejected commands and rejected HTTP requests audited by this node.',
     () => Object.entries(audit.counts),

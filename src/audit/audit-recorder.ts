@@ -1,11 +1,11 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import { AdminRouter } from '../admin/admin-router.js';
-import { CommandRejectionEmitter } from '../command/command-rejections.js';
+import { CommandRejectionEmitter } from '../command/command-rejection-emitter.js';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
-import { MetricsRegistry } from '../telemetry/metrics.js';
-import { AuditEventNatsPublisher } from './audit-feed.js';
+import { MetricsRegistry } from '../telemetry/metrics-registry.js';
+import { AuditFeed } from './audit-feed.js';
 import { AuditLog } from './audit-log.js';
 import { auditMetrics } from './audit-metrics.js';
 import { adminOperationToAuditEvent, commandRejectionToAuditEvent } from './audit-event-mappers.js';
@@ -18,10 +18,10 @@ import { adminOperationToAuditEvent, commandRejectionToAuditEvent } from './audi
 export class AuditRecorder implements OnModuleInit {
   constructor(
     private readonly audit: AuditLog,
-    private readonly feed: AuditEventNatsPublisher,
+    private readonly feed: AuditFeed,
     private readonly router: AdminRouter,
     private readonly rejections: CommandRejectionEmitter,
-    private readonly stages: LifecycleHooks,
+    private readonly hooks: LifecycleHooks,
     private readonly metrics: MetricsRegistry,
     @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Pick<Configuration, 'audit'>,
   ) {}
@@ -36,6 +36,6 @@ export class AuditRecorder implements OnModuleInit {
     });
     if (this.configuration.audit.isSentOn) audit.onStored((rows) => feed.take(rows));
     this.metrics.expose(auditMetrics(audit, feed));
-    this.stages.add({ name: 'audit', stop: () => audit.stop() });
+    this.hooks.add({ name: 'audit', stop: () => audit.stop() });
   }
 }

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { Global, Module } from '@nestjs/common';
-import { AuditEventNatsPublisher } from './audit-feed.js';
+import { AuditFeed } from './audit-feed.js';
 import { AuditLog } from './audit-log.js';
 import { FileAuditStore } from './file-audit-store.js';
 import { AUDIT_STORE, type AuditStore } from './audit-store.js';
@@ -8,9 +8,9 @@ import { PgDatabase } from '@metad/projection';
 import type { Configuration } from '../config/configuration.js';
 import { NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import { CommandModule } from '../command/command.module.js';
-import { ClusterTopologyCache } from '../consensus/partition-directory.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { AuditRecorder } from './audit-recorder.js';
-import { AuditLogAdminOperations } from './audit.operations.js';
+import { AuditOperations } from './audit.operations.js';
 import { SqlAuditStore } from './sql-audit-store.js';
 
 const statementTimeoutMs = 10_000;
@@ -28,12 +28,12 @@ const filesMax = 4;
   providers: [
     {
       provide: AUDIT_STORE,
-      inject: [NODE_CONFIGURATION_TOKEN, ClusterTopologyCache],
+      inject: [NODE_CONFIGURATION_TOKEN, PartitionDirectory],
       useFactory: storeOf,
     },
-    AuditEventNatsPublisher,
+    AuditFeed,
     AuditLog,
-    AuditLogAdminOperations,
+    AuditOperations,
     AuditRecorder,
   ],
   exports: [AuditLog],
@@ -42,7 +42,7 @@ export class AuditModule {}
 
 function storeOf(
   { node, database, dataDir, audit }: Configuration,
-  directory: ClusterTopologyCache,
+  directory: PartitionDirectory,
 ): AuditStore {
   if (database === null) {
     const file = join(dataDir, 'audit', 'audit.jsonl');

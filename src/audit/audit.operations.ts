@@ -20,7 +20,7 @@ const listBody = z.strictObject({
 
 /** Reads the audit log of this node. */
 @Injectable()
-export class AuditLogAdminOperations {
+export class AuditOperations {
   constructor(private readonly audit: AuditLog) {}
 
   /** Returns one page, newest first. Its `cursor` selects the next page. */

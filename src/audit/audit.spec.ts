@@ -20,7 +20,7 @@ import {
 } from '../../test/contract/audit-store.suite.js';
 import { MutatingAdminOperation, ReadOnlyAdminOperation } from '../admin/admin-operation.js';
 import type { Logger } from '../common/logger.js';
-import { AuditLogAdminOperations } from './audit.operations.js';
+import { AuditOperations } from './audit.operations.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'metad-audit-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -136,7 +136,7 @@ describe('the audit log', () => {
     const store = fileStore();
     const router = new AdminRouter();
     const { log } = logOn(store, 1_000);
-    router.register(new AuditLogAdminOperations(log));
+    router.register(new AuditOperations(log));
     const details = { text: 'x'.repeat(3_000) };
     for (let at = 0; at < 3; at += 1) log.record(event(`${at}`, { details }));
     type Page = { items: { action: string }[]; cursor?: string };

@@ -1,10 +1,6 @@
 import { appendFile, mkdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import {
-  AuditHashChain,
-  createAuditLogTruncationEvent,
-  type AuditHashChainLink,
-} from './audit-chain.js';
+import { AuditChain, createAuditLogTruncationEvent, type AuditChainLink } from './audit-chain.js';
 import { AUDIT_EVENT_KINDS, type AuditEvent, type AuditEventKind } from './audit-event.js';
 import type { StoredAuditEvent } from './audit-event.js';
 import type { AuditQuery, AuditStore } from './audit-store.js';
@@ -14,7 +10,7 @@ import type { AuditQuery, AuditStore } from './audit-store.js';
  * ID.
  */
 interface AuditLogTail {
-  readonly chain: AuditHashChain;
+  readonly chain: AuditChain;
   id: number;
 }
 
@@ -93,7 +89,7 @@ export class FileAuditStore implements AuditStore {
 
   private async storedEnd(): Promise<AuditLogTail> {
     const { id, ends } = await endsOf(this.newestFirst());
-    return { id, chain: new AuditHashChain(this.node, ends) };
+    return { id, chain: new AuditChain(this.node, ends) };
   }
 
   /** Yields the rows with IDs below `before`, newest first. Skips lines that a crash truncated. */
@@ -120,7 +116,7 @@ export class FileAuditStore implements AuditStore {
  * newest row.
  */
 async function endsOf(newestFirst: AsyncIterable<StoredAuditEvent>) {
-  const ends = new Map<AuditEventKind, AuditHashChainLink>();
+  const ends = new Map<AuditEventKind, AuditChainLink>();
   let newest = 0;
   for await (const { id, kind, place, hash } of newestFirst) {
     newest = Math.max(newest, id);

@@ -4,11 +4,7 @@ import { IsNull } from 'typeorm/find-options/operator/IsNull.js';
 import { LessThan } from 'typeorm/find-options/operator/LessThan.js';
 import { LessThanOrEqual } from 'typeorm/find-options/operator/LessThanOrEqual.js';
 import { Not } from 'typeorm/find-options/operator/Not.js';
-import {
-  AuditHashChain,
-  createAuditLogTruncationEvent,
-  type AuditHashChainLink,
-} from './audit-chain.js';
+import { AuditChain, createAuditLogTruncationEvent, type AuditChainLink } from './audit-chain.js';
 import { AUDIT_EVENT_KINDS } from './audit-event.js';
 import type { AuditEvent, AuditEventKind, StoredAuditEvent } from './audit-event.js';
 import { Unstorable, type AuditQuery, type AuditStore } from './audit-store.js';
@@ -50,7 +46,7 @@ export class SqlAuditStore implements AuditStore {
    * The cached newest hashes of the audit log. Null until they are loaded, and again after a failed
    * write, which may or may not have committed.
    */
-  private chain: AuditHashChain | null = null;
+  private chain: AuditChain | null = null;
 
   constructor(
     private readonly database: SqlDatabase,
@@ -130,13 +126,13 @@ export class SqlAuditStore implements AuditStore {
     return chained.map((event, at) => ({ id: rows[at]?.id ?? 0, ...event }));
   }
 
-  private async loadChain(session: SqlSession): Promise<AuditHashChain> {
-    const ends = new Map<AuditEventKind, AuditHashChainLink>();
+  private async loadChain(session: SqlSession): Promise<AuditChain> {
+    const ends = new Map<AuditEventKind, AuditChainLink>();
     for (const kind of AUDIT_EVENT_KINDS) {
       const link = await this.lastLink(session, kind);
       if (link) ends.set(kind, link);
     }
-    return new AuditHashChain(this.node, ends);
+    return new AuditChain(this.node, ends);
   }
 
   /**
@@ -147,13 +143,13 @@ export class SqlAuditStore implements AuditStore {
     session: SqlSession,
     kind: AuditEventKind,
     maxId = Number.MAX_SAFE_INTEGER,
-  ): Promise<AuditHashChainLink | null> {
+  ): Promise<AuditChainLink | null> {
     const audit = await typeOrmRepositoryForSession(session, AuditEntity);
     const row = await audit.findOne({
       where: { node: this.node, kind, id: LessThanOrEqual(maxId), place: Not(IsNull()) },
       order: { place: 'DESC' },
     });
-    return row as AuditHashChainLink | null;
+    return row as AuditChainLink | null;
   }
 
   /**

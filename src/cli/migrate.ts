@@ -18,7 +18,7 @@ import {
   readNonEmptyEnvVariable,
 } from '../config/configuration.js';
 import { mergeSettingsFromAllSources } from '../config/sources.js';
-import { ProgressBar } from './metactl/output/progress.js';
+import { ProgressBar } from './metactl/output/progress-bar.js';
 
 /** Options of `metad migrate`, parsed from its arguments and environment. */
 interface MigrateArgs extends Pick<MigrationOptions, 'directory' | 'node' | 'cluster'> {

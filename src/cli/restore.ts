@@ -12,7 +12,7 @@ import {
 } from '../config/configuration.js';
 import { mergeSettingsFromAllSources } from '../config/sources.js';
 import { systemClock } from '@metad/client';
-import { ProgressBar } from './metactl/output/progress.js';
+import { ProgressBar } from './metactl/output/progress-bar.js';
 
 /** Options of `metad restore`, parsed from its arguments and environment. */
 type RestoreArgs = Pick<

@@ -27,7 +27,7 @@ export interface JsonRequestClient {
  * Sends metactl's requests through the client library's NATS transport and converts failures into
  * CLI errors.
  */
-export class NatsJsonRequestClient implements JsonRequestClient {
+export class ServiceRequester implements JsonRequestClient {
   private readonly wire: NatsRequester;
   private readonly clients: MetadClient[] = [];
 
@@ -53,8 +53,8 @@ export class NatsJsonRequestClient implements JsonRequestClient {
    * Connects to the broker, or throws `CannotConnect`. `name` is the connection name that the
    * broker displays.
    */
-  static async open(address: BrokerAddress, name: string): Promise<NatsJsonRequestClient> {
-    return new NatsJsonRequestClient(await connectBroker(address, name), address.inboxPrefix);
+  static async open(address: BrokerAddress, name: string): Promise<ServiceRequester> {
+    return new ServiceRequester(await connectBroker(address, name), address.inboxPrefix);
   }
 
   /**

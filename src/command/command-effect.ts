@@ -1,8 +1,8 @@
 import { isJsonEqual, type RecordChange } from '@metad/eventsourcing';
 import type { ValidatedCommand } from '@metad/kinds/rules';
-import type { UserPartitionStateMachine } from '@metad/state-machine';
+import type { PartitionStateMachine } from '@metad/state-machine';
 
-export type DryRunResult = ReturnType<UserPartitionStateMachine['dryRun']>;
+export type DryRunResult = ReturnType<PartitionStateMachine['dryRun']>;
 
 /**
  * Returns true if a command takes effect and does nothing but renew leases, release ownerships and

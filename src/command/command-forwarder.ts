@@ -4,9 +4,9 @@ import { MetadError, type NatsSubjectBuilders } from '@metad/contract';
 import { AUTHENTICATED_COMMAND_FEATURE_LEVEL } from '@metad/state-machine';
 import type { Clock, PartitionId } from '@metad/foundation';
 import { CLOCK, NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
-import { ClusterTopologyCache } from '../consensus/partition-directory.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { proposalDroppedError, outcomeUnknownError } from '../consensus/proposal-outcome.js';
-import { isNoLeaderError } from './leader-search.js';
+import { isNoLeaderError } from './leader-wait-queue.js';
 
 const retryAfterMs = 100;
 /**
@@ -21,7 +21,7 @@ export class CommandForwarder {
   constructor(
     private readonly requester: NatsRequester,
     @Inject(NATS_SUBJECTS_TOKEN) private readonly subjects: NatsSubjectBuilders,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 

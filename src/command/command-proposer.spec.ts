@@ -5,8 +5,8 @@ import type { MetadError } from '@metad/contract';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { DEFAULT_NAMESPACE_QUOTA, replyOutcomeName } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';
-import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
-import { CommandAdmissionControl } from './admission.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
+import { AdmissionControl } from './admission-control.js';
 import { CommandProposer } from './command-proposer.js';
 import { CommandRouter } from './command-router.js';
 import { DiskReserveGuard } from './disk-reserve-guard.js';
@@ -48,7 +48,7 @@ function leader() {
   };
   const kinds = { propagate: () => null };
   const raft = { diskShortage: () => state.space && { space: state.space, nodes: ['n2', 'n3'] } };
-  const admission = new CommandAdmissionControl(
+  const admission = new AdmissionControl(
     directory as never,
     machines as never,
     clock,
@@ -61,7 +61,7 @@ function leader() {
     state.predictions += 1;
     return predict(routed);
   };
-  const router = new CommandRouter(new NodeRecordKindCatalog(), directory as never);
+  const router = new CommandRouter(new KnownKinds(), directory as never);
   const proposer = new CommandProposer(
     consensus as never,
     directory as never,

@@ -11,18 +11,18 @@ import {
   type PartitionAndIncarnation,
 } from '@metad/state-machine';
 import { CLOCK } from '../common/tokens.js';
-import { ConsensusService } from '../consensus/consensus.js';
+import { ConsensusService } from '../consensus/consensus.service.js';
 import { createLogEntryHeaderFields } from '../consensus/entry-stamp.js';
-import { KindDeclarationPropagator } from '../consensus/kinds/kinds-propagator.js';
-import { ClusterTopologyCache } from '../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../consensus/partition-machines.js';
+import { KindsPropagator } from '../consensus/kinds/kinds-propagator.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
 import { requireLocalMachine } from '../consensus/placement/local-machine.js';
-import { CommandAdmissionControl } from './admission.js';
+import { AdmissionControl } from './admission-control.js';
 import { CommandRouter, type RoutedCommand } from './command-router.js';
-import type { InFlightCommand } from './command-submission.js';
+import type { InFlightCommand } from './in-flight-command.js';
 import { DiskReserveGuard } from './disk-reserve-guard.js';
 import { RejectedBytesQuota, uncountedBytes } from './rejected-bytes-quota.js';
-import { LeaseRenewalBatcher } from './renewal-batcher.js';
+import { RenewalBatcher } from './renewal-batcher.js';
 
 const dryRunBarrierMs = 2_000;
 const RENEWALS = 'RenewInstances';
@@ -35,11 +35,11 @@ const RENEWALS = 'RenewInstances';
 export class CommandProposer {
   constructor(
     private readonly consensus: ConsensusService,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     private readonly machines: PartitionStateMachines,
-    private readonly kinds: KindDeclarationPropagator,
+    private readonly propagator: KindsPropagator,
     @Inject(CLOCK) private readonly clock: Clock,
-    private readonly admission: CommandAdmissionControl,
+    private readonly admission: AdmissionControl,
     private readonly reserve: DiskReserveGuard,
     private readonly rejected: RejectedBytesQuota,
     private readonly router: CommandRouter,
@@ -97,7 +97,7 @@ export class CommandProposer {
   async dryRun(routed: RoutedCommand): Promise<CommandReply> {
     const { namespace, command, request, partition } = routed;
     this.admit(routed);
-    await this.kinds.propagate(partition);
+    await this.propagator.propagate(partition);
     await this.consensus.linearize(partition, dryRunBarrierMs);
     const machine = requireLocalMachine(this.machines, partition);
     const result = machine.dryRun(namespace, command, request, this.stamp());
@@ -130,7 +130,7 @@ export class CommandProposer {
   ): Promise<ApplyResult> {
     // If this partition's log lacks the newest declarations of record kinds, propose them first, so
     // that the command is applied with them.
-    void this.kinds.propagate(partition)?.catch(() => undefined);
+    void this.propagator.propagate(partition)?.catch(() => undefined);
     const entry = encodeCommandLogEntry({ namespace, command, ...this.stamp(), body, provedBy });
     return this.consensus.propose(partition, entry, attachment);
   }
@@ -148,7 +148,7 @@ export class CommandProposer {
     throw invalidFieldError('deadline', reason);
   }
 
-  private readonly renewals = new LeaseRenewalBatcher((partition, requests) => {
+  private readonly renewals = new RenewalBatcher((partition, requests) => {
     const payload = {
       command: RENEWALS,
       requests: requests.map(({ namespace, body }) => ({ namespace, body })),

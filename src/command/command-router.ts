@@ -4,8 +4,8 @@ import type { SetRecordRequest } from '@metad/contract/requests';
 import { SET_RECORD_COMMAND_FEATURE_LEVEL } from '@metad/state-machine';
 import { asPartitionId, type PartitionId } from '@metad/foundation';
 import { isLockKind, LOCK_FEATURE_LEVEL } from '@metad/kinds';
-import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
-import { ClusterTopologyCache } from '../consensus/partition-directory.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { partitionMovedError } from '../consensus/proposal-outcome.js';
 import {
   BATCH_COMMAND_NAME,
@@ -43,8 +43,8 @@ export interface RoutedCommand {
 @Injectable()
 export class CommandRouter {
   constructor(
-    private readonly kinds: NodeRecordKindCatalog,
-    private readonly directory: ClusterTopologyCache,
+    private readonly kinds: KnownKinds,
+    private readonly directory: PartitionDirectory,
   ) {}
 
   /**

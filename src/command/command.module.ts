@@ -1,16 +1,16 @@
 import { Module } from '@nestjs/common';
-import { CommandAdmissionControl } from './admission.js';
+import { AdmissionControl } from './admission-control.js';
 import { CommandForwarder } from './command-forwarder.js';
 import { CommandProposer } from './command-proposer.js';
-import { CommandRejectionEmitter } from './command-rejections.js';
+import { CommandRejectionEmitter } from './command-rejection-emitter.js';
 import { CommandRouter } from './command-router.js';
 import { CommandController } from './command.controller.js';
 import { DiskReserveGuard } from './disk-reserve-guard.js';
-import { FairCommandQueue } from './fair-queue.js';
-import { LeaderWaitQueue } from './leader-search.js';
-import { PeerMemoryPressure } from './peer-memory.js';
-import { SetRecordCommandSender } from './set-record.service.js';
-import { RecentCommandRejections } from './recent-rejections.js';
+import { FairQueue } from './fair-queue.js';
+import { LeaderWaitQueue } from './leader-wait-queue.js';
+import { PeerMemoryPressure } from './peer-memory-pressure.js';
+import { SetRecordService } from './set-record.service.js';
+import { RecentRejections } from './recent-rejections.js';
 import { RejectedBytesQuota } from './rejected-bytes-quota.js';
 import { SubmitCommandHandler } from './submit-command.handler.js';
 
@@ -25,23 +25,23 @@ import { SubmitCommandHandler } from './submit-command.handler.js';
     CommandRouter,
     CommandForwarder,
     CommandProposer,
-    CommandAdmissionControl,
+    AdmissionControl,
     PeerMemoryPressure,
     DiskReserveGuard,
     RejectedBytesQuota,
     LeaderWaitQueue,
-    FairCommandQueue,
-    SetRecordCommandSender,
+    FairQueue,
+    SetRecordService,
     CommandRejectionEmitter,
-    RecentCommandRejections,
+    RecentRejections,
   ],
   exports: [
     PeerMemoryPressure,
-    SetRecordCommandSender,
+    SetRecordService,
     CommandForwarder,
     LeaderWaitQueue,
     CommandRejectionEmitter,
-    RecentCommandRejections,
+    RecentRejections,
   ],
 })
 export class CommandModule {}

@@ -5,9 +5,9 @@ import type { ValidatedCommand } from '@metad/kinds/rules';
 import type { RaftNode } from '@metad/raft';
 import type { ApplyResult } from '@metad/state-machine';
 import { CLOCK } from '../common/tokens.js';
-import { RAFT_NODE } from '../consensus/opened-raft.js';
+import { RAFT_NODE } from '../consensus/raft-node-resources.js';
 import { ByteAllowance } from '../limits/byte-allowance.js';
-import { CommandAdmissionControl } from './admission.js';
+import { AdmissionControl } from './admission-control.js';
 import { renewsOrRemoves } from './command-effect.js';
 import type { RoutedCommand } from './command-router.js';
 
@@ -30,8 +30,8 @@ export class DiskReserveGuard {
 
   constructor(
     @Inject(RAFT_NODE) private readonly raft: Pick<RaftNode, 'diskShortage'>,
-    @Inject(CommandAdmissionControl)
-    private readonly admission: Pick<CommandAdmissionControl, 'predict'>,
+    @Inject(AdmissionControl)
+    private readonly admission: Pick<AdmissionControl, 'predict'>,
     @Inject(CLOCK) private readonly clock: Pick<Clock, 'monotonic'>,
   ) {
     this.ineffective = new ByteAllowance(hourMs, clock.monotonic());

@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@metad/client/testing';
-import { FairCommandQueue } from './fair-queue.js';
+import { FairQueue } from './fair-queue.js';
 
 function fairQueue(fairWindow = 4) {
   const clock = new ManualClock();
-  const queue = new FairCommandQueue({ fairWindow }, clock);
+  const queue = new FairQueue({ fairWindow }, clock);
   const started = new Map<string, number[]>();
   let sent = 0;
   return {

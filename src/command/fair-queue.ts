@@ -32,7 +32,7 @@ interface NamespaceCommands {
  * length of a namespace's queue.
  */
 @Injectable()
-export class FairCommandQueue {
+export class FairQueue {
   private readonly active = new Map<string, NamespaceCommands>();
   /** The number of commands that a namespace may always have in Raft (`METAD_FAIR_WINDOW`). */
   private readonly window: number;

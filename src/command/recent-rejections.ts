@@ -2,7 +2,7 @@ import { Inject, Injectable } from '@nestjs/common';
 import type { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import { CLOCK } from '../common/tokens.js';
-import { CommandRejectionEmitter } from './command-rejections.js';
+import { CommandRejectionEmitter } from './command-rejection-emitter.js';
 
 /** A command that this node answered with an error. */
 export interface RecentCommandRejection {
@@ -18,7 +18,7 @@ const rejectionsMax = 256;
 
 /** Keeps the most recent rejected commands of this node for the dashboard. */
 @Injectable()
-export class RecentCommandRejections {
+export class RecentRejections {
   private readonly slots: RecentCommandRejection[] = [];
   private next = 0;
 

@@ -3,10 +3,10 @@ import { MetadError } from '@metad/contract';
 import { formatByteSize, type Clock } from '@metad/foundation';
 import type { ApplyResult } from '@metad/state-machine';
 import { CLOCK } from '../common/tokens.js';
-import { KindDeclarationPropagator } from '../consensus/kinds/kinds-propagator.js';
-import { NamespaceQuotaCache } from '../consensus/quotas.js';
+import { KindsPropagator } from '../consensus/kinds/kinds-propagator.js';
+import { QuotaCache } from '../consensus/quota-cache.js';
 import { ByteAllowance } from '../limits/byte-allowance.js';
-import { CommandAdmissionControl } from './admission.js';
+import { AdmissionControl } from './admission-control.js';
 import { renewsOrRemoves } from './command-effect.js';
 import type { RoutedCommand } from './command-router.js';
 
@@ -51,11 +51,11 @@ export class RejectedBytesQuota {
   private accountsMax = accountsMin;
 
   constructor(
-    @Inject(NamespaceQuotaCache) private readonly quotas: Pick<NamespaceQuotaCache, 'of'>,
-    @Inject(CommandAdmissionControl)
-    private readonly admission: Pick<CommandAdmissionControl, 'predict'>,
-    @Inject(KindDeclarationPropagator)
-    private readonly kinds: Pick<KindDeclarationPropagator, 'propagate'>,
+    @Inject(QuotaCache) private readonly quotas: Pick<QuotaCache, 'of'>,
+    @Inject(AdmissionControl)
+    private readonly admission: Pick<AdmissionControl, 'predict'>,
+    @Inject(KindsPropagator)
+    private readonly kinds: Pick<KindsPropagator, 'propagate'>,
     @Inject(CLOCK) private readonly clock: Pick<Clock, 'monotonic' | 'after'>,
   ) {}
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
 import { maxRecordBytesPerCommand, type ApplyResult } from '@metad/state-machine';
-import { LeaseRenewalBatcher, type LeaseRenewalRequest } from './renewal-batcher.js';
+import { RenewalBatcher, type LeaseRenewalRequest } from './renewal-batcher.js';
 
 const one = asPartitionId(1);
 const resultOf = (body: string) => ({ duplicate: false, outcome: body }) as unknown as ApplyResult;
@@ -10,7 +10,7 @@ const said = (body: string, work = 0): LeaseRenewalRequest => ({ namespace: 'pro
 describe('renewals', () => {
   it('that arrive together share an entry, and each gets its own result', async () => {
     const entries: (readonly LeaseRenewalRequest[])[] = [];
-    const batcher = new LeaseRenewalBatcher(async (_partition, requests) => {
+    const batcher = new RenewalBatcher(async (_partition, requests) => {
       entries.push(requests);
       return requests.map(({ body }) => resultOf(body));
     });
@@ -24,7 +24,7 @@ describe('renewals', () => {
     const sizes: number[] = [];
     let release: () => void = () => undefined;
     const gate = new Promise<void>((resolve) => (release = resolve));
-    const batcher = new LeaseRenewalBatcher(async (_partition, requests) => {
+    const batcher = new RenewalBatcher(async (_partition, requests) => {
       sizes.push(requests.length);
       if (sizes.length === 1) await gate;
       return requests.map(({ body }) => resultOf(body));
@@ -39,7 +39,7 @@ describe('renewals', () => {
 
   it('stay within the size limit of an entry, and a large one gets its own', async () => {
     const sizes: number[] = [];
-    const batcher = new LeaseRenewalBatcher(async (_partition, requests) => {
+    const batcher = new RenewalBatcher(async (_partition, requests) => {
       sizes.push(requests.length);
       return requests.map(({ body }) => resultOf(body));
     });
@@ -51,7 +51,7 @@ describe('renewals', () => {
 
   it('share an entry only up to the work limit of one command', async () => {
     const sizes: number[] = [];
-    const batcher = new LeaseRenewalBatcher(async (_partition, requests) => {
+    const batcher = new RenewalBatcher(async (_partition, requests) => {
       sizes.push(requests.length);
       return requests.map(({ body }) => resultOf(body));
     });
@@ -65,7 +65,7 @@ describe('renewals', () => {
   it('are rejected without effect if too many of their namespace are queued', async () => {
     let release: () => void = () => undefined;
     const gate = new Promise<void>((resolve) => (release = resolve));
-    const batcher = new LeaseRenewalBatcher(async (_partition, requests) => {
+    const batcher = new RenewalBatcher(async (_partition, requests) => {
       await gate;
       return requests.map(({ body }) => resultOf(body));
     });
@@ -81,7 +81,7 @@ describe('renewals', () => {
 
   it('fail together when their entry fails, and the next ones do not', async () => {
     let fails = true;
-    const batcher = new LeaseRenewalBatcher(async (_partition, requests) => {
+    const batcher = new RenewalBatcher(async (_partition, requests) => {
       if (fails) throw new Error('no leader');
       return requests.map(({ body }) => resultOf(body));
     });

@@ -46,7 +46,7 @@ type ProposeRenewals = (
  * heartbeats, and one entry for each would crowd out other commands. Each partition has at most one
  * batch in flight; renewals that arrive meanwhile go into the next batch, up to its size limit.
  */
-export class LeaseRenewalBatcher {
+export class RenewalBatcher {
   private readonly queues = new Map<PartitionId, RenewalQueue>();
   private readonly busy = new Set<PartitionId>();
 

@@ -2,25 +2,25 @@ import { Inject, Injectable } from '@nestjs/common';
 import { MetadError, type CommandReply, type NatsSubjectBuilders } from '@metad/contract';
 import type { SetRecordRequest } from '@metad/contract/requests';
 import { NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
-import { ConsensusService } from '../consensus/consensus.js';
+import { ConsensusService } from '../consensus/consensus.service.js';
 import { proposalDroppedError } from '../consensus/proposal-outcome.js';
 import { CommandForwarder } from './command-forwarder.js';
 import { CommandProposer } from './command-proposer.js';
 import { CommandRouter } from './command-router.js';
-import { LeaderWaitQueue } from './leader-search.js';
+import { LeaderWaitQueue } from './leader-wait-queue.js';
 
 /**
  * Sends a `SetRecord` command (an administrative overwrite of a record) to the leader of the
  * record's partition. The NATS subjects for ordinary commands do not accept this command.
  */
 @Injectable()
-export class SetRecordCommandSender {
+export class SetRecordService {
   constructor(
     private readonly router: CommandRouter,
     private readonly consensus: ConsensusService,
     private readonly proposer: CommandProposer,
     private readonly forwarder: CommandForwarder,
-    private readonly searches: LeaderWaitQueue,
+    private readonly leaderWaitQueue: LeaderWaitQueue,
     @Inject(NATS_SUBJECTS_TOKEN) private readonly subjects: NatsSubjectBuilders,
   ) {}
 
@@ -29,7 +29,7 @@ export class SetRecordCommandSender {
    * as any command.
    */
   set(setting: SetRecordRequest, provedBy: string | null): Promise<CommandReply> {
-    return this.searches.withRetries(async () => {
+    return this.leaderWaitQueue.withRetries(async () => {
       const { partition } = this.router.routeSetting(setting);
       const leader = this.consensus.leaderOf(partition);
       if (leader === null || leader === this.consensus.node.self)

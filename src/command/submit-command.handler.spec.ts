@@ -3,16 +3,16 @@ import { ManualClock } from '@metad/client/testing';
 import { MetadError } from '@metad/contract';
 import { asLogIndex, asPartitionId, type PartitionId } from '@metad/foundation';
 import { DEFAULT_NAMESPACE_QUOTA } from '@metad/state-machine';
-import { KindDeclarationRefresher } from '../consensus/kinds/kinds-refresher.js';
+import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { applyTestKind, GPU_POOL_TEST_KIND } from '../consensus/kinds/testing/applied.js';
-import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
 import { RateLimiter } from '../limits/rate-limiter.js';
 import { ConcurrencyLimiter } from '../limits/concurrency-limiter.js';
 import { TestRequest } from '../transport/testing/test-request.js';
-import { CommandRejectionEmitter, type CommandRejection } from './command-rejections.js';
+import { CommandRejectionEmitter, type CommandRejection } from './command-rejection-emitter.js';
 import { CommandRouter, type RoutedCommand } from './command-router.js';
-import { FairCommandQueue } from './fair-queue.js';
-import { LeaderWaitQueue } from './leader-search.js';
+import { FairQueue } from './fair-queue.js';
+import { LeaderWaitQueue } from './leader-wait-queue.js';
 import { SubmitCommandHandler } from './submit-command.handler.js';
 import { SubmitCommand } from './submit-command.js';
 
@@ -24,7 +24,7 @@ const applied = { duplicate: false, outcome: { ...accepted, record: null } };
 
 interface NodeOptions {
   /** Changes the known kinds when the node reads partition 0. */
-  readonly learn?: (known: NodeRecordKindCatalog) => void;
+  readonly learn?: (known: KnownKinds) => void;
   /** The result of a proposal. */
   readonly propose?: () => unknown;
   /** The leader's reply. If it is set, the node under test is a follower. */
@@ -40,7 +40,7 @@ function node({ learn, propose = () => applied, forward, slots: max = 100 }: Nod
   const counted: string[] = [];
   const logged: unknown[] = [];
   const rejected: CommandRejection[] = [];
-  const known = new NodeRecordKindCatalog();
+  const known = new KnownKinds();
   const linearize = async (partition: unknown) => {
     reads.push(partition);
     learn?.(known);
@@ -66,18 +66,18 @@ function node({ learn, propose = () => applied, forward, slots: max = 100 }: Nod
     quota: 'rate',
     of: () => DEFAULT_NAMESPACE_QUOTA.commandsPerSecond,
   };
-  const searches = new LeaderWaitQueue(clock);
+  const leaderWaitQueue = new LeaderWaitQueue(clock);
   const handler = new SubmitCommandHandler(
     new CommandRouter(known, {
       partitionOf: () => 1,
       cluster: () => ({ featureLevel: 3 }),
     } as never),
-    new KindDeclarationRefresher({ linearize }, known),
+    new KindsRefresher({ linearize }, known),
     { serves: () => forward === undefined } as never,
     proposer as never,
     { forward: async () => forward?.() } as never,
-    searches,
-    new FairCommandQueue({ fairWindow }, clock),
+    leaderWaitQueue,
+    new FairQueue({ fairWindow }, clock),
     rejections,
     { commandAnswered: (_command: string, outcome: string) => counted.push(outcome) } as never,
     { open: () => slots, createRateLimiter: () => new RateLimiter(rate, clock) } as never,
@@ -92,7 +92,7 @@ function node({ learn, propose = () => applied, forward, slots: max = 100 }: Nod
   const send = (names: string[] = ['prod', 'PlaceTenant'], body: object = placement) =>
     execute(new TestRequest(names, body));
   const seen = { proposed, reads, counted, logged, rejected };
-  return { execute, send, clock, slots, searches, rejections, ...seen };
+  return { execute, send, clock, slots, searches: leaderWaitQueue, rejections, ...seen };
 }
 
 /** Returns the error for a command, which must be the same at any node and at the leader. */

@@ -14,22 +14,22 @@ import { requireSingleNamespaceForCommand } from '@metad/contract/requests';
 import type { PartitionId } from '@metad/foundation';
 import { replyOutcomeName, replyToJson, rejectionToError } from '@metad/state-machine';
 import { TRACING_TOKEN } from '../common/tokens.js';
-import { ConsensusService } from '../consensus/consensus.js';
-import { KindDeclarationRefresher } from '../consensus/kinds/kinds-refresher.js';
+import { ConsensusService } from '../consensus/consensus.service.js';
+import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { NamespaceLimiters } from '../limits/namespace-limiters.js';
 import type { RateLimiter } from '../limits/rate-limiter.js';
 import type { ConcurrencyLimiter } from '../limits/concurrency-limiter.js';
-import { MetricsRegistry } from '../telemetry/metrics.js';
-import type { CommandTracer } from '../telemetry/tracing/tracing.js';
+import { MetricsRegistry } from '../telemetry/metrics-registry.js';
+import type { CommandTracer } from '../telemetry/tracing/command-tracer.js';
 import { asMetadError } from '../transport/incoming-request.js';
-import { PreEncodedJsonReply } from '../transport/json-text.js';
+import { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
 import { CommandForwarder } from './command-forwarder.js';
 import { CommandProposer } from './command-proposer.js';
-import { CommandRejectionEmitter } from './command-rejections.js';
+import { CommandRejectionEmitter } from './command-rejection-emitter.js';
 import { CommandRouter, type RoutedCommand } from './command-router.js';
-import { InFlightCommand } from './command-submission.js';
-import { FairCommandQueue } from './fair-queue.js';
-import { LeaderWaitQueue } from './leader-search.js';
+import { InFlightCommand } from './in-flight-command.js';
+import { FairQueue } from './fair-queue.js';
+import { LeaderWaitQueue } from './leader-wait-queue.js';
 import { SubmitCommand } from './submit-command.js';
 
 /**
@@ -45,16 +45,16 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
 
   constructor(
     private readonly router: CommandRouter,
-    private readonly kinds: KindDeclarationRefresher,
+    private readonly kinds: KindsRefresher,
     private readonly consensus: ConsensusService,
     private readonly proposer: CommandProposer,
     private readonly forwarder: CommandForwarder,
-    private readonly searches: LeaderWaitQueue,
-    private readonly fairQueue: FairCommandQueue,
+    private readonly leaderWaitQueue: LeaderWaitQueue,
+    private readonly fairQueue: FairQueue,
     private readonly rejections: CommandRejectionEmitter,
     private readonly metrics: MetricsRegistry,
     limits: NamespaceLimiters,
-    @Inject(TRACING_TOKEN) private readonly tracing: CommandTracer | null,
+    @Inject(TRACING_TOKEN) private readonly tracer: CommandTracer | null,
   ) {
     // Limit concurrent commands only per namespace. The Raft node already limits the total number
     // of commands in flight.
@@ -63,7 +63,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
   }
 
   async execute({ request, partition }: SubmitCommand): Promise<PreEncodedJsonReply> {
-    const trace = this.tracing?.receive(request.header('traceparent'));
+    const trace = this.tracer?.receive(request.header('traceparent'));
     const submission = new InFlightCommand(request, partition !== null, trace);
     let slots = 0;
     try {
@@ -74,7 +74,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
       this.slots.take(namespace, needed);
       slots = needed;
       const reply = await (partition === null
-        ? this.searches.withRetries(() => this.attempt(submission, null), envelope.deadline)
+        ? this.leaderWaitQueue.withRetries(() => this.attempt(submission, null), envelope.deadline)
         : this.attempt(submission, partition));
       trace?.end(null);
       return reply;

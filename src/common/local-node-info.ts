@@ -10,7 +10,7 @@ export type NodeLifecycleState = 'starting' | 'serving' | 'draining' | 'drained'
 
 /** The identity and state of this node, as shown by `node.describe` and the dashboard. */
 @Injectable()
-export class LocalNodeIdentityAndState {
+export class LocalNodeInfo {
   readonly node: string;
   readonly cluster: string;
   readonly startedAt = new Date().toISOString();

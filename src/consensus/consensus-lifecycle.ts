@@ -6,14 +6,14 @@ import { joinCluster } from '@metad/raft';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
 import { BackgroundTasks } from './background-tasks.js';
-import { ConsensusService } from './consensus.js';
+import { ConsensusService } from './consensus.service.js';
 import { LocalReplicas } from './local-replicas.js';
-import { RaftNodeResources } from './opened-raft.js';
-import { ClusterTopologyCache } from './partition-directory.js';
-import { PartitionStateMachines } from './partition-machines.js';
+import { RaftNodeResources } from './raft-node-resources.js';
+import { PartitionDirectory } from './partition-directory.js';
+import { PartitionStateMachines } from './partition-state-machines.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
 import { PeerHandshake } from './membership/peer-handshake.js';
-import { BusinessRulesFingerprintVerifier } from './membership/rules-agreement.js';
+import { RulesAgreement } from './membership/rules-agreement.js';
 
 const pollMs = 50;
 const catchUpTimeoutMs = 1_000;
@@ -36,11 +36,11 @@ export class ConsensusLifecycle {
   constructor(
     private readonly raft: RaftNodeResources,
     private readonly consensus: ConsensusService,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     private readonly machines: PartitionStateMachines,
     private readonly replicas: LocalReplicas,
     private readonly handshake: PeerHandshake,
-    private readonly rules: BusinessRulesFingerprintVerifier,
+    private readonly rulesAgreement: RulesAgreement,
     private readonly backgroundTasks: BackgroundTasks,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
@@ -53,7 +53,7 @@ export class ConsensusLifecycle {
   }
 
   async start(): Promise<void> {
-    const { raft, directory, handshake, replicas, rules } = this;
+    const { raft, directory, handshake, replicas, rulesAgreement: rules } = this;
     raft.node.onLeaderChange(({ partition, term, leader, serving }) =>
       this.logger.debug({ partition, term, leader, serving }, 'leadership changed'),
     );
@@ -91,7 +91,7 @@ export class ConsensusLifecycle {
    * until this node had caught up.
    */
   async waitUntilServing(): Promise<void> {
-    const { directory, raft, replicas, rules } = this;
+    const { directory, raft, replicas, rulesAgreement: rules } = this;
     const hasLeader = (partition: PartitionId): boolean =>
       !replicas.isRequired(partition) || raft.node.leaderOf(partition) !== null;
     await this.pollUntil(() => directory.known);

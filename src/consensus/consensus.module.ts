@@ -4,7 +4,7 @@ import type { NatsConnection } from '@nats-io/transport-node';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import type { Clock } from '@metad/foundation';
 import { FEATURE_LEVELS } from '@metad/state-machine';
-import { FatalErrorReporter } from '../common/fatal-errors.js';
+import { FatalErrorReporter } from '../common/fatal-error-reporter.js';
 import type { Logger } from '../common/logger.js';
 import {
   CLOCK,
@@ -15,44 +15,44 @@ import {
 } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
-import { BufferedLogEntrySource } from '../events/live-event-source.js';
+import { LocalEntrySource } from '../events/local-entry-source.js';
 import { LOG_REPLAY_DEPENDENCIES } from '../events/replay-ports.js';
 import { REPLICA_ACCESS } from '../events/replica-ports.js';
 import { BackgroundTasks } from './background-tasks.js';
 import { ClockSkewMonitor } from './comparison/clock-skew-monitor.js';
 import { ReplicaDivergenceDetector } from './comparison/replica-divergence-detector.js';
 import { ConsensusLifecycle } from './consensus-lifecycle.js';
-import { ConsensusService } from './consensus.js';
-import { KindChangeCoordinator } from './kinds/kind-changes.js';
-import { KindRecordValidator } from './kinds/kind-check.js';
-import { KindDeclarationRefresher } from './kinds/kinds-refresher.js';
-import { KindDeclarationPropagator } from './kinds/kinds-propagator.js';
-import { NodeRecordKindCatalog, STATIC_KIND_REGISTRY_TOKEN } from './known-kinds.js';
+import { ConsensusService } from './consensus.service.js';
+import { KindChangeCoordinator } from './kinds/kind-change-coordinator.js';
+import { KindRecordValidator } from './kinds/kind-record-validator.js';
+import { KindsRefresher } from './kinds/kinds-refresher.js';
+import { KindsPropagator } from './kinds/kinds-propagator.js';
+import { KnownKinds, STATIC_KIND_REGISTRY_TOKEN } from './known-kinds.js';
 import { LocalReplicas } from './local-replicas.js';
 import { ArchiveBackfill } from './log/archive-backfill.js';
 import { HistorySurveyor } from './log/history-surveyor.js';
-import { LeaseExpiryProposer } from './log/lease-expiry.js';
+import { LeaseExpiryProposer } from './log/lease-expiry-proposer.js';
 import { ReplicaCompleteness } from './log/replica-completeness.js';
-import { LogReplaySource } from './log/replay-feed.js';
-import { StateMachineEventDispatcher } from './machine-notifier.js';
+import { LogReplaySource } from './log/log-replay-source.js';
+import { StateMachineNotifier } from './state-machine-notifier.js';
 import { ClusterBootstrapper } from './membership/cluster-bootstrapper.js';
 import { FeatureLevelRaiser } from './membership/feature-level-raiser.js';
-import { MembershipReconciler } from './membership/membership.js';
-import { PeerAdminClient } from './membership/peer-admin.js';
+import { MembershipReconciler } from './membership/membership-reconciler.js';
+import { PeerAdminClient } from './membership/peer-admin-client.js';
 import { PeerHandshake } from './membership/peer-handshake.js';
 import { PlacementPlanner } from './membership/placement-planner.js';
 import { ReplicaMover } from './membership/replica-mover.js';
 import { SharedTablesGuard } from './membership/shared-tables-guard.js';
-import { BusinessRulesFingerprintVerifier } from './membership/rules-agreement.js';
+import { RulesAgreement } from './membership/rules-agreement.js';
 import { openRaftNode } from './open-raft.js';
-import { RaftNodeResources, RAFT_NODE } from './opened-raft.js';
-import { ClusterTopologyCache } from './partition-directory.js';
-import { PartitionStateMachines, SUPPORTED_FEATURE_LEVELS } from './partition-machines.js';
+import { RaftNodeResources, RAFT_NODE } from './raft-node-resources.js';
+import { PartitionDirectory } from './partition-directory.js';
+import { PartitionStateMachines, SUPPORTED_FEATURE_LEVELS } from './partition-state-machines.js';
 import { EntryReplicaAccess } from './placement/entry-replica-access.js';
 import { RemotePartitions } from './placement/remote-partitions.js';
-import { ReplicaLagEstimator } from './placement/replica-lag.js';
+import { ReplicaLagEstimator } from './placement/replica-lag-estimator.js';
 import { ReplicaLocator } from './placement/replica-locator.js';
-import { NamespaceQuotaCache } from './quotas.js';
+import { QuotaCache } from './quota-cache.js';
 import { HorizonSearch } from './retention/horizon-search.js';
 import { RetentionProposer } from './retention/retention-proposer.js';
 
@@ -97,27 +97,27 @@ const exported: Provider[] = [
   ConsensusLifecycle,
   KindChangeCoordinator,
   KindRecordValidator,
-  KindDeclarationRefresher,
-  KindDeclarationPropagator,
-  NodeRecordKindCatalog,
+  KindsRefresher,
+  KindsPropagator,
+  KnownKinds,
   LeaseExpiryProposer,
   LocalReplicas,
   FeatureLevelRaiser,
-  BufferedLogEntrySource,
+  LocalEntrySource,
   ClusterEntrySource,
   { provide: REPLICA_ACCESS, useClass: EntryReplicaAccess },
   MembershipReconciler,
   PlacementPlanner,
   ReplicaMover,
-  ClusterTopologyCache,
+  PartitionDirectory,
   PartitionStateMachines,
   PeerAdminClient,
   PeerHandshake,
   RemotePartitions,
   ReplicaLagEstimator,
   ReplicaLocator,
-  NamespaceQuotaCache,
-  BusinessRulesFingerprintVerifier,
+  QuotaCache,
+  RulesAgreement,
   ReplicaDivergenceDetector,
   RetentionProposer,
   HorizonSearch,
@@ -132,7 +132,7 @@ const exported: Provider[] = [
     BackgroundTasks,
     ClusterBootstrapper,
     SharedTablesGuard,
-    StateMachineEventDispatcher,
+    StateMachineNotifier,
     { provide: SUPPORTED_FEATURE_LEVELS, useValue: FEATURE_LEVELS },
     { provide: LOG_REPLAY_DEPENDENCIES, useClass: LogReplaySource },
     {

@@ -3,7 +3,7 @@ import type { LogEntryHeaderFields } from '@metad/state-machine';
 
 /**
  * Returns the wall time, monotonic time and feature level that a leader stores in each entry that
- * it proposes. See `LogDerivedClock`.
+ * it proposes. See `LogClock`.
  */
 export const createLogEntryHeaderFields = (clock: Clock, level: number): LogEntryHeaderFields => ({
   time: Math.floor(clock.now()) as LogTime,

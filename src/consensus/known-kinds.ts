@@ -12,7 +12,7 @@ export const STATIC_KIND_REGISTRY_TOKEN = Symbol('StaticKinds');
  * must register with `onChange` and rebuild that data.
  */
 @Injectable()
-export class NodeRecordKindCatalog {
+export class KnownKinds {
   /** The newest set of kinds (record types) that this node knows. */
   now: ActiveKinds;
   private readonly listeners: ((kinds: ActiveKinds) => void)[] = [];

@@ -3,7 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { asPartitionId } from '@metad/foundation';
 import { LocalReplicas } from './local-replicas.js';
-import { ClusterTopologyCache } from './partition-directory.js';
+import { PartitionDirectory } from './partition-directory.js';
 
 const names = ['n1', 'n2', 'n3', 'n4'];
 const here = ['n1', 'n2', 'n3'];
@@ -40,7 +40,7 @@ function createNode(...stored: number[]) {
       return (await hooks.deletion(id)) && logs.delete(id);
     },
   };
-  const directory = new ClusterTopologyCache();
+  const directory = new PartitionDirectory();
   const replicas = new LocalReplicas(
     { node, disk: { own: 'n1' } } as never,
     { linearize: async () => hooks.catchUp() } as never,

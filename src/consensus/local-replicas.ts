@@ -3,13 +3,13 @@ import { MetadError } from '@metad/contract';
 import { asLogIndex, delay, type Clock, type PartitionId } from '@metad/foundation';
 import type { ConfState, InitialClusterConfig } from '@metad/raft';
 import { initialPartitionReplicas, placementOf } from '@metad/state-machine';
-import { FatalErrorReporter } from '../common/fatal-errors.js';
+import { FatalErrorReporter } from '../common/fatal-error-reporter.js';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
-import { ConsensusService } from './consensus.js';
-import { BusinessRulesFingerprintVerifier } from './membership/rules-agreement.js';
-import { RaftNodeResources } from './opened-raft.js';
-import { ClusterTopologyCache } from './partition-directory.js';
+import { ConsensusService } from './consensus.service.js';
+import { RulesAgreement } from './membership/rules-agreement.js';
+import { RaftNodeResources } from './raft-node-resources.js';
+import { PartitionDirectory } from './partition-directory.js';
 import { isHolder, isSteadyHolder } from './replica-holders.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
 
@@ -43,9 +43,9 @@ export class LocalReplicas {
   constructor(
     private readonly raft: RaftNodeResources,
     @Inject(ConsensusService) private readonly consensus: Pick<ConsensusService, 'linearize'>,
-    private readonly directory: ClusterTopologyCache,
-    @Inject(BusinessRulesFingerprintVerifier)
-    private readonly rules: Pick<BusinessRulesFingerprintVerifier, 'mayDecide'>,
+    private readonly directory: PartitionDirectory,
+    @Inject(RulesAgreement)
+    private readonly rules: Pick<RulesAgreement, 'mayDecide'>,
     @Inject(FatalErrorReporter) private readonly fatalErrors: Pick<FatalErrorReporter, 'report'>,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,

@@ -9,9 +9,9 @@ import {
   type PartitionId,
 } from '@metad/foundation';
 import { CpuUsageMeter } from '../limits/cpu-usage-meter.js';
-import { processMemoryLimit } from '../limits/memory/process-memory.js';
+import { processMemoryLimit } from '../limits/memory/process-memory-meter.js';
 import { SPLIT_FRAMES_FEATURE_LEVEL } from '../transport/nats/broker-limits.js';
-import { createNodeInboxPrefix } from '../transport/nats/inboxes.js';
+import { createNodeInboxPrefix } from '../transport/nats/reply-subject-policy.js';
 import { UnknownLevel } from '@metad/state-machine';
 import {
   createRaftNode,
@@ -33,11 +33,11 @@ import type { Configuration } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
 import { watchNodeSecretFile } from '../common/node-secret-file.js';
 import { createLeaderPlacementReader } from './leader-placement.js';
-import { LogArchiveReader } from './log/archive-reader.js';
-import type { RaftNodeResources } from './opened-raft.js';
-import type { PeerAdminClient } from './membership/peer-admin.js';
-import { PeerLogReader, type LogSource } from './log/peer-log.js';
-import type { PartitionStateMachines } from './partition-machines.js';
+import { ArchiveReader } from './log/archive-reader.js';
+import type { RaftNodeResources } from './raft-node-resources.js';
+import type { PeerAdminClient } from './membership/peer-admin-client.js';
+import { PeerLogReader, type LogSource } from './log/peer-log-reader.js';
+import type { PartitionStateMachines } from './partition-state-machines.js';
 import { isHolder } from './replica-holders.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
 
@@ -172,7 +172,7 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
   const isMemberSource = (peer: string, given: LogSource): boolean =>
     given.disk === disks()[peer] && given.incarnation === source().incarnation;
   const peerLog = new PeerLogReader(peers, otherHolders, clock, isMemberSource);
-  const reader = new LogArchiveReader(archive);
+  const reader = new ArchiveReader(archive);
   node.onPartitionDeleted((partition) => {
     machines.remove(partition);
     reader

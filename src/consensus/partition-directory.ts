@@ -14,7 +14,7 @@ export type ClusterState = Omit<SystemState, 'kinds'>;
  * applied the system partition's bootstrap entry.
  */
 @Injectable()
-export class ClusterTopologyCache {
+export class PartitionDirectory {
   private state: ClusterState | null = null;
   private current: PartitionMap | null = null;
   private readonly listeners: ((state: ClusterState) => void)[] = [];

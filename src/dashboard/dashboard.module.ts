@@ -4,9 +4,9 @@ import { CommandModule } from '../command/command.module.js';
 import { HttpModule } from '../http/http.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
 import { ClusterStatusCollector } from './cluster/cluster-status-collector.js';
-import { NodeStatusReportOperations } from './node/node-report.operations.js';
-import { NodeStatusReporter } from './node/node-reporter.js';
-import { DashboardPageController } from './serving/page.controller.js';
+import { NodeReportOperations } from './node/node-report.operations.js';
+import { NodeReporter } from './node/node-reporter.js';
+import { PageController } from './serving/page.controller.js';
 import { DashboardStreamController } from './serving/dashboard-stream.controller.js';
 
 /**
@@ -15,7 +15,7 @@ import { DashboardStreamController } from './serving/dashboard-stream.controller
  */
 @Module({
   imports: [CommandModule, DiskUsageModule, HttpModule, ProjectionModule],
-  controllers: [DashboardStreamController, DashboardPageController],
-  providers: [NodeStatusReporter, NodeStatusReportOperations, ClusterStatusCollector],
+  controllers: [DashboardStreamController, PageController],
+  providers: [NodeReporter, NodeReportOperations, ClusterStatusCollector],
 })
 export class DashboardModule {}

@@ -22,7 +22,7 @@ interface Subscription {
 
 /** Finds and calls the application's `@EventsHandler` classes for committed events. */
 @Injectable()
-export class ApplicationEventHandlers implements OnApplicationBootstrap {
+export class ApplicationHandlers implements OnApplicationBootstrap {
   private readonly subscriptions: Subscription[] = [];
   private hasSagas = false;
 

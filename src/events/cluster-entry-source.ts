@@ -5,8 +5,8 @@ import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
 import type { AllPartitionsEntrySource, LogReader, PartitionImage } from './event-source.js';
-import { BufferedLogEntrySource } from './live-event-source.js';
-import { RemotePartitionFollower } from './remote/partition-follower.js';
+import { LocalEntrySource } from './local-entry-source.js';
+import { PartitionFollower } from './remote/partition-follower.js';
 import { RemoteEntrySource } from './remote/remote-entry-source.js';
 import type { RetentionHorizon } from './replay-ports.js';
 import { REPLICA_ACCESS, type ReplicaAccess } from './replica-ports.js';
@@ -24,20 +24,20 @@ import { REPLICA_ACCESS, type ReplicaAccess } from './replica-ports.js';
 @Injectable()
 export class ClusterEntrySource implements AllPartitionsEntrySource, OnModuleDestroy {
   private readonly remote: RemoteEntrySource;
-  private readonly follower: RemotePartitionFollower;
+  private readonly follower: PartitionFollower;
   private readonly listeners = new Set<(partition: PartitionId) => void>();
   private readonly advanced = new Set<PartitionId>();
   /** The number of times that this node's replica of each partition has been deleted. */
   private readonly removals = new Map<PartitionId, number>();
 
   constructor(
-    private readonly local: BufferedLogEntrySource,
+    private readonly local: LocalEntrySource,
     @Inject(REPLICA_ACCESS) private readonly access: ReplicaAccess,
     @Inject(CLOCK) clock: Clock,
     @Inject(LOGGER) logger: Logger,
   ) {
     this.remote = new RemoteEntrySource(access, clock, (partition) => this.announce(partition));
-    this.follower = new RemotePartitionFollower(this.remote, access, clock, (error) =>
+    this.follower = new PartitionFollower(this.remote, access, clock, (error) =>
       logger.error({ err: error }, 'failed to fetch new log entries from another node'),
     );
     local.onAdvance((partition) => this.notify(partition));
@@ -127,7 +127,7 @@ export class ClusterEntrySource implements AllPartitionsEntrySource, OnModuleDes
     return image;
   }
 
-  /** See `BufferedLogEntrySource.atSnapshot`. */
+  /** See `LocalEntrySource.atSnapshot`. */
   atSnapshot(partition: PartitionId): Promise<PartitionImage | null> {
     return this.fromHistory<PartitionImage | null>(
       partition,
@@ -136,7 +136,7 @@ export class ClusterEntrySource implements AllPartitionsEntrySource, OnModuleDes
     );
   }
 
-  /** See `BufferedLogEntrySource.atOldestSnapshot`. */
+  /** See `LocalEntrySource.atOldestSnapshot`. */
   atOldestSnapshot(partition: PartitionId): Promise<PartitionImage | null> {
     return this.fromHistory<PartitionImage | null>(
       partition,

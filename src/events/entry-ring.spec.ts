@@ -5,19 +5,17 @@ import {
   appendWorkload,
   partitionsUpTo,
 } from '../../test/fixtures/projection/applied-log.js';
-import { AppliedEntryRingBuffer } from './entry-ring.js';
-import { LogReaderPositionTracker } from './reader-positions.js';
+import { EntryRing } from './entry-ring.js';
+import { ReaderPositions } from './reader-positions.js';
 
 const one = asPartitionId(1);
 const reader = { readerType: 'tables' } as const;
 const limits = { entriesMax: 500, bytesMax: 1e9, entriesMin: 50 };
 
-function ringWith(marks: LogReaderPositionTracker) {
+function ringWith(marks: ReaderPositions) {
   const log = new AppliedLog(partitionsUpTo(1));
   appendWorkload(log, 5, 400);
-  const ring = new AppliedEntryRingBuffer(limits, (partition, index) =>
-    marks.isNeeded(partition, index),
-  );
+  const ring = new EntryRing(limits, (partition, index) => marks.isNeeded(partition, index));
   const push = (from: number, to: number): void => {
     for (let at = from; at <= to; at += 1) ring.push(log.entryAt(one, asLogIndex(at)), 1);
   };
@@ -27,7 +25,7 @@ function ringWith(marks: LogReaderPositionTracker) {
 describe('entries in memory', () => {
   it('are kept while a reader still needs them, and evicted otherwise', () => {
     let now = 0;
-    const marks = new LogReaderPositionTracker(() => now);
+    const marks = new ReaderPositions(() => now);
     const { ring, push } = ringWith(marks);
     push(1, 10);
     marks.set(one, asLogIndex(10), reader);
@@ -44,7 +42,7 @@ describe('entries in memory', () => {
   });
 
   it('are evicted once they have been read, even if no entry follows', () => {
-    const marks = new LogReaderPositionTracker(() => 0);
+    const marks = new ReaderPositions(() => 0);
     const { ring, push } = ringWith(marks);
     push(1, 10);
     marks.set(one, asLogIndex(10), reader);
@@ -55,7 +53,7 @@ describe('entries in memory', () => {
   });
 
   it('are kept for the slowest of several readers', () => {
-    const marks = new LogReaderPositionTracker(() => 0);
+    const marks = new ReaderPositions(() => 0);
     const { ring, push } = ringWith(marks);
     push(1, 10);
     marks.set(one, asLogIndex(10), reader);
@@ -67,7 +65,7 @@ describe('entries in memory', () => {
   });
 
   it('are kept for the slowest reader even if there are more readers than can be tracked', () => {
-    const marks = new LogReaderPositionTracker(() => 0);
+    const marks = new ReaderPositions(() => 0);
     for (let at = 1; at <= 40; at += 1) marks.set(one, asLogIndex(at), { readerType: 'watch' });
     expect([marks.isNeeded(one, 1), marks.isNeeded(one, 2)]).toEqual([false, true]);
   });

@@ -1,7 +1,7 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { invariant, asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 
-export interface AppliedEntryRingBufferLimits {
+export interface EntryRingLimits {
   /** Maximum number of buffered entries, across all partitions of the node. */
   readonly entriesMax: number;
   readonly bytesMax: number;
@@ -12,7 +12,7 @@ export interface AppliedEntryRingBufferLimits {
   readonly entriesMin: number;
 }
 
-const defaultEntryRingLimits: AppliedEntryRingBufferLimits = {
+const defaultEntryRingLimits: EntryRingLimits = {
   entriesMax: 65_536,
   bytesMax: 16 * 1024 * 1024,
   entriesMin: 512,
@@ -43,7 +43,7 @@ const evictionsPerPushMax = 4;
  * is kept while a reader still needs it. When the buffer is full, the oldest entry of any partition
  * is evicted anyway. A reader that needs an evicted entry gets it by replaying the log.
  */
-export class AppliedEntryRingBuffer {
+export class EntryRing {
   private readonly tails = new Map<PartitionId, Tail>();
   /**
    * The partition of each buffered entry, indexed by ring buffer slot. The parallel array `sizes`
@@ -56,7 +56,7 @@ export class AppliedEntryRingBuffer {
   private bytes = 0;
 
   constructor(
-    private readonly limits: AppliedEntryRingBufferLimits = defaultEntryRingLimits,
+    private readonly limits: EntryRingLimits = defaultEntryRingLimits,
     private readonly isNeeded: IsEntryNeeded = () => true,
   ) {
     this.owners = new Array<Tail | undefined>(limits.entriesMax);

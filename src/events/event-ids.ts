@@ -13,7 +13,7 @@ export const isCommittedEventClass = (type: Type): boolean =>
  * the id of the event's class. This provider returns a new id for a committed event's class on
  * every call, so no handler ever matches.
  */
-export class CommittedEventIdProvider implements EventIdProvider {
+export class EventIds implements EventIdProvider {
   private readonly ids = new WeakMap<Type, string>();
   private unmatched = 0;
 

@@ -7,7 +7,7 @@ import {
 } from '../../test/fixtures/projection/applied-log.js';
 import { ReplayedLog } from '../../test/fixtures/projection/replayed-log.js';
 import type { LogReader } from './event-source.js';
-import { BufferedLogEntrySource } from './live-event-source.js';
+import { LocalEntrySource } from './local-entry-source.js';
 
 const one = asPartitionId(1);
 const watch: LogReader = { readerType: 'watch' };
@@ -18,20 +18,21 @@ function createSource(held = 100) {
   const replayed = new ReplayedLog(log);
   let horizon = { index: 0, at: 0 };
   const ports = { ...replayed.ports(), horizon: () => horizon };
-  const source = new BufferedLogEntrySource(ports, {
+  const entrySource = new LocalEntrySource(ports, {
     entriesMax: held,
     bytesMax: 1e9,
     entriesMin: held,
   });
-  const change = () => source.applied(log.append(one, assigned('acme', `r${log.head(one)}`, 'n1')));
+  const change = () =>
+    entrySource.applied(log.append(one, assigned('acme', `r${log.head(one)}`, 'n1')));
   const trim = (index = log.head(one) + 1) => {
     horizon = { index, at: 5_000 };
-    source.applied(Object.assign(log.append(one), { command: null }));
+    entrySource.applied(Object.assign(log.append(one), { command: null }));
   };
   const read = async (after: number, reader?: LogReader) =>
-    (await source.read(one, asLogIndex(after), 100, reader)).map(({ index }) => index);
+    (await entrySource.read(one, asLogIndex(after), 100, reader)).map(({ index }) => index);
   for (let count = 0; count < 10; count += 1) change();
-  return { source, replayed, change, trim, read };
+  return { source: entrySource, replayed, change, trim, read };
 }
 
 describe('the entry source with a retention horizon', () => {

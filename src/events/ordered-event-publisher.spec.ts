@@ -10,7 +10,7 @@ import { Projection, ProjectionEventDelivery } from '@metad/projection';
 import { ignoreElements, tap, type Observable } from 'rxjs';
 import { CLOCK, LOGGER } from '../common/tokens.js';
 import * as server from '../index.js';
-import { ApplicationEventHandlers, eventHandlerTimeoutMs } from './application-handlers.js';
+import { ApplicationHandlers, eventHandlerTimeoutMs } from './application-handlers.js';
 import { EventBusModule } from './event-bus.module.js';
 
 @KindEvent('door')
@@ -90,7 +90,7 @@ describe('an event that is published to a projection', () => {
     };
     const dispatch = new ProjectionEventDelivery({ handle }, rows);
     expect(() => void bus.publish(eventOf('Opened'), dispatch)).toThrow('no row');
-    expect(module.get(ApplicationEventHandlers).exist).toBe(false);
+    expect(module.get(ApplicationHandlers).exist).toBe(false);
   });
 });
 
@@ -124,7 +124,7 @@ describe('an event that is published to the application', () => {
     }
     const { bus } = await start(Sagas);
     await bus.publish(eventOf('Opened'));
-    expect([module.get(ApplicationEventHandlers).exist, seen]).toEqual([true, ['front']]);
+    expect([module.get(ApplicationHandlers).exist, seen]).toEqual([true, ['front']]);
   });
 
   it('is reported, not thrown, if a handler fails or hangs', async () => {

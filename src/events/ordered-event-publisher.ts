@@ -10,14 +10,14 @@ import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import { EventBus, type IEvent, type IEventPublisher } from '@nestjs/cqrs';
 import { CommittedEvent } from '@metad/eventsourcing';
 import { ProjectionEventDelivery } from '@metad/projection';
-import { ApplicationEventHandlers } from './application-handlers.js';
+import { ApplicationHandlers } from './application-handlers.js';
 
 @Injectable()
 export class OrderedEventPublisher implements IEventPublisher, OnModuleInit {
   constructor(
     private readonly eventBus: EventBus,
-    @Inject(ApplicationEventHandlers)
-    private readonly application: Pick<ApplicationEventHandlers, 'handle'>,
+    @Inject(ApplicationHandlers)
+    private readonly application: Pick<ApplicationHandlers, 'handle'>,
   ) {}
 
   onModuleInit(): void {

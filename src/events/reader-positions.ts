@@ -24,7 +24,7 @@ const blockingMsMax = 60_000;
  * position. At most 16 readers of one type are tracked per partition. Beyond that, the reader of
  * that type that is furthest ahead is forgotten, so watches cannot displace the table writer.
  */
-export class LogReaderPositionTracker {
+export class ReaderPositions {
   private readonly positions = new Map<PartitionId, ReaderPosition[]>();
 
   constructor(private readonly monotonic: () => number) {}

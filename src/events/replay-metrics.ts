@@ -1,4 +1,4 @@
-import type { MetricDefinitions } from '../telemetry/metrics.js';
+import type { MetricDefinitions } from '../telemetry/metrics-registry.js';
 
 /** Defines the metric that counts log replays. `started` maps each type of reader to its count. */
 export const replayMetrics = (started: ReadonlyMap<string, number>): MetricDefinitions => ({

@@ -1,7 +1,7 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import { cachedReplaysMax, type LogReader } from './event-source.js';
-import { PartitionLogReplay } from './replay.js';
+import { PartitionLogReplay } from './partition-log-replay.js';
 import type { LogReplayDependencies } from './replay-ports.js';
 
 /**
@@ -33,7 +33,7 @@ interface CachedReplay {
  * recently used is evicted. A reader of many partitions should therefore replay one partition at a
  * time.
  */
-export class LaggingReaderLogReplayer {
+export class Replayer {
   private kept: CachedReplay[] = [];
 
   constructor(

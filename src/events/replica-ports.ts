@@ -1,6 +1,6 @@
 import type { PartitionId } from '@metad/foundation';
 import type { PartitionImage } from './event-source.js';
-import type { ReplayedPartitionRecords } from './replay.js';
+import type { ReplayedPartitionRecords } from './partition-log-replay.js';
 
 /** What the entry sources need to know about replicas, and how they reach those on other nodes. */
 export interface ReplicaAccess {

@@ -15,7 +15,7 @@ import {
 } from '../../test/fixtures/secured/broker-accounts.js';
 import { callerName } from './access/caller.js';
 import { HttpAuthenticator } from './access/http-authenticator.js';
-import { ConnectionLimitingExpressAdapter } from './http-server.js';
+import { ConnectionLimitingExpressAdapter } from './connection-limiting-express-adapter.js';
 import { DroppedConnectionCounter } from './open-connections.js';
 
 @Controller()

@@ -13,7 +13,7 @@ const retryMs = 1_000;
  * flow control, messages are acknowledged to the watch only after the response's buffer has
  * drained, so a slow client slows the watch down.
  */
-export class ServerSentEventWatchStream implements WatchSink {
+export class EventStream implements WatchSink {
   private watcher: Watcher | null = null;
   private incarnation = '';
   /**

@@ -18,7 +18,7 @@ const unreadMsMax = 30_000;
  * delay the shutdown. Once the node has stopped or failed, new requests are rejected. During normal
  * operation, this class also disconnects clients that do not read their responses.
  */
-export class HttpConnectionDrainer {
+export class HttpDrain {
   private readonly open = new Set<Response>();
   /**
    * The responses that were blocked at the previous periodic check because the client was not
@@ -32,7 +32,7 @@ export class HttpConnectionDrainer {
 
   constructor(
     private readonly server: Server,
-    private readonly cutOffs: DroppedConnectionCounter,
+    private readonly droppedConnections: DroppedConnectionCounter,
     reviewMs = unreadMsMax,
   ) {
     this.reviewing = setInterval(() => this.review(), reviewMs).unref();
@@ -96,7 +96,7 @@ export class HttpConnectionDrainer {
 
   private review(): void {
     for (const response of this.unread) {
-      this.cutOffs.add('unread', response.req.socket.remoteAddress);
+      this.droppedConnections.add('unread', response.req.socket.remoteAddress);
       response.destroy();
     }
     const waiting = [...this.open].filter((each) => each.writableEnded || each.writableNeedDrain);

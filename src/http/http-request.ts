@@ -23,7 +23,7 @@ export class HttpRequest extends IncomingRequest {
   }
 
   /**
-   * Returns the `HttpRequest` that `RawRequestBodyMiddleware` has created for an Express request, if any.
+   * Returns the `HttpRequest` that `RawBodyMiddleware` has created for an Express request, if any.
    */
   static of(request: Request): HttpRequest | undefined {
     return apiRequests.get(request);

@@ -6,7 +6,7 @@ import type { Logger } from '../common/logger.js';
 import { NODE_CONFIGURATION_TOKEN, LOGGER } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
 import { WatchModule } from '../watch/index.js';
-import { RawRequestBodyMiddleware } from './api-body.middleware.js';
+import { RawBodyMiddleware } from './raw-body.middleware.js';
 import { ApiController } from './api.controller.js';
 import { ErrorFilter } from './error.filter.js';
 import { OpenApiController } from './openapi/openapi.controller.js';
@@ -46,6 +46,6 @@ function createOpenIdProvider({ http }: Configuration, logger: Logger): OpenIdPr
 })
 export class HttpModule implements NestModule {
   configure(consumer: MiddlewareConsumer): void {
-    consumer.apply(RawRequestBodyMiddleware).forRoutes(ApiController);
+    consumer.apply(RawBodyMiddleware).forRoutes(ApiController);
   }
 }

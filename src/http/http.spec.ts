@@ -10,20 +10,20 @@ import { AdminRequestHandler } from '../admin/admin-request-handler.js';
 import { AdminRouter } from '../admin/admin-router.js';
 import type { SubmitCommand } from '../command/submit-command.js';
 import { NODE_CONFIGURATION_TOKEN, LOGGER } from '../common/tokens.js';
-import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
 import type { NatsRequester } from '@metad/client';
-import { LocalNodeIdentityAndState } from '../common/local-node-info.js';
-import { FakeWatchLog } from '../watch/testing/watched-log.js';
+import { LocalNodeInfo } from '../common/local-node-info.js';
+import { FakeWatchLog } from '../watch/testing/fake-watch-log.js';
 import { WatchTestNode } from '../watch/testing/watched-node.js';
 import { WatchService, type WatchSink } from '../watch/index.js';
 import {
   applyTestKind,
   GPU_POOL_TEST_KIND,
-  createStubKindDeclarationRefresher,
+  createStubKindsRefresher,
 } from '../consensus/kinds/testing/applied.js';
 import { ApiController } from './api.controller.js';
 import { OpenApiController } from './openapi/openapi.controller.js';
-import { RawRequestBodyMiddleware } from './api-body.middleware.js';
+import { RawBodyMiddleware } from './raw-body.middleware.js';
 import { ErrorFilter } from './error.filter.js';
 import { WatchStreamController } from './watch-stream.controller.js';
 
@@ -48,13 +48,13 @@ const watches = {
 };
 const unasked = { request: async () => ({ kind: 'noResponders', reason: 'nobody' }) };
 const administration = new AdminRouter();
-const known = new NodeRecordKindCatalog();
+const known = new KnownKinds();
 const acts = new AdminRequestHandler(
   administration,
   unasked as unknown as NatsRequester,
   createNatsSubjectBuilders('metad.v1'),
   'n1',
-  createStubKindDeclarationRefresher(),
+  createStubKindsRefresher(),
 );
 
 @Module({
@@ -68,13 +68,13 @@ const acts = new AdminRequestHandler(
     { provide: AdminRequestHandler, useValue: acts },
     { provide: AdminRouter, useValue: administration },
     { provide: WatchService, useValue: watches },
-    { provide: NodeRecordKindCatalog, useValue: known },
-    { provide: LocalNodeIdentityAndState, useValue: { version: '0.1.0' } },
+    { provide: KnownKinds, useValue: known },
+    { provide: LocalNodeInfo, useValue: { version: '0.1.0' } },
   ],
 })
 class TestModule {
   configure(consumer: MiddlewareConsumer) {
-    consumer.apply(RawRequestBodyMiddleware).forRoutes(ApiController);
+    consumer.apply(RawBodyMiddleware).forRoutes(ApiController);
   }
 }
 

@@ -6,9 +6,9 @@ import type { DroppedConnectionCounter } from './open-connections.js';
 import { AdminRouter } from '../admin/admin-router.js';
 import type { HttpSettings } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
-import { MetricsRegistry, type MetricDefinitions } from '../telemetry/metrics.js';
+import { MetricsRegistry, type MetricDefinitions } from '../telemetry/metrics-registry.js';
 import { HttpAuthenticator, type AccessDenial } from './access/http-authenticator.js';
-import type { ConnectionLimitingExpressAdapter } from './http-server.js';
+import type { ConnectionLimitingExpressAdapter } from './connection-limiting-express-adapter.js';
 
 const reviewMs = 1_000;
 

@@ -9,8 +9,11 @@ import type { Response } from 'express';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { DroppedConnectionCounter } from './open-connections.js';
 import { eventually } from '../../test/fixtures/eventually.js';
-import { HttpConnectionDrainer } from './http-drain.js';
-import { HTTP_LIMITS, ConnectionLimitingExpressAdapter } from './http-server.js';
+import { HttpDrain } from './http-drain.js';
+import {
+  HTTP_LIMITS,
+  ConnectionLimitingExpressAdapter,
+} from './connection-limiting-express-adapter.js';
 
 const large = 'x'.repeat(32 * 1024 * 1024);
 
@@ -39,18 +42,20 @@ class PagesModule {}
 const limits = { ...HTTP_LIMITS, connectionsMax: 32, probeConnectionsMax: 4 };
 const addressMax = limits.connectionsMax / 4;
 const lines: object[] = [];
-const cutOffs = new DroppedConnectionCounter({ warn: (fields: object) => void lines.push(fields) });
+const droppedConnections = new DroppedConnectionCounter({
+  warn: (fields: object) => void lines.push(fields),
+});
 const opened: Socket[] = [];
 let app: NestExpressApplication;
-let door: HttpConnectionDrainer;
+let door: HttpDrain;
 let port: number;
 let probePort: number;
 
 beforeAll(async () => {
-  const adapter = new ConnectionLimitingExpressAdapter(null, cutOffs, limits);
+  const adapter = new ConnectionLimitingExpressAdapter(null, droppedConnections, limits);
   const options = { logger: false, bodyParser: false } as const;
   app = await NestFactory.create<NestExpressApplication>(PagesModule, adapter, options);
-  door = new HttpConnectionDrainer(app.getHttpServer(), cutOffs, 50);
+  door = new HttpDrain(app.getHttpServer(), droppedConnections, 50);
   app.use(door.handle);
   await app.listen(0, '127.0.0.1');
   port = (app.getHttpServer().address() as AddressInfo).port;
@@ -93,7 +98,7 @@ describe('a client that exceeds the per-address connection limit', () => {
     await expect(statusOf(port, '/here')).rejects.toThrow();
     expect(await statusOf(probePort, '/livez')).toBe(200);
     expect(await statusOf(port, '/here', '127.0.0.2')).toBe(200);
-    expect(cutOffs.counts.get('address')).toBe(addressMax * 7 + 1);
+    expect(droppedConnections.counts.get('address')).toBe(addressMax * 7 + 1);
     expect(lines).toEqual([{ reason: 'address', address: '127.0.0.1', count: 1 }]);
     for (const socket of idle) socket.destroy();
     await eventually('he is served again', async () => (await statusOf(port, '/here')) === 200);
@@ -118,11 +123,11 @@ describe('the probe port', () => {
 
 describe('a client that does not read its response', () => {
   it.each(['/large', '/stream'])('is disconnected from %s', async (path) => {
-    const before = cutOffs.counts.get('unread') ?? 0;
+    const before = droppedConnections.counts.get('unread') ?? 0;
     const socket = await dial(port);
     socket.pause();
     socket.write(`GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
-    await eventually('cut off', () => (cutOffs.counts.get('unread') ?? 0) > before);
+    await eventually('cut off', () => (droppedConnections.counts.get('unread') ?? 0) > before);
     expect(await statusOf(port, '/here')).toBe(200);
   });
 });

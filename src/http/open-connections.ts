@@ -1,6 +1,6 @@
 import type { Server } from 'node:http';
 import type { DropArgument, Socket } from 'node:net';
-import { FailedAttemptCounter } from '../limits/failed-attempts.js';
+import { FailedAttemptCounter } from '../limits/failed-attempt-counter.js';
 
 /** Why a connection was closed: the per-address limit, the total limit, or an unread response. */
 type Reason = 'address' | 'all' | 'unread';
@@ -34,7 +34,7 @@ export class DroppedConnectionCounter {
 export function limitConnectionsPerAddress(
   server: Server,
   addressMax: number,
-  cutOffs: DroppedConnectionCounter,
+  droppedConnections: DroppedConnectionCounter,
 ): void {
   const open = new Map<string, number>();
   server.on('connection', (socket: Socket) => {
@@ -42,7 +42,7 @@ export function limitConnectionsPerAddress(
     const count = open.get(address) ?? 0;
     if (count >= addressMax) {
       socket.destroy();
-      cutOffs.add('address', address);
+      droppedConnections.add('address', address);
       return;
     }
     open.set(address, count + 1);
@@ -52,7 +52,9 @@ export function limitConnectionsPerAddress(
       else open.set(address, left);
     });
   });
-  server.on('drop', (dropped?: DropArgument) => cutOffs.add('all', dropped?.remoteAddress));
+  server.on('drop', (dropped?: DropArgument) =>
+    droppedConnections.add('all', dropped?.remoteAddress),
+  );
 }
 
 /** Closes the oldest connection when the limit is reached, so that a new one is always accepted. */

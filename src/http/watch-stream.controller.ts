@@ -5,7 +5,7 @@ import { isObject } from '@metad/foundation';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { rejectRepeatedJsonNames } from '../files/json-file.js';
 import { WatchService } from '../watch/index.js';
-import { ServerSentEventWatchStream } from './event-stream.js';
+import { EventStream } from './event-stream.js';
 
 /**
  * Streams record changes as server-sent events, for example:
@@ -30,7 +30,7 @@ export class WatchStreamController {
     @Req() request: Request,
     @Res() response: Response,
   ): Promise<void> {
-    const stream = new ServerSentEventWatchStream(response, this.adapter);
+    const stream = new EventStream(response, this.adapter);
     const { from: start = 'now', filter, ...fields } = query;
     const from = request.header('last-event-id') ?? start;
     if (typeof from !== 'string') throw twice('from');

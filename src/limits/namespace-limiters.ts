@@ -4,7 +4,7 @@ import type { Clock } from '@metad/foundation';
 import { CLOCK } from '../common/tokens.js';
 import { RateLimiter } from './rate-limiter.js';
 import { ConcurrencyLimiter } from './concurrency-limiter.js';
-import type { MetricDefinitions } from '../telemetry/metrics.js';
+import type { MetricDefinitions } from '../telemetry/metrics-registry.js';
 
 /** Looks up the quota that currently applies to a namespace. */
 interface QuotaSource {

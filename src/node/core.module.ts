@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { Global, Module, type DynamicModule } from '@nestjs/common';
 import { createNatsSubjectBuilders } from '@metad/contract';
-import { MemoryPressureDetector } from '../limits/memory/memory-gauge.js';
-import { processMemoryLimit, ProcessMemoryMeter } from '../limits/memory/process-memory.js';
-import { NODE_INBOX_PREFIX } from '../transport/nats/inboxes.js';
+import { MemoryPressureDetector } from '../limits/memory/memory-pressure-detector.js';
+import { processMemoryLimit, ProcessMemoryMeter } from '../limits/memory/process-memory-meter.js';
+import { NODE_INBOX_PREFIX } from '../transport/nats/reply-subject-policy.js';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { AdminRouter } from '../admin/admin-router.js';
@@ -12,15 +12,15 @@ import {
   type ApplicationNestComponents,
 } from '../common/extensions.js';
 import type { Configuration } from '../config/configuration.js';
-import { FatalErrorReporter } from '../common/fatal-errors.js';
+import { FatalErrorReporter } from '../common/fatal-error-reporter.js';
 import type { Logger } from '../common/logger.js';
-import { LocalNodeIdentityAndState } from '../common/local-node-info.js';
+import { LocalNodeInfo } from '../common/local-node-info.js';
 import { BrokerLimits } from '../transport/nats/broker-limits.js';
-import { NatsConnectionMonitor } from '../transport/nats/nats-connection.js';
+import { NatsConnectionMonitor } from '../transport/nats/nats-connection-monitor.js';
 import { NatsRequester, systemClock } from '@metad/client';
 import { ClusterClock } from '../common/cluster-clock.js';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
-import type { CommandTracer } from '../telemetry/tracing/tracing.js';
+import type { CommandTracer } from '../telemetry/tracing/command-tracer.js';
 import * as tokens from '../common/tokens.js';
 
 /** The values that exist before the Nest application is created. */
@@ -68,7 +68,7 @@ export class CoreModule {
         useFactory: () =>
           new NatsRequester(connection, systemClock, inbox, { inboxPrefix: NODE_INBOX_PREFIX }),
       },
-      LocalNodeIdentityAndState,
+      LocalNodeInfo,
       AdminRouter,
       LifecycleHooks,
       { provide: APPLICATION_NEST_COMPONENTS_TOKEN, useValue: extensions },

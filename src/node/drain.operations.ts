@@ -1,12 +1,12 @@
 import { Injectable } from '@nestjs/common';
 import { MutatingAdminOperation, EMPTY_BODY_SCHEMA } from '../admin/admin-operation.js';
-import { NodeLifecycle } from './lifecycle.js';
+import { NodeLifecycle } from './node-lifecycle.js';
 
 /**
  * Admin operations that take this node out of service (drain) and return it to service (undrain).
  */
 @Injectable()
-export class NodeDrainAdminOperations {
+export class DrainOperations {
   constructor(private readonly lifecycle: NodeLifecycle) {}
 
   @MutatingAdminOperation('node.drain', EMPTY_BODY_SCHEMA)

@@ -4,8 +4,8 @@ import type { RaftNode } from '@metad/raft';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
-import { RAFT_NODE } from '../consensus/opened-raft.js';
-import { NodeLifecycle } from './lifecycle.js';
+import { RAFT_NODE } from '../consensus/raft-node-resources.js';
+import { NodeLifecycle } from './node-lifecycle.js';
 
 const checkEveryMs = 1_000;
 

@@ -1,16 +1,16 @@
 import { Global, Module, type OnModuleInit } from '@nestjs/common';
-import { FatalErrorReporter } from '../common/fatal-errors.js';
+import { FatalErrorReporter } from '../common/fatal-error-reporter.js';
 import { ConsensusModule } from '../consensus/consensus.module.js';
-import { NodeDrainAdminOperations } from './drain.operations.js';
+import { DrainOperations } from './drain.operations.js';
 import { FullDiskDrain } from './full-disk-drain.js';
-import { NodeLifecycle } from './lifecycle.js';
+import { NodeLifecycle } from './node-lifecycle.js';
 import { ServiceDiscovery } from './service-discovery.js';
 
 /** Provides the start, drain and shutdown of this node. */
 @Global()
 @Module({
   imports: [ConsensusModule],
-  providers: [NodeLifecycle, NodeDrainAdminOperations, FullDiskDrain, ServiceDiscovery],
+  providers: [NodeLifecycle, DrainOperations, FullDiskDrain, ServiceDiscovery],
   exports: [NodeLifecycle],
 })
 export class LifecycleModule implements OnModuleInit {

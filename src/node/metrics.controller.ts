@@ -1,6 +1,6 @@
 import { Controller, Get, Res } from '@nestjs/common';
 import type { Response } from 'express';
-import { MetricsRegistry } from '../telemetry/metrics.js';
+import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 
 @Controller()
 export class MetricsController {

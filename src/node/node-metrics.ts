@@ -1,19 +1,19 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
-import { LocalNodeIdentityAndState } from '../common/local-node-info.js';
+import { LocalNodeInfo } from '../common/local-node-info.js';
 import { NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
 import { ClockSkewMonitor } from '../consensus/comparison/clock-skew-monitor.js';
 import { ReplicaDivergenceDetector } from '../consensus/comparison/replica-divergence-detector.js';
-import { LeaseExpiryProposer } from '../consensus/log/lease-expiry.js';
+import { LeaseExpiryProposer } from '../consensus/log/lease-expiry-proposer.js';
 import { ReplicaCompleteness } from '../consensus/log/replica-completeness.js';
-import { RaftNodeResources } from '../consensus/opened-raft.js';
-import { PartitionStateMachines } from '../consensus/partition-machines.js';
-import { MemoryPressureDetector } from '../limits/memory/memory-gauge.js';
+import { RaftNodeResources } from '../consensus/raft-node-resources.js';
+import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
+import { MemoryPressureDetector } from '../limits/memory/memory-pressure-detector.js';
 import { memoryMetrics } from '../limits/memory/memory-metrics.js';
 import { NamespaceLimiters } from '../limits/namespace-limiters.js';
 import { ProjectionService } from '../projection/projection.service.js';
-import { MetricsRegistry } from '../telemetry/metrics.js';
-import { NatsConnectionMonitor } from '../transport/nats/nats-connection.js';
+import { MetricsRegistry } from '../telemetry/metrics-registry.js';
+import { NatsConnectionMonitor } from '../transport/nats/nats-connection-monitor.js';
 import { placementMetrics } from './placement-metrics.js';
 import { processMetrics } from './process-metrics.js';
 import { raftMetrics } from './raft-metrics.js';
@@ -25,13 +25,13 @@ export class NodeMetrics implements OnModuleInit {
   constructor(
     private readonly metrics: MetricsRegistry,
     @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Configuration,
-    private readonly facts: LocalNodeIdentityAndState,
+    private readonly nodeInfo: LocalNodeInfo,
     private readonly nats: NatsConnectionMonitor,
     private readonly limiters: NamespaceLimiters,
     private readonly memory: MemoryPressureDetector,
     private readonly raft: RaftNodeResources,
     private readonly machines: PartitionStateMachines,
-    private readonly states: ReplicaDivergenceDetector,
+    private readonly divergenceDetector: ReplicaDivergenceDetector,
     private readonly clocks: ClockSkewMonitor,
     private readonly leases: LeaseExpiryProposer,
     private readonly completeness: ReplicaCompleteness,
@@ -40,12 +40,14 @@ export class NodeMetrics implements OnModuleInit {
 
   onModuleInit(): void {
     const { metrics, nats, projections } = this;
-    metrics.expose(processMetrics(this.facts, this.configuration.dataDir, () => nats.connected));
+    metrics.expose(processMetrics(this.nodeInfo, this.configuration.dataDir, () => nats.connected));
     metrics.expose(this.limiters.metrics);
     metrics.expose(memoryMetrics(this.memory));
     metrics.expose(raftMetrics(this.raft));
     metrics.expose(placementMetrics(this.machines, this.raft.node, this.completeness));
-    metrics.expose(stateMachineMetrics(this.machines, this.states, this.clocks, this.leases));
+    metrics.expose(
+      stateMachineMetrics(this.machines, this.divergenceDetector, this.clocks, this.leases),
+    );
     metrics.expose(projectionMetrics(() => projections?.withPublicNames(projections.list()) ?? []));
   }
 }

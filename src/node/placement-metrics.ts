@@ -2,8 +2,8 @@ import { asNodeName, asPartitionId, type PartitionId } from '@metad/foundation';
 import type { RaftNode } from '@metad/raft';
 import { isMoving, placementOf } from '@metad/state-machine';
 import type { ReplicaCompleteness } from '../consensus/log/replica-completeness.js';
-import type { PartitionStateMachines } from '../consensus/partition-machines.js';
-import type { MetricDefinitions } from '../telemetry/metrics.js';
+import type { PartitionStateMachines } from '../consensus/partition-state-machines.js';
+import type { MetricDefinitions } from '../telemetry/metrics-registry.js';
 
 /** Maximum number of moving partitions that get their own time series. */
 const labelledPartitionsMax = 100;

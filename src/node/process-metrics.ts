@@ -1,7 +1,7 @@
 import { statfsSync } from 'node:fs';
 import type { EndpointStatistics } from '../transport/nats/endpoint-statistics.js';
-import type { LocalNodeIdentityAndState, NodeLifecycleState } from '../common/local-node-info.js';
-import type { MetricDefinitions } from '../telemetry/metrics.js';
+import type { LocalNodeInfo, NodeLifecycleState } from '../common/local-node-info.js';
+import type { MetricDefinitions } from '../telemetry/metrics-registry.js';
 
 const STATES: readonly NodeLifecycleState[] = [
   'starting',
@@ -13,17 +13,17 @@ const STATES: readonly NodeLifecycleState[] = [
 
 /** Returns the metrics for the node's version, state, broker connection and disk space. */
 export const processMetrics = (
-  facts: LocalNodeIdentityAndState,
+  nodeInfo: LocalNodeInfo,
   dataDir: string,
   isConnected: () => boolean,
 ): MetricDefinitions => ({
   'metad_build_info{version}': [
     'Always 1. The `version` label holds the metad release that this node runs.',
-    () => [[facts.version, 1]],
+    () => [[nodeInfo.version, 1]],
   ],
   'metad_node_state{state}': [
     '1 for the state that the node is in, 0 for the others.',
-    () => STATES.map((state) => [state, facts.state === state ? 1 : 0] as const),
+    () => STATES.map((state) => [state, nodeInfo.state === state ? 1 : 0] as const),
   ],
   metad_broker_connected: ['1 while NATS is connected.', () => (isConnected() ? 1 : 0)],
   metad_disk_available_bytes: [

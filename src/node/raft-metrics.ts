@@ -1,5 +1,8 @@
 import type { LogStats, PartitionStatus, RaftNode, TransportStats } from '@metad/raft';
-import { defineMetricsFromStatistics, type MetricDefinitions } from '../telemetry/metrics.js';
+import {
+  defineMetricsFromStatistics,
+  type MetricDefinitions,
+} from '../telemetry/metrics-registry.js';
 
 interface RaftSources {
   readonly node: Pick<RaftNode, 'stats' | 'partitions' | 'status' | 'onLeaderChange'>;

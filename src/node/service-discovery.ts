@@ -1,9 +1,9 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { randomBytes } from 'node:crypto';
-import { LocalNodeIdentityAndState } from '../common/local-node-info.js';
+import { LocalNodeInfo } from '../common/local-node-info.js';
 import { MetadError, type NatsSubjectBuilders } from '@metad/contract';
 import { fitsInto, payloadBytesMaxOf } from '../transport/nats/broker-limits.js';
-import { ReplySubjectPolicy } from '../transport/nats/inboxes.js';
+import { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
 import type { Msg, NatsConnection, Subscription } from '@nats-io/transport-node';
 import {
   NODE_CONFIGURATION_TOKEN,
@@ -14,7 +14,7 @@ import type { Configuration } from '../config/configuration.js';
 import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
 import type { MessagePatternName } from '../transport/patterns.js';
 
-type DiscoveryFacts = Pick<LocalNodeIdentityAndState, 'node' | 'cluster' | 'version' | 'startedAt'>;
+type DiscoveryFacts = Pick<LocalNodeInfo, 'node' | 'cluster' | 'version' | 'startedAt'>;
 
 const NAME = 'metad';
 const QUEUE = 'metad';
@@ -36,7 +36,7 @@ export class ServiceDiscovery {
   constructor(
     @Inject(NATS_CONNECTION) private readonly connection: NatsConnection,
     @Inject(NATS_SUBJECTS_TOKEN) private readonly subjects: NatsSubjectBuilders,
-    @Inject(LocalNodeIdentityAndState) private readonly facts: DiscoveryFacts,
+    @Inject(LocalNodeInfo) private readonly facts: DiscoveryFacts,
     @Inject(NatsServerStrategy) private readonly transport: Pick<NatsServerStrategy, 'statistics'>,
     @Inject(NODE_CONFIGURATION_TOKEN) { nats }: Pick<Configuration, 'nats'>,
   ) {

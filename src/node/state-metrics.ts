@@ -6,10 +6,10 @@ import {
 } from '@metad/state-machine';
 import type { ClockSkewMonitor } from '../consensus/comparison/clock-skew-monitor.js';
 import type { ReplicaDivergenceDetector } from '../consensus/comparison/replica-divergence-detector.js';
-import type { LeaseExpiryProposer } from '../consensus/log/lease-expiry.js';
-import type { PartitionStateMachines } from '../consensus/partition-machines.js';
+import type { LeaseExpiryProposer } from '../consensus/log/lease-expiry-proposer.js';
+import type { PartitionStateMachines } from '../consensus/partition-state-machines.js';
 import type { ProjectionStatus } from '../projection/projection-status.js';
-import type { MetricDefinitions } from '../telemetry/metrics.js';
+import type { MetricDefinitions } from '../telemetry/metrics-registry.js';
 
 /**
  * Returns the metrics for the contents of the state machines, replica divergence, backups and clock

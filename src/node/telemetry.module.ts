@@ -1,10 +1,10 @@
 import { Global, Module } from '@nestjs/common';
 import { NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import { ConsensusModule } from '../consensus/consensus.module.js';
-import { NamespaceQuotaCache } from '../consensus/quotas.js';
+import { QuotaCache } from '../consensus/quota-cache.js';
 import { NamespaceLimiters, NAMESPACE_QUOTA_SOURCE_TOKEN } from '../limits/namespace-limiters.js';
 import { ProjectionModule } from '../projection/projection.module.js';
-import { DEFAULT_LABELS, MetricsRegistry } from '../telemetry/metrics.js';
+import { DEFAULT_LABELS, MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { MetricsController } from './metrics.controller.js';
 import { NodeMetrics } from './node-metrics.js';
 
@@ -18,7 +18,7 @@ import { NodeMetrics } from './node-metrics.js';
     NodeMetrics,
     NamespaceLimiters,
     { provide: DEFAULT_LABELS, useExisting: NODE_CONFIGURATION_TOKEN },
-    { provide: NAMESPACE_QUOTA_SOURCE_TOKEN, useExisting: NamespaceQuotaCache },
+    { provide: NAMESPACE_QUOTA_SOURCE_TOKEN, useExisting: QuotaCache },
   ],
   exports: [MetricsRegistry, NamespaceLimiters],
 })

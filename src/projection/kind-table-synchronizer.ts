@@ -3,16 +3,16 @@ import {
   describeFailure,
   dropUnknownProjections,
   openLiveProjectionVersions,
-  type LiveProjectionProcessor,
+  type ProjectionProcessor,
   type ProjectionDefinition,
   type ProjectionVersion,
   serializeTableDefinitions,
   type SqlDatabase,
-  PendingTableSchemaChange,
+  PendingTableChange,
 } from '@metad/projection';
-import type { ProjectionJobRunner } from './jobs/projection-jobs.js';
+import type { ProjectionJobRunner } from './jobs/projection-job-runner.js';
 import type { ProjectionSet, ProjectionEngineDependencies } from './projection-ports.js';
-import type { ProjectionSupervisor } from './supervisor.js';
+import type { ProjectionSupervisor } from './projection-supervisor.js';
 
 /**
  * Tables that this node does not use are kept while other nodes still need them. This is the
@@ -25,7 +25,7 @@ export interface KindTableSynchronizerDependencies extends Pick<
   'clock' | 'onTrouble'
 > {
   readonly database: SqlDatabase;
-  readonly processor: LiveProjectionProcessor;
+  readonly processor: ProjectionProcessor;
   readonly jobs: ProjectionJobRunner;
   readonly supervisor: ProjectionSupervisor;
   readonly projected: () => ProjectionSet;
@@ -161,7 +161,7 @@ export class KindTableSynchronizer {
     const [found] = await openLiveProjectionVersions(database, [definition]);
     const live = processor.versions.find((version) => version.name === name);
     if (found && live?.version === found.version && !live.isFrozen) {
-      live.successor = found.fault && new PendingTableSchemaChange(definition, live.definition);
+      live.successor = found.fault && new PendingTableChange(definition, live.definition);
     } else if (found) {
       await processor.exclusive(async () => {
         // Look up the live table version again, because a rebuild may have activated another

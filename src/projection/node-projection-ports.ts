@@ -21,12 +21,12 @@ import {
   TRACING_TOKEN,
 } from '../common/tokens.js';
 import { PARTITIONS_MAX, type Configuration } from '../config/configuration.js';
-import { ConsensusService } from '../consensus/consensus.js';
-import { PeerAdminClient } from '../consensus/membership/peer-admin.js';
-import { ClusterTopologyCache } from '../consensus/partition-directory.js';
+import { ConsensusService } from '../consensus/consensus.service.js';
+import { PeerAdminClient } from '../consensus/membership/peer-admin-client.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
-import type { CommandTracer } from '../telemetry/tracing/tracing.js';
-import { BestEffortBroadcaster } from '../transport/nats/node-hints.js';
+import type { CommandTracer } from '../telemetry/tracing/command-tracer.js';
+import { BestEffortBroadcaster } from '../transport/nats/best-effort-broadcaster.js';
 import { NodeReplicaPlacement } from './node-replica-placement.js';
 import type { ProjectionEngineDependencies } from './projection-ports.js';
 
@@ -45,20 +45,20 @@ const hintSchema = z.object({
 
 /** Connects the projection engine to this node's Raft replicas, event bus and peers. */
 @Injectable()
-export class ProjectionEngineDependencyProvider {
+export class NodeProjectionPorts {
   constructor(
     private readonly source: ClusterEntrySource,
     private readonly placement: NodeReplicaPlacement,
     private readonly eventBus: EventBus,
     private readonly consensus: ConsensusService,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     private readonly peerAdmin: PeerAdminClient,
     @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Configuration,
     @Inject(NATS_CONNECTION) private readonly connection: NatsConnection,
     @Inject(NATS_SUBJECTS_TOKEN) private readonly subjects: NatsSubjectBuilders,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
-    @Inject(TRACING_TOKEN) private readonly tracing: CommandTracer | null,
+    @Inject(TRACING_TOKEN) private readonly tracer: CommandTracer | null,
   ) {}
 
   /**
@@ -66,7 +66,7 @@ export class ProjectionEngineDependencyProvider {
    * PostgreSQL schema.
    */
   forSchema(schema: string): ProjectionEngineDependencies {
-    const { consensus, directory, tracing } = this;
+    const { consensus, directory, tracer: tracing } = this;
     const { node, cluster } = this.configuration;
     return {
       source: this.source,

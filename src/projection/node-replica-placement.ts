@@ -3,18 +3,18 @@ import { asNodeName, type PartitionId } from '@metad/foundation';
 import { desiredReplicas, isMoving, settledReplicas } from '@metad/state-machine';
 import { NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
-import { ClusterTopologyCache, type ClusterState } from '../consensus/partition-directory.js';
+import { PartitionDirectory, type ClusterState } from '../consensus/partition-directory.js';
 import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
-import { BufferedLogEntrySource } from '../events/live-event-source.js';
+import { LocalEntrySource } from '../events/local-entry-source.js';
 import type { ReplicaPlacementView } from './projection-ports.js';
 
 /** Tells the projection engine where the replicas are, according to this node's partition 0. */
 @Injectable()
 export class NodeReplicaPlacement implements ReplicaPlacementView {
   constructor(
-    readonly localSource: BufferedLogEntrySource,
+    readonly localSource: LocalEntrySource,
     private readonly locator: ReplicaLocator,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Configuration,
   ) {}
 

@@ -2,7 +2,7 @@ import { formatLogPosition } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import type { ProjectionStopReason } from '@metad/projection';
 import type { ProjectionEngineDependencies } from './projection-ports.js';
-import type { ProjectionRuntime } from './running-projections.js';
+import type { ProjectionRuntime } from './projection-runtime.js';
 
 /** The error that has stopped one projection. */
 export interface ProjectionFailure {

@@ -6,9 +6,9 @@ import {
   sqlStateOf,
   classifyTableError,
   type ProjectionStopReason,
-  type LiveProjectionProcessor,
+  type ProjectionProcessor,
   type ProjectionVersion,
-  PreparedStatementNames,
+  StatementNames,
   type SqlSession,
   type SqlStatement,
 } from '@metad/projection';
@@ -17,7 +17,7 @@ import { isMissingSchemaObjectError } from './schema/read-model-schema.js';
 /** The resources that queries use while the database is open. */
 export interface TableReaderDependencies {
   readonly queries: SqlSession;
-  readonly processor: LiveProjectionProcessor;
+  readonly processor: ProjectionProcessor;
   readonly incarnation: string;
   /** Returns why no node can write a partition's rows, or null if some node can. */
   whyUnwritten(partition: PartitionId): string | null;
@@ -49,7 +49,7 @@ export interface QueryRowsWithPartitionCheckpoints {
 export class ProjectionTableReader {
   private serving: TableReaderDependencies | null = null;
   private reason = 'the projection database has not been reached yet';
-  private readonly names = new PreparedStatementNames();
+  private readonly names = new StatementNames();
 
   open(serving: TableReaderDependencies): void {
     this.serving = serving;

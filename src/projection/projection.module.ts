@@ -5,12 +5,15 @@ import type { CompiledInKinds } from '@metad/kinds/custom';
 import { ProjectionRegistry } from '@metad/projection';
 import { NODE_CONFIGURATION_TOKEN, COMPILED_RECORD_KINDS_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
-import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
-import { ClusterTopologyCache } from '../consensus/partition-directory.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { EventBusModule } from '../events/event-bus.module.js';
-import { ProjectionEngineDependencyProvider } from './node-projection-ports.js';
+import { NodeProjectionPorts } from './node-projection-ports.js';
 import { NodeReplicaPlacement } from './node-replica-placement.js';
-import { BUILT_IN_PROJECTIONS, ProjectionDefinitionProvider } from './projected-kinds.js';
+import {
+  BUILT_IN_PROJECTIONS,
+  ProjectionDefinitionProvider,
+} from './projection-definition-provider.js';
 import { defaultProjectionSettings } from './projection-ports.js';
 import { ProjectionService } from './projection.service.js';
 import { ProjectionTableReader } from './projection-table-reader.js';
@@ -18,11 +21,11 @@ import { READ_MODEL_ADAPTER, type ReadModelAdapter } from './read-model-adapter.
 
 function createProjectionService(
   { database }: Configuration,
-  ports: ProjectionEngineDependencyProvider,
+  ports: NodeProjectionPorts,
   registry: ProjectionRegistry,
   program: CompiledInKinds,
-  known: NodeRecordKindCatalog,
-  directory: ClusterTopologyCache,
+  known: KnownKinds,
+  directory: PartitionDirectory,
   adapter?: ReadModelAdapter,
 ): ProjectionService | null {
   if (database === null) return null;
@@ -63,16 +66,16 @@ function createProjectionService(
     ...BUILT_IN_PROJECTIONS,
     ProjectionRegistry,
     NodeReplicaPlacement,
-    ProjectionEngineDependencyProvider,
+    NodeProjectionPorts,
     {
       provide: ProjectionService,
       inject: [
         NODE_CONFIGURATION_TOKEN,
-        ProjectionEngineDependencyProvider,
+        NodeProjectionPorts,
         ProjectionRegistry,
         COMPILED_RECORD_KINDS_TOKEN,
-        NodeRecordKindCatalog,
-        ClusterTopologyCache,
+        KnownKinds,
+        PartitionDirectory,
         { token: READ_MODEL_ADAPTER, optional: true },
       ],
       useFactory: createProjectionService,

@@ -9,7 +9,7 @@ import {
 } from '@metad/projection';
 import { readTrimmedThrough } from './history/trimmed-through.js';
 import { ErasureCleaner } from './erasure/erasure-cleaner.js';
-import type { ProjectionJobRunner } from './jobs/projection-jobs.js';
+import type { ProjectionJobRunner } from './jobs/projection-job-runner.js';
 import type {
   ProjectionSet,
   ProjectionEngineDependencies,
@@ -21,11 +21,11 @@ import {
   type ProjectionStatus,
 } from './projection-status.js';
 import { connectReadModel, type ReadModelPools } from './read-model-connection.js';
-import { ProjectionRuntime } from './running-projections.js';
+import { ProjectionRuntime } from './projection-runtime.js';
 import { adoptSchema, type ClusterLogIdentity } from './schema/schema-membership.js';
 import { generateSchemaSetupScript } from './schema/schema-script.js';
 import { ProjectionTableReader } from './projection-table-reader.js';
-import { canBePaused, OPERATOR_PAUSE_STOP_REASON } from './supervisor.js';
+import { canBePaused, OPERATOR_PAUSE_STOP_REASON } from './projection-supervisor.js';
 
 interface SchemaStatus {
   readonly schema: string;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError, type QueryReply } from '@metad/contract';
 import { ManualClock } from '../../libs/client/src/testing/index.js';
-import { LeaderWaitQueue } from '../command/leader-search.js';
+import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
 import { LeaderQueryRouter } from './leader-query-router.js';
 
 const names = { namespace: 'prod', query: 'GetResource' };
@@ -21,9 +21,9 @@ function lookUps(isCutOff: boolean) {
     asked.push(question.slice(0, 3));
     return Buffer.from(JSON.stringify(fromLeader));
   };
-  const searches = new LeaderWaitQueue(clock);
+  const leaderWaitQueue = new LeaderWaitQueue(clock);
   const consensus = { node: { status: () => ({ state: isCutOff ? 'stopped' : 'running' }) } };
-  const leaders = new LeaderQueryRouter(searches, { forward } as never, consensus as never);
+  const leaders = new LeaderQueryRouter(leaderWaitQueue, { forward } as never, consensus as never);
   return { clock, asked, leaders };
 }
 

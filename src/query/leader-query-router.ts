@@ -3,8 +3,8 @@ import { readReply } from '@metad/client';
 import { MetadError, type QueryReply } from '@metad/contract';
 import { asPartitionId, type PartitionId } from '@metad/foundation';
 import { CommandForwarder } from '../command/command-forwarder.js';
-import { isNoLeaderError, LeaderWaitQueue } from '../command/leader-search.js';
-import { ConsensusService } from '../consensus/consensus.js';
+import { isNoLeaderError, LeaderWaitQueue } from '../command/leader-wait-queue.js';
+import { ConsensusService } from '../consensus/consensus.service.js';
 import type { QueryAnswer } from './queries.js';
 
 interface QueryNames {
@@ -19,7 +19,7 @@ interface QueryNames {
 @Injectable()
 export class LeaderQueryRouter {
   constructor(
-    private readonly searches: LeaderWaitQueue,
+    private readonly leaderWaitQueue: LeaderWaitQueue,
     private readonly forwarder: CommandForwarder,
     private readonly consensus: ConsensusService,
   ) {}
@@ -34,7 +34,7 @@ export class LeaderQueryRouter {
     isLookUp: boolean,
     body: Uint8Array,
   ): Promise<QueryAnswer> {
-    return this.searches.withRetries(async () => {
+    return this.leaderWaitQueue.withRetries(async () => {
       try {
         return await answer();
       } catch (error) {

@@ -2,7 +2,7 @@ import { Query } from '@nestjs/cqrs';
 import type { QueryReply, QueryRequest } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import type { IncomingRequest } from '../transport/incoming-request.js';
-import type { PreEncodedJsonReply } from '../transport/json-text.js';
+import type { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
 
 /** The reply to a query. The reply to a look-up is usually assembled from the stored JSON text. */
 export type QueryAnswer = QueryReply | PreEncodedJsonReply;

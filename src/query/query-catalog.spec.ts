@@ -3,12 +3,12 @@ import { describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
 import { asPartitionId } from '@metad/foundation';
 import { applyTestKind, GPU_POOL_TEST_KIND } from '../consensus/kinds/testing/applied.js';
-import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
 import { queryCatalogOf } from '@metad/kinds/queries';
 import { createQueryService } from './testing/create-query-service.js';
 import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
 
-const known = new NodeRecordKindCatalog();
+const known = new KnownKinds();
 const before = queryCatalogOf(known.now);
 applyTestKind(known, GPU_POOL_TEST_KIND);
 

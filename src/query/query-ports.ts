@@ -2,8 +2,8 @@ import type {
   ProjectionTableReader,
   QueryRowsWithPartitionCheckpoints,
 } from '../projection/projection-table-reader.js';
-import type { InMemoryRecordLookup } from './local/machine-lookup.js';
-import type { LocalReadBarrier } from './local/node-barrier.js';
+import type { InMemoryRecordLookup } from './local/in-memory-record-lookup.js';
+import type { LocalReadBarrier } from './local/local-read-barrier.js';
 
 /** Looks up records by key in the in-memory state machines, never in PostgreSQL. */
 export type RecordLookup = Pick<InMemoryRecordLookup, keyof InMemoryRecordLookup>;

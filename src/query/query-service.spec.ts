@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError, type QueryReply, type QueryRequest } from '@metad/contract';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
-import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
 import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
 import { createQueryService } from './testing/create-query-service.js';
 
@@ -27,7 +27,7 @@ const model: ReadModel = {
 const lookup = {
   partitionOf: (key) => asPartitionId(key.includes('acme') ? 2 : 1),
 } as Partial<RecordLookup> as RecordLookup;
-const service = createQueryService(new NodeRecordKindCatalog(), lookup, barrier, model);
+const service = createQueryService(new KnownKinds(), lookup, barrier, model);
 
 const answerTo = (name: string, request: QueryRequest) =>
   service.execute('prod', name, request).then(

@@ -18,20 +18,20 @@ import type { StoredRecord } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import type { ConcurrencyLimiter } from '../limits/concurrency-limiter.js';
-import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
 import { partitionMovedError } from '../consensus/proposal-outcome.js';
 import { NamespaceLimiters } from '../limits/namespace-limiters.js';
 import { defaultProjectionSettings } from '../projection/projection-ports.js';
 import { ProjectionTableReader } from '../projection/projection-table-reader.js';
 import { BrokerLimits } from '../transport/nats/broker-limits.js';
 import { HistoryReader } from './history-reader.js';
-import { InMemoryRecordLookup } from './local/machine-lookup.js';
-import { LocalReadBarrier } from './local/node-barrier.js';
+import { InMemoryRecordLookup } from './local/in-memory-record-lookup.js';
+import { LocalReadBarrier } from './local/local-read-barrier.js';
 import { UnwrittenChanges, type ChangeTest } from './local/unwritten-changes.js';
 import {
   ReadConsistencyEnforcer,
   type SqlReadConsistencyRequirements,
-} from './read-consistency.js';
+} from './read-consistency-enforcer.js';
 import { buildPageStatement, readPage } from './page/page-reader.js';
 import {
   queryCatalogOf,
@@ -43,7 +43,7 @@ import {
   type SingleRowSqlQuery,
 } from '@metad/kinds/queries';
 import { mayLackFieldDefaults, withFieldDefaults } from '@metad/kinds/rules';
-import { PreEncodedJsonReply } from '../transport/json-text.js';
+import { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
 import type { QueryAnswer } from './queries.js';
 import type { ReadBarrier, ReadModel, RecordLookup } from './query-ports.js';
 import { RemoteReplicaReader } from './remote-replica-reader.js';
@@ -67,7 +67,7 @@ export class QueryService {
   private readonly connections: Pick<ConcurrencyLimiter, 'during'>;
 
   constructor(
-    @Inject(NodeRecordKindCatalog) private readonly kinds: Pick<NodeRecordKindCatalog, 'now'>,
+    @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now'>,
     @Inject(InMemoryRecordLookup) private readonly lookup: RecordLookup,
     @Inject(LocalReadBarrier) private readonly barrier: ReadBarrier,
     /**

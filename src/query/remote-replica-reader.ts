@@ -1,9 +1,9 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError, type QueryReply, type QueryRequest } from '@metad/contract';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
-import { leaderSearchTimeoutMs } from '../command/leader-search.js';
+import { leaderSearchTimeoutMs } from '../command/leader-wait-queue.js';
 import { CLOCK } from '../common/tokens.js';
-import { ConsensusService } from '../consensus/consensus.js';
+import { ConsensusService } from '../consensus/consensus.service.js';
 import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
 import {
   noReplicaAnswersError,

@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import type { ErrorBody, MetadError } from '@metad/contract';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { openApiDocument } from '../http/openapi/openapi-document.js';
-import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
-import { createStubKindDeclarationRefresher } from '../consensus/kinds/testing/applied.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
+import { createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
 import { TestRequest } from '../transport/testing/test-request.js';
 import type { LeaderQueryRouter } from './leader-query-router.js';
 import { RunQuery } from './queries.js';
@@ -40,7 +40,7 @@ const barrier: ReadBarrier = {
 
 /** Returns the reply to a query, or the body of its error. */
 async function run(query: RunQuery): Promise<Partial<ErrorBody>> {
-  const kinds = createStubKindDeclarationRefresher();
+  const kinds = createStubKindsRefresher();
   const service = createQueryService(kinds.known, lookup, barrier, null);
   const leaders = { run: (answer: () => unknown) => answer() } as unknown as LeaderQueryRouter;
   const metrics = { queryAnswered: () => undefined };
@@ -118,7 +118,7 @@ describe('Catchup', () => {
   it('appears in every list of the available queries', async () => {
     const { error } = await atAnyNode('Catchupp', {});
     expect(error?.details['nearest']).toBe('Catchup');
-    const { paths } = openApiDocument(new NodeRecordKindCatalog().now, '0') as { paths: object };
+    const { paths } = openApiDocument(new KnownKinds().now, '0') as { paths: object };
     expect(Object.keys(paths)).toContain('/api/v1/queries/{namespace}/Catchup');
   });
 

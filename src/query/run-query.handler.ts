@@ -1,8 +1,8 @@
 import { QueryBus, QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
 import type { QueryRequest } from '@metad/contract';
 import { resolveRequestName, resolveRequestNamespace } from '@metad/contract/requests';
-import { KindDeclarationRefresher } from '../consensus/kinds/kinds-refresher.js';
-import { MetricsRegistry } from '../telemetry/metrics.js';
+import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
+import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { asMetadError } from '../transport/incoming-request.js';
 import { LeaderQueryRouter } from './leader-query-router.js';
 import { ReadEventsQuery, RunQuery, type QueryAnswer } from './queries.js';
@@ -17,7 +17,7 @@ export class RunQueryHandler implements IQueryHandler<RunQuery> {
   constructor(
     private readonly service: QueryService,
     private readonly leaders: LeaderQueryRouter,
-    private readonly kinds: KindDeclarationRefresher,
+    private readonly kinds: KindsRefresher,
     private readonly metrics: MetricsRegistry,
     private readonly queryBus: QueryBus,
   ) {}

@@ -9,7 +9,7 @@ import {
 import type { Logger } from '../common/logger.js';
 import type { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { rejectRepeatedJsonNames } from '../files/json-file.js';
-import { encodeJson, PreEncodedJsonReply } from './json-text.js';
+import { encodeJson, PreEncodedJsonReply } from './pre-encoded-json-reply.js';
 
 /**
  * The routing information in a request's NATS subject or HTTP path: its name tokens (such as

@@ -21,7 +21,7 @@ interface SentMessage {
  * A record change with its JSON encoding, which is shared by all watchers that receive the change.
  * The JSON is computed on first use, because on a follower most changes have no watcher.
  */
-export class JsonEncodedRecordChange {
+export class EncodedChange {
   sent: SentMessage | null = null;
   private encoded: Buffer | null = null;
 

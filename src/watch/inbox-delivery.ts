@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { Inject, Injectable } from '@nestjs/common';
 import type { NatsSubjectBuilders } from '@metad/contract';
 import { payloadBytesMaxOf } from '../transport/nats/broker-limits.js';
-import { createNodeInboxPrefix } from '../transport/nats/inboxes.js';
+import { createNodeInboxPrefix } from '../transport/nats/reply-subject-policy.js';
 import type { NatsConnection, Subscription } from '@nats-io/transport-node';
 import { NATS_CONNECTION, NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
 import { WatchSessions } from './session/watch-sessions.js';
@@ -31,7 +31,7 @@ interface InboxWatch {
  * is broadcast to all nodes on an internal subject.
  */
 @Injectable()
-export class NatsInboxWatchSender {
+export class InboxDelivery {
   private readonly answers = `${createNodeInboxPrefix()}.`;
   private readonly byToken = new Map<string, InboxWatch>();
   private readonly subscriptions: Subscription[] = [];

@@ -5,7 +5,7 @@ import { assigned, placed } from '../../test/fixtures/projection/applied-log.js'
 import { PlacedLog, type PlacedNode } from '../../test/fixtures/projection/placed-log.js';
 import { parseWatchFilter } from '@metad/kinds/queries';
 import { ReadEventsQuery } from '../query/queries.js';
-import { FakeWatchLog } from './testing/watched-log.js';
+import { FakeWatchLog } from './testing/fake-watch-log.js';
 import { WatchTestNode, type TestWatchConsumer } from './testing/watched-node.js';
 
 const [one, two] = [asPartitionId(1), asPartitionId(2)];

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { ReadEventsQuery } from '../query/queries.js';
 import { asPartitionId } from '@metad/foundation';
-import { FakeWatchLog } from './testing/watched-log.js';
+import { FakeWatchLog } from './testing/fake-watch-log.js';
 import { WatchTestNode } from './testing/watched-node.js';
 
 let log: FakeWatchLog;

@@ -5,7 +5,7 @@ import { parseQueryRequest } from '@metad/contract/requests';
 import { asLogIndex, type PartitionId } from '@metad/foundation';
 import type { z } from 'zod';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
-import { NodeRecordKindCatalog } from '../consensus/known-kinds.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
 import {
   PositionCompacted,
   type AllPartitionsEntrySource,
@@ -21,9 +21,9 @@ import { horizonDetails } from '../events/horizon-details.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import { ReadEventsQuery } from '../query/queries.js';
 import { BrokerLimits } from '../transport/nats/broker-limits.js';
-import { LocalRecordReader } from './local-records.js';
+import { LocalRecordReader } from './local-record-reader.js';
 import { WatchConcurrencyLimits } from './session/watch-concurrency-limits.js';
-import { WatchMessageEncoder } from './watch-message.js';
+import { WatchMessageEncoder } from './watch-message-encoder.js';
 import type { WatchPartitionStatusSource } from './watch-ports.js';
 import { parseWatchStart, watchStartIndex, type WatchStartPosition } from './watch-request.js';
 
@@ -53,8 +53,8 @@ export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
     @Inject(ClusterEntrySource) private readonly source: AllPartitionsEntrySource,
     @Inject(LocalRecordReader) private readonly partitions: WatchPartitionStatusSource,
     private readonly messages: WatchMessageEncoder,
-    @Inject(NodeRecordKindCatalog) private readonly kinds: Pick<NodeRecordKindCatalog, 'now'>,
-    private readonly shares: WatchConcurrencyLimits,
+    @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now'>,
+    private readonly concurrencyLimits: WatchConcurrencyLimits,
     @Optional() private readonly broker: BrokerLimits = new BrokerLimits(),
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
   ) {}
@@ -103,7 +103,9 @@ export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
       const index = watchStartIndex(partition, start);
       return index !== null && this.source.isReplayed(partition, asLogIndex(index));
     });
-    const complete = await (replays ? this.shares.replays.during(namespace, read) : read());
+    const complete = await (replays
+      ? this.concurrencyLimits.replays.during(namespace, read)
+      : read());
     const position = this.messages.positions(page.reached);
     return { items: page.items, position, lagMs: 0, ...(!complete && { cursor: position }) };
   }

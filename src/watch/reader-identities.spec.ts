@@ -8,12 +8,12 @@ import {
 import { ReplayedLog } from '../../test/fixtures/projection/replayed-log.js';
 import type { Logger } from '../common/logger.js';
 import type { LogReader } from '../events/event-source.js';
-import { BufferedLogEntrySource } from '../events/live-event-source.js';
+import { LocalEntrySource } from '../events/local-entry-source.js';
 import { replayMetrics } from '../events/replay-metrics.js';
-import { MetricsRegistry } from '../telemetry/metrics.js';
-import { WatchEventDispatcher } from './channel/watch-hub.js';
-import { FakeWatchLog } from './testing/watched-log.js';
-import { WatchMessageEncoder } from './watch-message.js';
+import { MetricsRegistry } from '../telemetry/metrics-registry.js';
+import { WatchHub } from './channel/watch-hub.js';
+import { FakeWatchLog } from './testing/fake-watch-log.js';
+import { WatchMessageEncoder } from './watch-message-encoder.js';
 
 const one = asPartitionId(1);
 const writer: LogReader = { readerType: 'tables' };
@@ -24,17 +24,17 @@ function createSource() {
   appendWorkload(log, 5, 400);
   const replayed = new ReplayedLog(log);
   const clock = { now: 0 };
-  const source = new BufferedLogEntrySource(
+  const entrySource = new LocalEntrySource(
     { ...replayed.ports(), monotonic: () => clock.now },
     { entriesMax: 1_000, bytesMax: 1e9, entriesMin: 10 },
   );
   const apply = async (count: number) => {
     for (let left = count; left > 0; left -= 1) {
-      source.applied(log.entryAt(one, asLogIndex(source.head(one) + 1)));
+      entrySource.applied(log.entryAt(one, asLogIndex(entrySource.head(one) + 1)));
     }
     await new Promise(setImmediate);
   };
-  return { source, replayed, clock, apply };
+  return { source: entrySource, replayed, clock, apply };
 }
 
 describe("the table writer's entries stay in memory", () => {
@@ -43,7 +43,7 @@ describe("the table writer's entries stay in memory", () => {
     const partitions = new FakeWatchLog(1);
     const messages = new WatchMessageEncoder(partitions);
     const local = Object.assign(source, { isLocal: () => true });
-    new WatchEventDispatcher(local, partitions, messages, {} as Logger).start();
+    new WatchHub(local, partitions, messages, {} as Logger).start();
     source.keepAfter(one, asLogIndex(0), writer);
     for (let after = 0; after < 300; after += 60) {
       await apply(5);

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { ReadEventsQuery } from '../query/queries.js';
 import { applyTestKind, GPU_POOL_TEST_KIND } from '../consensus/kinds/testing/applied.js';
-import { FakeWatchLog } from './testing/watched-log.js';
+import { FakeWatchLog } from './testing/fake-watch-log.js';
 import { WatchTestNode, type TestWatchConsumer } from './testing/watched-node.js';
 
 let log: FakeWatchLog;

@@ -1,4 +1,4 @@
-import type { LocalRecordReader } from './local-records.js';
+import type { LocalRecordReader } from './local-record-reader.js';
 
 /** The information about the cluster's partitions that watches need. */
 export type WatchPartitionStatusSource = Pick<

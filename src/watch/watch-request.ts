@@ -9,7 +9,7 @@ import {
   type ClusterLogPosition,
 } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
-import type { ReplySubjectPolicy } from '../transport/nats/inboxes.js';
+import type { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
 import { z } from 'zod';
 import type { WatchFilter } from '@metad/kinds/queries';
 

@@ -1,13 +1,13 @@
 import { Module } from '@nestjs/common';
 import { ReadEventsHandler } from './read-events.handler.js';
-import { CommittedEventNatsPublisher } from './channel/event-feed.js';
+import { EventFeed } from './channel/event-feed.js';
 import { EventConsumersLifecycle } from './channel/event-consumers-lifecycle.js';
-import { WatchEventDispatcher } from './channel/watch-hub.js';
-import { NatsInboxWatchSender } from './inbox-delivery.js';
-import { LocalRecordReader } from './local-records.js';
+import { WatchHub } from './channel/watch-hub.js';
+import { InboxDelivery } from './inbox-delivery.js';
+import { LocalRecordReader } from './local-record-reader.js';
 import { WatchSessions } from './session/watch-sessions.js';
 import { WatchConcurrencyLimits } from './session/watch-concurrency-limits.js';
-import { WatchMessageEncoder } from './watch-message.js';
+import { WatchMessageEncoder } from './watch-message-encoder.js';
 import { WatchController } from './watch.controller.js';
 import { WatchService } from './watch.service.js';
 
@@ -24,11 +24,11 @@ import { WatchService } from './watch.service.js';
   controllers: [WatchController],
   providers: [
     ReadEventsHandler,
-    CommittedEventNatsPublisher,
+    EventFeed,
     EventConsumersLifecycle,
-    NatsInboxWatchSender,
+    InboxDelivery,
     LocalRecordReader,
-    WatchEventDispatcher,
+    WatchHub,
     WatchMessageEncoder,
     WatchService,
     WatchSessions,

@@ -5,15 +5,15 @@ import { PeriodicTask, type Clock } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
 import type { WatchFilter } from '@metad/kinds/queries';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
-import { ReplySubjectPolicy } from '../transport/nats/inboxes.js';
-import { KindDeclarationRefresher } from '../consensus/kinds/kinds-refresher.js';
+import { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
+import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import type { Configuration } from '../config/configuration.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
-import { NatsInboxWatchSender } from './inbox-delivery.js';
+import { InboxDelivery } from './inbox-delivery.js';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
-import { MetricsRegistry } from '../telemetry/metrics.js';
-import { LocalRecordReader } from './local-records.js';
+import { MetricsRegistry } from '../telemetry/metrics-registry.js';
+import { LocalRecordReader } from './local-record-reader.js';
 import { watchMetrics } from './session/watch-metrics.js';
 import type { WatchPartitionStatusSource, WatchSink } from './watch-ports.js';
 import { parseCloseWatchRequest, parseOpenWatchRequest, parseWatchStart } from './watch-request.js';
@@ -30,14 +30,14 @@ export class WatchService implements OnModuleInit {
 
   constructor(
     private readonly sessions: WatchSessions,
-    private readonly inboxes: NatsInboxWatchSender,
+    private readonly inboxDelivery: InboxDelivery,
     @Inject(LocalRecordReader) private readonly partitions: WatchPartitionStatusSource,
-    @Inject(KindDeclarationRefresher)
-    private readonly kinds: Pick<KindDeclarationRefresher, 'withRefresh' | 'known'>,
+    @Inject(KindsRefresher)
+    private readonly kinds: Pick<KindsRefresher, 'withRefresh' | 'known'>,
     @Inject(CLOCK) clock: Clock,
     @Inject(NODE_CONFIGURATION_TOKEN)
     private readonly configuration: Pick<Configuration, 'node' | 'nats'>,
-    private readonly stages: LifecycleHooks,
+    private readonly hooks: LifecycleHooks,
     @Inject(MetricsRegistry) private readonly metrics: Pick<MetricsRegistry, 'expose'>,
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
   ) {
@@ -47,7 +47,7 @@ export class WatchService implements OnModuleInit {
 
   onModuleInit(): void {
     this.metrics.expose(watchMetrics(() => this.sessions.size, this.sessions.resets));
-    this.stages.add({
+    this.hooks.add({
       name: 'watch',
       start: async () => this.start(),
       stop: async () => this.stop(),
@@ -55,7 +55,7 @@ export class WatchService implements OnModuleInit {
   }
 
   start(): void {
-    this.inboxes.start();
+    this.inboxDelivery.start();
     this.sweeps.start();
   }
 
@@ -66,7 +66,7 @@ export class WatchService implements OnModuleInit {
   stop(): void {
     void this.sweeps.stop();
     this.sessions.stop();
-    this.inboxes.stop();
+    this.inboxDelivery.stop();
   }
 
   /** Handles a NATS request that opens or closes a watch on an inbox. */
@@ -76,7 +76,7 @@ export class WatchService implements OnModuleInit {
     const namespace = resolveRequestNamespace(incoming.names[0] ?? '', inBody);
     const closed = parseCloseWatchRequest(request);
     if (closed === null) return this.kinds.withRefresh(() => this.openInbox(namespace, request));
-    this.inboxes.close(namespace, closed);
+    this.inboxDelivery.close(namespace, closed);
     return { closed };
   }
 
@@ -111,7 +111,7 @@ export class WatchService implements OnModuleInit {
     );
     const { watchId, inbox, filter, from } = request;
     await this.sessions.prepare(filter);
-    const watcher = this.inboxes.open(namespace, watchId, inbox, (sink) =>
+    const watcher = this.inboxDelivery.open(namespace, watchId, inbox, (sink) =>
       this.sessions.open(filter, from, sink),
     );
     // Return the start position, so that a client can resume without a gap even if it loses its

@@ -4,7 +4,7 @@ import { expect, it } from '@jest/globals';
 import { asLogIndex, asRaftTerm } from '@metad/foundation';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
-import { SystemPartitionStateMachine, type SystemState } from '@metad/state-machine';
+import { SystemStateMachine, type SystemState } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import type { Entry } from '@metad/raft';
 
@@ -32,7 +32,7 @@ const entriesOf = (data: readonly string[]): Entry[] =>
   }));
 
 function replayed({ system, partition }: Pick<Golden, 'system' | 'partition'>) {
-  const machine = new SystemPartitionStateMachine(() => undefined);
+  const machine = new SystemStateMachine(() => undefined);
   for (const entry of entriesOf(system)) machine.apply(entry, undefined);
   const applied: AppliedEntry[] = [];
   const user = new StateMachineHarness(BUILT_IN_KINDS).newMachine((entry) => applied.push(entry));

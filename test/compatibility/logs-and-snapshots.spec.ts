@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import { describe, expect, it } from '@jest/globals';
 import { asLogIndex, asRaftTerm } from '@metad/foundation';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
-import { SystemPartitionStateMachine, type ApplyResult } from '@metad/state-machine';
+import { SystemStateMachine, type ApplyResult } from '@metad/state-machine';
 import { EMPTY_RAFT_CONFIG, StateMachineHarness } from '@metad/state-machine/testing';
 
 // The golden file holds several logs of release 0.3, each with a snapshot from its middle and the
@@ -23,7 +23,7 @@ interface Golden {
 
 const newMachine = (isSystem: boolean) =>
   isSystem
-    ? new SystemPartitionStateMachine(() => undefined)
+    ? new SystemStateMachine(() => undefined)
     : new StateMachineHarness(BUILT_IN_KINDS).newMachine(() => undefined);
 
 /** Applies the entries that follow the index `after`, and returns their results. */
@@ -37,7 +37,7 @@ function replay(machine: ReturnType<typeof newMachine>, entries: readonly string
       change: null,
       data,
     } as const;
-    if (machine instanceof SystemPartitionStateMachine) {
+    if (machine instanceof SystemStateMachine) {
       return { accepted: machine.apply(entry, undefined)?.accepted, digest: machine.digest() };
     }
     const outcome = (machine.apply(entry, undefined) as ApplyResult | undefined)?.outcome;

@@ -4,7 +4,7 @@ import { describe, expect, it } from '@jest/globals';
 import type { StoredRecord } from '@metad/eventsourcing';
 import { asLogIndex, asRaftTerm } from '@metad/foundation';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
-import type { UserPartitionStateMachine } from '@metad/state-machine';
+import type { PartitionStateMachine } from '@metad/state-machine';
 import { StateMachineHarness, EMPTY_RAFT_CONFIG } from '@metad/state-machine/testing';
 import { createUnreleased } from './released-files.js';
 
@@ -14,7 +14,7 @@ import { createUnreleased } from './released-files.js';
 const FOLDER = join(import.meta.dirname, 'golden');
 const LEVELS = [1, 3];
 
-async function imageOf(machine: UserPartitionStateMachine): Promise<Buffer> {
+async function imageOf(machine: PartitionStateMachine): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of machine.capture().chunks()) chunks.push(chunk);
   return Buffer.concat(chunks);
@@ -28,7 +28,7 @@ async function* once(chunk: Uint8Array): AsyncGenerator<Uint8Array> {
  * Applies the stored golden log and returns the state machine and the ids of the log's commands.
  */
 function goldenMachine(level: number): {
-  machine: UserPartitionStateMachine;
+  machine: PartitionStateMachine;
   commandIds: (string | null)[];
 } {
   const text = readFileSync(join(FOLDER, `command-log-level-${level}.json`), 'utf8');
@@ -47,7 +47,7 @@ function goldenMachine(level: number): {
 
 const nameOf = ({ kind, namespace, key }: StoredRecord): string => `${kind} ${namespace} ${key}`;
 
-const recordsOf = (machine: UserPartitionStateMachine): StoredRecord[] =>
+const recordsOf = (machine: PartitionStateMachine): StoredRecord[] =>
   [...machine.records.records()].sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
 
 describe.each(LEVELS)('a snapshot taken at feature level %i', (level) => {

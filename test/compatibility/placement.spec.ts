@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { asLogIndex, asRaftTerm } from '@metad/foundation';
-import { SystemPartitionStateMachine } from '@metad/state-machine';
+import { SystemStateMachine } from '@metad/state-machine';
 
 // The golden file holds a log of partition 0 with a replication factor, the initial replicas that
 // the first entry implies, and the state digest after each entry. Every later release must produce
@@ -10,7 +10,7 @@ import { SystemPartitionStateMachine } from '@metad/state-machine';
 const PATH = join(import.meta.dirname, 'golden/placement-level-3.json');
 
 function replay(entries: readonly string[]) {
-  const machine = new SystemPartitionStateMachine(() => undefined);
+  const machine = new SystemStateMachine(() => undefined);
   let initial: string[] | undefined;
   const steps = entries.map((data, at) => {
     const place = { index: asLogIndex(at + 1), term: asRaftTerm(1), change: null };

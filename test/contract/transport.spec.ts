@@ -19,10 +19,10 @@ interface Fixture {
 }
 
 function memory(): Fixture {
-  const hub = new MemoryNetwork(clock);
+  const memoryNetwork = new MemoryNetwork(clock);
   return {
     start: async () => {},
-    open: (self, membership) => Promise.resolve(hub.transport(self, membership)),
+    open: (self, membership) => Promise.resolve(memoryNetwork.transport(self, membership)),
     stop: async () => {},
   };
 }

@@ -8,12 +8,12 @@ import { LifecycleHooks } from '../../src/common/lifecycle-hooks.js';
 import type { Configuration } from '../../src/config/configuration.js';
 import { TestRequest } from '../../src/transport/testing/test-request.js';
 import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
-import { NatsInboxWatchSender } from '../../src/watch/inbox-delivery.js';
-import { FakeWatchLog } from '../../src/watch/testing/watched-log.js';
+import { InboxDelivery } from '../../src/watch/inbox-delivery.js';
+import { FakeWatchLog } from '../../src/watch/testing/fake-watch-log.js';
 import { WatchTestNode } from '../../src/watch/testing/watched-node.js';
 import { WatchService } from '../../src/watch/watch.service.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
-import { createStubKindDeclarationRefresher } from '../../src/consensus/kinds/testing/applied.js';
+import { createStubKindsRefresher } from '../../src/consensus/kinds/testing/applied.js';
 
 /** The watch service of one node, connected to a broker and reading a log that the test writes. */
 class WatchingNode {
@@ -29,10 +29,10 @@ class WatchingNode {
   static async start(url: string, name: string, log: FakeWatchLog): Promise<WatchingNode> {
     const connection = await connect({ servers: url, name, reconnectTimeWait: 20 });
     const stage = new WatchTestNode(log);
-    const inboxes = new NatsInboxWatchSender(connection, subjects, stage.sessions);
+    const inboxDelivery = new InboxDelivery(connection, subjects, stage.sessions);
     const configuration = { node: name, nats: { inboxPrefix: null } } as Configuration;
-    const kinds = createStubKindDeclarationRefresher(stage.kinds);
-    const parts = [stage.sessions, inboxes, log, kinds, systemClock, configuration] as const;
+    const kinds = createStubKindsRefresher(stage.kinds);
+    const parts = [stage.sessions, inboxDelivery, log, kinds, systemClock, configuration] as const;
     const service = new WatchService(...parts, new LifecycleHooks(), { expose: () => undefined });
     service.start();
     connection.subscribe(subjects.watches, {

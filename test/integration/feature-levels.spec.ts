@@ -13,14 +13,14 @@ import {
 } from '@metad/state-machine/testing';
 import { asPartitionId, type NodeName } from '@metad/foundation';
 import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/custom';
-import type { ConsensusService } from '../../src/consensus/consensus.js';
+import type { ConsensusService } from '../../src/consensus/consensus.service.js';
 import { createConsensusService } from '../../src/consensus/testing/create-consensus-service.js';
 import { createLogEntryHeaderFields } from '../../src/consensus/entry-stamp.js';
 import { FeatureLevelRaiser } from '../../src/consensus/membership/feature-level-raiser.js';
-import { PartitionStateMachines } from '../../src/consensus/partition-machines.js';
+import { PartitionStateMachines } from '../../src/consensus/partition-state-machines.js';
 import { SYSTEM_PARTITION } from '../../src/consensus/system-partition.js';
 import type { Logger } from '../../src/common/logger.js';
-import type { PeerAdminClient } from '../../src/consensus/membership/peer-admin.js';
+import type { PeerAdminClient } from '../../src/consensus/membership/peer-admin-client.js';
 import type { RaftCluster } from './raft/raft-cluster.js';
 import type { VirtualTime } from './raft/test-time.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';

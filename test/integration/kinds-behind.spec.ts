@@ -4,23 +4,23 @@ import type { NodeName, PartitionId } from '@metad/foundation';
 import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/custom';
 import type { MemoryNetwork } from '@metad/raft/testing';
 import { ClusterRecords } from '../../src/admin/cluster-records.js';
-import { RecordKindAdminService } from '../../src/admin/kind-administration.js';
-import { SystemPartitionLeaderRouter } from '../../src/admin/system-leader.js';
-import { LeaderWaitQueue } from '../../src/command/leader-search.js';
-import type { ConsensusService } from '../../src/consensus/consensus.js';
+import { KindAdministration } from '../../src/admin/kind-administration.js';
+import { SystemLeaderRouter } from '../../src/admin/system-leader-router.js';
+import { LeaderWaitQueue } from '../../src/command/leader-wait-queue.js';
+import type { ConsensusService } from '../../src/consensus/consensus.service.js';
 import { createConsensusService } from '../../src/consensus/testing/create-consensus-service.js';
 import { createLogEntryHeaderFields } from '../../src/consensus/entry-stamp.js';
-import type { PeerAdminClient } from '../../src/consensus/membership/peer-admin.js';
-import { KindChangeCoordinator } from '../../src/consensus/kinds/kind-changes.js';
+import type { PeerAdminClient } from '../../src/consensus/membership/peer-admin-client.js';
+import { KindChangeCoordinator } from '../../src/consensus/kinds/kind-change-coordinator.js';
 import {
   KindRecordValidator,
   type KindRecordValidationRequest,
-} from '../../src/consensus/kinds/kind-check.js';
-import { KindDeclarationPropagator } from '../../src/consensus/kinds/kinds-propagator.js';
+} from '../../src/consensus/kinds/kind-record-validator.js';
+import { KindsPropagator } from '../../src/consensus/kinds/kinds-propagator.js';
 import { GPU_POOL_TEST_KIND } from '../../src/consensus/kinds/testing/applied.js';
-import { NodeRecordKindCatalog } from '../../src/consensus/known-kinds.js';
-import { ClusterTopologyCache } from '../../src/consensus/partition-directory.js';
-import { PartitionStateMachines } from '../../src/consensus/partition-machines.js';
+import { KnownKinds } from '../../src/consensus/known-kinds.js';
+import { PartitionDirectory } from '../../src/consensus/partition-directory.js';
+import { PartitionStateMachines } from '../../src/consensus/partition-state-machines.js';
 import { SYSTEM_PARTITION } from '../../src/consensus/system-partition.js';
 import type { Logger } from '../../src/common/logger.js';
 import { BusyLoop } from './raft/busy-loop.js';
@@ -40,12 +40,12 @@ const narrow = poolOf(100);
 
 /** The components of one node that track and administer kinds. */
 class Knowing {
-  readonly kinds = new NodeRecordKindCatalog();
-  readonly directory = new ClusterTopologyCache();
+  readonly kinds = new KnownKinds();
+  readonly directory = new PartitionDirectory();
   readonly machines = new PartitionStateMachines();
   consensus!: ConsensusService;
   check!: KindRecordValidator;
-  administration!: RecordKindAdminService;
+  administration!: KindAdministration;
 
   constructor() {
     this.machines.subscribe({
@@ -110,7 +110,7 @@ describe('a node that was stalled while a kind changed', () => {
     const { kinds, directory, machines } = node;
     const { clock } = loops.get(name) as BusyLoop;
     const consensus = createConsensusService(cluster.member(name).node);
-    const uptake = new KindDeclarationPropagator(consensus, machines, kinds, directory, clock);
+    const propagator = new KindsPropagator(consensus, machines, kinds, directory, clock);
     const checkOn = async (peer: NodeName, question: KindRecordValidationRequest) =>
       isChecking ? of(peer).check.answer(question) : null;
     const ownCheck = {
@@ -127,7 +127,7 @@ describe('a node that was stalled while a kind changed', () => {
       ) =>
         verb === 'check' ? checkOn(peer, body) : of(peer).administration.known(body.generation),
     } as unknown as PeerAdminClient;
-    const leader = new SystemPartitionLeaderRouter(consensus, peers, new LeaderWaitQueue(clock));
+    const leader = new SystemLeaderRouter(consensus, peers, new LeaderWaitQueue(clock));
     const changes = new KindChangeCoordinator(
       consensus,
       kinds,
@@ -138,11 +138,11 @@ describe('a node that was stalled while a kind changed', () => {
       silent,
     );
     node.consensus = consensus;
-    node.check = new KindRecordValidator(consensus, machines, uptake, directory, clock);
+    node.check = new KindRecordValidator(consensus, machines, propagator, directory, clock);
     const allLocal = {
       runOnReplica: (_id: number, _ask: unknown, local: () => unknown) => local(),
     };
-    node.administration = new RecordKindAdminService(
+    node.administration = new KindAdministration(
       consensus,
       kinds,
       BUILT_IN_COMPILED_KINDS,
@@ -179,7 +179,7 @@ describe('a node that was stalled while a kind changed', () => {
    * Stalls a node while a change that narrows the kind is pending, and completes the change without
    * that node. Returns the stalled node's administration service.
    */
-  async function late(role: 'follower' | 'leader'): Promise<RecordKindAdminService> {
+  async function late(role: 'follower' | 'leader'): Promise<KindAdministration> {
     const leader = await cluster.leader(SYSTEM_PARTITION);
     const [one, another] = cluster.names.filter((name) => name !== leader) as [NodeName, NodeName];
     const [behind, other] = role === 'leader' ? [leader, one] : [one, another];

@@ -3,12 +3,12 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { asPartitionId, type Clock, type NodeName } from '@metad/foundation';
 import { encodeCommandLogEntry, LEASE_GRACE_MS, type ApplyResult } from '@metad/state-machine';
 import type { Logger } from '../../src/common/logger.js';
-import type { ConsensusService } from '../../src/consensus/consensus.js';
+import type { ConsensusService } from '../../src/consensus/consensus.service.js';
 import { createConsensusService } from '../../src/consensus/testing/create-consensus-service.js';
 import { createLogEntryHeaderFields } from '../../src/consensus/entry-stamp.js';
-import { LeaseExpiryProposer } from '../../src/consensus/log/lease-expiry.js';
-import { ClusterTopologyCache } from '../../src/consensus/partition-directory.js';
-import { PartitionStateMachines } from '../../src/consensus/partition-machines.js';
+import { LeaseExpiryProposer } from '../../src/consensus/log/lease-expiry-proposer.js';
+import { PartitionDirectory } from '../../src/consensus/partition-directory.js';
+import { PartitionStateMachines } from '../../src/consensus/partition-state-machines.js';
 import type { RaftCluster } from './raft/raft-cluster.js';
 import type { VirtualTime } from './raft/test-time.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
@@ -27,11 +27,11 @@ describe('a lease in a cluster of three nodes', () => {
     NodeName,
     { consensus: ConsensusService; leases: LeaseExpiryProposer; clock: Clock }
   >;
-  let directory: ClusterTopologyCache;
+  let directory: PartitionDirectory;
   let starts = 0;
 
   beforeEach(async () => {
-    directory = new ClusterTopologyCache();
+    directory = new PartitionDirectory();
     directory.update(clusterState);
     machines = new Map();
     nodes = new Map();
@@ -124,7 +124,7 @@ describe('a lease in a cluster of three nodes', () => {
   it('ends although its leader was elected before partition 0 had been replayed', async () => {
     await claim(2_000);
     for (const name of cluster.names) await kill(name);
-    directory = new ClusterTopologyCache();
+    directory = new PartitionDirectory();
     for (const name of cluster.names) await start(name);
     await serving();
     await cluster.pass(1_000);

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { createNatsSubjectBuilders } from '@metad/contract';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { z } from 'zod';
-import { BestEffortBroadcaster } from '../../src/transport/nats/node-hints.js';
+import { BestEffortBroadcaster } from '../../src/transport/nats/best-effort-broadcaster.js';
 import { connectTo, openTestBroker, type TestBroker } from '../fixtures/broker/test-broker.js';
 import { eventually } from '../fixtures/eventually.js';
 

@@ -33,7 +33,7 @@ const FILE = {
 let folder: string;
 let provider: TestProvider;
 let known: OpenIdProvider;
-let book: TokenStore;
+let tokenStore: TokenStore;
 let holders: BearerTokenAuthenticator;
 let now: number;
 let troubles: (string | null)[];
@@ -60,8 +60,8 @@ function open(issuer = provider.issuer): void {
   );
   write(FILE);
   const events = { onReload: () => undefined, onTrouble: () => undefined };
-  book = new TokenStore(join(folder, 'tokens.json'), events, () => now);
-  holders = new BearerTokenAuthenticator(book, known, () => now);
+  tokenStore = new TokenStore(join(folder, 'tokens.json'), events, () => now);
+  holders = new BearerTokenAuthenticator(tokenStore, known, () => now);
 }
 
 const write = (file: object) => writeFileSync(join(folder, 'tokens.json'), JSON.stringify(file));
@@ -75,7 +75,7 @@ describe('a user', () => {
     expect([person.kind, person.name]).toEqual(['person', 'ann@example.com']);
     expect(rolesOf(person)).toEqual(['operator', 'writer', 'reader']);
     write({ groups: [{ group: 'chess', role: 'reader' }] });
-    book.reload();
+    tokenStore.reload();
     expect(rolesOf(person)).toEqual(['reader']);
     now += 6 * minuteMs;
     expect(rolesOf(person)).toEqual([]);
@@ -197,7 +197,7 @@ describe('HTTP authentication', () => {
   it('answers a user with 200, 403 or 401, and reveals why a token is invalid only in the log', async () => {
     const told: string[] = [];
     const door = new HttpAuthenticator({
-      tokens: book,
+      tokens: tokenStore,
       provider: known,
       loopbackNames: null,
       isTls: false,

@@ -16,14 +16,14 @@ const FOUNDERS = [n1, n2, n3];
 const FAR = asLogIndex(1_000_000);
 
 let cluster;
-let hub;
+let memoryNetwork;
 let time;
 let written;
 
 /** Starts a cluster in which only the founders open partition 1, and makes n1 its leader. */
 async function start(names, options = () => ({})) {
   time = new VirtualTime();
-  hub = new MemoryNetwork(time.clock);
+  memoryNetwork = new MemoryNetwork(time.clock);
   written = [];
   cluster = new RaftCluster({
     names,
@@ -31,7 +31,7 @@ async function start(names, options = () => ({})) {
     opens: (self) => FOUNDERS.includes(self) && written.length === 0,
     partitions: 1,
     time,
-    transport: async (self) => hub.transport(self),
+    transport: async (self) => memoryNetwork.transport(self),
     ...options(),
   });
   await cluster.until(cluster.startAll());
@@ -47,8 +47,9 @@ const open = (name) =>
 const remove = (name, index) => cluster.until(nodeOf(name).deletePartition(p1, index));
 const until = (holds) => cluster.eventually(() => (holds() ? true : null));
 const caughtUp = (name) => until(() => cluster.appliedOn(name, p1).join() === written.join());
-const isolate = (name) => (hub.route = (from, to) => (from === name || to === name ? [] : [0]));
-const reconnect = () => (hub.route = () => [0]);
+const isolate = (name) =>
+  (memoryNetwork.route = (from, to) => (from === name || to === name ? [] : [0]));
+const reconnect = () => (memoryNetwork.route = () => [0]);
 
 const leader = (among = cluster.running) =>
   cluster.eventually(() => among.find((name) => statusOf(name)?.role === 'leader') ?? null);
@@ -178,7 +179,8 @@ describe('a replica that returns', () => {
     const settled = await moveTo([n1, n4, n5]);
     await write();
     await remove(n3, settled);
-    hub.route = (from, to) => ([n2, n3].includes(from) === [n2, n3].includes(to) ? [0] : []);
+    memoryNetwork.route = (from, to) =>
+      [n2, n3].includes(from) === [n2, n3].includes(to) ? [0] : [];
     await cluster.start(n2);
     await open(n3);
     for (let restarts = 0; restarts < 2; restarts += 1) {
@@ -312,7 +314,7 @@ describe('a busy replica', () => {
     await cluster.until(nodeOf(n1).transferLeadership(p1, n3));
     await write();
     await open(n4);
-    hub.route = () => [2];
+    memoryNetwork.route = () => [2];
     changeMembers(n3, 'addLearner', n4);
     while (statusOf(n3).progress.get(n4).state !== 'snapshot') await cluster.pass(1);
     await cluster.pass(6);

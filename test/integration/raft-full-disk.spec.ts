@@ -18,7 +18,7 @@ describe('a cluster whose disks fill up, in virtual time', () => {
 
   beforeEach(async () => {
     const time = new VirtualTime();
-    const hub = new MemoryNetwork(time.clock);
+    const memoryNetwork = new MemoryNetwork(time.clock);
     disks = new Map(
       [n1, n2, n3].map((name) => [name, new SimulatedDisk({ clock: stillClock, seed: 1 })]),
     );
@@ -27,7 +27,7 @@ describe('a cluster whose disks fill up, in virtual time', () => {
       partitions: 1,
       time,
       limits: { spreadMs: 2_000 },
-      transport: async (self) => hub.transport(self),
+      transport: async (self) => memoryNetwork.transport(self),
       log: (node) =>
         openNodeLog({
           directory: '/data',

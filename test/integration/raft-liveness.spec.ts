@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { asPartitionId, seededRandom, type NodeName } from '@metad/foundation';
 import type { MemoryNetwork } from '@metad/raft/testing';
-import type { RaftEngine } from '../../libs/raft/src/node/engine.js';
+import type { RaftEngine } from '../../libs/raft/src/node/raft-engine.js';
 import type { Partition } from '../../libs/raft/src/node/partition/partition.js';
 import type { ClusterOptions, RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';

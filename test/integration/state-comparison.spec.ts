@@ -3,12 +3,12 @@ import type { StoredRecord } from '@metad/eventsourcing';
 import { asLogTime, asPartitionId, type NodeName, type PartitionId } from '@metad/foundation';
 import type { Logger } from '../../src/common/logger.js';
 import { ReplicaDivergenceDetector } from '../../src/consensus/comparison/replica-divergence-detector.js';
-import type { ConsensusService } from '../../src/consensus/consensus.js';
+import type { ConsensusService } from '../../src/consensus/consensus.service.js';
 import { createConsensusService } from '../../src/consensus/testing/create-consensus-service.js';
-import type { ClusterTopologyCache } from '../../src/consensus/partition-directory.js';
-import { PartitionStateMachines } from '../../src/consensus/partition-machines.js';
+import type { PartitionDirectory } from '../../src/consensus/partition-directory.js';
+import { PartitionStateMachines } from '../../src/consensus/partition-state-machines.js';
 import { encodeCommandLogEntry, type ApplyResult } from '@metad/state-machine';
-import type { PeerAdminClient } from '../../src/consensus/membership/peer-admin.js';
+import type { PeerAdminClient } from '../../src/consensus/membership/peer-admin-client.js';
 import type { RaftCluster } from './raft/raft-cluster.js';
 import { startVirtualCluster } from './raft/virtual-cluster.js';
 
@@ -17,7 +17,7 @@ const silent = { error: () => undefined, debug: () => undefined } as unknown as 
 const directory = {
   known: true,
   cluster: () => ({ featureLevel: 1 }),
-} as unknown as ClusterTopologyCache;
+} as unknown as PartitionDirectory;
 
 interface Parts {
   readonly machines: PartitionStateMachines;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { asLogIndex } from '@metad/foundation';
 import { RecordSetDigest, recordHash, type StoredRecord } from '@metad/eventsourcing';
-import type { ApplyResult, UserPartitionStateMachine } from '@metad/state-machine';
+import type { ApplyResult, PartitionStateMachine } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { same } from '../fixtures/same.js';
@@ -190,14 +190,14 @@ function verdictOf({ outcome }: ApplyResult): string {
 
 type Contents = Record<string, unknown>;
 
-const recordsOf = (machine: UserPartitionStateMachine): StoredRecord[] =>
+const recordsOf = (machine: PartitionStateMachine): StoredRecord[] =>
   BUILT_IN_KINDS.kinds.flatMap(({ kind }) => [...machine.records.records(kind)]);
 
 /**
  * Returns all stored records by key. If `withLeases` is false, keeps only the lease data that a
  * projection can see.
  */
-function contentsOf(machine: UserPartitionStateMachine, withLeases: boolean): Contents {
+function contentsOf(machine: PartitionStateMachine, withLeases: boolean): Contents {
   const contents = recordsOf(machine).map((record): [string, unknown] => {
     const { kind, key } = record;
     return [`${kind}:${key}`, withLeases ? record : withoutEnds(record)];

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { asLogTime } from '@metad/foundation';
-import type { UserPartitionStateMachine } from '@metad/state-machine';
+import type { PartitionStateMachine } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { dueRuns } from '../fixtures/share.js';
@@ -61,7 +61,7 @@ function logOf(taken: readonly Step[]): { log: StateMachineHarness; ids: string[
   return { log, ids };
 }
 
-async function imageOf(machine: UserPartitionStateMachine): Promise<string> {
+async function imageOf(machine: PartitionStateMachine): Promise<string> {
   const chunks: Uint8Array[] = [];
   const image = machine.capture();
   for await (const chunk of image.chunks()) chunks.push(chunk);
@@ -75,7 +75,7 @@ async function imageOf(machine: UserPartitionStateMachine): Promise<string> {
 }
 
 /** Returns what a client can learn about a command, by looking up its outcome or reusing its id. */
-const toldOf = (machine: UserPartitionStateMachine, commandId: string): string => {
+const toldOf = (machine: PartitionStateMachine, commandId: string): string => {
   const again = { commandId, data: { tenantId: 't1' } };
   const repeated = machine.dryRun('prod', 'PlaceTenant', again, NOW);
   return JSON.stringify([machine.outcomeOf('prod', commandId), repeated]);

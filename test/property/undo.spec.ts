@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import {
   rejectionToError,
   toApiRecordBody,
-  type UserPartitionStateMachine,
+  type PartitionStateMachine,
 } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import { formatIsoTime, hasSameJsonContent, type StoredRecord } from '@metad/eventsourcing';
@@ -51,7 +51,7 @@ function take(log: StateMachineHarness, step: Step): void {
 }
 
 const nameOf = ({ kind, key }: Pick<StoredRecord, 'kind' | 'key'>): string => `${kind} ${key}`;
-const recordsOf = ({ records }: UserPartitionStateMachine): Map<string, StoredRecord> =>
+const recordsOf = ({ records }: PartitionStateMachine): Map<string, StoredRecord> =>
   new Map([...records.records()].map((record) => [nameOf(record), record]));
 
 /** Computes the result that `ChangedSince` would return. */

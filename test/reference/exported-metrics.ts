@@ -10,7 +10,7 @@ import { historyMetrics } from '../../src/consensus/log/history-metrics.js';
 import { replayMetrics } from '../../src/events/replay-metrics.js';
 import { NamespaceLimiters } from '../../src/limits/namespace-limiters.js';
 import { systemClock } from '@metad/client';
-import { MetricsRegistry } from '../../src/telemetry/metrics.js';
+import { MetricsRegistry } from '../../src/telemetry/metrics-registry.js';
 import { placementMetrics } from '../../src/node/placement-metrics.js';
 import { processMetrics, requestMetrics } from '../../src/node/process-metrics.js';
 import { raftMetrics } from '../../src/node/raft-metrics.js';

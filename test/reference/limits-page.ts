@@ -12,7 +12,7 @@ import {
 } from '@metad/state-machine';
 import { parseEnvironmentVariables } from '../../src/config/configuration.js';
 import { FILE_BYTES_MAX } from '../../src/files/text-file.js';
-import { HTTP_LIMITS } from '../../src/http/http-server.js';
+import { HTTP_LIMITS } from '../../src/http/connection-limiting-express-adapter.js';
 import { code, table } from './markdown.js';
 import { sourceConstant } from './source-constant.js';
 
@@ -245,7 +245,7 @@ function kindRows(): Row[] {
 
 function readRows(): Row[] {
   const counts = 'libs/kinds/src/queries/search/counts.ts';
-  const window = 'src/watch/session/watch-window.ts';
+  const window = 'src/watch/session/flow-control-window.ts';
   const unanswered = count(sourceConstant(window, 'messagesMax'));
   const silenceMs = sourceConstant('src/watch/session/watch-sessions.ts', 'silenceMs');
   const nextPage = 'The page ends with a `cursor`';
@@ -350,7 +350,7 @@ function quotaRows(): Row[] {
 }
 
 function nodeRows(): Row[] {
-  const search = 'src/command/leader-search.ts';
+  const search = 'src/command/leader-wait-queue.ts';
   const renewals = 'src/command/renewal-batcher.ts';
   const watches = 'src/watch/session/watch-concurrency-limits.ts';
   const renewalBytes = bytes(sourceConstant(renewals, 'waitingBytesMax'));
@@ -534,7 +534,7 @@ function fileRows(): Row[] {
 
 function httpRows(): Row[] {
   const closed = 'The connection is closed';
-  const failures = sourceConstant('src/limits/failed-attempts.ts', 'failuresMax');
+  const failures = sourceConstant('src/limits/failed-attempt-counter.ts', 'failuresMax');
   return [
     [
       'Connections (`METAD_HTTP_CONNECTIONS_MAX`)',

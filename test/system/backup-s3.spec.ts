@@ -20,8 +20,8 @@ import type { BackupManifest } from '../../src/backup/manifest.js';
 import { readManifest } from '../../src/backup/read/open-backup.js';
 import { verifyBackup } from '../../src/backup/read/verify-backup.js';
 import { resolveStagingDirectory } from '../../src/backup/s3/s3-backup-location.js';
-import { S3ObjectClient } from '../../src/backup/s3/s3-objects.js';
-import { InMemoryBackupSource } from '../../src/backup/testing/memory-cluster.js';
+import { S3ObjectClient } from '../../src/backup/s3/s3-object-client.js';
+import { InMemoryBackupSource } from '../../src/backup/testing/in-memory-backup-source.js';
 import { describeWith } from '../fixtures/needs.js';
 import {
   missingS3Server,
@@ -300,6 +300,6 @@ describe('the AWS SDK', () => {
 
   it('is not loaded with the code that creates and restores backups', () => {
     expect(isLoadedBy('cli/metactl/cluster/backup.js', 'backup/restore/restore.js')).toBe(false);
-    expect(isLoadedBy('backup/s3/s3-objects.js')).toBe(true);
+    expect(isLoadedBy('backup/s3/s3-object-client.js')).toBe(true);
   });
 });

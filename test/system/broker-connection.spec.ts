@@ -13,7 +13,10 @@ import { createUser } from '@nats-io/nkeys';
 import { connect } from '@nats-io/transport-node';
 import { brokerAddressFromEnv, connectBroker } from '../../src/cli/broker-address.js';
 import { readConfiguration } from '../../src/config/configuration.js';
-import { connectNats, NatsConnectionMonitor } from '../../src/transport/nats/nats-connection.js';
+import {
+  connectNats,
+  NatsConnectionMonitor,
+} from '../../src/transport/nats/nats-connection-monitor.js';
 import { findNatsServer } from '../../tools/dev-cluster/index.js';
 import { eventually } from '../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../fixtures/needs.js';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeAll, afterAll, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { brokerAddressFromEnv, connectBroker } from '../../src/cli/broker-address.js';
-import { connectNats } from '../../src/transport/nats/nats-connection.js';
+import { connectNats } from '../../src/transport/nats/nats-connection-monitor.js';
 import { NatsServer } from '../cluster/process/nats-server.js';
 import { eventually } from '../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../fixtures/needs.js';

@@ -4,7 +4,7 @@ import { buildRecordPredicate, valueAtPath, type KindDeclaration } from '@metad/
 import { parseWatchFilter } from '@metad/kinds/queries';
 import fc from 'fast-check';
 import { applyTestKind } from '../../src/consensus/kinds/testing/applied.js';
-import { NodeRecordKindCatalog } from '../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { ProjectedNode } from '../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
@@ -46,7 +46,7 @@ const written = {
     'note',
   ],
 };
-const known = new NodeRecordKindCatalog();
+const known = new KnownKinds();
 applyTestKind(known, written);
 const kind = known.registry.kind('sample')?.declaration as KindDeclaration;
 

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asPartitionId } from '@metad/foundation';
 import { queryCatalogOf, type DelegatingListQuery } from '@metad/kinds/queries';
-import { NodeRecordKindCatalog } from '../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { buildPageStatement } from '../../src/query/page/page-reader.js';
 import { assigned, released } from '../fixtures/projection/applied-log.js';
 import { ProjectedNode } from '../fixtures/projection/projected-node.js';
@@ -80,7 +80,7 @@ describe('history behind a horizon', () => {
   });
 
   it('finds the rows of a record through the index', async () => {
-    const found = queryCatalogOf(new NodeRecordKindCatalog().now).find('GetHistory');
+    const found = queryCatalogOf(new KnownKinds().now).find('GetHistory');
     const query = (found as DelegatingListQuery).choose(record as never, 'prod');
     const { text, values } = buildPageStatement(
       query,

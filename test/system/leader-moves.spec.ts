@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadClient, type WireConnection } from '@metad/client';
-import { leaderSearchTimeoutMs } from '../../src/command/leader-search.js';
+import { leaderSearchTimeoutMs } from '../../src/command/leader-wait-queue.js';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { whileStopped } from '../fixtures/process-under-test.js';
 import type { Reply } from '../fixtures/cluster/replies.js';

@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
-import { NodeRecordKindCatalog } from '../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { applyTestKind } from '../../src/consensus/kinds/testing/applied.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { AppliedLog, appendWorkload, assigned } from '../fixtures/projection/applied-log.js';
@@ -28,13 +28,13 @@ function logOf(entries: number): AppliedLog {
   return log;
 }
 
-async function begin(log: AppliedLog, kinds = new NodeRecordKindCatalog()): Promise<void> {
+async function begin(log: AppliedLog, kinds = new KnownKinds()): Promise<void> {
   node = new ProjectedNode({ url: database.url, log, kinds, incarnation: 'old' });
   await node.settled();
 }
 
 /** Continues as a new incarnation whose log has the first `entries` entries and a restore marker. */
-async function restore(entries: number, hasArchive: boolean, kinds = new NodeRecordKindCatalog()) {
+async function restore(entries: number, hasArchive: boolean, kinds = new KnownKinds()) {
   await node.stop();
   const log = logOf(entries);
   log.append(one);
@@ -120,7 +120,7 @@ describe('the kinds of the lost history', () => {
   const kind = (name: string, fields = {}) => ({ kind: name, about: name, key: ['name'], fields });
 
   it('are removed from SQL, so that wait_for accepts new positions', async () => {
-    const [lost, restored] = [new NodeRecordKindCatalog(), new NodeRecordKindCatalog()];
+    const [lost, restored] = [new KnownKinds(), new KnownKinds()];
     for (const kinds of [lost, restored]) applyTestKind(kinds, kind('pool'));
     applyTestKind(lost, kind('pool', { size: { type: 'integer', optional: true } }));
     applyTestKind(lost, kind('rack'));

@@ -3,7 +3,7 @@ import type { ReadConsistencyLevel, MetadError } from '@metad/contract';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { compileKinds, type CustomKindWithRules } from '@metad/kinds/custom';
 import type { DynamicKind, RawKindDeclaration } from '@metad/kinds/rules';
-import { NodeRecordKindCatalog } from '../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { OwnPostgres } from '../fixtures/own-postgres.js';
 import { ProjectedNode, type ProjectedNodeOptions } from '../fixtures/projection/projected-node.js';
@@ -20,7 +20,7 @@ const pool = {
 const rack = { ...pool, kind: 'rack', key: ['rack'], fields: {}, indexes: [] };
 
 let postgres: OwnPostgres;
-let kinds: NodeRecordKindCatalog;
+let kinds: KnownKinds;
 let node: ProjectedNode;
 
 beforeAll(async () => {
@@ -103,7 +103,7 @@ const left = (): Promise<object[]> =>
 
 describe('a kind that is applied', () => {
   it('gets its table without disturbing the tables that are in use', async () => {
-    kinds = new NodeRecordKindCatalog();
+    kinds = new KnownKinds();
     begin();
     await node.settled();
     const ended = others();
@@ -128,7 +128,7 @@ describe('a kind that is applied', () => {
   });
 
   it('gets a table with its existing records when a node starts', async () => {
-    kinds = new NodeRecordKindCatalog();
+    kinds = new KnownKinds();
     apply(pool);
     begin({ held: 50 });
     put('a');
@@ -144,7 +144,7 @@ describe('a kind that is applied', () => {
 
   it('also gets a table when it is compiled into the application', async () => {
     const { registry } = compileKinds([pool as CustomKindWithRules]);
-    kinds = new NodeRecordKindCatalog(registry);
+    kinds = new KnownKinds(registry);
     begin();
     put('a');
     await node.proven();
@@ -152,7 +152,7 @@ describe('a kind that is applied', () => {
   });
 
   it('gets its table on a node that is still opening its database', async () => {
-    kinds = new NodeRecordKindCatalog();
+    kinds = new KnownKinds();
     apply(pool);
     begin();
     expect(await node.projections.shows(kinds.now, patienceMs)).toBe(true);
@@ -160,7 +160,7 @@ describe('a kind that is applied', () => {
   });
 
   it('is reported as unavailable until the database is back', async () => {
-    kinds = new NodeRecordKindCatalog();
+    kinds = new KnownKinds();
     begin();
     await node.settled();
     await postgres.stop();
@@ -186,7 +186,7 @@ describe('a kind that changes', () => {
   };
 
   it('can be listed throughout, with new fields and indexes as soon as they are built', async () => {
-    kinds = new NodeRecordKindCatalog();
+    kinds = new KnownKinds();
     apply(pool);
     begin();
     for (let at = 0; at < 300; at += 1) put(`p-${at}`, {}, 1 + (at % 3));
@@ -222,7 +222,7 @@ describe('a kind that changes', () => {
   });
 
   it('is updated on a node that was down during the change', async () => {
-    kinds = new NodeRecordKindCatalog();
+    kinds = new KnownKinds();
     apply(pool);
     begin();
     put('a');
@@ -237,7 +237,7 @@ describe('a kind that changes', () => {
   });
 
   it('keeps its table when the change does not affect the columns', async () => {
-    kinds = new NodeRecordKindCatalog();
+    kinds = new KnownKinds();
     apply(pool);
     begin();
     put('a');
@@ -259,7 +259,7 @@ describe('a kind that is removed', () => {
   };
 
   it('leaves only its history, and a new kind with the same name starts empty', async () => {
-    kinds = new NodeRecordKindCatalog();
+    kinds = new KnownKinds();
     apply(pool, rack);
     begin();
     put('a');
@@ -281,7 +281,7 @@ describe('a kind that is removed', () => {
   });
 
   it('is not served by a node that was down while a new kind took its name', async () => {
-    kinds = new NodeRecordKindCatalog();
+    kinds = new KnownKinds();
     apply(pool);
     begin();
     put('a');
@@ -306,7 +306,7 @@ describe('a kind that is removed', () => {
   });
 
   it('keeps its table until the node knows that the kind was removed', async () => {
-    kinds = new NodeRecordKindCatalog();
+    kinds = new KnownKinds();
     apply(rack);
     apply(rack, pool);
     begin();
@@ -314,7 +314,7 @@ describe('a kind that is removed', () => {
     await node.settled();
     await node.stop();
     const { applied, generation } = kinds.now;
-    kinds = new NodeRecordKindCatalog();
+    kinds = new KnownKinds();
     apply(rack);
     begin({ schema: node.schema, log: node.log });
     await node.settled();

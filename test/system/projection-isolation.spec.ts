@@ -1,8 +1,8 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { Client } from 'pg';
 import { asPartitionId } from '@metad/foundation';
-import { LiveProjectionProcessor } from '@metad/projection';
-import { NodeRecordKindCatalog } from '../../src/consensus/known-kinds.js';
+import { ProjectionProcessor } from '@metad/projection';
+import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { eventually, pause } from '../fixtures/eventually.js';
 import { OwnPostgres } from '../fixtures/own-postgres.js';
 import { assigned } from '../fixtures/projection/applied-log.js';
@@ -21,7 +21,7 @@ const pool = {
 };
 
 let postgres: OwnPostgres;
-let kinds: NodeRecordKindCatalog;
+let kinds: KnownKinds;
 let node: ProjectedNode;
 
 beforeAll(async () => {
@@ -31,7 +31,7 @@ afterAll(() => postgres.close());
 afterEach(() => node.dispose());
 
 async function begin(definitions = allDefinitions()) {
-  kinds = new NodeRecordKindCatalog();
+  kinds = new KnownKinds();
   node = new ProjectedNode({ url: postgres.url, kinds, definitions });
   node.work(1, 50);
   await node.settled();
@@ -209,7 +209,7 @@ describe('a database that returns from a copy older than a kind and a rebuild', 
         WHERE wait_event_type = 'Lock' AND query LIKE 'SELECT v.projection, v.version%'`);
       return waiting.length > 0;
     });
-    const exclusive = jest.spyOn(LiveProjectionProcessor.prototype, 'exclusive');
+    const exclusive = jest.spyOn(ProjectionProcessor.prototype, 'exclusive');
     await node.sql(`CREATE OR REPLACE VIEW resource AS SELECT * FROM resource_v1;
       UPDATE projection_version SET state = 'previous' WHERE projection IN ('resource', 'gpu_pool');
       UPDATE projection_version SET state = 'live' WHERE projection = 'resource' AND version = 1`);

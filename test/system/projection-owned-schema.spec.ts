@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { NodeRecordKindCatalog } from '../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { generateSchemaSetupScript } from '../../src/projection/schema/schema-script.js';
 import { eventually } from '../fixtures/eventually.js';
 import { OwnPostgres } from '../fixtures/own-postgres.js';
@@ -22,7 +22,7 @@ afterEach(async () => {
   nodes = [];
 });
 
-function begin(url: string, schema: string, kinds = new NodeRecordKindCatalog()): ProjectedNode {
+function begin(url: string, schema: string, kinds = new KnownKinds()): ProjectedNode {
   const node = new ProjectedNode({ url, schema, kinds, server: postgres.url });
   nodes.push(node);
   return node;
@@ -137,7 +137,7 @@ describe('a schema that its owner created from the output of `metad schema print
   });
 
   it('gets no table of an applied kind until the role may create one', async () => {
-    const kinds = new NodeRecordKindCatalog();
+    const kinds = new KnownKinds();
     const node = begin(ofRole(), await printed(), kinds);
     node.work(1, 100);
     await node.settled();

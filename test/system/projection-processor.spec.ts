@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import {
   directCallProjectionEventBus,
-  LiveProjectionProcessor,
+  ProjectionProcessor,
   ProjectionVersion,
   type SqlDatabase,
 } from '@metad/projection';
@@ -31,7 +31,7 @@ afterAll(async () => {
   await postgres.close();
 });
 
-async function withProcessor(log: AppliedLog, work: (p: LiveProjectionProcessor) => Promise<void>) {
+async function withProcessor(log: AppliedLog, work: (p: ProjectionProcessor) => Promise<void>) {
   model = await openTestReadModel(postgres.url);
   const processor = startProcessor(log, model.database);
   try {
@@ -42,8 +42,8 @@ async function withProcessor(log: AppliedLog, work: (p: LiveProjectionProcessor)
   }
 }
 
-function startProcessor(log: AppliedLog, database: SqlDatabase): LiveProjectionProcessor {
-  const processor = new LiveProjectionProcessor(
+function startProcessor(log: AppliedLog, database: SqlDatabase): ProjectionProcessor {
+  const processor = new ProjectionProcessor(
     {
       eventBus: directCallProjectionEventBus,
       source: log,
@@ -60,7 +60,7 @@ function startProcessor(log: AppliedLog, database: SqlDatabase): LiveProjectionP
   return processor;
 }
 
-async function caughtUp(log: AppliedLog, processor: LiveProjectionProcessor): Promise<void> {
+async function caughtUp(log: AppliedLog, processor: ProjectionProcessor): Promise<void> {
   for (const { name } of processor.versions) {
     for (const partition of log.partitions) {
       const reached = await processor

@@ -13,7 +13,7 @@ import {
   directCallProjectionEventBus,
   createProjectionVersion,
   dropProjectionVersion,
-  LiveProjectionProcessor,
+  ProjectionProcessor,
   ProjectionJobThrottle,
   ProjectionVersion,
   ProjectionRebuilder,
@@ -23,7 +23,7 @@ import {
   verifyProjectionVersion,
 } from '@metad/projection';
 import { systemClock } from '@metad/client';
-import { BufferedLogEntrySource } from '../../src/events/live-event-source.js';
+import { LocalEntrySource } from '../../src/events/local-entry-source.js';
 import { AppliedLog, appendWorkload, partitionsUpTo } from '../fixtures/projection/applied-log.js';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { openTestReadModel } from '../fixtures/projection/read-model.js';
@@ -35,8 +35,8 @@ let postgres: TestDatabase;
 let model: Awaited<ReturnType<typeof openTestReadModel>>;
 let log: AppliedLog;
 let replayed: ReplayedLog;
-let source: BufferedLogEntrySource;
-let processor: LiveProjectionProcessor;
+let entrySource: LocalEntrySource;
+let processor: ProjectionProcessor;
 
 beforeAll(async () => {
   postgres = await openTestDatabase();
@@ -48,9 +48,9 @@ beforeEach(async () => {
   log = new AppliedLog(partitionsUpTo(3));
   replayed = new ReplayedLog(log);
   const limits = { entriesMax: 500, bytesMax: 1e9, entriesMin: 500 };
-  source = new BufferedLogEntrySource(replayed.ports(), limits);
-  processor = new LiveProjectionProcessor(
-    { eventBus: directCallProjectionEventBus, ...ports(), source },
+  entrySource = new LocalEntrySource(replayed.ports(), limits);
+  processor = new ProjectionProcessor(
+    { eventBus: directCallProjectionEventBus, ...ports(), source: entrySource },
     model.versions,
   );
   processor.start();
@@ -67,7 +67,7 @@ const ports = () => ({
   partitions: (): readonly PartitionId[] => log.partitions,
   committed: async (partition: PartitionId) => log.head(partition),
   present: (partition: PartitionId, kind: string | null) =>
-    log.stateAt(partition, source.head(partition), kind),
+    log.stateAt(partition, entrySource.head(partition), kind),
 });
 
 /** Appends to the log and passes the new entries to the source, as a state machine would. */
@@ -76,7 +76,7 @@ function work(seed: number, count: number): void {
   appendWorkload(log, seed, count);
   for (const [partition, from] of before) {
     for (let at = from + 1; at <= log.head(partition); at += 1) {
-      source.applied(log.entryAt(partition, asLogIndex(at)));
+      entrySource.applied(log.entryAt(partition, asLogIndex(at)));
     }
   }
 }
@@ -98,27 +98,35 @@ const live = (name: string): ProjectionVersion => {
 async function begin(
   name: string,
   options: RebuildOptions,
-  pace = new ProjectionJobThrottle(systemClock, null),
+  throttle = new ProjectionJobThrottle(systemClock, null),
 ) {
   const { definition } = live(name);
   const made = await model.database.transaction((session) =>
     createProjectionVersion(session, definition, options.source),
   );
-  return runOf(name, made, options, pace);
+  return runOf(name, made, options, throttle);
 }
 
 function runOf(
   name: string,
   version: number,
   options: RebuildOptions,
-  pace: ProjectionJobThrottle,
+  throttle: ProjectionJobThrottle,
 ): ProjectionRebuilder {
   const made = new ProjectionVersion(live(name).definition, version);
-  return new ProjectionRebuilder({ ...ports(), source, processor }, made, pace, options);
+  return new ProjectionRebuilder(
+    { ...ports(), source: entrySource, processor },
+    made,
+    throttle,
+    options,
+  );
 }
 
 const verified = (version: ProjectionVersion) =>
-  verifyProjectionVersion({ ...ports(), source, turn: async () => undefined }, version);
+  verifyProjectionVersion(
+    { ...ports(), source: entrySource, turn: async () => undefined },
+    version,
+  );
 
 const query = (text: string): Promise<Record<string, unknown>[]> => model.queries.query(text);
 
@@ -178,11 +186,11 @@ describe('a rebuild', () => {
   it('resumes from its checkpoints after an interruption', async () => {
     work(4, 4_000);
     await caughtUp();
-    const pace = new ProjectionJobThrottle(systemClock, 1);
-    const first = await begin('resource', { source: 'log', changesMax: 100 }, pace);
+    const throttle = new ProjectionJobThrottle(systemClock, 1);
+    const first = await begin('resource', { source: 'log', changesMax: 100 }, throttle);
     const building = first.build();
     await eventually('a batch is written', () => first.progress().rows > 0);
-    pace.end(new RunSuspended('stop'));
+    throttle.end(new RunSuspended('stop'));
     await expect(building).rejects.toThrow(RunSuspended);
     const second = runOf(
       'resource',
@@ -249,7 +257,7 @@ describe('a rebuild', () => {
     await caughtUp();
     const run = await begin('resource', { source: 'log' });
     await run.build();
-    const replays = jest.spyOn(source, 'recordsAt');
+    const replays = jest.spyOn(entrySource, 'recordsAt');
     work(7, 500);
     const { equal, partitions } = await run.verify();
     expect(equal).toBe(true);
@@ -274,7 +282,7 @@ describe('a rebuild', () => {
     const refusing = { ...definition, onFailure: 'park' as const, handler: { handle } };
     const version = new ProjectionVersion(refusing, 2);
     const options: RebuildOptions = { source: 'log', changesMax: 50 };
-    const pace = new ProjectionJobThrottle(systemClock, null);
+    const throttle = new ProjectionJobThrottle(systemClock, null);
     const late: SqlDatabase = {
       run: (statement) => model.database.run(statement),
       transaction: async (transacted, settings) => {
@@ -283,8 +291,8 @@ describe('a rebuild', () => {
       },
       close: () => model.database.close(),
     };
-    const surroundings = { ...ports(), source, processor, database: late };
-    const run = new ProjectionRebuilder(surroundings, version, pace, options);
+    const surroundings = { ...ports(), source: entrySource, processor, database: late };
+    const run = new ProjectionRebuilder(surroundings, version, throttle, options);
     await run.build();
     expect((await run.verify()).equal).toBe(true);
     expect(version.parked.size).toBe(1);

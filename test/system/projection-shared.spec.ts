@@ -3,7 +3,7 @@ import { formatMultiPartitionPosition, parseLogPosition } from '@metad/contract'
 import { seededRandom, type PartitionId } from '@metad/foundation';
 import type { SharedTableChangeHint, SharedTableHintBroadcaster } from '@metad/projection';
 import { AppliedLog, appendWorkload, partitionsUpTo } from '../fixtures/projection/applied-log.js';
-import { NodeRecordKindCatalog } from '../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { ProjectedNode } from '../fixtures/projection/projected-node.js';
 import { schemaName } from '../fixtures/projection/read-model.js';
@@ -19,7 +19,7 @@ const NAMES = ['n1', 'n2', 'n3'];
 let postgres: TestDatabase;
 let log: AppliedLog;
 let nodes: ProjectedNode[];
-let kinds: NodeRecordKindCatalog;
+let kinds: KnownKinds;
 /** True if `node` believes that it leads `partition`. */
 let isLeader: (node: string, partition: PartitionId) => boolean;
 
@@ -47,7 +47,7 @@ beforeEach(() => {
   log = new AppliedLog(partitionsUpTo(4));
   isLeader = (node, partition) => node === NAMES[partition % 3];
   const schema = schemaName();
-  kinds = new NodeRecordKindCatalog();
+  kinds = new KnownKinds();
   nodes = NAMES.map((node) => {
     const leaderOf = (partition: PartitionId): string | null =>
       [node, ...NAMES].find((name) => isLeader(name, partition)) ?? null;

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { NodeRecordKindCatalog } from '../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { OwnPostgres } from '../fixtures/own-postgres.js';
 import { ProjectedNode } from '../fixtures/projection/projected-node.js';
 
-const kinds = new NodeRecordKindCatalog();
+const kinds = new KnownKinds();
 let postgres: OwnPostgres;
 let node: ProjectedNode;
 

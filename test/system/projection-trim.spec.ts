@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { asLogIndex, asPartitionId, seededRandom } from '@metad/foundation';
-import { NodeRecordKindCatalog } from '../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { eventually } from '../fixtures/eventually.js';
 import { assigned, released } from '../fixtures/projection/applied-log.js';
 import { fromLog, ProjectedNode } from '../fixtures/projection/projected-node.js';
@@ -180,7 +180,7 @@ describe('trimmed history', () => {
   });
 
   it('leaves the name history_horizon to a kind that has it', async () => {
-    const kinds = new NodeRecordKindCatalog();
+    const kinds = new KnownKinds();
     const kind = 'history-horizon';
     const written = { kind, about: 'A kind of an earlier release', key: ['name'], fields: {} };
     kinds.learn({

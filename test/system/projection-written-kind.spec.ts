@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
 import { buildRecordPredicate, type KindDeclaration } from '@metad/kinds';
-import { NodeRecordKindCatalog } from '../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { applyTestKind } from '../../src/consensus/kinds/testing/applied.js';
 import { ProjectedNode } from '../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
@@ -40,7 +40,7 @@ const written = {
     ['node', 'size'],
   ],
 };
-const known = new NodeRecordKindCatalog();
+const known = new KnownKinds();
 applyTestKind(known, written);
 const kind = known.registry.kind(written.kind)?.declaration as KindDeclaration;
 

@@ -70,7 +70,7 @@ afterEach(() => running?.until(running.stopAll()));
 async function start(setting: 'keep' | 'off' | number = 'keep', limits: Partial<NodeLimits> = {}) {
   const time = new TimeWithArchives();
   const { clock } = time;
-  const hub = new MemoryNetwork(clock);
+  const memoryNetwork = new MemoryNetwork(clock);
   const disks = new Map([n1, n2, n3].map((name) => [name, new SimulatedDisk({ clock, seed: 1 })]));
   const archives = new Map<NodeName, LogEntryArchive>();
   const stores = new Map<NodeName, SnapshotStore>();
@@ -80,7 +80,7 @@ async function start(setting: 'keep' | 'off' | number = 'keep', limits: Partial<
     time,
     partitions: 1,
     limits: { snapshotEntries: 10, trailingEntries: 2, trimIntervalMs: 50, ...limits },
-    transport: async (self) => hub.transport(self),
+    transport: async (self) => memoryNetwork.transport(self),
     machine: () => new TrimmingMachine(),
     log: async (self) => {
       const archive = time.follow(openArchive({ ...where(self), retention: 'keep' }));

@@ -5,7 +5,7 @@ import { recordView, builtInViewEntitiesForSchema } from '@metad/client/typeorm'
 import { asCumulativeLeaderTimeMs, asLogIndex, asLogTime, asPartitionId } from '@metad/foundation';
 import { compileKinds, type CustomKindWithRules } from '@metad/kinds/custom';
 import { DataSource } from 'typeorm';
-import { NodeRecordKindCatalog } from '../../src/consensus/known-kinds.js';
+import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { OwnPostgres } from '../fixtures/own-postgres.js';
 import { assigned, placed } from '../fixtures/projection/applied-log.js';
@@ -43,12 +43,12 @@ const rack = {
 
 let postgres: OwnPostgres;
 let node: ProjectedNode;
-let kinds: NodeRecordKindCatalog;
+let kinds: KnownKinds;
 const one = asPartitionId(1);
 
 beforeAll(async () => {
   postgres = await OwnPostgres.start();
-  kinds = new NodeRecordKindCatalog(compileKinds([pool as CustomKindWithRules]).registry);
+  kinds = new KnownKinds(compileKinds([pool as CustomKindWithRules]).registry);
   node = new ProjectedNode({ url: postgres.url, kinds, incarnation: 'c7f3' });
   const written = { kind: 'rack', written: rack, generation: 1, since: 1 };
   node.log.append(one, placed('acme', 'eu-1'));

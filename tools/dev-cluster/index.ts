@@ -1,6 +1,6 @@
-export { startBroker, EmbeddedBroker } from './broker/broker.js';
-export type { BrokerOptions, BrokerClientInfo } from './broker/broker.js';
-export type { PendingMessageDelivery, DeliveryAction } from './broker/link-faults.js';
+export { startBroker, EmbeddedBroker } from './broker/embedded-broker.js';
+export type { BrokerOptions, BrokerClientInfo } from './broker/embedded-broker.js';
+export type { PendingMessageDelivery, DeliveryAction } from './broker/delivery-fault-injector.js';
 export { findNatsServer } from './broker/nats-server.js';
 export { startPglite } from './pglite/pglite.js';
 export type { PgliteOptions } from './pglite/pglite.js';

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { SystemUnderTest } from '../../load/side.js';
+import { SystemUnderTest } from '../../load/system-under-test.js';
 import { startMetad, type MetadServers } from '../../peers/metad/servers.js';
 import { describeMachine } from '../../report/machine.js';
 import type { FigureReport } from '../../report/report.js';

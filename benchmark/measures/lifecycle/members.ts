@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MetadClient } from '@metad/client';
 import { eventually } from '../../../test/cluster/process/child.js';
-import { ensureFolder } from '../../load/side.js';
+import { ensureFolder } from '../../load/system-under-test.js';
 import { startMetad, type MetadServers } from '../../peers/metad/servers.js';
 import { describeMachine } from '../../report/machine.js';
 import type { FigureReport } from '../../report/report.js';

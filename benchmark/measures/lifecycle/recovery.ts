@@ -3,7 +3,7 @@ import type { MetadServers } from '../../peers/metad/servers.js';
 import { describeMachine } from '../../report/machine.js';
 import type { FigureReport } from '../../report/report.js';
 import { eventually } from '../../../test/cluster/process/child.js';
-import { SystemUnderTest } from '../../load/side.js';
+import { SystemUnderTest } from '../../load/system-under-test.js';
 import type { VersusOptions } from '../versus.js';
 
 /** Number of log entries to write after the last snapshot, across all partitions. */

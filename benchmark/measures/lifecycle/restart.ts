@@ -1,6 +1,6 @@
 import type { MetadNode } from '../../../test/cluster/process/metad-node.js';
 import { totalCpuSeconds } from '../../load/processor-use.js';
-import { SystemUnderTest } from '../../load/side.js';
+import { SystemUnderTest } from '../../load/system-under-test.js';
 import { startMetad, type MetadServers } from '../../peers/metad/servers.js';
 import { describeMachine } from '../../report/machine.js';
 import type { Figure, FigureReport } from '../../report/report.js';

@@ -5,7 +5,7 @@ import { DEFAULT_STATE_MACHINE_SETTINGS } from '@metad/state-machine';
 import { formatLoadResult } from '../../load/rounds.js';
 import type { Figure } from '../../report/report.js';
 import type { VersusOptions } from '../versus.js';
-import { RetentionCluster } from './cluster.js';
+import { RetentionCluster } from './retention-cluster.js';
 
 /** A busy node pauses between trims. With a much shorter period, one pause would span several. */
 export const periodSeconds = 30;

@@ -1,7 +1,7 @@
 import { describeMachine } from '../../report/machine.js';
 import type { FigureReport } from '../../report/report.js';
 import type { VersusOptions } from '../versus.js';
-import { records, valueBytes } from './cluster.js';
+import { records, valueBytes } from './retention-cluster.js';
 import { measureDiskUse, periodSeconds as diskPeriodSeconds } from './disk-use.js';
 import { measureThroughput, periodSeconds as throughputPeriodSeconds } from './throughput.js';
 

@@ -2,7 +2,7 @@ import type { LoadResult } from '../../load/load-plan.js';
 import { formatLoadResult, medians, medianThroughputRatio } from '../../load/rounds.js';
 import type { Figure } from '../../report/report.js';
 import type { VersusOptions } from '../versus.js';
-import { RetentionCluster } from './cluster.js';
+import { RetentionCluster } from './retention-cluster.js';
 
 /** The shortest period that a policy allows. It has the most trims per command. */
 export const periodSeconds = 8;

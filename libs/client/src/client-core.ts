@@ -10,14 +10,14 @@ import {
 import type { Clock, Random } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, lockKindDeclaration, type KindDeclaration } from '@metad/kinds';
 import type { BackoffOptions } from './call/backoff.js';
-import { RetryingCaller } from './call/caller.js';
+import { RetryingCaller } from './call/retrying-caller.js';
 import type { ClientStatistics } from './call/call-statistics.js';
 import type { ClientOptions } from './client-options.js';
 import { OpenHandles } from './coordination/open-handles.js';
-import { PartitionMapCache } from './routing/partition-routes.js';
-import { PartitionKeyHashResolver } from './routing/record-points.js';
-import { ConnectionStatusTracker } from './wire/connection-follower.js';
-import { NatsRequester } from './wire/requester.js';
+import { PartitionMapCache } from './routing/partition-map-cache.js';
+import { PartitionKeyHashResolver } from './routing/partition-key-hash-resolver.js';
+import { ConnectionStatusTracker } from './wire/connection-status-tracker.js';
+import { NatsRequester } from './wire/nats-requester.js';
 import { systemClock } from './wire/system-clock.js';
 import type { WireConnection } from './wire/wire-connection.js';
 
@@ -30,7 +30,7 @@ export const systemRandom: Random = {
 };
 
 /** The state shared by all clients on one connection, whatever their namespace or session. */
-export class SharedClientState {
+export class ClientCore {
   readonly clock: Clock;
   readonly random: Random;
   readonly backoff: BackoffOptions;
@@ -79,12 +79,9 @@ export class SharedClientState {
    * Creates the shared client state. Loads the hash function that maps keys to partitions, and
    * starts tracking the status of the NATS connection.
    */
-  static async start(
-    connection: WireConnection,
-    options: ClientOptions,
-  ): Promise<SharedClientState> {
+  static async start(connection: WireConnection, options: ClientOptions): Promise<ClientCore> {
     await loadKeyHashFunction();
-    const core = new SharedClientState(connection, options);
+    const core = new ClientCore(connection, options);
     // Track the NATS connection's status in the background until the connection closes.
     void core.follower.follow();
     return core;

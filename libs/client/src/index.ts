@@ -104,8 +104,8 @@ export type {
   ErrorCode,
   RecordBody,
 } from '@metad/contract';
-export { NatsRequester } from './wire/requester.js';
-export type { RequestOutcome, RequesterOptions, UnsentReason } from './wire/requester.js';
+export { NatsRequester } from './wire/nats-requester.js';
+export type { RequestOutcome, RequesterOptions, UnsentReason } from './wire/nats-requester.js';
 export {
   isDefiniteRejection,
   /** @deprecated Use `isDefiniteRejection`. */
@@ -121,7 +121,7 @@ export {
   ConnectionStatusTracker,
   /** @deprecated Use `ConnectionStatusTracker`. */
   ConnectionStatusTracker as ConnectionFollower,
-} from './wire/connection-follower.js';
-export type { ConnectionEvents } from './wire/connection-follower.js';
+} from './wire/connection-status-tracker.js';
+export type { ConnectionEvents } from './wire/connection-status-tracker.js';
 export { systemClock } from './wire/system-clock.js';
 export type { WireConnection, WireMessage } from './wire/wire-connection.js';

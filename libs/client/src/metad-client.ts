@@ -8,9 +8,9 @@ import {
 import type { KindDeclaration } from '@metad/kinds';
 import { noReplyError, type SerializedRequest } from './call/call.js';
 import type { ClientStatistics } from './call/call-statistics.js';
-import { SessionLogPositions } from './call/session-positions.js';
+import { SessionPositions } from './call/session-positions.js';
 import { uuidV7 } from './call/uuid-v7.js';
-import { SharedClientState } from './client-core.js';
+import { ClientCore } from './client-core.js';
 import type {
   ClientOptions,
   CommandOptions,
@@ -83,9 +83,9 @@ type Fields = Readonly<Record<string, unknown>>;
  */
 export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   private constructor(
-    private readonly core: SharedClientState,
+    private readonly core: ClientCore,
     readonly namespace: string,
-    private readonly session: SessionLogPositions,
+    private readonly session: SessionPositions,
     private readonly closeConnection: () => Promise<void>,
   ) {}
 
@@ -95,9 +95,9 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   ): Promise<MetadClient<K>> {
     checkCloseTimeout(options.closeTimeoutMs);
     const connection = await openConnection(options);
-    const core = await SharedClientState.start(connection, options);
+    const core = await ClientCore.start(connection, options);
     const close = (): Promise<void> => connection.close();
-    return new MetadClient(core, options.namespace, new SessionLogPositions(), close);
+    return new MetadClient(core, options.namespace, new SessionPositions(), close);
   }
 
   /** Creates a client on an existing NATS connection, which the caller must close. */
@@ -106,8 +106,8 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     options: ClientOptions<K>,
   ): Promise<MetadClient<K>> {
     checkCloseTimeout(options.closeTimeoutMs);
-    const core = await SharedClientState.start(connection, options);
-    return new MetadClient(core, options.namespace, new SessionLogPositions(), async () => {});
+    const core = await ClientCore.start(connection, options);
+    return new MetadClient(core, options.namespace, new SessionPositions(), async () => {});
   }
 
   /**
@@ -123,12 +123,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
    * (`session`) queries. An application can create one per end user, for example.
    */
   newSession(): MetadClient<K> {
-    return new MetadClient(
-      this.core,
-      this.namespace,
-      new SessionLogPositions(),
-      this.closeConnection,
-    );
+    return new MetadClient(this.core, this.namespace, new SessionPositions(), this.closeConnection);
   }
 
   /**

@@ -32,7 +32,7 @@ export { escapeControlCharacters, escapeControlCharactersInLines } from './contr
 export { findClosestName } from './closest-name.js';
 export { memoizeByObject, memoizeFactory } from './memoize.js';
 export { EMPTY_LIST, appendToSmallArray } from './short-list.js';
-export { FixedBucketHistogram } from './fixed-histogram.js';
+export { FixedBucketHistogram } from './fixed-bucket-histogram.js';
 export { parseLogLine, formatLogLine, formatLogMessage } from './log-line.js';
 export type { LogLine } from './log-line.js';
 export { requiresTls } from './requires-tls.js';

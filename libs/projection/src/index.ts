@@ -1,6 +1,6 @@
 /**
  * The projection engine. It turns committed log entries into rows in PostgreSQL, and rebuilds and
- * verifies those rows. `LiveProjectionProcessor` is the main loop.
+ * verifies those rows. `ProjectionProcessor` is the main loop.
  *
  * Invariants:
  * - Rows and their checkpoint are committed in one transaction, so no entry is applied twice.
@@ -32,16 +32,16 @@ export {
 export {
   directCallProjectionEventBus,
   ProjectionEventDelivery,
-} from './handler/projection-dispatch.js';
-export type { ProjectionEventBus } from './handler/projection-dispatch.js';
+} from './handler/projection-event-delivery.js';
+export type { ProjectionEventBus } from './handler/projection-event-delivery.js';
 export { RecordProjection } from './handler/record-projection.js';
 export { ProjectionRegistry, sortAndValidateProjections } from './handler/projection-registry.js';
 export type { ProjectionLogEntrySource } from './processor/entry-source.js';
 export type { SharedTableChangeHint, SharedTableHintBroadcaster } from './shared/table-hints.js';
 export { RemoteLagMonitor } from './shared/remote-lag-monitor.js';
-export { LiveProjectionProcessor } from './processor/processor.js';
+export { ProjectionProcessor } from './processor/projection-processor.js';
 export { ProjectionVersion } from './processor/projection-version.js';
-export { PendingTableSchemaChange } from './processor/pending-table-declaration.js';
+export { PendingTableChange } from './processor/pending-table-change.js';
 export type { ProjectionStopReason } from './processor/projection-version.js';
 export { sleepBeforeRetry, describeFailure } from './processor/delivery.js';
 export { startProjectionLagReporting } from './checkpoint/freshness.js';
@@ -58,7 +58,7 @@ export {
   currentDatabaseTimeSql,
   createColumnReadTransformer,
 } from './postgres/columns.js';
-export { PreparedStatementNames } from './postgres/statement-names.js';
+export { StatementNames } from './postgres/statement-names.js';
 export { PgDatabase, pgClientTimeoutOptions, resolveDatabaseUrl } from './postgres/pg-database.js';
 export type { PgDatabaseOptions } from './postgres/pg-database.js';
 export { ProjectionRebuilder, VerificationFailed } from './rebuild/rebuild-run.js';
@@ -66,13 +66,13 @@ export type { RebuildRecordSource, RebuildOptions } from './rebuild/rebuild-run.
 export type { InheritedRows } from './rebuild/snapshot-load.js';
 export { receiveRecords } from './rebuild/record-pages.js';
 export { readAppendedRows } from './rebuild/row-scan.js';
-export { ProjectionJobEntity } from './rebuild/job.entity.js';
+export { ProjectionJobEntity } from './rebuild/projection-job.entity.js';
 export type {
   ProjectionJobKind,
   ProjectionJobOptions,
   ProjectionJobState,
-} from './rebuild/job.entity.js';
-export { ProjectionVersionEntity } from './rebuild/version.entity.js';
+} from './rebuild/projection-job.entity.js';
+export { ProjectionVersionEntity } from './rebuild/projection-version.entity.js';
 export { ProjectionJobThrottle, RunCancelled, RunSuspended } from './rebuild/job-throttle.js';
 export { verifyProjectionVersion } from './rebuild/verification.js';
 export type { VerificationReport, PartitionRecordsAtLogIndex } from './rebuild/verification.js';
@@ -89,8 +89,8 @@ export {
 export { isHistoryTable } from './erasure/history-rows.js';
 export type { Erasure, ErasureTarget } from './erasure/history-rows.js';
 export { eraseFromStoppedHistory } from './erasure/stopped-history.js';
-export { DeadLetterManager } from './dead-letter/dead-letters.js';
-export type { StoredDeadLetter } from './dead-letter/dead-letters.js';
+export { DeadLetterManager } from './dead-letter/dead-letter-manager.js';
+export type { StoredDeadLetter } from './dead-letter/dead-letter-manager.js';
 export { quoteIdentifier, upsertStatement } from './table/statements.js';
 export { encodeBinaryArray } from './postgres/binary-array.js';
 export type { PgArrayElementType } from './postgres/binary-array.js';

@@ -25,7 +25,7 @@ export { openNodeLog } from './storage/wal/open-node-log.js';
 export { rejectLegacyDataDirectory } from './storage/wal/first-release.js';
 export { UnknownLogFormat } from './storage/wal/recovery/segment-scan.js';
 export { DirectoryError, readDirectoryIdentityFile } from './storage/disk/directory-stamp.js';
-export { FileDiskIdentity } from './storage/disk/file-identity.js';
+export { FileDiskIdentity } from './storage/disk/file-disk-identity.js';
 export type { DiskIdentity, DiskIdsByNode } from './storage/identity-port.js';
 export { toDirectoryError } from './storage/disk/directory-error.js';
 export { LockedError, readWholeFile, writeFileAtomically } from './storage/file-system-port.js';

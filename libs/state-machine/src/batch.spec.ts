@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
-import { StateMachineHarness } from './testing/machine-log.js';
+import { StateMachineHarness } from './testing/state-machine-harness.js';
 import { applyResultToError, applyResultToReply } from './testing/reply-of.js';
 
 const db = (resourceId: string) => ({ tenantId: 'acme', resourceId });

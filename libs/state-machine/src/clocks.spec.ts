@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { formatIsoTime } from '@metad/eventsourcing';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
-import { StateMachineHarness } from './testing/machine-log.js';
+import { StateMachineHarness } from './testing/state-machine-harness.js';
 import { applyResultToError, applyResultToReply } from './testing/reply-of.js';
 
 const db1 = { tenantId: 'acme', resourceId: 'db-1' };

@@ -32,7 +32,7 @@ import {
 import { recordAfterEvent, renewedLease, type RecordAddress } from './next-record.js';
 import type { AcceptedCommandOutcome, CommandOutcome, RejectedCommandOutcome } from './outcome.js';
 import type { StateMachineSettings } from './machine-settings.js';
-import type { LogEntryTransaction } from './state/execution.js';
+import type { EntryExecution } from './state/entry-execution.js';
 import type { RecordStore } from './records/record-store.js';
 
 /** First feature level at which a rejected removal names the kinds of the remaining children. */
@@ -59,7 +59,7 @@ export class CommandRunner {
   ) {}
 
   /** Runs one command or batch. A rejected command changes nothing. */
-  run(command: RunnableCommand, execution: LogEntryTransaction): CommandOutcome {
+  run(command: RunnableCommand, execution: EntryExecution): CommandOutcome {
     if (command.command === BATCH_COMMAND_NAME) {
       return this.store.withDeferredWrites(() => this.runBatch(command, execution));
     }
@@ -85,7 +85,7 @@ export class CommandRunner {
   }
 
   /** Rolls back every record change that was made while executing a command. */
-  undo(execution: LogEntryTransaction): void {
+  undo(execution: EntryExecution): void {
     this.store.withDeferredWrites(() => this.undoTo(execution, 0, 0));
     execution.prolonged.length = 0;
   }
@@ -95,7 +95,7 @@ export class CommandRunner {
     address: RecordAddress,
     lease: LeaseRenewalTarget,
     record: StoredRecord,
-    execution: LogEntryTransaction,
+    execution: EntryExecution,
   ): void {
     const event = address.kind.expiryOf(lease, record);
     const refusal = this.applyEvents(address, record, [event], execution);
@@ -117,7 +117,7 @@ export class CommandRunner {
   private runOne(
     { kind, definition }: RegisteredCommand,
     command: RunnableCommand,
-    execution: LogEntryTransaction,
+    execution: EntryExecution,
   ): CommandOutcome {
     const key = definition.recordKeys(command.data)[0] as string;
     const address = { kind, namespace: command.namespace, key };
@@ -142,7 +142,7 @@ export class CommandRunner {
     kind: KindDeclaration,
     expect: JsonRecordData | null,
     record: StoredRecord | null,
-    execution: LogEntryTransaction,
+    execution: EntryExecution,
   ): Rejection | null {
     if (expect === null) return null;
     const isRich = execution.context.level >= RICH_VALUES_FEATURE_LEVEL;
@@ -151,10 +151,7 @@ export class CommandRunner {
   }
 
   /** Returns a record as preconditions and replies see it: with its defaults from level 3 on. */
-  private shown(
-    record: StoredRecord | null,
-    { context }: LogEntryTransaction,
-  ): StoredRecord | null {
+  private shown(record: StoredRecord | null, { context }: EntryExecution): StoredRecord | null {
     return record === null || context.level < RICH_VALUES_FEATURE_LEVEL
       ? record
       : withFieldDefaults(record, this.registry);
@@ -167,7 +164,7 @@ export class CommandRunner {
   private runMany(
     { kind, definition }: RegisteredCommand,
     command: RunnableCommand,
-    execution: LogEntryTransaction,
+    execution: EntryExecution,
   ): CommandOutcome {
     if (command.expect !== null) {
       const message = `${command.command} is about many records; expect cannot be about one`;
@@ -188,7 +185,7 @@ export class CommandRunner {
     return accepted(execution, unknown.size < keys.size, events, null);
   }
 
-  private runBatch(command: RunnableCommand, execution: LogEntryTransaction): CommandOutcome {
+  private runBatch(command: RunnableCommand, execution: EntryExecution): CommandOutcome {
     const commands = command.data['commands'] as readonly Omit<RunnableCommand, 'namespace'>[];
     const events: DomainEvent[] = [];
     let last: AcceptedCommandOutcome | null = null;
@@ -225,7 +222,7 @@ export class CommandRunner {
     { kind, namespace, key }: RecordAddress,
     before: StoredRecord | null,
     command: RunnableCommand,
-    { context, age }: LogEntryTransaction,
+    { context, age }: EntryExecution,
   ): Decision {
     const state = {
       value: before === null ? null : before.value,
@@ -254,7 +251,7 @@ export class CommandRunner {
     address: RecordAddress,
     before: StoredRecord | null,
     decision: Decision & { accepted: true },
-    execution: LogEntryTransaction,
+    execution: EntryExecution,
   ): Rejection | null {
     if (decision.renews !== null && before !== null) {
       this.renew(address, decision.renews, before, execution);
@@ -267,7 +264,7 @@ export class CommandRunner {
     { kind, namespace, key }: RecordAddress,
     of: LeaseRenewalTarget,
     before: StoredRecord,
-    execution: LogEntryTransaction,
+    execution: EntryExecution,
   ): void {
     const { ownership } = before;
     const lease = of === 'record' ? before.lease : (ownership?.lease ?? null);
@@ -298,7 +295,7 @@ export class CommandRunner {
     { kind, namespace, key }: RecordAddress,
     before: StoredRecord | null,
     events: readonly DomainEvent[],
-    execution: LogEntryTransaction,
+    execution: EntryExecution,
   ): Rejection | null {
     const { changes, steps, recordBytes } = execution;
     const changesBefore = changes.length;
@@ -334,11 +331,7 @@ export class CommandRunner {
    * `changesMax` and `stepsMax` are the lengths that the change list and the undo log had at that
    * point.
    */
-  private undoTo(
-    { changes, steps }: LogEntryTransaction,
-    changesMax: number,
-    stepsMax: number,
-  ): void {
+  private undoTo({ changes, steps }: EntryExecution, changesMax: number, stepsMax: number): void {
     for (let at = steps.length - 2; at >= stepsMax; at -= 2) {
       this.store.replace(steps[at + 1] as StoredRecord | null, steps[at] as StoredRecord | null);
     }
@@ -364,7 +357,7 @@ export class CommandRunner {
   private refusedAt(
     cause: Rejection,
     record: StoredRecord | null,
-    execution: LogEntryTransaction,
+    execution: EntryExecution,
   ): RejectedCommandOutcome {
     if (record !== null) execution.recordBytes += recordHash(record).bytes;
     return refused(cause, this.shown(record, execution), execution);
@@ -377,7 +370,7 @@ const isSetRecordCommand = (command: string, level: number): boolean =>
 const isCheckStep = (command: string, level: number): boolean =>
   command === CHECK_STEP_NAME && level >= CHECK_STEP_FEATURE_LEVEL;
 
-function unknown({ command, data }: RunnableCommand, { context }: LogEntryTransaction): Rejection {
+function unknown({ command, data }: RunnableCommand, { context }: EntryExecution): Rejection {
   const rules = "this cluster's rules know no";
   return isSetRecordCommand(command, context.level) || isCheckStep(command, context.level)
     ? rejection('UNKNOWN_KIND', 'known-kind', `${rules} kind ${String(data['kind'])}`)
@@ -397,13 +390,13 @@ const needsConstraintCheck = (before: StoredRecord | null, after: StoredRecord):
 function refused(
   cause: Rejection,
   record: StoredRecord | null,
-  { context }: LogEntryTransaction,
+  { context }: EntryExecution,
 ): RejectedCommandOutcome {
   return { accepted: false, index: context.index, time: context.now, rejection: cause, record };
 }
 
 function accepted(
-  { context }: LogEntryTransaction,
+  { context }: EntryExecution,
   changed: boolean,
   events: readonly DomainEvent[],
   record: StoredRecord | null,

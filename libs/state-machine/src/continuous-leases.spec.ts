@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { encodeJsonLogEntry } from './command-codec.js';
 import { LEASE_GRACE_MS } from './records/lease-schedule.js';
-import { StateMachineHarness } from './testing/machine-log.js';
+import { StateMachineHarness } from './testing/state-machine-harness.js';
 
 const db1 = { tenantId: 'acme', resourceId: 'db-1' };
 

@@ -6,7 +6,7 @@ import {
   BUILT_IN_KINDS,
   parseKindDeclaration,
 } from '@metad/kinds/rules';
-import { StateMachineHarness } from './testing/machine-log.js';
+import { StateMachineHarness } from './testing/state-machine-harness.js';
 import { applyResultToError, applyResultToReply } from './testing/reply-of.js';
 
 const acme = { tenantId: 'acme' };

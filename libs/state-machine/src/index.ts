@@ -1,5 +1,5 @@
 /**
- * The replicated state machines: `UserPartitionStateMachine` for user partitions and `SystemPartitionStateMachine` for
+ * The replicated state machines: `PartitionStateMachine` for user partitions and `SystemStateMachine` for
  * partition 0. Also exports the log entry codec and the checks that a leader runs before it
  * proposes.
  *
@@ -9,7 +9,7 @@
  * - Rejection messages of user partitions are replicated state, because the deduplication table
  *   stores them in snapshots. Rewording one makes the replicas of two releases differ.
  */
-export { UserPartitionStateMachine } from './partition-machine.js';
+export { PartitionStateMachine } from './partition-state-machine.js';
 export type { DigestCheckedStateMachine } from './digest-checked-state-machine.js';
 export {
   encodeCarriedEntry,
@@ -41,7 +41,7 @@ export { readSnapshotClock } from './state/machine-snapshot.js';
 export { DEFAULT_NAMESPACE_QUOTA } from './checks/namespace-quota.js';
 export type { NamespaceQuota } from './checks/namespace-quota.js';
 export { checkNamespaceRecordQuota } from './checks/quota.js';
-export { NamespaceMemoryLimiter } from './checks/memory-share-guard.js';
+export { NamespaceMemoryLimiter } from './checks/namespace-memory-limiter.js';
 export { checkRecordBytesPerCommand, maxRecordBytesPerCommand } from './checks/work.js';
 export {
   FEATURE_LEVELS,
@@ -59,7 +59,7 @@ export type {
 } from './system/active-rules.js';
 export { topNamespaceUsage, sumNamespaceUsage } from './records/namespace-usage.js';
 export type { NodeNamespaceUsage } from './records/namespace-usage.js';
-export type { NamespaceRecordUsage } from './records/record-names.js';
+export type { NamespaceRecordUsage } from './records/kind-namespace-pairs.js';
 export { CONTINUOUS_LEASES_FEATURE_LEVEL, LEASE_GRACE_MS } from './records/lease-schedule.js';
 export {
   findConstraintViolations,
@@ -69,7 +69,7 @@ export { decideKindCommand } from './system/kind-rules.js';
 export { decideSystemCommand, newestBackupTime } from './system/system-rules.js';
 export { WILDCARD_NAMESPACE, effectiveQuotas } from './system/quota-rules.js';
 export type { KindDeclarationCommand } from './system/kind-rules.js';
-export { SystemPartitionStateMachine } from './system/system-machine.js';
+export { SystemStateMachine } from './system/system-state-machine.js';
 export { describeMember, lacksLiveVoterMajority, replicaRolesOf } from './system/member-status.js';
 export type { PlacementView } from './system/placement.js';
 export {

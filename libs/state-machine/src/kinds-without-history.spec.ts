@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { ActiveKinds, BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { decideKindCommand } from './system/kind-rules.js';
-import { StateMachineHarness } from './testing/machine-log.js';
+import { StateMachineHarness } from './testing/state-machine-harness.js';
 
 const load = {
   kind: 'load',

@@ -4,7 +4,7 @@ import { compileKinds } from '@metad/kinds/custom';
 import { BUILT_IN_KINDS, parseNewKindDeclaration, validateCommand } from '@metad/kinds/rules';
 import { encodeJsonLogEntry } from './command-codec.js';
 import type { ApplyResult } from './outcome.js';
-import { StateMachineHarness } from './testing/machine-log.js';
+import { StateMachineHarness } from './testing/state-machine-harness.js';
 
 const key = { group: 'nightly', name: 'lock' };
 const ttlMs = 1_000;

@@ -30,7 +30,7 @@ export interface InheritedAge {
  *   time after a term's last entry counts only as far as the next leader measured it (`inherit`),
  *   so a leader change can lengthen a lease but never shortens one.
  */
-export class LogDerivedClock {
+export class LogClock {
   time = 0 as LogTime;
   age = 0 as CumulativeLeaderTimeMs;
   /** The latest Raft term in which an applied log entry carried the leader's clock readings. */

@@ -9,7 +9,7 @@ import {
   validateCommand,
 } from '@metad/kinds/rules';
 import { checkRecordBytesPerCommand } from './checks/work.js';
-import { StateMachineHarness } from './testing/machine-log.js';
+import { StateMachineHarness } from './testing/state-machine-harness.js';
 
 const host = { type: 'text', pattern: '^[a-z.]+$', maxLength: 253 };
 const issuer = {

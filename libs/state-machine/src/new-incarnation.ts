@@ -7,7 +7,7 @@ import {
 import type { KindDeclaration } from '@metad/kinds';
 import type { RestoreOrRecoveryEntryPayload } from './command-codec.js';
 import { recordAfterEvent } from './next-record.js';
-import { LogEntryTransaction } from './state/execution.js';
+import { EntryExecution } from './state/entry-execution.js';
 import type { UserPartitionState } from './state/machine-state.js';
 
 /**
@@ -37,7 +37,7 @@ export function beginPartitionIncarnation(
   }
   const skippedTo = state.version < versionFloor ? versionFloor : state.version + versionsSkipped;
   const context = { now: clock.time, index, term, level };
-  const execution = new LogEntryTransaction(context, clock.age, skippedTo);
+  const execution = new EntryExecution(context, clock.age, skippedTo);
   for (const before of keepsFences ? [] : ownedRecords(state)) {
     const { namespace, key } = before;
     const kind = kinds.registry.kind(before.kind);

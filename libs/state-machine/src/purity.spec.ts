@@ -22,7 +22,8 @@ const PROPERTIES = new Set(
 );
 /** Files that may iterate over properties, whose order the client controls, and why it is safe. */
 const WALKS_OVER_PROPERTIES: Readonly<Record<string, string>> = {
-  'libs/kinds/src/rules/declared/declared.decider.ts': 'a declaration is the same text everywhere',
+  'libs/kinds/src/rules/declared/standard-command.decider.ts':
+    'a declaration is the same text everywhere',
   'libs/kinds/src/rules/field-values.ts': 'each property is converted on its own',
   'libs/kinds/src/rules/declared/merge.ts': 'what results has the same content in any order',
   'libs/kinds/src/rules/removed-fields.ts': 'each property is kept or dropped on its own',

@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import type { StoredRecord } from '@metad/eventsourcing';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { encodeJsonLogEntry, type StateDigestAtLogIndex } from './command-codec.js';
-import type { UserPartitionStateMachine } from './partition-machine.js';
-import { StateMachineHarness } from './testing/machine-log.js';
+import type { PartitionStateMachine } from './partition-state-machine.js';
+import { StateMachineHarness } from './testing/state-machine-harness.js';
 
 const note = (log: StateMachineHarness, agreed: StateDigestAtLogIndex | null): void =>
   void log.commit(encodeJsonLogEntry('digest', log.stamp(), { agreed }));
@@ -19,7 +19,7 @@ function markedLog() {
 }
 
 /** Corrupts one field of one record, as a memory error would. */
-function corrupt({ records }: UserPartitionStateMachine): void {
+function corrupt({ records }: PartitionStateMachine): void {
   const record = records.get('tenant', 'prod', 'acme') as StoredRecord;
   records.replace(record, { ...record, value: { ...record.value, cell: 'xx' } });
 }

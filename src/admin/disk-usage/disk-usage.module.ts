@@ -1,7 +1,7 @@
 import { Module, type OnModuleInit } from '@nestjs/common';
 import { ConsensusModule } from '../../consensus/consensus.module.js';
 import { ProjectionModule } from '../../projection/projection.module.js';
-import { MetricsRegistry } from '../../telemetry/metrics.js';
+import { MetricsRegistry } from '../../telemetry/metrics-registry.js';
 import { DiskUsageMonitor } from './disk-usage-monitor.js';
 import { retentionMetrics } from './retention-metrics.js';
 import { RetentionMonitor } from './retention-monitor.js';

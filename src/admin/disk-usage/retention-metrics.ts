@@ -1,4 +1,4 @@
-import type { MetricDefinitions } from '../../telemetry/metrics.js';
+import type { MetricDefinitions } from '../../telemetry/metrics-registry.js';
 import type { DiskUsage } from './disk-usage-monitor.js';
 import type { RetentionSummary } from './retention-monitor.js';
 

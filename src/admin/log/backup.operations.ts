@@ -10,21 +10,21 @@ import {
 import { diskIdsOfMembers, newestBackupTime } from '@metad/state-machine';
 import { PartitionMap } from '@metad/contract';
 import { replayLog, type Entry, type StoredSnapshot } from '@metad/raft';
-import { ConsensusService } from '../../consensus/consensus.js';
+import { ConsensusService } from '../../consensus/consensus.service.js';
 import { createLogEntryHeaderFields } from '../../consensus/entry-stamp.js';
-import { LeaseExpiryProposer } from '../../consensus/log/lease-expiry.js';
+import { LeaseExpiryProposer } from '../../consensus/log/lease-expiry-proposer.js';
 import { FeatureLevelRaiser } from '../../consensus/membership/feature-level-raiser.js';
-import { RaftNodeResources } from '../../consensus/opened-raft.js';
-import { ClusterTopologyCache, type ClusterState } from '../../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../../consensus/partition-machines.js';
+import { RaftNodeResources } from '../../consensus/raft-node-resources.js';
+import { PartitionDirectory, type ClusterState } from '../../consensus/partition-directory.js';
+import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
 import { noLocalReplicaError } from '../../consensus/placement/replica-requests.js';
 import { placedHolders } from '../../consensus/replica-holders.js';
 import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
-import { LocalNodeIdentityAndState } from '../../common/local-node-info.js';
+import { LocalNodeInfo } from '../../common/local-node-info.js';
 import { CLOCK } from '../../common/tokens.js';
 import { PeerOperation, ReadOnlyAdminOperation } from '../admin-operation.js';
 import { partitionNumberSchema } from '../schemas.js';
-import { SystemPartitionLeaderRouter } from '../system-leader.js';
+import { SystemLeaderRouter } from '../system-leader-router.js';
 import { HistoryReplicaRouter } from './history-replica-router.js';
 
 const count = z.int().min(0);
@@ -72,7 +72,7 @@ const confirmMs = 5_000;
 
 /**
  * Admin operations through which a backup tool reads the cluster's data. (The tool also calls
- * `log.entries`, which `RaftLogAdminOperations` implements.) They require the operator role, because a
+ * `log.entries`, which `LogOperations` implements.) They require the operator role, because a
  * backup exposes every record. They are not audited, because a continuous backup would flood the
  * audit log. A node forwards a request about a partition that it does not hold to a replica.
  */
@@ -81,13 +81,13 @@ export class BackupOperations {
   constructor(
     private readonly raft: RaftNodeResources,
     private readonly consensus: ConsensusService,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     private readonly machines: PartitionStateMachines,
     private readonly levels: FeatureLevelRaiser,
     private readonly leases: LeaseExpiryProposer,
-    private readonly leader: SystemPartitionLeaderRouter,
+    private readonly leader: SystemLeaderRouter,
     private readonly router: HistoryReplicaRouter,
-    private readonly facts: LocalNodeIdentityAndState,
+    private readonly nodeInfo: LocalNodeInfo,
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
@@ -129,7 +129,7 @@ export class BackupOperations {
       ? await this.replayUnconfirmedEntries()
       : this.directory.cluster();
     const { clusterId, incarnation, featureLevel, began } = state;
-    const { node, cluster, version: program } = this.facts;
+    const { node, cluster, version: program } = this.nodeInfo;
     const users = PartitionMap.withEqualRanges(began.partitions).partitions();
     const partitions = [SYSTEM_PARTITION, ...users].map((id) => {
       const replicas = placedHolders(state, id);

@@ -2,15 +2,15 @@ import { Inject, Injectable, type OnModuleDestroy } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Clock } from '@metad/foundation';
 import { CLOCK } from '../../common/tokens.js';
-import { BufferedLogEntrySource } from '../../events/live-event-source.js';
-import { ReplicaEntryServer } from '../../events/remote/entry-server.js';
+import { LocalEntrySource } from '../../events/local-entry-source.js';
+import { EntryServer } from '../../events/remote/entry-server.js';
 import {
   closeStreamSchema,
   nextPageSchema,
   openStreamSchema,
   type StreamPage,
 } from '../../events/remote/protocol.js';
-import { PagedStreamServer } from '../../events/remote/stream-server.js';
+import { StreamServer } from '../../events/remote/stream-server.js';
 import { REPLICA_ACCESS, type ReplicaAccess } from '../../events/replica-ports.js';
 import { BrokerLimits } from '../../transport/nats/broker-limits.js';
 import { PeerOperation } from '../admin-operation.js';
@@ -18,17 +18,17 @@ import { PeerOperation } from '../admin-operation.js';
 /** Serves applied entries and records to the `ClusterEntrySource` of other nodes. */
 @Injectable()
 export class EntryStreamOperations implements OnModuleDestroy {
-  private readonly entries: ReplicaEntryServer;
-  private readonly streams: PagedStreamServer;
+  private readonly entries: EntryServer;
+  private readonly streams: StreamServer;
 
   constructor(
-    local: BufferedLogEntrySource,
+    local: LocalEntrySource,
     @Inject(REPLICA_ACCESS) access: ReplicaAccess,
     broker: BrokerLimits,
     @Inject(CLOCK) clock: Clock,
   ) {
-    this.entries = new ReplicaEntryServer(local, access, clock);
-    this.streams = new PagedStreamServer(clock, () => broker.pageBytesMax);
+    this.entries = new EntryServer(local, access, clock);
+    this.streams = new StreamServer(clock, () => broker.pageBytesMax);
   }
 
   onModuleDestroy(): void {

@@ -3,7 +3,7 @@ import { ERROR_CODES, MetadError } from '@metad/contract';
 import type { NodeName, PartitionId } from '@metad/foundation';
 import { placementOf, settledReplicas } from '@metad/state-machine';
 import { NODE_NAME } from '../../common/tokens.js';
-import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { ReplicaLocator } from '../../consensus/placement/replica-locator.js';
 import { noReplicaAnswersError } from '../../consensus/placement/replica-requests.js';
 
@@ -18,7 +18,7 @@ const askMs = 6_000;
 export class HistoryReplicaRouter {
   constructor(
     @Inject(NODE_NAME) private readonly self: NodeName,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     private readonly locator: ReplicaLocator,
   ) {}
 

@@ -5,9 +5,9 @@ import { asPartitionId } from '@metad/foundation';
 import { countHistoryCopies } from '../../consensus/log/history-copies.js';
 import { historyMetrics } from '../../consensus/log/history-metrics.js';
 import { HistorySurveyor } from '../../consensus/log/history-surveyor.js';
-import { RaftNodeResources } from '../../consensus/opened-raft.js';
+import { RaftNodeResources } from '../../consensus/raft-node-resources.js';
 import { partitionsPerRequestMax } from '../../consensus/placement/replica-requests.js';
-import { MetricsRegistry } from '../../telemetry/metrics.js';
+import { MetricsRegistry } from '../../telemetry/metrics-registry.js';
 import { EMPTY_BODY_SCHEMA, ReadOnlyAdminOperation } from '../admin-operation.js';
 import { partitionNumberSchema } from '../schemas.js';
 

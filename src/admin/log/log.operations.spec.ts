@@ -4,8 +4,8 @@ import { asLogIndex, asNodeName, asPartitionId } from '@metad/foundation';
 import { requestWholeEntries } from '@metad/raft';
 import { encodeCarriedEntry } from '@metad/state-machine';
 import { AdminApiBackupSource } from '../../backup/create/admin-api-backup-source.js';
-import { PeerLogReader } from '../../consensus/log/peer-log.js';
-import { RaftLogAdminOperations } from './log.operations.js';
+import { PeerLogReader } from '../../consensus/log/peer-log-reader.js';
+import { LogOperations } from './log.operations.js';
 
 const PAYLOAD_BYTES_MAX = 8_192;
 const [partition, from] = [asPartitionId(1), asLogIndex(1)];
@@ -22,7 +22,7 @@ function nodeWithEntry(bytes: number) {
     source: () => ({ disk: 'disk', incarnation: 'incarnation' }),
   };
   const connection = { info: { max_payload: PAYLOAD_BYTES_MAX } };
-  const operations = new RaftLogAdminOperations(raft as never, null as never, connection as never);
+  const operations = new LogOperations(raft as never, null as never, connection as never);
   const ask = async (operation: 'entries' | 'history', body: object) => {
     const text = JSON.stringify(await operations[operation]({ offset: 0, ...body } as never));
     expect(text.length).toBeLessThanOrEqual(PAYLOAD_BYTES_MAX);
@@ -75,7 +75,7 @@ it('names the original command of a carried entry in log.read', () => {
   const cause = { commandId: 'id', command: 'PlaceTenant', actor: null, reason: null };
   const data = encodeCarriedEntry({ ...cause, time: 1, rejected: null, changes: [], commands: [] });
   const raft = { node: { readCommitted: () => [{ index: 1, term: 1, kind: 'command', data }] } };
-  const operations = new RaftLogAdminOperations(raft as never, null as never, null as never);
+  const operations = new LogOperations(raft as never, null as never, null as never);
   expect(operations.readHere({ partition, from, limit: 1 })).toMatchObject({
     items: [{ type: 'carried', commandId: 'id', command: 'PlaceTenant' }],
   });

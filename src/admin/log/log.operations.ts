@@ -6,9 +6,9 @@ import { asLogIndex, asPartitionId, type PartitionId } from '@metad/foundation';
 import { entryPartToJson, entryToJson, type Entry } from '@metad/raft';
 import { NATS_CONNECTION } from '../../common/tokens.js';
 import { readHistory } from '../../consensus/log/archive-backfill.js';
-import { RaftNodeResources } from '../../consensus/opened-raft.js';
+import { RaftNodeResources } from '../../consensus/raft-node-resources.js';
 import { decodeStateMachineEntry, type CarriedEntry } from '@metad/state-machine';
-import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { isHolder } from '../../consensus/replica-holders.js';
 import { PeerOperation, ReadOnlyAdminOperation } from '../admin-operation.js';
 import { partitionNumberSchema } from '../schemas.js';
@@ -56,10 +56,10 @@ const historyBody = z.strictObject({
 
 /** Reads the Raft log of a partition. */
 @Injectable()
-export class RaftLogAdminOperations {
+export class LogOperations {
   constructor(
     private readonly raft: RaftNodeResources,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     @Inject(NATS_CONNECTION) private readonly connection: NatsConnection,
     private readonly router: HistoryReplicaRouter,
   ) {}

@@ -13,17 +13,17 @@ import {
 } from '@metad/state-machine';
 import type { PartitionId } from '@metad/foundation';
 import type { ConfState, RaftNode } from '@metad/raft';
-import { LeaderWaitQueue } from '../../command/leader-search.js';
+import { LeaderWaitQueue } from '../../command/leader-wait-queue.js';
 import { findOnlyCopies } from '../../consensus/log/history-copies.js';
 import { HistorySurveyor } from '../../consensus/log/history-surveyor.js';
-import { MembershipReconciler } from '../../consensus/membership/membership.js';
+import { MembershipReconciler } from '../../consensus/membership/membership-reconciler.js';
 import { PlacementPlanner } from '../../consensus/membership/placement-planner.js';
-import { RAFT_NODE } from '../../consensus/opened-raft.js';
+import { RAFT_NODE } from '../../consensus/raft-node-resources.js';
 import { proposalDroppedError } from '../../consensus/proposal-outcome.js';
 import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
 import { PlacementStatusService } from '../placement/placement-status.service.js';
 import { QuorumCheckService } from '../placement/quorum-check.service.js';
-import { SystemPartitionLeaderRouter } from '../system-leader.js';
+import { SystemLeaderRouter } from '../system-leader-router.js';
 import { describePlacedMember } from './placed-member.js';
 
 const changeMs = 8_000;
@@ -39,15 +39,15 @@ type MemberChangeRequest = MemberChange & { readonly acceptHistoryLoss?: boolean
  * partition.
  */
 @Injectable()
-export class ClusterMemberAdminService {
+export class MemberAdministration {
   constructor(
     @Inject(RAFT_NODE) private readonly node: RaftNode,
     private readonly membership: MembershipReconciler,
-    private readonly leader: SystemPartitionLeaderRouter,
+    private readonly leader: SystemLeaderRouter,
     private readonly planner: PlacementPlanner,
     private readonly placement: PlacementStatusService,
     private readonly quorums: QuorumCheckService,
-    private readonly searches: LeaderWaitQueue,
+    private readonly leaderWaitQueue: LeaderWaitQueue,
     private readonly surveyor: HistorySurveyor,
   ) {}
 
@@ -87,7 +87,7 @@ export class ClusterMemberAdminService {
       if (conf !== undefined) return conf;
       throw new MetadError('NOT_FOUND', `there is no partition ${partition}`, { partition });
     }
-    return this.searches.withRetries(async () => {
+    return this.leaderWaitQueue.withRetries(async () => {
       const report = (await this.placement.leaderReports([partition])).get(partition);
       if (report === undefined) throw proposalDroppedError(partition, 'noLeader', null);
       return report;

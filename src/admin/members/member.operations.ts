@@ -7,7 +7,7 @@ import {
   ReadOnlyAdminOperation,
 } from '../admin-operation.js';
 import { memberNameSchema, partitionNumberSchema, pinnedVotersSchema } from '../schemas.js';
-import { ClusterMemberAdminService } from './member-administration.js';
+import { MemberAdministration } from './member-administration.js';
 
 const memberBody = z.strictObject({ node: memberNameSchema });
 /** If true, the member is dismissed even if it has the only copy of some log entries. */
@@ -31,7 +31,7 @@ const changeBody = z.discriminatedUnion('type', [
 /** Lists, adds, removes and replaces the members of the cluster. */
 @Injectable()
 export class MemberOperations {
-  constructor(private readonly members: ClusterMemberAdminService) {}
+  constructor(private readonly members: MemberAdministration) {}
 
   @ReadOnlyAdminOperation('member.list', EMPTY_BODY_SCHEMA)
   list(): Promise<AdminReply<'member.list'>> {

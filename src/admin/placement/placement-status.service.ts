@@ -13,7 +13,7 @@ import {
   settledReplicas,
   type SystemState,
 } from '@metad/state-machine';
-import { ConsensusService } from '../../consensus/consensus.js';
+import { ConsensusService } from '../../consensus/consensus.service.js';
 import {
   hasReachedPlan,
   nextMove,
@@ -23,9 +23,9 @@ import {
 } from '../../consensus/membership/placement-plan.js';
 import { PlacementPlanner } from '../../consensus/membership/placement-planner.js';
 import { ReplicaMover, type LeaderReport } from '../../consensus/membership/replica-mover.js';
-import { PartitionStateMachines } from '../../consensus/partition-machines.js';
+import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
 import { ReplicaLocator } from '../../consensus/placement/replica-locator.js';
-import { SystemPartitionLeaderRouter } from '../system-leader.js';
+import { SystemLeaderRouter } from '../system-leader-router.js';
 
 /** Time limit for one node's report on the partitions that it leads. */
 const reportMs = 1_000;
@@ -43,7 +43,7 @@ export class PlacementStatusService {
     private readonly planner: PlacementPlanner,
     private readonly mover: ReplicaMover,
     private readonly locator: ReplicaLocator,
-    private readonly leader: SystemPartitionLeaderRouter,
+    private readonly leader: SystemLeaderRouter,
   ) {}
 
   /** Returns the placement as the leader of partition 0 plans it. Any node may call this method. */

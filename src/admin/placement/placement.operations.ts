@@ -14,7 +14,7 @@ import {
   ReadOnlyAdminOperation,
 } from '../admin-operation.js';
 import { partitionNumberSchema } from '../schemas.js';
-import { SystemPartitionLeaderRouter } from '../system-leader.js';
+import { SystemLeaderRouter } from '../system-leader-router.js';
 import { PlacementStatusService } from './placement-status.service.js';
 import { ReplicationFactorService } from './replication-factor.service.js';
 
@@ -40,7 +40,7 @@ export class PlacementOperations {
     private readonly status: PlacementStatusService,
     private readonly factors: ReplicationFactorService,
     private readonly mover: ReplicaMover,
-    private readonly leader: SystemPartitionLeaderRouter,
+    private readonly leader: SystemLeaderRouter,
   ) {}
 
   @MutatingAdminOperation('cluster.replicas', replicasBody)

@@ -11,7 +11,7 @@ import {
   type SystemState,
 } from '@metad/state-machine';
 import { planPlacement } from '../../consensus/membership/placement-plan.js';
-import { RAFT_NODE } from '../../consensus/opened-raft.js';
+import { RAFT_NODE } from '../../consensus/raft-node-resources.js';
 import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
 import { PlacementStatusService, userPartitionsOf } from './placement-status.service.js';
 

@@ -8,11 +8,11 @@ import {
   type ReplicationFactor,
   type SystemState,
 } from '@metad/state-machine';
-import { MembershipReconciler } from '../../consensus/membership/membership.js';
+import { MembershipReconciler } from '../../consensus/membership/membership-reconciler.js';
 import { PeerHandshake } from '../../consensus/membership/peer-handshake.js';
 import { planPlacement } from '../../consensus/membership/placement-plan.js';
 import { PlacementPlanner } from '../../consensus/membership/placement-planner.js';
-import { SystemPartitionLeaderRouter } from '../system-leader.js';
+import { SystemLeaderRouter } from '../system-leader-router.js';
 import { PlacementStatusService } from './placement-status.service.js';
 import { QuorumCheckService } from './quorum-check.service.js';
 
@@ -27,7 +27,7 @@ export class ReplicationFactorService {
     private readonly planner: PlacementPlanner,
     private readonly membership: MembershipReconciler,
     private readonly handshake: PeerHandshake,
-    private readonly leader: SystemPartitionLeaderRouter,
+    private readonly leader: SystemLeaderRouter,
   ) {}
 
   /** Sets the factor, or in a dry run only lists the moves. Any node may call this method. */

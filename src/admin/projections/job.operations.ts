@@ -15,7 +15,7 @@ type JobBody = z.infer<typeof jobBody>;
 
 /** Reports and controls projection jobs, such as rebuilds. */
 @Injectable()
-export class ProjectionJobAdminOperations {
+export class JobOperations {
   constructor(@Inject(ProjectionService) private readonly projections: ProjectionService | null) {}
 
   @ReadOnlyAdminOperation('job.show', jobBody)

@@ -1,8 +1,8 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import { z } from 'zod';
 import type { AdminReply } from '@metad/contract';
-import { NodeRecordKindCatalog } from '../../consensus/known-kinds.js';
-import { listProjectionDefinitions } from '../../projection/projected-kinds.js';
+import { KnownKinds } from '../../consensus/known-kinds.js';
+import { listProjectionDefinitions } from '../../projection/projection-definition-provider.js';
 import type { ProjectionJobOptions } from '../../projection/jobs/job-store.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import { READ_MODEL_ADAPTER, type ReadModelAdapter } from '../../projection/read-model-adapter.js';
@@ -31,7 +31,7 @@ const rebuildBody = z.strictObject({
 export class ProjectionOperations {
   constructor(
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
-    private readonly kinds: NodeRecordKindCatalog,
+    private readonly kinds: KnownKinds,
     @Optional() @Inject(READ_MODEL_ADAPTER) private readonly adapter?: ReadModelAdapter,
   ) {}
 

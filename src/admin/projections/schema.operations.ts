@@ -15,7 +15,7 @@ const printBody = z.strictObject({ role: z.string().min(1).max(63).optional() })
  * its SQL, or take over an existing schema.
  */
 @Injectable()
-export class DatabaseSchemaAdminOperations {
+export class SchemaOperations {
   constructor(@Inject(ProjectionService) private readonly projections: ProjectionService | null) {}
 
   @ReadOnlyAdminOperation('schema.show', EMPTY_BODY_SCHEMA)

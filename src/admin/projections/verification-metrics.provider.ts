@@ -1,7 +1,7 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import { verificationMetrics } from '../../projection/jobs/verification-metrics.js';
 import { ProjectionService } from '../../projection/projection.service.js';
-import { MetricsRegistry } from '../../telemetry/metrics.js';
+import { MetricsRegistry } from '../../telemetry/metrics-registry.js';
 
 /** Registers the verification metrics. They have no samples while the database is not open. */
 @Injectable()

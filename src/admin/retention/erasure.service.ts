@@ -3,8 +3,8 @@ import { invalidFieldError, MetadError, unknownNameError, type EraseReply } from
 import type { ErasureScope } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { keyFieldsOf, partitionKeyOf, type KindDeclaration } from '@metad/kinds';
-import { NodeRecordKindCatalog } from '../../consensus/known-kinds.js';
-import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
+import { KnownKinds } from '../../consensus/known-kinds.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { mapInGroups } from '../map-in-groups.js';
 import { HistoryInspector, type ErasurePlan } from './history-inspector.js';
 import {
@@ -28,8 +28,8 @@ const appliedIndexes = (plans: readonly PartitionPlan[]): Map<PartitionId, LogIn
 export class ErasureService {
   constructor(
     private readonly inspector: HistoryInspector,
-    private readonly directory: ClusterTopologyCache,
-    private readonly kinds: NodeRecordKindCatalog,
+    private readonly directory: PartitionDirectory,
+    private readonly kinds: KnownKinds,
     private readonly counter: HistoryRowCounter,
     private readonly sender: RetentionEntrySender,
   ) {}

@@ -5,12 +5,12 @@ import {
   countRecordsInScope,
   type Horizon,
   type RetentionEntryResult,
-  type UserPartitionStateMachine,
+  type PartitionStateMachine,
 } from '@metad/state-machine';
-import { LeaderWaitQueue } from '../../command/leader-search.js';
+import { LeaderWaitQueue } from '../../command/leader-wait-queue.js';
 import { CLOCK } from '../../common/tokens.js';
-import { ConsensusService } from '../../consensus/consensus.js';
-import { PartitionStateMachines } from '../../consensus/partition-machines.js';
+import { ConsensusService } from '../../consensus/consensus.service.js';
+import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
 import { requireLocalMachine } from '../../consensus/placement/local-machine.js';
 import { ReplicaLocator } from '../../consensus/placement/replica-locator.js';
 import { HorizonSearch } from '../../consensus/retention/horizon-search.js';
@@ -50,7 +50,7 @@ export class HistoryInspector {
     private readonly consensus: ConsensusService,
     private readonly locator: ReplicaLocator,
     private readonly search: HorizonSearch,
-    private readonly searches: LeaderWaitQueue,
+    private readonly leaderWaitQueue: LeaderWaitQueue,
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
@@ -114,7 +114,7 @@ export class HistoryInspector {
   }
 
   /** Returns the local state machine once it has applied every acknowledged entry. */
-  private async currentMachine(partition: PartitionId): Promise<UserPartitionStateMachine> {
+  private async currentMachine(partition: PartitionId): Promise<PartitionStateMachine> {
     await this.consensus.linearize(partition, catchUpMs);
     return requireLocalMachine(this.machines, partition);
   }
@@ -125,7 +125,7 @@ export class HistoryInspector {
     local: (body: Body) => Reply | Promise<Reply>,
     timeoutMs?: number,
   ): Promise<Reply> {
-    return this.searches.withRetries(() =>
+    return this.leaderWaitQueue.withRetries(() =>
       this.locator.runOnReplica(
         body.partition,
         ['retention', verb, body],

@@ -4,7 +4,7 @@ import { formatIsoTime, parseRfc3339Time } from '@metad/eventsourcing';
 import type { Clock, PartitionId } from '@metad/foundation';
 import type { Horizon } from '@metad/state-machine';
 import { CLOCK } from '../../common/tokens.js';
-import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { mapInGroups } from '../map-in-groups.js';
 import { HistoryInspector, type HorizonMove } from './history-inspector.js';
 import {
@@ -22,7 +22,7 @@ const searchMs = 10_000;
 @Injectable()
 export class HistoryTrimService {
   constructor(
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     private readonly inspector: HistoryInspector,
     private readonly counter: HistoryRowCounter,
     private readonly sender: RetentionEntrySender,

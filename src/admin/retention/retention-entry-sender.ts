@@ -2,9 +2,9 @@ import { Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import type { RetentionEntryResult } from '@metad/state-machine';
-import { LeaderWaitQueue } from '../../command/leader-search.js';
-import { ConsensusService } from '../../consensus/consensus.js';
-import { PeerAdminClient } from '../../consensus/membership/peer-admin.js';
+import { LeaderWaitQueue } from '../../command/leader-wait-queue.js';
+import { ConsensusService } from '../../consensus/consensus.service.js';
+import { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
 import { proposalDroppedError } from '../../consensus/proposal-outcome.js';
 import { RetentionProposer } from '../../consensus/retention/retention-proposer.js';
 import { mapInGroups } from '../map-in-groups.js';
@@ -19,7 +19,7 @@ export class RetentionEntrySender {
     private readonly consensus: ConsensusService,
     private readonly proposer: RetentionProposer,
     private readonly peers: PeerAdminClient,
-    private readonly searches: LeaderWaitQueue,
+    private readonly leaderWaitQueue: LeaderWaitQueue,
   ) {}
 
   /**
@@ -64,7 +64,7 @@ export class RetentionEntrySender {
   }
 
   private send(request: ProposeBody): Promise<RetentionEntryResult> {
-    return this.searches.withRetries(() => {
+    return this.leaderWaitQueue.withRetries(() => {
       const leader = this.consensus.leaderOf(request.partition);
       if (leader === null || leader === this.consensus.node.self)
         return this.proposeAsLeader(request);

@@ -8,10 +8,10 @@ import {
 } from '@metad/contract';
 import { asLogIndex, asPartitionId, type PartitionId } from '@metad/foundation';
 import { replicaHolders, retentionPolicyOf } from '@metad/state-machine';
-import { PeerAdminClient } from '../../consensus/membership/peer-admin.js';
-import { RaftNodeResources } from '../../consensus/opened-raft.js';
-import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../../consensus/partition-machines.js';
+import { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
+import { RaftNodeResources } from '../../consensus/raft-node-resources.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
+import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import { mapInGroups } from '../map-in-groups.js';
 import { HistoryInspector } from './history-inspector.js';
@@ -41,7 +41,7 @@ export class RetentionStatusService {
   constructor(
     private readonly raft: RaftNodeResources,
     private readonly machines: PartitionStateMachines,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     private readonly peers: PeerAdminClient,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
     private readonly inspector: HistoryInspector,

@@ -8,15 +8,15 @@ import {
   type TrimReply,
 } from '@metad/contract';
 import { retentionPolicyOf, type RetentionEntryResult } from '@metad/state-machine';
-import { MembershipReconciler } from '../../consensus/membership/membership.js';
-import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
+import { MembershipReconciler } from '../../consensus/membership/membership-reconciler.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { RetentionProposer } from '../../consensus/retention/retention-proposer.js';
 import {
   EMPTY_BODY_SCHEMA,
   MutatingAdminOperation,
   ReadOnlyAdminOperation,
 } from '../admin-operation.js';
-import { SystemPartitionLeaderRouter } from '../system-leader.js';
+import { SystemLeaderRouter } from '../system-leader-router.js';
 import { ErasureService } from './erasure.service.js';
 import { HistoryTrimService } from './history-trim.service.js';
 import {
@@ -44,9 +44,9 @@ const changeMs = 5_000;
 @Injectable()
 export class RetentionOperations {
   constructor(
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     private readonly membership: MembershipReconciler,
-    private readonly leader: SystemPartitionLeaderRouter,
+    private readonly leader: SystemLeaderRouter,
     private readonly proposer: RetentionProposer,
     private readonly sender: RetentionEntrySender,
     private readonly trims: HistoryTrimService,

@@ -19,7 +19,7 @@ const signed = /^ey[\w-]+\.[\w-]+\.[\w-]*$/;
 /** Authenticates bearer tokens, against the tokens file or as OpenID ID tokens. */
 export class BearerTokenAuthenticator {
   constructor(
-    private readonly book: TokenStore,
+    private readonly tokenStore: TokenStore,
     private readonly provider: OpenIdProvider | null,
     private readonly now: () => number,
   ) {}
@@ -29,7 +29,7 @@ export class BearerTokenAuthenticator {
    * invalid. Callers may log the error but must not send it to the client.
    */
   async find(given: string): Promise<TokenHolder> {
-    const { book, provider, now } = this;
+    const { tokenStore: book, provider, now } = this;
     const entry = book.find(given);
     if (entry !== null) {
       const rights = () => [book.find(given)].filter((found) => found !== null);

@@ -5,7 +5,7 @@ import { restorableTimeRange, type BackupManifest } from '../manifest.js';
 import { findBackedUpLogRange } from '../read/history.js';
 import { openBackupStores } from '../read/stores.js';
 import { verifyBackup } from '../read/verify-backup.js';
-import { InMemoryBackupSource } from '../testing/memory-cluster.js';
+import { InMemoryBackupSource } from '../testing/in-memory-backup-source.js';
 import { makeBackup, type MakeBackupOptions } from './make-backup.js';
 
 // The in-memory cluster writes one entry per second.

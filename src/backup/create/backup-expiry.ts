@@ -1,6 +1,6 @@
 import { asLogIndex, type PartitionId } from '@metad/foundation';
 import { longestContiguousLogSpanAfter, type ContiguousLogSpan } from '../span.js';
-import type { WritableBackupDirectory } from './backup-folder.js';
+import type { BackupFolder } from './backup-folder.js';
 import type { PartitionBackupPosition } from './backup-source.js';
 
 /**
@@ -16,7 +16,7 @@ const snapshotsPerPeriod = 4;
  */
 export class BackupExpiry {
   constructor(
-    private readonly folder: WritableBackupDirectory,
+    private readonly folder: BackupFolder,
     private readonly keepMs: number,
   ) {}
 

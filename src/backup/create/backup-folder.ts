@@ -28,7 +28,7 @@ import type { S3BackupLocation } from '../s3/s3-backup-location.js';
 import type { ClusterIdentityAndVersion } from './backup-source.js';
 import type { BackupArchiveFile } from '../span.js';
 
-export interface WritableBackupDirectoryOptions {
+export interface BackupFolderOptions {
   readonly directory: string;
   readonly clock: Clock;
   /** Secret that signs the backup manifest. */
@@ -47,7 +47,7 @@ const OWNER = 'cluster.json';
  * A backup directory that is open for writing. The files in the previous manifest stay unchanged
  * until the next manifest is in place, so a failure never damages the previous backup.
  */
-export class WritableBackupDirectory {
+export class BackupFolder {
   readonly archive: LogEntryArchive;
   readonly snapshots: SnapshotStore;
   private readonly fileSystem: FileSystem;
@@ -56,7 +56,7 @@ export class WritableBackupDirectory {
   private readonly known = new Map<string, BackupManifest['files'][string]>();
 
   private constructor(
-    private readonly options: WritableBackupDirectoryOptions,
+    private readonly options: BackupFolderOptions,
     /** Manifest of the previous backup, or null if there is none. */
     readonly last: BackupManifest | null,
     private readonly release: () => void,
@@ -78,9 +78,9 @@ export class WritableBackupDirectory {
    * files.
    */
   static async open(
-    options: WritableBackupDirectoryOptions,
+    options: BackupFolderOptions,
     cluster: ClusterIdentityAndVersion,
-  ): Promise<WritableBackupDirectory> {
+  ): Promise<BackupFolder> {
     const { directory, fileSystem = realFileSystem, secret, remote } = options;
     fileSystem.ensureDirectory(directory);
     mustBeFree(fileSystem, directory);
@@ -98,7 +98,7 @@ export class WritableBackupDirectory {
         const text = JSON.stringify({ cluster: name, clusterId, incarnation });
         await writeFileAtomically(fileSystem, directory, OWNER, Buffer.from(`${text}\n`));
       }
-      return new WritableBackupDirectory(options, last, release);
+      return new BackupFolder(options, last, release);
     } catch (fault) {
       release();
       throw fault;

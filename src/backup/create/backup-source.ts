@@ -34,7 +34,7 @@ export interface PartitionBackupPosition {
   readonly base?: StoredSnapshot | null | undefined;
   /** Index of the partition's retention horizon, or 0 if the partition has never been trimmed. */
   readonly horizon?: number | undefined;
-  /** The partition's age in milliseconds; see `LogDerivedClock`. Partition 0 has no age. */
+  /** The partition's age in milliseconds; see `LogClock`. Partition 0 has no age. */
   readonly age?: number | undefined;
 }
 

@@ -1,7 +1,7 @@
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from '@jest/globals';
 import { SimulatedDisk } from '@metad/raft/testing';
-import { InMemoryBackupSource } from '../testing/memory-cluster.js';
+import { InMemoryBackupSource } from '../testing/in-memory-backup-source.js';
 import { backUpContinuously } from './continuous-backup.js';
 
 /** Runs a continuous backup that is stopped during round `rounds`. */

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from '@jest/globals';
 import { SimulatedDisk } from '@metad/raft/testing';
 import { openBackup } from '../read/open-backup.js';
 import { verifyBackup } from '../read/verify-backup.js';
-import { InMemoryBackupSource } from '../testing/memory-cluster.js';
+import { InMemoryBackupSource } from '../testing/in-memory-backup-source.js';
 import { makeBackup, type MakeBackupOptions } from './make-backup.js';
 
 const directory = '/backups/prod';

@@ -8,15 +8,15 @@ import {
 import type { S3BackupLocation } from '../s3/s3-backup-location.js';
 import { BackupExpiry } from './backup-expiry.js';
 import type { BackupSource, PartitionBackupPosition } from './backup-source.js';
-import { WritableBackupDirectory, type WritableBackupDirectoryOptions } from './backup-folder.js';
+import { BackupFolder, type BackupFolderOptions } from './backup-folder.js';
 import {
-  PartitionBackupCopier,
+  PartitionCopier,
   type CopiedPartition,
   type PartitionCopyOptions,
 } from './partition-copier.js';
 
 export interface MakeBackupOptions
-  extends WritableBackupDirectoryOptions, Omit<PartitionCopyOptions, 'onEntries' | 'expiry'> {
+  extends BackupFolderOptions, Omit<PartitionCopyOptions, 'onEntries' | 'expiry'> {
   /** Retention period of the backup in milliseconds. By default, the backup keeps everything. */
   readonly keepMs?: number | undefined;
   /** Receives warnings for the operator about problems that do not fail the run. */
@@ -46,7 +46,7 @@ const passesMax = 3;
 export async function makeBackup(options: MakeBackupOptions): Promise<BackupManifest> {
   const { source, clock, remote, keepMs, onProgress, onWarning } = options;
   const cluster = await source.cluster();
-  const folder = await WritableBackupDirectory.open(options, cluster);
+  const folder = await BackupFolder.open(options, cluster);
   try {
     const ids = cluster.partitions.map(({ partition }) => partition);
     let marks = await markAll(source, ids);
@@ -56,7 +56,7 @@ export async function makeBackup(options: MakeBackupOptions): Promise<BackupMani
     let done = 0;
     const onEntries = (count: number): void => onProgress?.((done += count), Math.max(done, total));
     const expiry = keepMs === undefined ? null : new BackupExpiry(folder, keepMs);
-    const copier = new PartitionBackupCopier(folder, { ...options, expiry, onEntries });
+    const copier = new PartitionCopier(folder, { ...options, expiry, onEntries });
     if (expiry !== null && (await requestDueSnapshots(options, expiry, marks))) {
       marks = await markAll(source, ids);
     }
@@ -121,7 +121,7 @@ async function requestDueSnapshots(
   return hasTaken;
 }
 
-async function copyAll(copier: PartitionBackupCopier, marks: Marks): Promise<CopiedPartition[]> {
+async function copyAll(copier: PartitionCopier, marks: Marks): Promise<CopiedPartition[]> {
   const copied: CopiedPartition[] = [];
   for (const [partition, mark] of marks) copied.push(await copier.run(partition, mark));
   return copied;

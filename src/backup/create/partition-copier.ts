@@ -3,7 +3,7 @@ import { decodeStateMachineEntry } from '@metad/state-machine';
 import { SnapshotCorruption, type Entry, type StoredSnapshot } from '@metad/raft';
 import { BackupFault, type BackedUpPartition } from '../manifest.js';
 import type { BackupExpiry } from './backup-expiry.js';
-import { backupSnapshotPath, type WritableBackupDirectory } from './backup-folder.js';
+import { backupSnapshotPath, type BackupFolder } from './backup-folder.js';
 import type { BackupSource, PartitionBackupPosition } from './backup-source.js';
 import { selectSnapshotsToKeep } from './kept-snapshots.js';
 import {
@@ -92,11 +92,11 @@ function rethrowUnlessDeleted(fault: unknown): void {
 }
 
 /** Copies a partition's new entries and snapshots from the cluster into the backup directory. */
-export class PartitionBackupCopier {
+export class PartitionCopier {
   private owedMs = 0;
 
   constructor(
-    private readonly folder: WritableBackupDirectory,
+    private readonly folder: BackupFolder,
     private readonly options: PartitionCopyOptions,
   ) {}
 

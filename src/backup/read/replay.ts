@@ -1,5 +1,5 @@
 import { asLogIndex, asPartitionId, type Clock, type PartitionId } from '@metad/foundation';
-import { UserPartitionStateMachine, SystemPartitionStateMachine } from '@metad/state-machine';
+import { PartitionStateMachine, SystemStateMachine } from '@metad/state-machine';
 import { BUILT_IN_COMPILED_KINDS, type CompiledInKinds } from '@metad/kinds/custom';
 import { loadKeyHashFunction } from '@metad/contract';
 import { replayLog, ReplayGap, type LogEntryArchive, type SnapshotStore } from '@metad/raft';
@@ -73,16 +73,16 @@ class Replay {
     }
   }
 
-  private createMachine(): SystemPartitionStateMachine | UserPartitionStateMachine {
+  private createMachine(): SystemStateMachine | PartitionStateMachine {
     const { partition, program } = this;
     if (partition !== SYSTEM) {
-      return new UserPartitionStateMachine({
+      return new PartitionStateMachine({
         partition,
         registry: program.registry,
         sink: () => undefined,
       });
     }
-    return new SystemPartitionStateMachine(({ rules }) => {
+    return new SystemStateMachine(({ rules }) => {
       const decided = Object.keys(rules?.agreed ?? {});
       const unknown = decided.filter((kind) => program.fingerprint[kind] !== rules?.agreed[kind]);
       if (unknown.length === 0) return;
@@ -95,7 +95,7 @@ class Replay {
 
   private async restoreSnapshot(
     index: number,
-  ): Promise<SystemPartitionStateMachine | UserPartitionStateMachine> {
+  ): Promise<SystemStateMachine | PartitionStateMachine> {
     const { partition, snapshots } = this;
     const stored = snapshots.newestUpTo(partition, asLogIndex(index));
     if (stored?.meta.index !== index) throw this.createFault(`snapshot ${index} cannot be read`);

@@ -7,7 +7,7 @@ import {
   serializeManifestWithChecksum,
   type BackupManifest,
 } from '../manifest.js';
-import { InMemoryBackupSource } from '../testing/memory-cluster.js';
+import { InMemoryBackupSource } from '../testing/in-memory-backup-source.js';
 import { verifyBackup } from './verify-backup.js';
 
 const directory = '/backups/prod';

@@ -8,7 +8,7 @@ import { asLogTime } from '@metad/foundation';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { supersedes } from '@metad/raft';
 import { makeBackup } from '../create/make-backup.js';
-import { InMemoryBackupSource } from '../testing/memory-cluster.js';
+import { InMemoryBackupSource } from '../testing/in-memory-backup-source.js';
 import { loadRestoredNode } from '../testing/restored-node.js';
 import { CLOCK_ERROR_MS_MAX, createIncarnationId, incarnationStartTime } from './incarnation-id.js';
 import { restoreDataDirectoryFromBackup, type RestoreOptions } from './restore.js';

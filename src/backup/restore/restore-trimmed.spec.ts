@@ -9,7 +9,7 @@ import { openSnapshotStore } from '@metad/raft';
 import { encodeJsonLogEntry } from '@metad/state-machine';
 import { makeBackup } from '../create/make-backup.js';
 import { restorableTimeRange } from '../manifest.js';
-import { InMemoryBackupSource } from '../testing/memory-cluster.js';
+import { InMemoryBackupSource } from '../testing/in-memory-backup-source.js';
 import { loadRestoredNode } from '../testing/restored-node.js';
 import { restoreDataDirectoryFromBackup } from './restore.js';
 

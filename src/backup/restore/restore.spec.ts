@@ -25,7 +25,7 @@ import {
   serializeManifestWithChecksum,
 } from '../manifest.js';
 import { loadRestoredNode } from '../testing/restored-node.js';
-import { InMemoryBackupSource } from '../testing/memory-cluster.js';
+import { InMemoryBackupSource } from '../testing/in-memory-backup-source.js';
 import { restoreDataDirectoryFromBackup, type RestoreOptions } from './restore.js';
 
 let folder: string;

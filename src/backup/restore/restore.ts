@@ -6,10 +6,10 @@ import { openBackupStores } from '../read/stores.js';
 import { initializeRestoredLogs } from './begin-incarnation.js';
 import { checkRestoreTime } from './restore-time.js';
 import { checkRestoreTarget, createDataDirectory } from './new-directory.js';
-import { ClusterStateRestorer, type ClusterStateRestorerOptions } from './restoration.js';
-import { retryUntilKindsAgree } from './restored-kinds.js';
+import { ClusterRestorer, type ClusterRestorerOptions } from './cluster-restorer.js';
+import { retryUntilKindsAgree } from './restored-kinds-resolver.js';
 
-export interface RestoreOptions extends ClusterStateRestorerOptions {
+export interface RestoreOptions extends ClusterRestorerOptions {
   /** Location of the backup: a path or `s3://bucket/prefix`. */
   readonly backup: string;
   /** Secret with which the backup manifest was signed, or an empty string if it is unsigned. */
@@ -65,7 +65,7 @@ const segmentBytes = 4 * 1024 * 1024;
 export async function fillDataDirectory(
   directory: string,
   backup: Pick<OpenedBackup, 'directory' | 'manifest'>,
-  options: ClusterStateRestorerOptions & Pick<RestoreOptions, 'node' | 'clock'>,
+  options: ClusterRestorerOptions & Pick<RestoreOptions, 'node' | 'clock'>,
 ): Promise<RestoreResult> {
   const { node, clock } = options;
   const { manifest } = backup;
@@ -80,7 +80,7 @@ export async function fillDataDirectory(
       snapshots: openSnapshotStore({ directory }),
     };
     const now = asLogTime(Math.floor(clock.now()));
-    const restoration = new ClusterStateRestorer(manifest, { from, to }, disks, options, now);
+    const restoration = new ClusterRestorer(manifest, { from, to }, disks, options, now);
     const { incarnation, former = [] } = await restoration.run();
     const { begun, records, moment } = restoration;
     await initializeRestoredLogs(log, begun);

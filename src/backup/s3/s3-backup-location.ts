@@ -12,7 +12,7 @@ import {
   verifyAndParseManifest,
   type BackupManifest,
 } from '../manifest.js';
-import type { S3ObjectClient } from './s3-objects.js';
+import type { S3ObjectClient } from './s3-object-client.js';
 
 /**
  * Returns the local directory in which a backup is assembled. A backup to a local path is assembled
@@ -179,7 +179,7 @@ export class S3BackupLocation {
 
   /** Loads the AWS SDK on first use, so that programs that do not use S3 never load it. */
   private async objects(): Promise<S3ObjectClient> {
-    const { S3ObjectClient } = await import('./s3-objects.js');
+    const { S3ObjectClient } = await import('./s3-object-client.js');
     return (this.client ??= new S3ObjectClient(this.bucket, this.prefix));
   }
 }

@@ -1,5 +1,5 @@
 import { asPartitionId, type Clock } from '@metad/foundation';
-import { UserPartitionStateMachine, SystemPartitionStateMachine } from '@metad/state-machine';
+import { PartitionStateMachine, SystemStateMachine } from '@metad/state-machine';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import {
   FileDiskIdentity,
@@ -16,16 +16,16 @@ export async function loadRestoredNode(directory: string, clock: Clock, cluster 
   const recovered = log.recovered();
   await log.close();
   const snapshots = openSnapshotStore({ directory });
-  const system = new SystemPartitionStateMachine(() => undefined);
-  const users: UserPartitionStateMachine[] = [];
+  const system = new SystemStateMachine(() => undefined);
+  const users: PartitionStateMachine[] = [];
   for (const { partition, snapshot } of recovered) {
     const sink = (): void => undefined;
-    const user = new UserPartitionStateMachine({ partition, registry: BUILT_IN_KINDS, sink });
+    const user = new PartitionStateMachine({ partition, registry: BUILT_IN_KINDS, sink });
     const machine = partition === 0 ? system : user;
     await machine.restore(snapshot, snapshots.read(partition, snapshot.index));
     if (partition !== 0) users.push(user);
   }
-  const [user] = users as [UserPartitionStateMachine];
+  const [user] = users as [PartitionStateMachine];
   const archived = await archivedIn(directory, clock);
   return { system, users, user, recovered, archived, disk: FileDiskIdentity.read(directory) };
 }

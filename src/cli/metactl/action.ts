@@ -6,8 +6,8 @@ import {
   type FlagDefinitions,
   type FlagValues,
 } from './flags.js';
-import { OUTPUT_FORMATS, CliOutputPrinter } from './output/printer.js';
-import { MetactlSession, defaultRequestTimeoutMs } from './session/session.js';
+import { OUTPUT_FORMATS, Printer } from './output/printer.js';
+import { MetactlSession, defaultRequestTimeoutMs } from './session/metactl-session.js';
 
 /**
  * Implementation of a metactl subcommand: the flags that it accepts and the function that runs it.
@@ -45,11 +45,11 @@ const CONNECTION = {
 /** Defines a subcommand that does not connect to the cluster. */
 export const offlineSubcommand = <F extends FlagDefinitions>(
   flags: F,
-  handler: SubcommandHandler<CliOutputPrinter, F>,
+  handler: SubcommandHandler<Printer, F>,
 ): SubcommandAction => ({
   flags: { ...flags, ...OUTPUT },
   run: (args, values: FlagValues<F> & FlagValues<typeof OUTPUT>) =>
-    handler(new CliOutputPrinter(values.output), values, ...args),
+    handler(new Printer(values.output), values, ...args),
 });
 
 /** Defines a subcommand that connects to the cluster, runs its handler and then disconnects. */

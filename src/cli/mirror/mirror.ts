@@ -68,7 +68,7 @@ export interface MirrorOptions {
  * compares records with it, and writes those that differ. It compares all records whenever it
  * connects and periodically after that, and otherwise only those whose keys have changed.
  */
-export class KeyValueStoreMirror {
+export class Mirror {
   readonly image: SourceImage;
   private readonly guard = new DeletionGuard();
   private readonly rejections = new Map<string, readonly RejectedKey[]>();

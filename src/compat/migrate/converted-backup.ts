@@ -14,10 +14,10 @@ import type { Entry, SnapshotMeta } from '@metad/raft';
 import {
   encodeJsonLogEntry,
   FEATURE_LEVELS,
-  UserPartitionStateMachine,
+  PartitionStateMachine,
   type CarriedRecord,
 } from '@metad/state-machine';
-import { WritableBackupDirectory } from '../../backup/create/backup-folder.js';
+import { BackupFolder } from '../../backup/create/backup-folder.js';
 import { BACKUP_FOLDERS, type BackupManifest } from '../../backup/manifest.js';
 import { writeArchiveFiles } from '../../backup/restore/replayed-partition.js';
 import { convertEntry, convertRecord } from './convert.js';
@@ -46,7 +46,7 @@ export async function writeConvertedBackup(
   const { name: cluster, clusterId, incarnation } = source.cluster;
   const featureLevel = FEATURE_LEVELS.length;
   const identity = { cluster, clusterId, incarnation, featureLevel, program: '12c62f1d' };
-  const folder = await WritableBackupDirectory.open({ directory, clock }, identity);
+  const folder = await BackupFolder.open({ directory, clock }, identity);
   try {
     const now = Math.floor(clock.now());
     let firstEntryAt = now;
@@ -76,7 +76,7 @@ export async function writeConvertedBackup(
 /** Returns the log time at which the partition's history begins, or Infinity if it has none. */
 async function convertPartition(
   source: SourcePartition,
-  folder: WritableBackupDirectory,
+  folder: BackupFolder,
   options: ConversionOptions,
 ): Promise<number> {
   const partition = asPartitionId(source.partition);
@@ -119,7 +119,7 @@ const NO_MEMBERS: SnapshotMeta['conf'] = {
 async function convertSnapshot(
   partition: PartitionId,
   state: SourceState,
-  folder: WritableBackupDirectory,
+  folder: BackupFolder,
   { program: { registry } }: ConversionOptions,
 ): Promise<void> {
   function* records(): Generator<CarriedRecord> {
@@ -127,7 +127,7 @@ async function convertSnapshot(
   }
   const { index, term, time, horizon } = state;
   const commands = state.rememberedCommands();
-  const machine = new UserPartitionStateMachine({ partition, registry, sink: () => undefined });
+  const machine = new PartitionStateMachine({ partition, registry, sink: () => undefined });
   await machine.restoreCarried({ index, term, time, horizon, records: records(), commands });
   const meta = { index: asLogIndex(index), term: asRaftTerm(term), conf: NO_MEMBERS };
   const image = machine.capture();
@@ -138,7 +138,7 @@ async function convertSnapshot(
 /** Writes a partition 0 that only creates the cluster. The restore adds the members. */
 async function writeSystemPartition(
   { cluster: { clusterId, incarnation }, partitions }: FirstReleaseSource,
-  folder: WritableBackupDirectory,
+  folder: BackupFolder,
   time: number,
   { program }: ConversionOptions,
 ): Promise<void> {

@@ -7,7 +7,7 @@ import type { CompiledInKinds } from '@metad/kinds/custom';
 import { openArchive, openSnapshotStore } from '@metad/raft';
 import { createDataDirectory } from '../../backup/restore/new-directory.js';
 import { fillDataDirectory, type RestoreResult } from '../../backup/restore/restore.js';
-import { PartitionComparison, type ComparedPartition } from './compare.js';
+import { PartitionComparison, type ComparedPartition } from './partition-comparison.js';
 import { writeConvertedBackup } from './converted-backup.js';
 import { MigrationError } from './migration-error.js';
 import { SOURCE_KINDS, type FirstReleaseSource } from './source/index.js';

@@ -1,4 +1,4 @@
-import type { ComparedPartition } from './compare.js';
+import type { ComparedPartition } from './partition-comparison.js';
 import type { MigrationOptions, MigrationResult } from './migrate.js';
 
 /** Returns the lines that tell the operator what was migrated, what was not, and what to do next. */

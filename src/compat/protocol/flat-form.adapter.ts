@@ -12,11 +12,11 @@ import { queryCatalogOf, type QueryDefinition, type WatchFilter } from '@metad/k
 import { BATCH_COMMAND_NAME, type ActiveKinds } from '@metad/kinds/rules';
 import type { RaftNode } from '@metad/raft';
 import type { FailedRequest } from '../../common/protocol-adapter.js';
-import { NodeRecordKindCatalog } from '../../consensus/known-kinds.js';
-import { RAFT_NODE } from '../../consensus/opened-raft.js';
-import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../../consensus/partition-machines.js';
-import { PreEncodedJsonReply } from '../../transport/json-text.js';
+import { KnownKinds } from '../../consensus/known-kinds.js';
+import { RAFT_NODE } from '../../consensus/raft-node-resources.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
+import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
+import { PreEncodedJsonReply } from '../../transport/pre-encoded-json-reply.js';
 import { BrokerLimits } from '../../transport/nats/broker-limits.js';
 import { flattenErrorDetails } from './flat-errors.js';
 import { flattenQuery } from './flat-queries.js';
@@ -37,8 +37,8 @@ export class FlatFormAdapter extends OldNamesAdapter {
   constructor(
     @Inject(RAFT_NODE) node: Pick<RaftNode, 'status'>,
     broker: BrokerLimits,
-    private readonly kinds: NodeRecordKindCatalog,
-    directory: ClusterTopologyCache,
+    private readonly kinds: KnownKinds,
+    directory: PartitionDirectory,
     private readonly machines: PartitionStateMachines,
   ) {
     super(node, broker, directory);

@@ -6,8 +6,8 @@ import type { ActiveKinds } from '@metad/kinds/rules';
 import type { RaftNode } from '@metad/raft';
 import { desiredReplicas } from '@metad/state-machine';
 import { ProtocolAdapter } from '../../common/protocol-adapter.js';
-import { RAFT_NODE } from '../../consensus/opened-raft.js';
-import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
+import { RAFT_NODE } from '../../consensus/raft-node-resources.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { BrokerLimits } from '../../transport/nats/broker-limits.js';
 import { toCurrentCommand } from './old-commands.js';
 import { toCurrentFilter } from './old-filters.js';
@@ -24,7 +24,7 @@ export class OldNamesAdapter extends ProtocolAdapter {
   constructor(
     @Inject(RAFT_NODE) private readonly node: Pick<RaftNode, 'status'>,
     private readonly broker: BrokerLimits,
-    protected readonly directory: ClusterTopologyCache,
+    protected readonly directory: PartitionDirectory,
   ) {
     super();
   }

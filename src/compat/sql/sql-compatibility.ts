@@ -8,8 +8,8 @@ import {
 import type { Logger } from '../../common/logger.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
-import { NodeRecordKindCatalog } from '../../consensus/known-kinds.js';
-import { listProjectionDefinitions } from '../../projection/projected-kinds.js';
+import { KnownKinds } from '../../consensus/known-kinds.js';
+import { listProjectionDefinitions } from '../../projection/projection-definition-provider.js';
 import type { ReadModelAdapter } from '../../projection/read-model-adapter.js';
 import { findFirstReleaseCopies } from './first-release-copies.js';
 import {
@@ -51,7 +51,7 @@ export class SqlCompatibility implements ReadModelAdapter {
     }
     const replacement = await replaceFirstReleaseSchema(session, schema, async () => {
       await runMigrations();
-      const builtIn = withFlatViews(listProjectionDefinitions(new NodeRecordKindCatalog()));
+      const builtIn = withFlatViews(listProjectionDefinitions(new KnownKinds()));
       await openLiveProjectionVersions(withinTransaction(session), builtIn);
     });
     return () => this.report(schema, replacement);

@@ -7,12 +7,12 @@ import {
   type ClusterClock,
 } from '../../common/cluster-clock.js';
 import type { Logger } from '../../common/logger.js';
-import { LocalNodeIdentityAndState } from '../../common/local-node-info.js';
+import { LocalNodeInfo } from '../../common/local-node-info.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
-import { PeerAdminClient } from '../membership/peer-admin.js';
-import { RAFT_NODE } from '../opened-raft.js';
-import { ClusterTopologyCache } from '../partition-directory.js';
+import { PeerAdminClient } from '../membership/peer-admin-client.js';
+import { RAFT_NODE } from '../raft-node-resources.js';
+import { PartitionDirectory } from '../partition-directory.js';
 import { clockOffsetFromCluster } from './clock-offset.js';
 
 const roundMs = 5_000;
@@ -49,11 +49,11 @@ export class ClockSkewMonitor implements BackgroundTask {
   constructor(
     @Inject(RAFT_NODE)
     private readonly raft: Pick<RaftNode, 'self' | 'drain' | 'undrain' | 'stats'>,
-    @Inject(ClusterTopologyCache)
-    private readonly directory: Pick<ClusterTopologyCache, 'known' | 'members'>,
+    @Inject(PartitionDirectory)
+    private readonly directory: Pick<PartitionDirectory, 'known' | 'members'>,
     @Inject(PeerAdminClient) private readonly peers: Pick<PeerAdminClient, 'askOrNull'>,
-    @Inject(LocalNodeIdentityAndState)
-    private readonly facts: Pick<LocalNodeIdentityAndState, 'state'>,
+    @Inject(LocalNodeInfo)
+    private readonly facts: Pick<LocalNodeInfo, 'state'>,
     @Inject(CLOCK) private readonly clock: ClusterClock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {

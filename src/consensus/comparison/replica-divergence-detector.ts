@@ -4,11 +4,11 @@ import type { Logger } from '../../common/logger.js';
 import { encodeJsonLogEntry, type StateDigestAtLogIndex } from '@metad/state-machine';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
-import { ConsensusService } from '../consensus.js';
+import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
-import { PeerAdminClient } from '../membership/peer-admin.js';
-import { ClusterTopologyCache } from '../partition-directory.js';
-import { PartitionStateMachines } from '../partition-machines.js';
+import { PeerAdminClient } from '../membership/peer-admin-client.js';
+import { PartitionDirectory } from '../partition-directory.js';
+import { PartitionStateMachines } from '../partition-state-machines.js';
 import { findMajorityDigest } from './majority.js';
 
 /**
@@ -74,7 +74,7 @@ export class ReplicaDivergenceDetector implements BackgroundTask {
   constructor(
     private readonly consensus: ConsensusService,
     private readonly machines: PartitionStateMachines,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     @Inject(PeerAdminClient) private readonly peers: Pick<PeerAdminClient, 'askOrNull'>,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,

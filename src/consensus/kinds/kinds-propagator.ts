@@ -3,11 +3,11 @@ import type { Clock, PartitionId } from '@metad/foundation';
 import { encodeJsonLogEntry } from '@metad/state-machine';
 import { diffDynamicKinds } from '@metad/kinds/rules';
 import { CLOCK } from '../../common/tokens.js';
-import { ConsensusService } from '../consensus.js';
+import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
-import { NodeRecordKindCatalog } from '../known-kinds.js';
-import { ClusterTopologyCache } from '../partition-directory.js';
-import { PartitionStateMachines } from '../partition-machines.js';
+import { KnownKinds } from '../known-kinds.js';
+import { PartitionDirectory } from '../partition-directory.js';
+import { PartitionStateMachines } from '../partition-state-machines.js';
 
 interface Step {
   readonly generation: number;
@@ -21,14 +21,14 @@ interface Step {
  * declarations from the system partition directly, each would start at a different index.
  */
 @Injectable()
-export class KindDeclarationPropagator {
+export class KindsPropagator {
   private readonly underWay = new Map<PartitionId, Step>();
 
   constructor(
     private readonly consensus: ConsensusService,
     private readonly machines: PartitionStateMachines,
-    private readonly kinds: NodeRecordKindCatalog,
-    private readonly directory: ClusterTopologyCache,
+    private readonly kinds: KnownKinds,
+    private readonly directory: PartitionDirectory,
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 

@@ -2,12 +2,12 @@ import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { asLogIndex, type LogIndex } from '@metad/foundation';
 import { applyTestKind, GPU_POOL_TEST_KIND } from './testing/applied.js';
-import { KindDeclarationRefresher } from './kinds-refresher.js';
-import { NodeRecordKindCatalog } from '../known-kinds.js';
+import { KindsRefresher } from './kinds-refresher.js';
+import { KnownKinds } from '../known-kinds.js';
 
 /** Creates a node whose reads of partition 0 finish only when the test completes them. */
 function node() {
-  const known = new NodeRecordKindCatalog();
+  const known = new KnownKinds();
   const reads: ((fails?: boolean) => void)[] = [];
   const linearize = () =>
     new Promise<LogIndex>((resolve, reject) =>
@@ -15,7 +15,7 @@ function node() {
         fails ? reject(new Error('no leader')) : resolve(asLogIndex(1)),
       ),
     );
-  return { known, reads, barrier: new KindDeclarationRefresher({ linearize }, known) };
+  return { known, reads, barrier: new KindsRefresher({ linearize }, known) };
 }
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError, type ErrorCode } from '@metad/contract';
-import { ConsensusService } from '../consensus.js';
-import { NodeRecordKindCatalog } from '../known-kinds.js';
+import { ConsensusService } from '../consensus.service.js';
+import { KnownKinds } from '../known-kinds.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 
 /**
@@ -27,7 +27,7 @@ const mayBeCausedByStaleKinds = (refusal: unknown): boolean =>
  * read of the system partition. At most one runs at a time, however many requests fail.
  */
 @Injectable()
-export class KindDeclarationRefresher {
+export class KindsRefresher {
   /** Resolves when the most recently requested refresh of the kind declarations has finished. */
   private last: Promise<void> = Promise.resolve();
   /**
@@ -38,7 +38,7 @@ export class KindDeclarationRefresher {
 
   constructor(
     @Inject(ConsensusService) private readonly consensus: Pick<ConsensusService, 'linearize'>,
-    @Inject(NodeRecordKindCatalog) readonly known: Pick<NodeRecordKindCatalog, 'now'>,
+    @Inject(KnownKinds) readonly known: Pick<KnownKinds, 'now'>,
   ) {}
 
   /**

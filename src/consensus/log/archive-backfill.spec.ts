@@ -3,9 +3,9 @@ import { asLogIndex, asPartitionId, type Clock } from '@metad/foundation';
 import { ArchiveCorruption, entryToJson, openArchive } from '@metad/raft';
 import { SimulatedDisk } from '@metad/raft/testing';
 import { entriesFrom, readAll, runs } from '../../../test/contract/archive.suite.js';
-import type { RaftNodeResources } from '../opened-raft.js';
+import type { RaftNodeResources } from '../raft-node-resources.js';
 import { ArchiveBackfill, readHistory } from './archive-backfill.js';
-import { LogArchiveReader } from './archive-reader.js';
+import { ArchiveReader } from './archive-reader.js';
 import { countHistoryCopies, findOnlyCopies } from './history-copies.js';
 import { HistorySurveyor } from './history-surveyor.js';
 
@@ -52,7 +52,7 @@ function createCluster(retentions: Record<string, 'keep' | 'off' | number> = {})
     const disk = new SimulatedDisk({ clock, seed: 1 });
     const retention = setting === 'off' ? 0 : setting;
     const archive = openArchive({ directory: '/n', clock, retention, fileSystem: disk });
-    const reader = new LogArchiveReader(archive);
+    const reader = new ArchiveReader(archive);
     const raft = {
       archive,
       node: {

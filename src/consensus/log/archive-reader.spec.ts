@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { asLogIndex, asPartitionId, asRaftTerm } from '@metad/foundation';
 import { ArchiveGap, type LogEntryArchive, type Entry } from '@metad/raft';
-import { LogArchiveReader } from './archive-reader.js';
+import { ArchiveReader } from './archive-reader.js';
 
 const one = asPartitionId(1);
 const entry = (index: number): Entry => ({
@@ -12,7 +12,7 @@ const entry = (index: number): Entry => ({
   change: null,
 });
 
-describe('LogArchiveReader', () => {
+describe('ArchiveReader', () => {
   it('continues where it stopped, even in the middle of a batch', async () => {
     let opened = 0;
     const archive = {
@@ -24,7 +24,7 @@ describe('LogArchiveReader', () => {
         }
       },
     } as unknown as LogEntryArchive;
-    const reader = new LogArchiveReader(archive);
+    const reader = new ArchiveReader(archive);
     const indexes = async (from: number) =>
       (await reader.read(one, asLogIndex(from)))?.map(({ index }) => index) ?? null;
     expect(await indexes(1)).toEqual([1, 2, 3, 4]);
@@ -47,7 +47,7 @@ describe('LogArchiveReader', () => {
         }
       },
     } as unknown as LogEntryArchive;
-    const reader = new LogArchiveReader(archive);
+    const reader = new ArchiveReader(archive);
     for (const from of [1, 50, 2, 51, 3, 52]) {
       expect(await reader.read(one, asLogIndex(from))).toEqual([entry(from)]);
     }

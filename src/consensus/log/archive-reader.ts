@@ -20,7 +20,7 @@ interface Reader {
  * Reads committed entries from the log archive in batches. A log replay uses it for old entries
  * that have been compacted out of the Raft log.
  */
-export class LogArchiveReader {
+export class ArchiveReader {
   /**
    * The readers that no call is using, least recently used first. A partition has several if
    * callers read it at different positions.

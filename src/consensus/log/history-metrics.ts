@@ -1,6 +1,6 @@
 import type { HistoryCopies } from '@metad/contract';
 import type { LogEntryArchive } from '@metad/raft';
-import type { MetricDefinitions } from '../../telemetry/metrics.js';
+import type { MetricDefinitions } from '../../telemetry/metrics-registry.js';
 
 /** Defines the metrics of the history. `counted` returns null until the copies have been counted. */
 export function historyMetrics(

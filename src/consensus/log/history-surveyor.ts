@@ -4,9 +4,9 @@ import type { HistoryCopies } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import { NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
-import { PeerAdminClient } from '../membership/peer-admin.js';
-import { RaftNodeResources } from '../opened-raft.js';
-import { ClusterTopologyCache } from '../partition-directory.js';
+import { PeerAdminClient } from '../membership/peer-admin-client.js';
+import { RaftNodeResources } from '../raft-node-resources.js';
+import { PartitionDirectory } from '../partition-directory.js';
 import { placedHolders } from '../replica-holders.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import {
@@ -74,8 +74,8 @@ export class HistorySurveyor {
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN) { archive }: Pick<Configuration, 'archive'>,
     private readonly raft: RaftNodeResources,
-    @Inject(ClusterTopologyCache)
-    private readonly directory: Pick<ClusterTopologyCache, 'known' | 'cluster' | 'map'>,
+    @Inject(PartitionDirectory)
+    private readonly directory: Pick<PartitionDirectory, 'known' | 'cluster' | 'map'>,
     @Inject(PeerAdminClient) private readonly peers: Pick<PeerAdminClient, 'askOrNull'>,
   ) {
     this.retentionMs = archive === 'keep' ? Infinity : archive === 'off' ? 0 : archive;

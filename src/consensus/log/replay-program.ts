@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto';
-import { UserPartitionStateMachine } from '@metad/state-machine';
+import { PartitionStateMachine } from '@metad/state-machine';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { serveLogReplayRequests } from '@metad/raft';
 
@@ -7,7 +7,7 @@ import { serveLogReplayRequests } from '@metad/raft';
 // `open-raft.ts` starts the thread.
 serveLogReplayRequests(
   (partition) =>
-    new UserPartitionStateMachine({
+    new PartitionStateMachine({
       partition,
       registry: BUILT_IN_KINDS,
       sink: () => undefined,

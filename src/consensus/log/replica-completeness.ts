@@ -2,8 +2,8 @@ import { Inject, Injectable } from '@nestjs/common';
 import type { Clock, PartitionId } from '@metad/foundation';
 import { settledReplicas } from '@metad/state-machine';
 import { CLOCK } from '../../common/tokens.js';
-import { RaftNodeResources } from '../opened-raft.js';
-import { ClusterTopologyCache } from '../partition-directory.js';
+import { RaftNodeResources } from '../raft-node-resources.js';
+import { PartitionDirectory } from '../partition-directory.js';
 import { placedHolders } from '../replica-holders.js';
 import { checkHistoryCopy, type HistoryCopyProgress } from './history-copy-check.js';
 import { HistorySurveyor } from './history-surveyor.js';
@@ -27,7 +27,7 @@ export class ReplicaCompleteness {
   constructor(
     private readonly raft: RaftNodeResources,
     private readonly surveyor: HistorySurveyor,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     @Inject(CLOCK) private readonly clock: Clock,
   ) {
     raft.node.onLeaderChange(({ partition }) => this.incomplete.delete(partition));

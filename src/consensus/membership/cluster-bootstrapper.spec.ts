@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import type { Configuration } from '../../config/configuration.js';
 import type { Logger } from '../../common/logger.js';
 import type { SystemCommand } from '@metad/state-machine';
-import type { ConsensusService } from '../consensus.js';
-import type { PartitionStateMachines } from '../partition-machines.js';
+import type { ConsensusService } from '../consensus.service.js';
+import type { PartitionStateMachines } from '../partition-state-machines.js';
 import { ClusterBootstrapper } from './cluster-bootstrapper.js';
 import type { DiskIdentity } from '@metad/raft';
 

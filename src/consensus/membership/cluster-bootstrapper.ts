@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { Inject, Injectable } from '@nestjs/common';
 import { PeriodicTask, type Clock } from '@metad/foundation';
 import { NEW_CLUSTER_PARTITIONS_MAX, type Configuration } from '../../config/configuration.js';
-import { FatalErrorReporter } from '../../common/fatal-errors.js';
+import { FatalErrorReporter } from '../../common/fatal-error-reporter.js';
 import type { Logger } from '../../common/logger.js';
 import {
   FEATURE_LEVELS,
@@ -10,12 +10,12 @@ import {
   type SystemCommand,
 } from '@metad/state-machine';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
-import { ConsensusService } from '../consensus.js';
+import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
-import { PartitionStateMachines } from '../partition-machines.js';
+import { PartitionStateMachines } from '../partition-state-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN, LOGGER } from '../../common/tokens.js';
-import { RaftNodeResources } from '../opened-raft.js';
+import { RaftNodeResources } from '../raft-node-resources.js';
 import { PeerHandshake } from './peer-handshake.js';
 
 const roundMs = 200;

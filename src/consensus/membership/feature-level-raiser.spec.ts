@@ -2,10 +2,10 @@ import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { SystemCommand } from '@metad/state-machine';
 import { asNodeName } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
-import type { ConsensusService } from '../consensus.js';
-import type { PartitionStateMachines } from '../partition-machines.js';
+import type { ConsensusService } from '../consensus.service.js';
+import type { PartitionStateMachines } from '../partition-state-machines.js';
 import { FeatureLevelRaiser } from './feature-level-raiser.js';
-import type { PeerAdminClient } from './peer-admin.js';
+import type { PeerAdminClient } from './peer-admin-client.js';
 
 const hour = 3_600_000;
 

@@ -11,11 +11,11 @@ import {
 } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
-import { ConsensusService } from '../consensus.js';
+import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
-import { PartitionStateMachines } from '../partition-machines.js';
+import { PartitionStateMachines } from '../partition-state-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
-import { PeerAdminClient } from './peer-admin.js';
+import { PeerAdminClient } from './peer-admin-client.js';
 
 const roundMs = 60_000;
 const askMs = 1_000;

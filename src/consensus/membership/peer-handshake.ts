@@ -17,11 +17,11 @@ import {
   NODE_CONFIGURATION_TOKEN,
 } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
-import { BestEffortBroadcaster } from '../../transport/nats/node-hints.js';
-import { RaftNodeResources } from '../opened-raft.js';
-import { PartitionStateMachines } from '../partition-machines.js';
+import { BestEffortBroadcaster } from '../../transport/nats/best-effort-broadcaster.js';
+import { RaftNodeResources } from '../raft-node-resources.js';
+import { PartitionStateMachines } from '../partition-state-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
-import { PeerAdminClient } from './peer-admin.js';
+import { PeerAdminClient } from './peer-admin-client.js';
 
 const helloTimeoutMs = 1_000;
 /** Maximum number of former incarnations that a peer accepts in a handshake. */

@@ -9,9 +9,9 @@ import {
 } from '@metad/state-machine';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
-import { ConsensusService } from '../consensus.js';
+import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
-import { PartitionStateMachines } from '../partition-machines.js';
+import { PartitionStateMachines } from '../partition-state-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import { PeerHandshake } from './peer-handshake.js';
 import { nextMove, planPlacement, without, type PlacementPlan } from './placement-plan.js';

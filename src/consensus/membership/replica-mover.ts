@@ -19,7 +19,7 @@ import {
 } from '@metad/state-machine';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
-import { ConsensusService } from '../consensus.js';
+import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { ReplicaCompleteness } from '../log/replica-completeness.js';
 import { ReplicaLocator } from '../placement/replica-locator.js';

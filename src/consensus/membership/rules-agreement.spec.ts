@@ -1,32 +1,29 @@
 import { describe, expect, it } from '@jest/globals';
 import {
   encodeJsonLogEntry,
-  SystemPartitionStateMachine,
+  SystemStateMachine,
   type BusinessRulesFingerprint,
   type SystemCommand,
   type SystemCommandResult,
 } from '@metad/state-machine';
 import { asLogIndex, asLogTime, asNodeName, asRaftTerm } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
-import type { PeerAdminClient } from './peer-admin.js';
-import {
-  BusinessRulesFingerprintVerifier,
-  type NodeFingerprintAndZoneReport,
-} from './rules-agreement.js';
+import type { PeerAdminClient } from './peer-admin-client.js';
+import { RulesAgreement, type NodeFingerprintAndZoneReport } from './rules-agreement.js';
 
 const names = ['n1', 'n2', 'n3'];
 const first = { pool: 'rules 1' };
 const second = { pool: 'rules 2' };
 
 interface Started {
-  readonly agreement: BusinessRulesFingerprintVerifier;
+  readonly agreement: RulesAgreement;
   readonly heard: { opened: number; readonly errors: string[]; fatal: string | null };
   readonly waiting: (() => void)[];
 }
 
 /** Creates three nodes that all apply each entry of partition 0 immediately. */
 class Cluster {
-  private readonly machine = new SystemPartitionStateMachine((state) => {
+  private readonly machine = new SystemStateMachine((state) => {
     for (const { agreement } of this.nodes.values()) agreement.learn(state);
   });
   private readonly nodes = new Map<string, Started>();
@@ -50,7 +47,7 @@ class Cluster {
         body: NodeFingerprintAndZoneReport,
       ) => this.nodes.get(leader)?.agreement.register(body),
     };
-    const agreement = new BusinessRulesFingerprintVerifier(
+    const rulesAgreement = new RulesAgreement(
       { node: asNodeName(node), zone: null },
       { fingerprint: rules },
       {
@@ -73,11 +70,11 @@ class Cluster {
         },
       } as unknown as Logger,
     );
-    this.nodes.set(node, { agreement, heard, waiting });
-    agreement.onAgreed(() => (heard.opened += 1));
-    agreement.start();
+    this.nodes.set(node, { agreement: rulesAgreement, heard, waiting });
+    rulesAgreement.onAgreed(() => (heard.opened += 1));
+    rulesAgreement.start();
     const state = this.machine.state();
-    if (state !== null) agreement.learn(state);
+    if (state !== null) rulesAgreement.learn(state);
   }
 
   /** Runs the periodic task of every node. */

@@ -8,7 +8,7 @@ import {
   type BusinessRulesFingerprint,
   type SystemState,
 } from '@metad/state-machine';
-import { FatalErrorReporter } from '../../common/fatal-errors.js';
+import { FatalErrorReporter } from '../../common/fatal-error-reporter.js';
 import type { Logger } from '../../common/logger.js';
 import {
   CLOCK,
@@ -18,10 +18,10 @@ import {
 } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
-import { ConsensusService } from '../consensus.js';
+import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
-import { PeerAdminClient } from './peer-admin.js';
+import { PeerAdminClient } from './peer-admin-client.js';
 
 const roundMs = 200;
 const catchUpTimeoutMs = 1_000;
@@ -45,7 +45,7 @@ export interface NodeFingerprintAndZoneReport {
  */
 @Injectable()
 @RunsInBackground()
-export class BusinessRulesFingerprintVerifier implements BackgroundTask {
+export class RulesAgreement implements BackgroundTask {
   private readonly rounds: PeriodicTask;
   /**
    * True once this binary's command-handling rules match those that the cluster uses, so that this

@@ -1,9 +1,9 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { FatalErrorReporter } from '../../common/fatal-errors.js';
+import { FatalErrorReporter } from '../../common/fatal-error-reporter.js';
 import { NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
-import { ConsensusService } from '../consensus.js';
-import { PartitionStateMachines } from '../partition-machines.js';
+import { ConsensusService } from '../consensus.service.js';
+import { PartitionStateMachines } from '../partition-state-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import { ownTablesError } from './peer-handshake.js';
 

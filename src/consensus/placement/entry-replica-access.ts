@@ -3,10 +3,10 @@ import { MetadError } from '@metad/contract';
 import { asNodeName, type PartitionId } from '@metad/foundation';
 import { placementOf } from '@metad/state-machine';
 import type { ReplicaAccess } from '../../events/replica-ports.js';
-import { KindDeclarationRefresher } from '../kinds/kinds-refresher.js';
-import { RaftNodeResources } from '../opened-raft.js';
-import { ClusterTopologyCache } from '../partition-directory.js';
-import { PartitionStateMachines } from '../partition-machines.js';
+import { KindsRefresher } from '../kinds/kinds-refresher.js';
+import { RaftNodeResources } from '../raft-node-resources.js';
+import { PartitionDirectory } from '../partition-directory.js';
+import { PartitionStateMachines } from '../partition-state-machines.js';
 import { ReplicaLocator } from './replica-locator.js';
 import { noLocalReplicaError } from './replica-requests.js';
 
@@ -16,8 +16,8 @@ export class EntryReplicaAccess implements ReplicaAccess {
   constructor(
     private readonly locator: ReplicaLocator,
     private readonly machines: PartitionStateMachines,
-    private readonly directory: ClusterTopologyCache,
-    private readonly kinds: KindDeclarationRefresher,
+    private readonly directory: PartitionDirectory,
+    private readonly kinds: KindsRefresher,
     private readonly raft: RaftNodeResources,
   ) {}
 

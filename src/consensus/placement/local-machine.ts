@@ -1,6 +1,6 @@
 import type { PartitionId } from '@metad/foundation';
-import type { UserPartitionStateMachine } from '@metad/state-machine';
-import type { PartitionStateMachines } from '../partition-machines.js';
+import type { PartitionStateMachine } from '@metad/state-machine';
+import type { PartitionStateMachines } from '../partition-state-machines.js';
 import { noLocalReplicaError } from './replica-requests.js';
 
 /**
@@ -10,7 +10,7 @@ import { noLocalReplicaError } from './replica-requests.js';
 export function requireLocalMachine(
   machines: PartitionStateMachines,
   partition: PartitionId,
-): UserPartitionStateMachine {
+): PartitionStateMachine {
   if (!machines.has(partition)) throw noLocalReplicaError(partition);
   return machines.user(partition);
 }

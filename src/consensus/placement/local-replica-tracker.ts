@@ -1,7 +1,7 @@
 import type { Clock, PartitionId } from '@metad/foundation';
 import type { RaftNode } from '@metad/raft';
 import { desiredReplicas, settledReplicas } from '@metad/state-machine';
-import type { ClusterState, ClusterTopologyCache } from '../partition-directory.js';
+import type { ClusterState, PartitionDirectory } from '../partition-directory.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 
 /** Interval between checks of a replica that is placed on this node but cannot serve reads yet. */
@@ -34,7 +34,7 @@ export class LocalReplicaTracker {
 
   constructor(
     private readonly node: RaftNode,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     private readonly clock: Clock,
   ) {
     directory.onChange(({ placement }) => {

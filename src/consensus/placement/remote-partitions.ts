@@ -19,9 +19,9 @@ import {
   NODE_CONFIGURATION_TOKEN,
 } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
-import { BestEffortBroadcaster } from '../../transport/nats/node-hints.js';
-import { RAFT_NODE } from '../opened-raft.js';
-import { ClusterTopologyCache } from '../partition-directory.js';
+import { BestEffortBroadcaster } from '../../transport/nats/best-effort-broadcaster.js';
+import { RAFT_NODE } from '../raft-node-resources.js';
+import { PartitionDirectory } from '../partition-directory.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import { ReplicaLocator } from './replica-locator.js';
 import {
@@ -60,7 +60,7 @@ export class RemotePartitions implements OnModuleInit, OnApplicationShutdown {
   constructor(
     @Inject(RAFT_NODE) private readonly node: RaftNode,
     private readonly locator: ReplicaLocator,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     @Inject(NATS_CONNECTION) connection: NatsConnection,
     @Inject(NATS_SUBJECTS_TOKEN) subjects: NatsSubjectBuilders,
     @Inject(NODE_CONFIGURATION_TOKEN) { cluster }: Configuration,

@@ -7,11 +7,11 @@ import {
   replicaHolders,
   settledReplicas,
 } from '@metad/state-machine';
-import { LocalNodeIdentityAndState } from '../../common/local-node-info.js';
+import { LocalNodeInfo } from '../../common/local-node-info.js';
 import { CLOCK } from '../../common/tokens.js';
-import { PeerAdminClient } from '../membership/peer-admin.js';
-import { RaftNodeResources } from '../opened-raft.js';
-import { ClusterTopologyCache } from '../partition-directory.js';
+import { PeerAdminClient } from '../membership/peer-admin-client.js';
+import { RaftNodeResources } from '../raft-node-resources.js';
+import { PartitionDirectory } from '../partition-directory.js';
 import { LocalReplicaTracker, type LocalChangeListener } from './local-replica-tracker.js';
 import {
   ADDRESSEE_FIELD,
@@ -42,10 +42,10 @@ export class ReplicaLocator implements OnApplicationShutdown {
 
   constructor(
     private readonly raft: RaftNodeResources,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     private readonly peers: PeerAdminClient,
     @Inject(CLOCK) private readonly clock: Clock,
-    private readonly identity: LocalNodeIdentityAndState,
+    private readonly nodeInfo: LocalNodeInfo,
   ) {
     this.local = new LocalReplicaTracker(raft.node, directory, clock);
     this.local.onChange((partition) => this.noteLeader(partition, raft.node.leaderOf(partition)));
@@ -74,7 +74,7 @@ export class ReplicaLocator implements OnApplicationShutdown {
    * whose replicas may still be replaying their logs, so reads without a read index must check.
    */
   requireStarted(): void {
-    if (this.identity.state !== 'starting') return;
+    if (this.nodeInfo.state !== 'starting') return;
     const message = `node ${this.raft.node.self} is still starting`;
     throw new MetadError('NO_LEADER', message, { leader: null, retryAfterMs: 100 });
   }

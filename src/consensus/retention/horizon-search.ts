@@ -5,7 +5,7 @@ import { formatIsoTime } from '@metad/eventsourcing';
 import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import { decodeStateMachineEntry, type Horizon } from '@metad/state-machine';
 import { LOG_REPLAY_DEPENDENCIES, type LogReplayDependencies } from '../../events/replay-ports.js';
-import { lowestReplayableIndex } from '../../events/replay.js';
+import { lowestReplayableIndex } from '../../events/partition-log-replay.js';
 
 const readBytesMax = 256 * 1024;
 /** A leader's two clocks may disagree by this much through rounding and small corrections. */

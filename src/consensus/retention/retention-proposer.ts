@@ -13,10 +13,10 @@ import {
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
-import { ConsensusService } from '../consensus.js';
+import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
-import { ClusterTopologyCache } from '../partition-directory.js';
-import { PartitionStateMachines } from '../partition-machines.js';
+import { PartitionDirectory } from '../partition-directory.js';
+import { PartitionStateMachines } from '../partition-state-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 
 const roundMs = 100;
@@ -37,7 +37,7 @@ export class RetentionProposer implements BackgroundTask {
   constructor(
     private readonly consensus: ConsensusService,
     private readonly machines: PartitionStateMachines,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {

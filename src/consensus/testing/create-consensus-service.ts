@@ -1,5 +1,5 @@
 import type { RaftNode } from '@metad/raft';
-import { ConsensusService } from '../consensus.js';
+import { ConsensusService } from '../consensus.service.js';
 
 /** Creates the consensus service of a node that has a replica of every partition. */
 export function createConsensusService(node: RaftNode): ConsensusService {

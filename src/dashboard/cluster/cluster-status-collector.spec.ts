@@ -3,8 +3,8 @@ import { MetadError } from '@metad/contract';
 import type { NodeReport } from '@metad/contract/node-report';
 import { asNodeName } from '@metad/foundation';
 import { sampleCommandSummary, sampleNodeReport } from '../testing/sample-report.js';
-import type { PeerAdminClient } from '../../consensus/membership/peer-admin.js';
-import type { PartitionStateMachines } from '../../consensus/partition-machines.js';
+import type { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
+import type { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
 import { ClusterStatusCollector } from './cluster-status-collector.js';
 import { computeClusterStatusDelta, serializePartitionsAndCommands } from './snapshot-delta.js';
 

@@ -9,12 +9,12 @@ import {
 } from '@metad/contract/status';
 import type { Clock } from '@metad/foundation';
 import type { ClusterMember } from '@metad/state-machine';
-import { MembershipReconciler } from '../../consensus/membership/membership.js';
-import { PeerAdminClient } from '../../consensus/membership/peer-admin.js';
-import { PartitionStateMachines } from '../../consensus/partition-machines.js';
+import { MembershipReconciler } from '../../consensus/membership/membership-reconciler.js';
+import { PeerAdminClient } from '../../consensus/membership/peer-admin-client.js';
+import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
 import type { Configuration } from '../../config/configuration.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
-import { NodeStatusReporter } from '../node/node-reporter.js';
+import { NodeReporter } from '../node/node-reporter.js';
 import { mergeRecentCommands } from '../page/data/newest-commands.js';
 import { buildProjectionViews } from './projection-views.js';
 import type { ClusterStatusSnapshot, JoiningNodeView, NodeView } from './snapshot.js';
@@ -51,7 +51,7 @@ export class ClusterStatusCollector {
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN)
     private readonly own: Pick<Configuration, 'node' | 'cluster' | 'members'>,
-    @Inject(NodeStatusReporter) private readonly reporter: Pick<NodeStatusReporter, 'report'>,
+    @Inject(NodeReporter) private readonly reporter: Pick<NodeReporter, 'report'>,
     @Inject(PeerAdminClient) private readonly peers: Pick<PeerAdminClient, 'ask'>,
     @Inject(PartitionStateMachines)
     private readonly machines: Pick<PartitionStateMachines, 'system'>,

@@ -2,7 +2,7 @@ import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { NodeReport } from '@metad/contract/node-report';
 import { ReadOnlyAdminOperation } from '../../admin/admin-operation.js';
-import { NodeStatusReporter } from './node-reporter.js';
+import { NodeReporter } from './node-reporter.js';
 
 const reportBody = z.strictObject({
   /**
@@ -14,8 +14,8 @@ const reportBody = z.strictObject({
 
 /** Reports the status of this node to the dashboards of all nodes. */
 @Injectable()
-export class NodeStatusReportOperations {
-  constructor(private readonly reporter: NodeStatusReporter) {}
+export class NodeReportOperations {
+  constructor(private readonly reporter: NodeReporter) {}
 
   @ReadOnlyAdminOperation('node.report', reportBody)
   report({ ageMsMax }: z.infer<typeof reportBody>): NodeReport {

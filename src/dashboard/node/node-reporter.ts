@@ -14,15 +14,15 @@ import type { Clock } from '@metad/foundation';
 import { DiskUsageMonitor } from '../../admin/disk-usage/disk-usage-monitor.js';
 import { RetentionMonitor } from '../../admin/disk-usage/retention-monitor.js';
 import type { Configuration } from '../../config/configuration.js';
-import { NatsConnectionMonitor } from '../../transport/nats/nats-connection.js';
-import { LocalNodeIdentityAndState } from '../../common/local-node-info.js';
+import { NatsConnectionMonitor } from '../../transport/nats/nats-connection-monitor.js';
+import { LocalNodeInfo } from '../../common/local-node-info.js';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
-import { RecentCommandRejections } from '../../command/recent-rejections.js';
+import { RecentRejections } from '../../command/recent-rejections.js';
 import { HistorySurveyor } from '../../consensus/log/history-surveyor.js';
-import { RaftNodeResources } from '../../consensus/opened-raft.js';
-import { PartitionStateMachines } from '../../consensus/partition-machines.js';
-import { BufferedLogEntrySource } from '../../events/live-event-source.js';
-import { NodeRecordKindCatalog } from '../../consensus/known-kinds.js';
+import { RaftNodeResources } from '../../consensus/raft-node-resources.js';
+import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
+import { LocalEntrySource } from '../../events/local-entry-source.js';
+import { KnownKinds } from '../../consensus/known-kinds.js';
 import type { Job } from '../../projection/jobs/job-store.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import { encodePlacement } from './placement-report.js';
@@ -39,7 +39,7 @@ const slowlyAgeMsMax = 2_000;
 
 /** Builds this node's status report on demand. Nothing is collected between requests. */
 @Injectable()
-export class NodeStatusReporter {
+export class NodeReporter {
   private last: { readonly report: NodeReport; readonly at: number } | null = null;
   private disk: NodeMetricsReport['disk'] = null;
   private jobs: readonly Job[] = [];
@@ -52,13 +52,13 @@ export class NodeStatusReporter {
 
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Configuration,
-    private readonly facts: LocalNodeIdentityAndState,
+    private readonly nodeInfo: LocalNodeInfo,
     private readonly nats: NatsConnectionMonitor,
     private readonly raft: RaftNodeResources,
     private readonly machines: PartitionStateMachines,
-    private readonly events: BufferedLogEntrySource,
-    private readonly refused: RecentCommandRejections,
-    private readonly kinds: NodeRecordKindCatalog,
+    private readonly entrySource: LocalEntrySource,
+    private readonly recentRejections: RecentRejections,
+    private readonly kinds: KnownKinds,
     private readonly surveyor: HistorySurveyor,
     private readonly diskUsage: DiskUsageMonitor,
     private readonly retention: RetentionMonitor,
@@ -70,7 +70,7 @@ export class NodeStatusReporter {
     const now = this.clock.monotonic();
     if (this.last !== null && now - this.last.at < ageMsMax) return this.last.report;
     this.refreshDiskAndJobs(now);
-    const { facts, nats, raft, disk } = this;
+    const { nodeInfo: facts, nats, raft, disk } = this;
     const memoryBytes = process.memoryUsage.rss();
     const backedUpUntil = newestBackupTime(this.machines.system.state());
     const figures = { ...facts, ...raft.node.stats(), ...raft.log.stats(), backedUpUntil };
@@ -91,8 +91,8 @@ export class NodeStatusReporter {
       writers: this.projections?.schema().nodes ?? [],
       jobs: this.jobs.slice(0, jobsMax).map(summarizeJob),
       commands: recentCommands(
-        this.events.newest(maxCommandsPerStatusReport, isShownInRecentCommands),
-        this.refused.newest(),
+        this.entrySource.newest(maxCommandsPerStatusReport, isShownInRecentCommands),
+        this.recentRejections.newest(),
         this.kinds.registry,
       ),
     });

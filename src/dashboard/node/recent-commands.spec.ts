@@ -2,12 +2,9 @@ import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, asLogTime, asPartitionId, asRaftTerm } from '@metad/foundation';
-import { CommandRejectionEmitter } from '../../command/command-rejections.js';
-import {
-  RecentCommandRejections,
-  type RecentCommandRejection,
-} from '../../command/recent-rejections.js';
-import { AppliedEntryRingBuffer } from '../../events/entry-ring.js';
+import { CommandRejectionEmitter } from '../../command/command-rejection-emitter.js';
+import { RecentRejections, type RecentCommandRejection } from '../../command/recent-rejections.js';
+import { EntryRing } from '../../events/entry-ring.js';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { isShownInRecentCommands, recentCommands } from './recent-commands.js';
 
@@ -70,7 +67,7 @@ describe('recent commands', () => {
 
 describe('the ring of applied entries', () => {
   it('returns the newest entries of all partitions in arrival order, without no-ops', () => {
-    const ring = new AppliedEntryRingBuffer({ entriesMax: 4, bytesMax: 1_000, entriesMin: 4 });
+    const ring = new EntryRing({ entriesMax: 4, bytesMax: 1_000, entriesMin: 4 });
     const noop = { command: null, changes: [] };
     for (const each of [entry(1, 1), entry(2, 1), entry(1, 2, noop), entry(2, 2), entry(1, 3)]) {
       ring.push(each, 1);
@@ -88,10 +85,10 @@ describe('refused commands', () => {
   it('are kept up to a limit, newest first', () => {
     const rejections = new CommandRejectionEmitter({ error: () => undefined });
     let now = 0;
-    const refused = new RecentCommandRejections(rejections, { now: () => (now += 1) });
+    const recentRejections = new RecentRejections(rejections, { now: () => (now += 1) });
     const rejection = { ...refusal({}, 0), body: null, via: 'nats', provedBy: null } as const;
     for (let count = 0; count < 300; count += 1) rejections.report(rejection);
-    const kept = refused.newest();
+    const kept = recentRejections.newest();
     expect([kept.length, kept[0]?.at, kept.at(-1)?.at]).toEqual([256, 300, 45]);
   });
 });

@@ -1,5 +1,5 @@
 import { findClusterProblems } from './data/cluster-health.js';
-import type { DashboardConnection } from './data/live.js';
+import type { DashboardConnection } from './data/dashboard-connection.js';
 import { signInOptions } from './data/user-session.js';
 import type { DashboardState } from './data/store.js';
 import { openSignInDialog } from './dialogs/access-dialog.js';

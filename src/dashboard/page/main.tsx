@@ -1,6 +1,6 @@
 import { render } from 'preact';
 import { setAccessDeniedListener } from './data/api.js';
-import { DashboardConnection } from './data/live.js';
+import { DashboardConnection } from './data/dashboard-connection.js';
 import { initializeSignIn } from './data/user-session.js';
 import { applyEventToDashboardState, type DashboardState } from './data/store.js';
 import { openSignInDialog } from './dialogs/access-dialog.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { resourceKindDeclaration } from '@metad/kinds';
-import { ServerSentEventParser } from './data/event-parser.js';
+import { ServerSentEventParser } from './data/server-sent-event-parser.js';
 import { formatBytes, formatDuration, formatMs, formatRate } from './parts/format.js';
 import { toWhereParameter, withCondition } from './records/conditions.js';
 import { changedLines, diffRecords } from './records/diff.js';

@@ -30,7 +30,7 @@ const headersFor = (importMap: string, provider: string | null) => ({
 
 /** Serves the dashboard at `/`, the API documentation at `/docs`, and their static files. */
 @Controller()
-export class DashboardPageController {
+export class PageController {
   private readonly page = readDashboardStaticFiles();
 
   constructor(@Inject(OpenIdProvider) private readonly provider: OpenIdProvider | null) {}

@@ -2,9 +2,9 @@ import type { AppliedEntry } from '@metad/eventsourcing';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
 import { selectChanges, withoutChanges, type ChangeSelection } from '../change-selection.js';
 import { PositionCompacted, type LogReader, type PartitionImage } from '../event-source.js';
-import type { BufferedLogEntrySource } from '../live-event-source.js';
+import type { LocalEntrySource } from '../local-entry-source.js';
 import type { ReplicaAccess } from '../replica-ports.js';
-import { PeerReaderRegistry } from './peer-readers.js';
+import { PeerReaders } from './peer-readers.js';
 import { partitionUnavailableError, pollWaitMs } from './protocol.js';
 import type {
   CompactedAnswer,
@@ -69,8 +69,8 @@ class EntryScan {
 }
 
 /** Answers the requests of other nodes for the entries and records of this node's replicas. */
-export class ReplicaEntryServer {
-  private readonly readers: PeerReaderRegistry;
+export class EntryServer {
+  private readonly readers: PeerReaders;
   private readonly replays = new SlotQueue(peerReplaysMax);
   private readonly images = new SlotQueue(peerImagesMax);
   /** For each node with an open poll, the function that answers the poll at once. */
@@ -81,11 +81,11 @@ export class ReplicaEntryServer {
   private readonly removals = new Map<PartitionId, number>();
 
   constructor(
-    private readonly local: BufferedLogEntrySource,
+    private readonly local: LocalEntrySource,
     private readonly access: ReplicaAccess,
     private readonly clock: Pick<Clock, 'after'>,
   ) {
-    this.readers = new PeerReaderRegistry(clock, (reader) => local.forget(reader));
+    this.readers = new PeerReaders(clock, (reader) => local.forget(reader));
     access.onLocalChange(() => this.finishPolls());
     access.onRemoved((partition) => {
       this.removals.set(partition, (this.removals.get(partition) ?? 0) + 1);

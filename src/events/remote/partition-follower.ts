@@ -39,7 +39,7 @@ type PollGroup = RequestOf<'poll'>['groups'][number];
  * node covers all partitions that are read from that node. A new poll replaces the open one when a
  * partition is added or its readers need more changes.
  */
-export class RemotePartitionFollower {
+export class PartitionFollower {
   private readonly followed = new Map<PartitionId, FollowedPartition>();
   /** The newest open poll of each node. */
   private readonly polls = new Map<string, Poll>();

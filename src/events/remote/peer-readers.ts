@@ -9,7 +9,7 @@ export const peerReadersMax = 1_024;
  * Represents each reader on another node by one local `LogReader`, so that its position and its
  * replay are kept between its requests. The least recently used reader is forgotten at the limit.
  */
-export class PeerReaderRegistry {
+export class PeerReaders {
   private readonly readers = new Map<string, { reader: LogReader; cancelExpiry: () => void }>();
 
   constructor(

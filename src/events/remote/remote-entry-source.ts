@@ -6,7 +6,7 @@ import type { ChangeSelection } from '../change-selection.js';
 import { isExemptFromHorizon, type LogReader, type PartitionImage } from '../event-source.js';
 import { NO_HORIZON, type RetentionHorizon } from '../replay-ports.js';
 import type { ReplicaAccess } from '../replica-ports.js';
-import { RemoteBatchCache } from './batch-cache.js';
+import { RemoteBatchCache } from './remote-batch-cache.js';
 import { partitionUnavailableError } from './protocol.js';
 import type { EntryBatch, EntryRequest, ImageHeader, ImageRequest } from './protocol.js';
 import { ReplicaChooser } from './replica-chooser.js';

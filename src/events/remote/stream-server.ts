@@ -63,7 +63,7 @@ class OpenStream {
 }
 
 /** Sends answers of any size to other nodes in pages, and frees those that nobody fetches. */
-export class PagedStreamServer {
+export class StreamServer {
   private readonly streams = new Map<string, OpenStream>();
 
   constructor(

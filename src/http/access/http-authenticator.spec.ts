@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import express from 'express';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { createToken } from '../../auth/tokens/create-token.js';
-import { FailedAttemptCounter } from '../../limits/failed-attempts.js';
+import { FailedAttemptCounter } from '../../limits/failed-attempt-counter.js';
 import {
   hashToken,
   generateApiToken,
@@ -50,7 +50,7 @@ writeTokens(ALL);
 
 const refused: AccessDenial[] = [];
 const told: string[] = [];
-const book = new TokenStore(tokensFile, {
+const tokenStore = new TokenStore(tokensFile, {
   onReload: (count) => told.push(`${count} tokens`),
   onTrouble: (reason) => told.push(reason),
 });
@@ -80,9 +80,9 @@ let open: Server;
 let throttled: Server;
 
 beforeAll(async () => {
-  guarded = await serverWith({ tokens: book });
+  guarded = await serverWith({ tokens: tokenStore });
   open = await serverWith({ loopbackNames: ['metad.example'] });
-  throttled = await serverWith({ tokens: book });
+  throttled = await serverWith({ tokens: tokenStore });
 });
 afterAll(() => {
   for (const server of [guarded, open, throttled]) server.close();
@@ -209,13 +209,13 @@ describe('access with tokens', () => {
   it('reloads the tokens file, and keeps the old tokens if it is invalid', async () => {
     const metrics = () => call(guarded, GET, '/metrics', withToken('reader'));
     writeTokens(ALL.filter(({ name }) => name !== 'reader'));
-    book.reload();
+    tokenStore.reload();
     expect((await metrics()).status).toBe(401);
     writeFileSync(tokensFile, 'tokens: [');
-    book.reload();
-    expect(book.size).toBe(4);
+    tokenStore.reload();
+    expect(tokenStore.size).toBe(4);
     writeTokens(ALL);
-    book.reload();
+    tokenStore.reload();
     expect((await metrics()).status).toBe(200);
     expect(told).toEqual([
       '4 tokens',

@@ -1,6 +1,6 @@
 import type { TLSSocket } from 'node:tls';
 import { MetadError, formatIdentity } from '@metad/contract';
-import { FailedAttemptCounter } from '../../limits/failed-attempts.js';
+import { FailedAttemptCounter } from '../../limits/failed-attempt-counter.js';
 import {
   BearerTokenAuthenticator,
   type TokenHolder,

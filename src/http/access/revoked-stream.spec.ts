@@ -15,7 +15,7 @@ import { HttpAuthenticator } from './http-authenticator.js';
 const token = generateApiToken();
 let folder: string;
 let now: number;
-let book: TokenStore;
+let tokenStore: TokenStore;
 let door: HttpAuthenticator;
 let server: Server;
 const reported: string[] = [];
@@ -32,9 +32,9 @@ beforeEach(async () => {
   now = Date.parse('2026-01-01T00:00:00Z');
   write({ expires: '2026-01-02T00:00:00Z' });
   const events = { onReload: () => undefined, onTrouble: () => undefined };
-  book = new TokenStore(join(folder, 'tokens.json'), events, () => now);
+  tokenStore = new TokenStore(join(folder, 'tokens.json'), events, () => now);
   door = new HttpAuthenticator({
-    tokens: book,
+    tokens: tokenStore,
     loopbackNames: null,
     isTls: false,
     onlyReads: () => false,
@@ -76,7 +76,7 @@ describe('a stream whose token', () => {
     expect(stream.destroyed).toBe(false);
     const ended = new Promise((resolve) => stream.on('error', resolve).on('close', resolve));
     change();
-    book.reload();
+    tokenStore.reload();
     door.review();
     await ended;
     expect(reported.splice(0)).toEqual(['token:ci UNAUTHENTICATED']);

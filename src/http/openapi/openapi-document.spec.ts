@@ -4,9 +4,9 @@ import type { JsonSchema } from '@metad/kinds';
 import {
   OpenApiReader,
   type OpenApiDescription,
-} from '../../dashboard/page/docs/openapi/interface.js';
+} from '../../dashboard/page/docs/openapi/openapi-reader.js';
 import { queryCatalogOf } from '@metad/kinds/queries';
-import { NodeRecordKindCatalog } from '../../consensus/known-kinds.js';
+import { KnownKinds } from '../../consensus/known-kinds.js';
 import { applyTestKind, GPU_POOL_TEST_KIND } from '../../consensus/kinds/testing/applied.js';
 import { openApiDocument } from './openapi-document.js';
 
@@ -15,7 +15,7 @@ interface Document {
   readonly components: Readonly<Record<string, Readonly<Record<string, JsonSchema>>>>;
 }
 
-const known = new NodeRecordKindCatalog();
+const known = new KnownKinds();
 applyTestKind(known, GPU_POOL_TEST_KIND);
 const document = openApiDocument(known.now, '0') as unknown as Document;
 const schemas = document.components['schemas'] ?? {};

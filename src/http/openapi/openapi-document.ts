@@ -20,7 +20,7 @@ import {
   createPathItem,
   WATCH_AND_ADMIN_OPENAPI_PATHS,
 } from './operations.js';
-import { OpenApiSchemaRegistry } from './named-schemas.js';
+import { OpenApiSchemaRegistry } from './openapi-schema-registry.js';
 import { commandEnvelopeSchema, queryOptionsSchema } from '@metad/contract/requests';
 import type { AdminOperation } from '../../admin/admin-operation.js';
 import { ADMIN_REPLY_SCHEMAS } from '../../admin/reply-schemas.js';

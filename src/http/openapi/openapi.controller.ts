@@ -3,16 +3,16 @@ import type { ActiveKinds } from '@metad/kinds/rules';
 import { Controller, Get, Res } from '@nestjs/common';
 import type { Response } from 'express';
 import { AdminRouter } from '../../admin/admin-router.js';
-import { NodeRecordKindCatalog } from '../../consensus/known-kinds.js';
-import { LocalNodeIdentityAndState } from '../../common/local-node-info.js';
+import { KnownKinds } from '../../consensus/known-kinds.js';
+import { LocalNodeInfo } from '../../common/local-node-info.js';
 import { openApiDocument } from './openapi-document.js';
 
 /** Serves `/openapi.json`. The document is cached until the set of kinds changes. */
 @Controller()
 export class OpenApiController {
   constructor(
-    private readonly kinds: NodeRecordKindCatalog,
-    private readonly facts: LocalNodeIdentityAndState,
+    private readonly kinds: KnownKinds,
+    private readonly nodeInfo: LocalNodeInfo,
     private readonly admin: AdminRouter,
   ) {}
 
@@ -22,6 +22,6 @@ export class OpenApiController {
   }
 
   private readonly described = memoizeByObject((kinds: ActiveKinds) => ({
-    text: JSON.stringify(openApiDocument(kinds, this.facts.version, this.admin.list())),
+    text: JSON.stringify(openApiDocument(kinds, this.nodeInfo.version, this.admin.list())),
   }));
 }

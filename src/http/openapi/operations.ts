@@ -1,6 +1,6 @@
 import { ERROR_CODES } from '@metad/contract';
 import type { JsonSchema } from '@metad/kinds';
-import { schemaReference } from './named-schemas.js';
+import { schemaReference } from './openapi-schema-registry.js';
 
 const TEXT = { type: 'string' };
 const inPath = (name: string, schema: JsonSchema = TEXT) => ({

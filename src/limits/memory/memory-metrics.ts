@@ -1,4 +1,4 @@
-import type { MemoryPressureDetector } from './memory-gauge.js';
+import type { MemoryPressureDetector } from './memory-pressure-detector.js';
 
 /**
  * Returns the Prometheus metrics for process memory. Each name maps to its help text and a function

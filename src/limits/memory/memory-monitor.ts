@@ -2,7 +2,7 @@ import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import { PeriodicTask, type Clock } from '@metad/foundation';
 import { LifecycleHooks } from '../../common/lifecycle-hooks.js';
 import { CLOCK } from '../../common/tokens.js';
-import { MemoryPressureDetector } from './memory-gauge.js';
+import { MemoryPressureDetector } from './memory-pressure-detector.js';
 
 const intervalMs = 250;
 

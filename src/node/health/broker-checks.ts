@@ -1,7 +1,7 @@
 import type { NatsSettings } from '../../config/configuration.js';
 import { UNKNOWN_SUBJECT } from '../../transport/nats/denied-subscriptions.js';
-import { NODE_INBOX_PREFIX } from '../../transport/nats/inboxes.js';
-import type { NatsConnectionMonitor } from '../../transport/nats/nats-connection.js';
+import { NODE_INBOX_PREFIX } from '../../transport/nats/reply-subject-policy.js';
+import type { NatsConnectionMonitor } from '../../transport/nats/nats-connection-monitor.js';
 import type { HealthCheckResult } from './health-checks.js';
 
 const loginRejectedMsMax = 60_000;

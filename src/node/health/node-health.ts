@@ -1,16 +1,16 @@
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import type { PartitionId } from '@metad/foundation';
-import { FatalErrorReporter } from '../../common/fatal-errors.js';
+import { FatalErrorReporter } from '../../common/fatal-error-reporter.js';
 import { NODE_CONFIGURATION_TOKEN } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
 import { ClockSkewMonitor } from '../../consensus/comparison/clock-skew-monitor.js';
-import { ConsensusService } from '../../consensus/consensus.js';
+import { ConsensusService } from '../../consensus/consensus.service.js';
 import { LocalReplicas } from '../../consensus/local-replicas.js';
-import { ClusterTopologyCache } from '../../consensus/partition-directory.js';
-import { MemoryPressureDetector } from '../../limits/memory/memory-gauge.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
+import { MemoryPressureDetector } from '../../limits/memory/memory-pressure-detector.js';
 import { ProjectionService } from '../../projection/projection.service.js';
-import { NatsConnectionMonitor } from '../../transport/nats/nats-connection.js';
-import { NodeLifecycle } from '../lifecycle.js';
+import { NatsConnectionMonitor } from '../../transport/nats/nats-connection-monitor.js';
+import { NodeLifecycle } from '../node-lifecycle.js';
 import { checkBroker, checkLogin } from './broker-checks.js';
 import { HealthChecks, type HealthCheckResult } from './health-checks.js';
 
@@ -27,7 +27,7 @@ export class NodeHealth implements OnModuleInit {
     private readonly lifecycle: NodeLifecycle,
     private readonly nats: NatsConnectionMonitor,
     private readonly consensus: ConsensusService,
-    private readonly directory: ClusterTopologyCache,
+    private readonly directory: PartitionDirectory,
     private readonly replicas: LocalReplicas,
     private readonly clocks: ClockSkewMonitor,
     private readonly memory: MemoryPressureDetector,

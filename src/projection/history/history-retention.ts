@@ -11,7 +11,7 @@ import {
 } from '@metad/projection';
 import { PositionCompacted } from '../../events/event-source.js';
 import type { ProjectionJobDependencies } from '../jobs/jobs-ports.js';
-import type { ProjectionJobRunner } from '../jobs/projection-jobs.js';
+import type { ProjectionJobRunner } from '../jobs/projection-job-runner.js';
 import { trimRetainedHistory } from '../jobs/retained-history.js';
 import { HistoryVacuum } from './history-vacuum.js';
 import { publishSnapshotHorizon } from './snapshot-horizon.js';

@@ -28,7 +28,7 @@ import type { ProjectionJobDependencies } from './jobs-ports.js';
 export async function findInheritedHistory(
   ports: ProjectionJobDependencies,
   partition: PartitionId,
-  pace: ProjectionJobThrottle,
+  throttle: ProjectionJobThrottle,
 ): Promise<InheritedRows | null> {
   const { database, processor, source } = ports;
   const live = processor.versions.find(({ name }) => name === 'history');
@@ -50,7 +50,7 @@ export async function findInheritedHistory(
   if (states.size === 0 && !ports.former.includes(builder)) return null;
   const rows = () => readAppendedRows(database, table, partition, asLogIndex(snapshot.index - 1));
   try {
-    const reached = await lastStates(table.shape, rows(), pace);
+    const reached = await lastStates(table.shape, rows(), throttle);
     if (reached.size !== states.size) return null;
     for (const [identity, state] of states) if (reached.get(identity) !== state) return null;
   } catch (error) {
@@ -72,13 +72,13 @@ export async function keepLiveHistory(
   ports: ProjectionJobDependencies,
   partition: PartitionId,
   { index, term, time }: PartitionRecordsAtLogIndex,
-  pace: ProjectionJobThrottle,
+  throttle: ProjectionJobThrottle,
 ): Promise<InheritedRows | null> {
   const { database, processor, clock } = ports;
   const live = processor.versions.find(({ name }) => name === 'history');
   const [table] = live?.tables ?? [];
   if (!live || !table || live.fault?.kind === 'missing') return null;
-  if (live.fault?.kind === 'foreign') return findInheritedHistory(ports, partition, pace);
+  if (live.fault?.kind === 'foreign') return findInheritedHistory(ports, partition, throttle);
   await publishSnapshotHorizon(ports, live, partition);
   const readHorizon = () => readTableHorizon(database, live, partition);
   let horizon = await readHorizon();
@@ -87,7 +87,7 @@ export async function keepLiveHistory(
     (live.cursors.get(partition)?.index ?? 0) < index;
   while (live.fault === null && processor.versions.includes(live) && isBusy()) {
     await sleepBeforeRetry(clock, 0);
-    await pace.turn();
+    await throttle.turn();
     horizon = await readHorizon();
   }
   if ((horizon?.index ?? 0) >= index || (live.cursors.get(partition)?.index ?? 0) < index)
@@ -112,12 +112,12 @@ const stateOf = (record: Readonly<Record<'version' | 'createdAt', unknown>>): st
 async function lastStates(
   { columns }: ProjectionTableDefinition,
   chunks: AsyncIterable<readonly Row[]>,
-  pace: ProjectionJobThrottle,
+  throttle: ProjectionJobThrottle,
 ): Promise<ReadonlyMap<string, string>> {
   const places = new Map(columns.map(({ name }, at) => [name, at]));
   const states = new Map<string, string>();
   for await (const rows of chunks) {
-    await pace.turn();
+    await throttle.turn();
     for (const row of rows) {
       const cell = (name: string): unknown => row[places.get(name) ?? -1];
       const identity = identityOf({

@@ -1,4 +1,4 @@
-import type { LiveProjectionProcessor, ProjectionDefinition, SqlDatabase } from '@metad/projection';
+import type { ProjectionProcessor, ProjectionDefinition, SqlDatabase } from '@metad/projection';
 import type { ProjectionEngineDependencies } from '../projection-ports.js';
 
 export interface ProjectionJobDependencies extends Omit<
@@ -6,7 +6,7 @@ export interface ProjectionJobDependencies extends Omit<
   'history' | 'hold' | 'placement'
 > {
   readonly database: SqlDatabase;
-  readonly processor: LiveProjectionProcessor;
+  readonly processor: ProjectionProcessor;
   readonly incarnation: string;
   /** The earlier incarnations from which the current one descends. */
   readonly former: readonly string[];

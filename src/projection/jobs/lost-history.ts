@@ -28,7 +28,7 @@ export async function countLostHistoryRows(
   live: ProjectionVersion,
   rebuilt: ProjectionVersion,
   source: ProjectionJobOptions['source'],
-  pace: ProjectionJobThrottle,
+  throttle: ProjectionJobThrottle,
   horizonOf: (partition: PartitionId) => number,
 ): Promise<number | null> {
   const [before] = live.tables;
@@ -54,7 +54,7 @@ export async function countLostHistoryRows(
   try {
     for (const { partition, index } of rebuilt.cursors.values()) {
       for (let from = horizonOf(partition); from < index; from += indexesPerStatement) {
-        await pace.turn();
+        await throttle.turn();
         const to = Math.min(from + indexesPerStatement, index);
         const values = [partition, from, to, HISTORY_START_EVENT_TYPE];
         const { rows } = await database.run<{ readonly count: number }>({ text, values });

@@ -1,4 +1,4 @@
-import type { MetricDefinitions } from '../../telemetry/metrics.js';
+import type { MetricDefinitions } from '../../telemetry/metrics-registry.js';
 import type { VerificationStatus } from './verification-status.js';
 
 /** Returns the metrics for the results of verifications. */

@@ -27,7 +27,7 @@ export async function verifyLiveProjectionTables(
     'database' | 'source' | 'clock' | 'partitions' | 'processor' | 'present'
   >,
   live: () => ProjectionVersion,
-  pace: ProjectionJobThrottle,
+  throttle: ProjectionJobThrottle,
 ): Promise<VerificationReport> {
   const { partitions, source, processor } = ports;
   await source.refresh?.(partitions());
@@ -36,10 +36,10 @@ export async function verifyLiveProjectionTables(
   for (const [partition, head] of heads) {
     const watermark = processor.watermark(live().name);
     while (isMoving() && !(await watermark?.wait(partition, head, pollIntervalMs)))
-      await pace.turn();
+      await throttle.turn();
   }
   const { database, clock } = ports;
-  const turn = (): Promise<void> => pace.turn();
+  const turn = (): Promise<void> => throttle.turn();
   const version = live();
   // Another node that shares the tables may have written rows for log entries that this node
   // cannot read yet. Wait until those entries are readable.
@@ -54,7 +54,7 @@ export async function verifyLiveProjectionTables(
       const { fault } = version;
       if (fault?.kind === 'foreign')
         throw new Error(`cannot verify the projection: ${fault.reason}`);
-      await pace.turn().then(() => sleepBeforeRetry(clock, 0));
+      await throttle.turn().then(() => sleepBeforeRetry(clock, 0));
       await source.refresh?.([partition]);
     }
     if (source.head(partition) === index) {
@@ -78,7 +78,7 @@ export async function verifyLiveProjectionTables(
     // tables, and then verify those.
     await sleepBeforeRetry(clock, longest);
     if (live() === version) throw error;
-    return verifyLiveProjectionTables(ports, live, pace);
+    return verifyLiveProjectionTables(ports, live, throttle);
   }
   for (const [partition, head] of isMoving() ? heads : []) {
     const held = report.partitions.find((found) => found.partition === partition)?.index ?? 0;

@@ -15,7 +15,7 @@ type RetiredVersion = Pick<ProjectionVersionEntity, 'projection' | 'version' | '
 type JobVersion = Pick<Job, 'kind' | 'projection' | 'version'>;
 
 /** Drops projection versions that are no longer needed. Each version is a full copy of the rows. */
-export class ProjectionVersionCleaner {
+export class VersionCleaner {
   constructor(
     private readonly ports: {
       readonly database: SqlDatabase;

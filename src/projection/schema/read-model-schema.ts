@@ -4,7 +4,7 @@ import type { Pool, PoolClient } from 'pg';
 import type { DataSource, QueryRunner, Repository } from 'typeorm';
 import { MIGRATIONS } from '../../../migrations/index.js';
 import type { ReadModelAdapter } from '../read-model-adapter.js';
-import { BreakingMigrationEntity } from './schema-requirement.entity.js';
+import { SchemaRequirementEntity } from './schema-requirement.entity.js';
 
 /**
  * Thrown when a newer release of metad has changed the database schema incompatibly, so that the
@@ -28,7 +28,7 @@ const KNOWN_MIGRATIONS: string[] = MIGRATIONS.map((migration) => new migration()
  * release can use the schema.
  */
 export async function newerReleaseRequiredBySchema(
-  requirements: Repository<BreakingMigrationEntity>,
+  requirements: Repository<SchemaRequirementEntity>,
 ): Promise<string | null> {
   // Sort the migrations by the 13-digit timestamp at the end of their names.
   const [newest] = (await requirements.find())
@@ -77,7 +77,7 @@ export async function migrateReadModel(
   const source = new DataSource({
     type: 'postgres',
     schema: options.schema,
-    entities: [BreakingMigrationEntity],
+    entities: [SchemaRequirementEntity],
     migrations: [...MIGRATIONS],
     migrationsTableName: MIGRATIONS_TABLE,
     synchronize: false,
@@ -160,7 +160,7 @@ async function rejectNewerSchema(runner: QueryRunner, schema: string): Promise<v
   const exists = (await runner.query(text, [schema])) as unknown[];
   if (exists.length === 0) return;
   const release = await newerReleaseRequiredBySchema(
-    runner.manager.getRepository(BreakingMigrationEntity),
+    runner.manager.getRepository(SchemaRequirementEntity),
   );
   if (release !== null) throw new SchemaTooNew(schema, release);
 }

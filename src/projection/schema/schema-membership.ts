@@ -11,9 +11,9 @@ import { Raw } from 'typeorm/find-options/operator/Raw.js';
 import type { ProjectionSettings, ReplicaPlacementView } from '../projection-ports.js';
 import { ProjectionPauseEntity } from './projection-pause.entity.js';
 import { newerReleaseRequiredBySchema } from './read-model-schema.js';
-import { NodeHeartbeatEntity } from './schema-node.entity.js';
-import { SchemaOwningClusterEntity } from './schema-owner.entity.js';
-import { BreakingMigrationEntity } from './schema-requirement.entity.js';
+import { SchemaNodeEntity } from './schema-node.entity.js';
+import { SchemaOwnerEntity } from './schema-owner.entity.js';
+import { SchemaRequirementEntity } from './schema-requirement.entity.js';
 
 /**
  * Identifies a cluster's Raft log. Log positions and projected rows are valid only for the log that
@@ -85,7 +85,7 @@ const HEARTBEAT_TIMEOUT = "interval '5 seconds'";
  * are then written only by the nodes whose definitions match them, and are not rebuilt until the
  * last of those nodes has left.
  */
-export class SharedSchemaWriterCoordinator {
+export class SchemaMembership {
   /** True if the tables in use match the table definitions in this node's code. */
   private fits = false;
   /**
@@ -125,12 +125,12 @@ export class SharedSchemaWriterCoordinator {
     schema: string,
     history: ClusterLogIdentity,
     ports: RegisterPorts,
-  ): Promise<SharedSchemaWriterCoordinator> {
+  ): Promise<SchemaMembership> {
     const owner = await claimSchema(database, history);
     if (owner !== history.incarnation) throw new SchemaOfAnother(schema, owner);
-    const register = new SharedSchemaWriterCoordinator(database, history, ports);
-    await register.refresh();
-    return register;
+    const membership = new SchemaMembership(database, history, ports);
+    await membership.refresh();
+    return membership;
   }
 
   start(): void {
@@ -216,18 +216,18 @@ export class SharedSchemaWriterCoordinator {
   private async refresh(): Promise<void> {
     const { database, ports, pauseChanges } = this;
     const release = await newerReleaseRequiredBySchema(
-      await typeOrmRepositoryForSession(database, BreakingMigrationEntity),
+      await typeOrmRepositoryForSession(database, SchemaRequirementEntity),
     );
     if (release !== null) return ports.onLost(`the schema now needs metad ${release} or newer`);
 
-    const owners = await typeOrmRepositoryForSession(database, SchemaOwningClusterEntity);
+    const owners = await typeOrmRepositoryForSession(database, SchemaOwnerEntity);
     const [owner] = await owners.find();
     if (owner?.incarnation !== this.history.incarnation) {
       const name = owner ? `cluster ${owner.incarnation}` : 'no cluster';
       return ports.onLost(`the PostgreSQL schema is now owned by ${name}`);
     }
 
-    const nodes = await typeOrmRepositoryForSession(database, NodeHeartbeatEntity);
+    const nodes = await typeOrmRepositoryForSession(database, SchemaNodeEntity);
     await nodes.upsert(
       {
         node: ports.node,
@@ -277,7 +277,7 @@ function claimSchema(
   force = false,
 ): Promise<string> {
   return database.transaction(async (session) => {
-    const owners = await typeOrmRepositoryForSession(session, SchemaOwningClusterEntity);
+    const owners = await typeOrmRepositoryForSession(session, SchemaOwnerEntity);
     const owner = { cluster, incarnation, since: currentDatabaseTimeSql };
     await owners.createQueryBuilder().insert().values(owner).orIgnore().execute();
     const lock = { mode: 'pessimistic_write' } as const;

@@ -4,7 +4,7 @@ import { Entity } from 'typeorm/decorator/entity/Entity.js';
 
 /** The last heartbeat of a node that writes to the schema. */
 @Entity('schema_node')
-export class NodeHeartbeatEntity {
+export class SchemaNodeEntity {
   @PrimaryColumn('text')
   readonly node!: string;
 

@@ -4,7 +4,7 @@ import { Entity } from 'typeorm/decorator/entity/Entity.js';
 
 /** The cluster that owns the schema. Other clusters do not write to it. */
 @Entity('schema_owner')
-export class SchemaOwningClusterEntity {
+export class SchemaOwnerEntity {
   /** Always true, so that the table has at most one row. */
   @PrimaryColumn('boolean')
   readonly single!: boolean;

@@ -7,7 +7,7 @@ import { Entity } from 'typeorm/decorator/entity/Entity.js';
  * include this migration must not use the schema.
  */
 @Entity('schema_needs')
-export class BreakingMigrationEntity {
+export class SchemaRequirementEntity {
   @PrimaryColumn('text')
   readonly migration!: string;
 

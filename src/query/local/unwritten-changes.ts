@@ -1,8 +1,8 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { RecordChange } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
-import { BufferedLogEntrySource } from '../../events/live-event-source.js';
-import { LocalReadBarrier } from './node-barrier.js';
+import { LocalEntrySource } from '../../events/local-entry-source.js';
+import { LocalReadBarrier } from './local-read-barrier.js';
 
 /**
  * Maximum number of a partition's unwritten log entries that are tested against a list's filter. If
@@ -22,8 +22,8 @@ export type ChangeTest = (change: RecordChange) => boolean;
 @Injectable()
 export class UnwrittenChanges {
   constructor(
-    @Inject(BufferedLogEntrySource)
-    private readonly entries: Pick<BufferedLogEntrySource, 'readBuffered'>,
+    @Inject(LocalEntrySource)
+    private readonly entries: Pick<LocalEntrySource, 'readBuffered'>,
     @Inject(LocalReadBarrier) private readonly barrier: Pick<LocalReadBarrier, 'reach'>,
   ) {}
 

@@ -1,5 +1,5 @@
 import { ProtocolAdapter } from '../../common/protocol-adapter.js';
-import type { NodeRecordKindCatalog } from '../../consensus/known-kinds.js';
+import type { KnownKinds } from '../../consensus/known-kinds.js';
 import type { NamespaceLimiters } from '../../limits/namespace-limiters.js';
 import { BrokerLimits } from '../../transport/nats/broker-limits.js';
 import { UnwrittenChanges } from '../local/unwritten-changes.js';
@@ -23,7 +23,7 @@ export const noBufferedChanges = new UnwrittenChanges(
 
 /** Creates the query service of a node that has a replica of every partition. */
 export function createQueryService(
-  kinds: Pick<NodeRecordKindCatalog, 'now'>,
+  kinds: Pick<KnownKinds, 'now'>,
   lookup: RecordLookup,
   barrier: ReadBarrier,
   model: ReadModel | null,

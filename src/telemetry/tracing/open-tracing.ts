@@ -1,5 +1,5 @@
 import type { SpanExporter } from '@opentelemetry/sdk-trace-base';
-import { CommandTracer } from './tracing.js';
+import { CommandTracer } from './command-tracer.js';
 
 export interface TracingSettings {
   /** Base URL of the OTLP receiver, such as `http://collector:4318`. */

@@ -5,7 +5,7 @@ import {
   type RequestRouteAndCaller,
   type NodeRequestHandlingSettings,
 } from '../incoming-request.js';
-import { encodeJson, PreEncodedJsonReply } from '../json-text.js';
+import { encodeJson, PreEncodedJsonReply } from '../pre-encoded-json-reply.js';
 import { encodeBatchReply, shortenCommandReply, shortenError } from '../list-reply.js';
 import { fitsInto } from './broker-limits.js';
 import type { EndpointStatistics } from './endpoint-statistics.js';

@@ -18,11 +18,11 @@ import {
 } from '../../common/tokens.js';
 import { waitForPromiseOrTimeout } from '../../common/wait-at-most.js';
 import type { Configuration } from '../../config/configuration.js';
-import { FailedAttemptCounter } from '../../limits/failed-attempts.js';
+import { FailedAttemptCounter } from '../../limits/failed-attempt-counter.js';
 import { MESSAGE_PATTERNS, type MessagePatternName } from '../patterns.js';
 import { payloadBytesMaxOf } from './broker-limits.js';
 import { EndpointStatistics } from './endpoint-statistics.js';
-import { ReplySubjectPolicy } from './inboxes.js';
+import { ReplySubjectPolicy } from './reply-subject-policy.js';
 import {
   handleRequestBatch,
   createUnbatchedNatsRequest,

@@ -1,6 +1,6 @@
-import type { JsonEncodedRecordChange } from '../encoded-change.js';
+import type { EncodedChange } from '../encoded-change.js';
 import { changeMatchesFields, type WatchFilter } from '@metad/kinds/queries';
-import type { SameFilterWatcherGroup } from './watch-channel.js';
+import type { WatchChannel } from './watch-channel.js';
 
 /**
  * Bit flags for the fields that a watch filter specifies: namespace, kind and ID. Each of the eight
@@ -15,10 +15,10 @@ const ID = 1;
  * every filter. A change needs one map lookup per combination of filter fields in use, however many
  * watchers there are.
  */
-export class WatcherGroupIndex {
-  private readonly byShape: Map<string, Set<SameFilterWatcherGroup>>[] = Array.from(
+export class ChannelIndex {
+  private readonly byShape: Map<string, Set<WatchChannel>>[] = Array.from(
     { length: 8 },
-    () => new Map<string, Set<SameFilterWatcherGroup>>(),
+    () => new Map<string, Set<WatchChannel>>(),
   );
   private count = 0;
 
@@ -26,7 +26,7 @@ export class WatcherGroupIndex {
     return this.count === 0;
   }
 
-  add(channel: SameFilterWatcherGroup): void {
+  add(channel: WatchChannel): void {
     const { table, key } = this.placeOf(channel.filter);
     const channels = table.get(key);
     if (channels === undefined) table.set(key, new Set([channel]));
@@ -34,7 +34,7 @@ export class WatcherGroupIndex {
     this.count += 1;
   }
 
-  remove(channel: SameFilterWatcherGroup): void {
+  remove(channel: WatchChannel): void {
     const { table, key } = this.placeOf(channel.filter);
     const channels = table.get(key);
     if (!channels?.delete(channel)) return;
@@ -46,13 +46,10 @@ export class WatcherGroupIndex {
    * Calls `visit` for every channel (group of watchers with equal filters) whose filter matches the
    * change.
    */
-  forEachMatching(
-    text: JsonEncodedRecordChange,
-    visit: (channel: SameFilterWatcherGroup) => void,
-  ): void {
+  forEachMatching(text: EncodedChange, visit: (channel: WatchChannel) => void): void {
     const { change } = text;
     for (let shape = 0; shape < this.byShape.length; shape += 1) {
-      const table = this.byShape[shape] as Map<string, Set<SameFilterWatcherGroup>>;
+      const table = this.byShape[shape] as Map<string, Set<WatchChannel>>;
       if (table.size === 0) continue;
       const id = (shape & ID) === 0 ? '' : change.key;
       const channels = table.get(keyOf(shape, change.namespace, change.kind, id));
@@ -65,7 +62,7 @@ export class WatcherGroupIndex {
   private placeOf({ namespace, kind, id }: WatchFilter) {
     const shape =
       (namespace === null ? 0 : NAMESPACE) + (kind === null ? 0 : KIND) + (id === null ? 0 : ID);
-    const table = this.byShape[shape] as Map<string, Set<SameFilterWatcherGroup>>;
+    const table = this.byShape[shape] as Map<string, Set<WatchChannel>>;
     return { table, key: keyOf(shape, namespace ?? '', kind ?? '', id ?? '') };
   }
 }

@@ -5,11 +5,11 @@ import type { NatsConnection } from '@nats-io/transport-node';
 import { ProtocolAdapter } from '../../common/protocol-adapter.js';
 import type { Logger } from '../../common/logger.js';
 import { NATS_CONNECTION, LOGGER, NATS_SUBJECTS_TOKEN } from '../../common/tokens.js';
-import { ConsensusService } from '../../consensus/consensus.js';
+import { ConsensusService } from '../../consensus/consensus.service.js';
 import { createSingleNatsHeader } from '../../transport/nats/fast-publish.js';
 import type { AppliedLogEntrySource } from '../../events/event-source.js';
-import { BufferedLogEntrySource } from '../../events/live-event-source.js';
-import { WatchMessageEncoder } from '../watch-message.js';
+import { LocalEntrySource } from '../../events/local-entry-source.js';
+import { WatchMessageEncoder } from '../watch-message-encoder.js';
 
 /**
  * Publishes every committed event from the leader, as a plain NATS message on
@@ -22,11 +22,11 @@ import { WatchMessageEncoder } from '../watch-message.js';
  * entry, so they share JSON text with the command's reply and leave in the same write to NATS.
  */
 @Injectable()
-export class CommittedEventNatsPublisher {
+export class EventFeed {
   private stopListening: (() => void) | null = null;
 
   constructor(
-    @Inject(BufferedLogEntrySource) private readonly source: AppliedLogEntrySource,
+    @Inject(LocalEntrySource) private readonly source: AppliedLogEntrySource,
     @Inject(ConsensusService) private readonly consensus: Pick<ConsensusService, 'serves'>,
     private readonly messages: WatchMessageEncoder,
     @Inject(NATS_CONNECTION)

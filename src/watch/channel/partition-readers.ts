@@ -17,7 +17,7 @@ type SelectingReader = LogReader & { selection: ChangeSelection };
  * While there are filters, every partition is followed: a local replica can leave at any time, and
  * a change of the kinds can extend a filter to further partitions.
  */
-export class WatchedPartitionReaders {
+export class PartitionReaders {
   private readonly readers = new Map<PartitionId, SelectingReader>();
   private readonly filters = new Set<WatchFilter>();
   /**

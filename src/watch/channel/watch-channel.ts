@@ -1,14 +1,14 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import type { WatchFilter } from '@metad/kinds/queries';
-import type { JsonEncodedRecordChange } from '../encoded-change.js';
-import type { WatchMessageEncoder } from '../watch-message.js';
+import type { EncodedChange } from '../encoded-change.js';
+import type { WatchMessageEncoder } from '../watch-message-encoder.js';
 import type { Watcher } from '../session/watcher.js';
 
 export type BehindListener = (watcher: Watcher, partition: PartitionId) => void;
 
 /** A group of watchers with equal filters. Each matching event is encoded once for all of them. */
-export class SameFilterWatcherGroup {
+export class WatchChannel {
   readonly members = new Set<Watcher>();
   /**
    * For each partition, the log index of the last entry with an event that matched this group's
@@ -18,7 +18,7 @@ export class SameFilterWatcherGroup {
 
   /**
    * Creates a group of watchers for one filter. `cursors` holds, per partition, the log index up to
-   * which `WatchEventDispatcher` has already dispatched events.
+   * which `WatchHub` has already dispatched events.
    */
   constructor(
     readonly filter: WatchFilter,
@@ -33,7 +33,7 @@ export class SameFilterWatcherGroup {
    * Sends the matching events of one log entry to every watcher in this group that is not lagging
    * behind.
    */
-  offer(entry: AppliedEntry, texts: readonly JsonEncodedRecordChange[]): void {
+  offer(entry: AppliedEntry, texts: readonly EncodedChange[]): void {
     const { partition, index } = entry;
     const previous = this.passed.get(partition) ?? 0;
     this.passed.set(partition, index);
@@ -49,7 +49,7 @@ export class SameFilterWatcherGroup {
 
   /**
    * Marks every watcher in this group as behind in a partition, so that each reads the missed log
-   * entries separately. Called when `WatchEventDispatcher`, the shared log reader, has failed to read the
+   * entries separately. Called when `WatchHub`, the shared log reader, has failed to read the
    * entries after `index`.
    */
   loseTrack(partition: PartitionId, index: number): void {
@@ -70,7 +70,7 @@ export class SameFilterWatcherGroup {
 export function encodeLogEntryWatchMessages(
   messages: WatchMessageEncoder,
   { partition, index }: AppliedEntry,
-  texts: readonly JsonEncodedRecordChange[],
+  texts: readonly EncodedChange[],
   previous: number,
 ): Uint8Array[] {
   return texts.map((text, at) => {

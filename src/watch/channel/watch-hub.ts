@@ -5,15 +5,15 @@ import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
 import { coversSelection } from '../../events/change-selection.js';
 import { PositionCompacted, type AllPartitionsEntrySource } from '../../events/event-source.js';
-import { WatcherGroupIndex } from './channel-index.js';
-import { WatchedPartitionReaders } from './partition-readers.js';
-import { SameFilterWatcherGroup, type BehindListener } from './watch-channel.js';
+import { ChannelIndex } from './channel-index.js';
+import { PartitionReaders } from './partition-readers.js';
+import { WatchChannel, type BehindListener } from './watch-channel.js';
 import { partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
 import { LOGGER } from '../../common/tokens.js';
 import { ClusterEntrySource } from '../../events/cluster-entry-source.js';
-import type { JsonEncodedRecordChange } from '../encoded-change.js';
-import { LocalRecordReader } from '../local-records.js';
-import { WatchMessageEncoder } from '../watch-message.js';
+import type { EncodedChange } from '../encoded-change.js';
+import { LocalRecordReader } from '../local-record-reader.js';
+import { WatchMessageEncoder } from '../watch-message-encoder.js';
 import type { WatchPartitionStatusSource } from '../watch-ports.js';
 import type { Watcher } from '../session/watcher.js';
 
@@ -25,14 +25,14 @@ const entriesPerRead = 256;
  * log and reads nothing.
  */
 @Injectable()
-export class WatchEventDispatcher {
-  private readonly readers: WatchedPartitionReaders;
+export class WatchHub {
+  private readonly readers: PartitionReaders;
   private readonly cursors = new Map<PartitionId, number>();
   /** The partitions that were found on other nodes. Their cursors are set once a head is known. */
   private readonly seenRemote = new Set<PartitionId>();
   private readonly pumping = new Set<PartitionId>();
-  private readonly channels = new Map<string, SameFilterWatcherGroup>();
-  private readonly index = new WatcherGroupIndex();
+  private readonly channels = new Map<string, WatchChannel>();
+  private readonly index = new ChannelIndex();
   private stopListening: (() => void) | null = null;
   private history = 0;
   /** Called when a watcher falls behind in a partition. The catch-up reader sets this callback. */
@@ -44,7 +44,7 @@ export class WatchEventDispatcher {
     private readonly messages: WatchMessageEncoder,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
-    this.readers = new WatchedPartitionReaders(source, partitions);
+    this.readers = new PartitionReaders(source, partitions);
   }
 
   start(): void {
@@ -125,13 +125,13 @@ export class WatchEventDispatcher {
     this.trackAll();
   }
 
-  private channelOf(filter: WatchFilter): SameFilterWatcherGroup {
+  private channelOf(filter: WatchFilter): WatchChannel {
     let channel = this.channels.get(filter.key);
     if (channel === undefined) {
       if (this.index.isEmpty) this.forgetRemoteCursors();
       this.trackAll();
       const onBehind: BehindListener = (watcher, partition) => this.onBehind(watcher, partition);
-      channel = new SameFilterWatcherGroup(filter, this.cursors, this.messages, onBehind);
+      channel = new WatchChannel(filter, this.cursors, this.messages, onBehind);
       this.channels.set(filter.key, channel);
       this.index.add(channel);
       this.readers.add(filter);
@@ -213,7 +213,7 @@ export class WatchEventDispatcher {
     this.cursors.set(partition, index);
   }
 
-  private deliver(entry: AppliedEntry, texts: readonly JsonEncodedRecordChange[]): void {
+  private deliver(entry: AppliedEntry, texts: readonly EncodedChange[]): void {
     const [first] = texts;
     if (texts.length === 1 && first !== undefined) {
       // Fast path for the common case of a log entry with one event. The event goes directly to
@@ -224,10 +224,8 @@ export class WatchEventDispatcher {
     for (const [channel, passed] of this.passedBy(texts)) channel.offer(entry, passed);
   }
 
-  private passedBy(
-    texts: readonly JsonEncodedRecordChange[],
-  ): Map<SameFilterWatcherGroup, JsonEncodedRecordChange[]> {
-    const byChannel = new Map<SameFilterWatcherGroup, JsonEncodedRecordChange[]>();
+  private passedBy(texts: readonly EncodedChange[]): Map<WatchChannel, EncodedChange[]> {
+    const byChannel = new Map<WatchChannel, EncodedChange[]>();
     for (const text of texts) {
       this.index.forEachMatching(text, (channel) => {
         const passed = byChannel.get(channel);

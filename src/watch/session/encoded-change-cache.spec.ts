@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import type { AppliedEntry, RecordChange } from '@metad/eventsourcing';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
-import type { JsonEncodedRecordChange } from '../encoded-change.js';
-import { FakeWatchLog } from '../testing/watched-log.js';
-import { WatchMessageEncoder } from '../watch-message.js';
+import type { EncodedChange } from '../encoded-change.js';
+import { FakeWatchLog } from '../testing/fake-watch-log.js';
+import { WatchMessageEncoder } from '../watch-message-encoder.js';
 
 const one = asPartitionId(1);
 const limits = { textsMax: 8, bytesMax: 40_000 };
@@ -15,11 +15,11 @@ async function messagesOver(changes: number, valueBytes: number) {
   for (let at = 0; at < changes; at += 1) log.append(1, { key: 'a', value: { note } });
   const entries = await log.read(one, asLogIndex(0), changes);
   const messages = new WatchMessageEncoder(log, limits);
-  const keptText = (at: number): JsonEncodedRecordChange => {
+  const keptText = (at: number): EncodedChange => {
     const entry = entries[at] as AppliedEntry;
     return messages.cachedText(entry, entry.changes[0] as RecordChange);
   };
-  const make = (at: number): JsonEncodedRecordChange => {
+  const make = (at: number): EncodedChange => {
     const text = keptText(at);
     messages.change(text, one, at, false);
     return text;

@@ -1,5 +1,5 @@
 import type { RecordChange } from '@metad/eventsourcing';
-import type { JsonEncodedRecordChange } from '../encoded-change.js';
+import type { EncodedChange } from '../encoded-change.js';
 
 export interface EncodedChangeCacheLimits {
   readonly textsMax: number;
@@ -17,7 +17,7 @@ export interface EncodedChangeCacheLimits {
 const defaultLimits: EncodedChangeCacheLimits = { textsMax: 4_096, bytesMax: 16 * 1024 * 1024 };
 
 interface CacheEntry {
-  readonly text: JsonEncodedRecordChange;
+  readonly text: EncodedChange;
   bytes: number;
 }
 
@@ -31,11 +31,11 @@ export class EncodedChangeCache {
 
   constructor(private readonly limits: EncodedChangeCacheLimits = defaultLimits) {}
 
-  of(change: RecordChange): JsonEncodedRecordChange | undefined {
+  of(change: RecordChange): EncodedChange | undefined {
     return this.kept.get(change)?.text;
   }
 
-  add(text: JsonEncodedRecordChange): void {
+  add(text: EncodedChange): void {
     const bytes = text.bytesHeld;
     this.kept.set(text.change, { text, bytes });
     this.bytes += bytes;
@@ -46,7 +46,7 @@ export class EncodedChangeCache {
    * Updates the cache's byte count after another message was encoded for a change. Does nothing if
    * the change is not in the cache.
    */
-  updateSize(text: JsonEncodedRecordChange): void {
+  updateSize(text: EncodedChange): void {
     const kept = this.kept.get(text.change);
     if (kept?.text !== text) return;
     const bytes = text.bytesHeld;

@@ -18,7 +18,7 @@ interface Waiting {
  * Watchers wait for a slot in order of arrival, with namespaces taking turns. A watcher keeps its
  * slot for the whole replay, even if flow control pauses it briefly.
  */
-export class LogReplayConcurrencyLimiter {
+export class ReplayScheduler {
   /** The watchers that hold a replay slot, each with the time of its last progress. */
   private readonly holders = new Map<Watcher, number>();
   private readonly waiting = new Map<Watcher, Waiting>();
@@ -26,7 +26,7 @@ export class LogReplayConcurrencyLimiter {
   /** Creates the replay scheduler. `now` returns monotonic milliseconds. */
   constructor(
     private readonly now: () => number,
-    private readonly replays: ConcurrencyLimiter,
+    private readonly replayLimiter: ConcurrencyLimiter,
   ) {}
 
   has(watcher: Watcher): boolean {
@@ -42,7 +42,7 @@ export class LogReplayConcurrencyLimiter {
     if (this.holders.has(watcher) || this.waiting.has(watcher)) return;
     const waiting: Waiting = { resume: () => undefined, withdraw: () => undefined };
     this.waiting.set(watcher, waiting);
-    waiting.withdraw = this.replays.ask(watcher.namespace, () => {
+    waiting.withdraw = this.replayLimiter.ask(watcher.namespace, () => {
       this.waiting.delete(watcher);
       this.holders.set(watcher, this.now());
       waiting.resume();
@@ -57,7 +57,7 @@ export class LogReplayConcurrencyLimiter {
   }
 
   leave(watcher: Watcher): void {
-    if (this.holders.delete(watcher)) this.replays.release(watcher.namespace);
+    if (this.holders.delete(watcher)) this.replayLimiter.release(watcher.namespace);
     this.waiting.get(watcher)?.withdraw();
     this.waiting.delete(watcher);
   }
@@ -71,7 +71,7 @@ export class LogReplayConcurrencyLimiter {
     }
     for (const [watcher, wentOnAt] of this.holders) {
       if (watcher.hasRoom || this.now() - wentOnAt < idleMsMax) continue;
-      if (this.replays.isWanted(watcher.namespace)) this.leave(watcher);
+      if (this.replayLimiter.isWanted(watcher.namespace)) this.leave(watcher);
     }
   }
 }

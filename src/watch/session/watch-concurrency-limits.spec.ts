@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { FakeWatchLog } from '../testing/watched-log.js';
+import { FakeWatchLog } from '../testing/fake-watch-log.js';
 import { WatchTestNode } from '../testing/watched-node.js';
 import type { Watcher } from './watcher.js';
 

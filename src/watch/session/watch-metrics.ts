@@ -1,4 +1,4 @@
-import type { MetricDefinitions } from '../../telemetry/metrics.js';
+import type { MetricDefinitions } from '../../telemetry/metrics-registry.js';
 
 /** Defines the metrics for the number of open watches and for watch resets by reason. */
 export const watchMetrics = (

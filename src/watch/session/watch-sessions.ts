@@ -2,20 +2,20 @@ import { Inject, Injectable, Optional } from '@nestjs/common';
 import type { Clock } from '@metad/foundation';
 import { MetadError } from '@metad/contract';
 import { PositionCompacted, type AllPartitionsEntrySource } from '../../events/event-source.js';
-import { WatchCatchUpReader } from './catch-up.js';
+import { CatchUpReader } from './catch-up-reader.js';
 import { partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { ClusterEntrySource } from '../../events/cluster-entry-source.js';
-import { WatchEventDispatcher } from '../channel/watch-hub.js';
-import { LocalRecordReader } from '../local-records.js';
-import { WatchMessageEncoder, type WatchResetReason } from '../watch-message.js';
+import { WatchHub } from '../channel/watch-hub.js';
+import { LocalRecordReader } from '../local-record-reader.js';
+import { WatchMessageEncoder, type WatchResetReason } from '../watch-message-encoder.js';
 import type { WatchPartitionStatusSource, WatchRecordSource, WatchSink } from '../watch-ports.js';
 import { watchStartIndex, type WatchStartPosition } from '../watch-request.js';
 import { WatchConcurrencyLimits } from './watch-concurrency-limits.js';
 import { sendWatchSnapshot } from './watch-snapshot.js';
 import { Watcher } from './watcher.js';
-import { defaultFlowControlLimits } from './watch-window.js';
+import { defaultFlowControlLimits } from './flow-control-window.js';
 
 export const defaultWatchSessionLimits = {
   /**
@@ -46,27 +46,27 @@ export class WatchSessions {
   /** Number of watches that were reset, by reason. */
   readonly resets = new Map<WatchResetReason, number>();
   private readonly watchers = new Set<Watcher>();
-  private readonly catchUp: WatchCatchUpReader;
+  private readonly catchUp: CatchUpReader;
   private incarnation: string | null = null;
 
   constructor(
-    private readonly hub: WatchEventDispatcher,
+    private readonly hub: WatchHub,
     @Inject(ClusterEntrySource) private readonly source: AllPartitionsEntrySource,
     @Inject(LocalRecordReader) private readonly partitions: WatchPartitionStatusSource,
     @Inject(LocalRecordReader) private readonly records: WatchRecordSource,
     private readonly messages: WatchMessageEncoder,
-    private readonly shares: WatchConcurrencyLimits,
+    private readonly concurrencyLimits: WatchConcurrencyLimits,
     @Inject(CLOCK) private readonly clock: Pick<Clock, 'monotonic'>,
     @Inject(LOGGER) private readonly logger: Logger,
     @Optional() private readonly limits: WatchSessionLimits = defaultWatchSessionLimits,
   ) {
     const now = (): number => clock.monotonic();
-    this.catchUp = new WatchCatchUpReader(
+    this.catchUp = new CatchUpReader(
       hub,
       source,
       messages,
       now,
-      shares.replays,
+      concurrencyLimits.replays,
       (watcher, error) => this.fail(watcher, error),
     );
     partitions.onChange(() => this.onPartitions());
@@ -89,7 +89,7 @@ export class WatchSessions {
    * or NO_LEADER if this node does not know the partitions yet.
    */
   open(filter: WatchFilter, from: WatchStartPosition, sink: WatchSink): Watcher {
-    const { partitions, shares, clock, limits } = this;
+    const { partitions, concurrencyLimits: shares, clock, limits } = this;
     if (partitionsForFilter(filter, partitions).length === 0) throw starting();
     const watcher = new Watcher(filter, sink, () => clock.monotonic(), limits.window);
     const { watches, snapshots } = shares;
@@ -170,7 +170,7 @@ export class WatchSessions {
   }
 
   private async beginWithSnapshot(watcher: Watcher): Promise<void> {
-    const { hub, partitions, records, messages, shares } = this;
+    const { hub, partitions, records, messages, concurrencyLimits: shares } = this;
     try {
       await sendWatchSnapshot(watcher, partitions, records, messages, (partition) =>
         this.catchUp.keepMissed(watcher, partition),
@@ -205,7 +205,7 @@ export class WatchSessions {
 
   private finish(watcher: Watcher, last: Uint8Array | null): void {
     if (!this.watchers.delete(watcher)) return;
-    this.shares.watches.release(watcher.namespace);
+    this.concurrencyLimits.watches.release(watcher.namespace);
     watcher.leaveQueue();
     this.hub.leave(watcher);
     this.source.release(watcher);

@@ -1,6 +1,6 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { partitionsForFilter, recordMatchesFilter } from '@metad/kinds/queries';
-import type { WatchMessageEncoder } from '../watch-message.js';
+import type { WatchMessageEncoder } from '../watch-message-encoder.js';
 import type { WatchPartitionStatusSource, WatchRecordSource } from '../watch-ports.js';
 import type { Watcher } from './watcher.js';
 

@@ -3,7 +3,7 @@ import type { PartitionId } from '@metad/foundation';
 import type { WatchFilter } from '@metad/kinds/queries';
 import type { ChangeSelection } from '../../events/change-selection.js';
 import type { WatchSink } from '../watch-ports.js';
-import { FlowControlWindow, type FlowControlLimits } from './watch-window.js';
+import { FlowControlWindow, type FlowControlLimits } from './flow-control-window.js';
 
 /** A watcher's position in a partition in which it is still catching up. */
 export interface CatchUpPosition {
@@ -18,7 +18,7 @@ export interface CatchUpPosition {
 
 /**
  * One open watch. In each partition, the watcher is either live or behind. A live watcher receives
- * events from the shared `WatchEventDispatcher` as they are applied; a watcher that is behind reads the log
+ * events from the shared `WatchHub` as they are applied; a watcher that is behind reads the log
  * from its own position. No messages are buffered: if the client is too slow, the watcher falls
  * behind.
  */
@@ -29,7 +29,7 @@ export class Watcher {
   readonly behind = new Map<PartitionId, CatchUpPosition>();
   /**
    * The last log index that this watcher has read, for each partition in which it is ahead of the
-   * shared `WatchEventDispatcher`. Entries up to that index are not sent again.
+   * shared `WatchHub`. Entries up to that index are not sent again.
    */
   private readonly ahead = new Map<PartitionId, number>();
   private readonly window: FlowControlWindow;
@@ -73,7 +73,7 @@ export class Watcher {
 
   /**
    * True if, in every partition, the watcher is neither behind nor ahead of the shared log reader,
-   * `WatchEventDispatcher`.
+   * `WatchHub`.
    */
   get isLiveEverywhere(): boolean {
     return this.behind.size === 0 && this.ahead.size === 0;

@@ -4,11 +4,11 @@ import { DEFAULT_NAMESPACE_QUOTA, type NamespaceQuota } from '@metad/state-machi
 import type { Logger } from '../../common/logger.js';
 import { NamespaceLimiters } from '../../limits/namespace-limiters.js';
 import { systemClock } from '@metad/client';
-import { NodeRecordKindCatalog } from '../../consensus/known-kinds.js';
+import { KnownKinds } from '../../consensus/known-kinds.js';
 import type { AllPartitionsEntrySource } from '../../events/event-source.js';
 import { ReadEventsHandler } from '../read-events.handler.js';
-import { CommittedEventNatsPublisher } from '../channel/event-feed.js';
-import { WatchEventDispatcher } from '../channel/watch-hub.js';
+import { EventFeed } from '../channel/event-feed.js';
+import { WatchHub } from '../channel/watch-hub.js';
 import {
   defaultWatchSessionLimits,
   WatchSessions,
@@ -17,10 +17,10 @@ import {
 import { WatchConcurrencyLimits } from '../session/watch-concurrency-limits.js';
 import type { Watcher } from '../session/watcher.js';
 import { parseWatchFilter } from '@metad/kinds/queries';
-import { WatchMessageEncoder } from '../watch-message.js';
+import { WatchMessageEncoder } from '../watch-message-encoder.js';
 import type { WatchSink } from '../watch-ports.js';
 import { parseWatchStart } from '../watch-request.js';
-import type { FakeWatchLog } from './watched-log.js';
+import type { FakeWatchLog } from './fake-watch-log.js';
 
 interface Received {
   readonly event: string;
@@ -61,12 +61,12 @@ export class WatchTestNode {
   now = 0;
   readonly published: { subject: string; body: Received; position: string }[] = [];
   readonly unexpected: unknown[] = [];
-  readonly kinds = new NodeRecordKindCatalog();
+  readonly kinds = new KnownKinds();
   leads = false;
   /** If true, publishing to NATS throws. */
   isCutOff = false;
   readonly sessions: WatchSessions;
-  readonly hub: WatchEventDispatcher;
+  readonly hub: WatchHub;
   readonly catchup: ReadEventsHandler;
 
   constructor(
@@ -76,7 +76,7 @@ export class WatchTestNode {
     source: AllPartitionsEntrySource = log,
   ) {
     const own = { ...DEFAULT_NAMESPACE_QUOTA, ...quota };
-    const shares = new WatchConcurrencyLimits(
+    const concurrencyLimits = new WatchConcurrencyLimits(
       new NamespaceLimiters({ of: () => own }, systemClock),
     );
     const messages = new WatchMessageEncoder(log);
@@ -93,21 +93,24 @@ export class WatchTestNode {
     };
     const consensus = { serves: () => this.leads };
     const subjects = createNatsSubjectBuilders('metad.v1');
-    const feed = new CommittedEventNatsPublisher(
-      log,
-      consensus,
-      messages,
-      connection,
-      subjects,
-      logger,
-    );
-    this.catchup = new ReadEventsHandler(source, log, messages, this.kinds, shares);
-    this.hub = new WatchEventDispatcher(source, log, messages, logger);
+    const feed = new EventFeed(log, consensus, messages, connection, subjects, logger);
+    this.catchup = new ReadEventsHandler(source, log, messages, this.kinds, concurrencyLimits);
+    this.hub = new WatchHub(source, log, messages, logger);
     const clock = { monotonic: () => this.now };
-    this.sessions = new WatchSessions(this.hub, source, log, log, messages, shares, clock, logger, {
-      ...defaultWatchSessionLimits,
-      ...limits,
-    });
+    this.sessions = new WatchSessions(
+      this.hub,
+      source,
+      log,
+      log,
+      messages,
+      concurrencyLimits,
+      clock,
+      logger,
+      {
+        ...defaultWatchSessionLimits,
+        ...limits,
+      },
+    );
     this.hub.start();
     feed.start();
   }

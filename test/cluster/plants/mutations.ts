@@ -11,7 +11,7 @@ export interface Mutation {
 
 export type PlantName = 'double-apply' | 'early-preconditions' | 'next-level';
 
-const machine = 'libs/state-machine/src/partition-machine.js';
+const machine = 'libs/state-machine/src/partition-state-machine.js';
 
 export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
   /** Simulates a future release with one more feature level. This mutation is not a bug. */

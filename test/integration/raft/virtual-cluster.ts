@@ -11,10 +11,10 @@ export async function startVirtualCluster(
   loopOf?: (self: NodeName, time: VirtualTime) => Pick<TestTime, 'clock' | 'turns'>,
 ): Promise<{ cluster: RaftCluster; hub: MemoryNetwork; time: VirtualTime }> {
   const time = new VirtualTime();
-  const hub = new MemoryNetwork(time.clock);
-  const transport = (self: NodeName) => Promise.resolve(hub.transport(self));
+  const memoryNetwork = new MemoryNetwork(time.clock);
+  const transport = (self: NodeName) => Promise.resolve(memoryNetwork.transport(self));
   const loops = loopOf === undefined ? {} : { loopOf: (self: NodeName) => loopOf(self, time) };
   const cluster = new RaftCluster({ transport, time, ...loops, ...options });
   await cluster.startAll();
-  return { cluster, hub, time };
+  return { cluster, hub: memoryNetwork, time };
 }

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { ClientOutputBuffer } from './outbox.js';
+import { Outbox } from './outbox.js';
 import { ProtocolParser } from './protocol-parser.js';
 import type { NatsProtocolCallbacks, PublishedMessage } from './protocol-parser.js';
 import { ProtocolViolation } from './protocol-violation.js';
@@ -48,7 +48,7 @@ const DEFAULTS: ConnectOptions = {
 /** A client connection, with its socket, subscriptions and CONNECT options. */
 export class ClientConnection implements NatsProtocolCallbacks {
   readonly subscriptions = new Map<string, Subscription>();
-  readonly outbox: ClientOutputBuffer;
+  readonly outbox: Outbox;
   options = DEFAULTS;
   isOpen = true;
   /** True if the client is queued for a flush at the end of this event loop iteration. */
@@ -64,7 +64,7 @@ export class ClientConnection implements NatsProtocolCallbacks {
     private readonly limits: ConnectionLimits,
     private readonly isRefused: (name: string) => boolean,
   ) {
-    this.outbox = new ClientOutputBuffer(socket, limits.pendingBytesMax);
+    this.outbox = new Outbox(socket, limits.pendingBytesMax);
     this.parser = new ProtocolParser(this, limits.payloadBytesMax);
     socket.setNoDelay(true);
     socket.on('data', (chunk) => this.onData(chunk));

@@ -12,7 +12,7 @@ const bufferBytes = 64 * 1024;
  * Buffers the output for one client and writes it once per event loop iteration. `isOverLimit` is
  * true if the client reads too slowly and must be disconnected.
  */
-export class ClientOutputBuffer {
+export class Outbox {
   private buffer = Buffer.allocUnsafeSlow(bufferBytes);
   private used = 0;
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { splitBrokerUrls } from '../../../src/config/broker-url.js';
 import { maskedUrl } from '../../../src/config/masked-url.js';
-import { startBroker } from '../broker/broker.js';
+import { startBroker } from '../broker/embedded-broker.js';
 import { findNatsServer, startNatsServer } from '../broker/nats-server.js';
 import { startPglite } from '../pglite/pglite.js';
 import { startPostgres } from '../postgres/postgres.js';

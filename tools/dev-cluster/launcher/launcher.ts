@@ -3,14 +3,14 @@ import { fileURLToPath } from 'node:url';
 import { NEW_CLUSTER_PARTITIONS_MAX } from '../../../src/config/configuration.js';
 import { maskedUrl } from '../../../src/config/masked-url.js';
 import { brokerAddressFromEnv } from '../../../src/cli/broker-address.js';
-import { NatsJsonRequestClient } from '../../../src/cli/service-requester.js';
-import { LocalCluster } from './cluster.js';
+import { ServiceRequester } from '../../../src/cli/service-requester.js';
+import { LocalCluster } from './local-cluster.js';
 import { lockDataFolder } from './data-folder.js';
 import { startBrokerAndDatabase, type BrokerAndDatabase } from './infrastructure.js';
 import { UsageError, type LaunchOptions } from './launch-options.js';
 import { waitForAllLeaders } from './leaders.js';
 import { waitForListQueries } from './lists.js';
-import { displayPath, executableCommand, type LauncherOutputPrinter } from './terminal.js';
+import { displayPath, executableCommand, type Terminal } from './terminal.js';
 
 /**
  * Runs a complete development cluster on the local machine. The launcher locks the data folder;
@@ -33,7 +33,7 @@ export class Launcher {
   constructor(
     private readonly options: LaunchOptions,
     private readonly env: NodeJS.ProcessEnv,
-    private readonly terminal: LauncherOutputPrinter,
+    private readonly terminal: Terminal,
   ) {
     this.cluster = new LocalCluster(options, {
       onLine: (node, line) => terminal.line(node, line),
@@ -94,7 +94,7 @@ export class Launcher {
     expected: number | null,
   ): Promise<number> {
     const prefix = this.env['METAD_SUBJECT_PREFIX'] || 'metad.v1';
-    const requester = await NatsJsonRequestClient.open(
+    const requester = await ServiceRequester.open(
       brokerAddressFromEnv(natsUrl, this.env),
       'metad-launcher',
     );

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ALL_NAMESPACES, createNatsSubjectBuilders, type ErrorBody } from '@metad/contract';
 import type { JsonRequestClient } from '../../../src/cli/service-requester.js';
 import type { ProjectionStatus } from '../../../src/projection/projection-status.js';
-import type { LocalCluster } from './cluster.js';
+import type { LocalCluster } from './local-cluster.js';
 
 const requestMs = 10_000;
 const pollMs = 100;

@@ -6,7 +6,7 @@ import {
   UsageError,
   type LaunchOptions,
 } from './launch-options.js';
-import { LauncherOutputPrinter } from './terminal.js';
+import { Terminal } from './terminal.js';
 
 /**
  * Stop signals that arrive within this interval are treated as a single signal. One Ctrl-C reaches
@@ -33,7 +33,7 @@ async function main(): Promise<void> {
 }
 
 async function runUntilStopped(options: LaunchOptions): Promise<void> {
-  const terminal = new LauncherOutputPrinter(options.verbose ? TRACE : WARN);
+  const terminal = new Terminal(options.verbose ? TRACE : WARN);
   const launcher = new Launcher(
     options,
     mergeSettingsFromAllSources([], process.env).environment,
@@ -51,7 +51,7 @@ async function runUntilStopped(options: LaunchOptions): Promise<void> {
 }
 
 /** Resolves at the first request to stop. A second request kills the nodes. */
-function untilAskedToStop(launcher: Launcher, terminal: LauncherOutputPrinter): Promise<void> {
+function untilAskedToStop(launcher: Launcher, terminal: Terminal): Promise<void> {
   let firstAt = 0;
   return new Promise((resolve) => {
     const onStop = (cause: string): void => {

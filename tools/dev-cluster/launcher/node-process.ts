@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { withParentDeathSignal } from '../process/death-signal.js';
-import { NodeLogFileWriter } from './node-log.js';
+import { NodeLogWriter } from './node-log-writer.js';
 import type { LogLine } from '@metad/foundation';
 
 /** Settings for starting and restarting one node process. */
@@ -48,7 +48,7 @@ export class NodeProcess {
   readonly ready: Promise<string>;
   readonly exited: Promise<NodeProcessExitStatus>;
   hasExited = false;
-  readonly log: NodeLogFileWriter;
+  readonly log: NodeLogWriter;
   private readonly child: ChildProcess;
 
   constructor(
@@ -56,7 +56,7 @@ export class NodeProcess {
     onLine: (line: LogLine) => void,
   ) {
     let onReady: (http: string) => void = () => undefined;
-    this.log = new NodeLogFileWriter(plan.logFile, (line) => {
+    this.log = new NodeLogWriter(plan.logFile, (line) => {
       const http = readyAddress(line);
       if (http !== null) onReady(http);
       onLine(line);

@@ -7,7 +7,7 @@ import { formatLogMessage, type LogLine } from '@metad/foundation';
  * Writes the launcher's results to stdout and all other output to stderr. On a terminal, node names
  * are coloured, but colour carries no other information.
  */
-export class LauncherOutputPrinter {
+export class Terminal {
   private readonly isColourful: boolean;
 
   constructor(

@@ -1,5 +1,5 @@
 import { ERROR_CODES, MetadError, type RoutingKeyHash } from '@metad/contract';
-import type { RequestOutcome } from '../wire/requester.js';
+import type { RequestOutcome } from '../wire/nats-requester.js';
 
 /** A serialized command or query. Every attempt sends the same payload. */
 export interface SerializedRequest {

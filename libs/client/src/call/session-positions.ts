@@ -19,7 +19,7 @@ const partitionsMax = 4_096;
  * This happens if the unknown id came from a node that had not yet learned of the restore. Queries
  * then fail with the current id. When such a query times out, the client accepts that id again.
  */
-export class SessionLogPositions {
+export class SessionPositions {
   private incarnation = '';
   private readonly indexes = new Map<number, number>();
   private readonly left: string[] = [];

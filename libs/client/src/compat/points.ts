@@ -1,6 +1,6 @@
 import type { RoutingKeyHash } from '@metad/contract';
 import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
-import { PartitionKeyHashResolver } from '../routing/record-points.js';
+import { PartitionKeyHashResolver } from '../routing/partition-key-hash-resolver.js';
 
 type Fields = Readonly<Record<string, unknown>>;
 

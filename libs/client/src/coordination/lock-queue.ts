@@ -1,7 +1,7 @@
 import { MetadError } from '@metad/contract';
 import { abortReason, waitOrAbort } from '../call/abort.js';
 import { retryBackoffMs } from '../call/backoff.js';
-import type { SharedClientState } from '../client-core.js';
+import type { ClientCore } from '../client-core.js';
 import { tryClaim, type ClaimOptions } from './claim.js';
 import type { CoordinationContext } from './context.js';
 import { isTransient } from './errors.js';
@@ -18,7 +18,7 @@ const pause = { latencies: 4, minMs: 20, maxMs: 250 };
 const watchKeptMs = 1_000;
 
 /** The queues of each client, by namespace and lock key. */
-const queuesByClient = new WeakMap<SharedClientState, Map<string, LockQueue>>();
+const queuesByClient = new WeakMap<ClientCore, Map<string, LockQueue>>();
 
 /**
  * Waits until the lock record is claimed, and returns a lease that renews itself. Keeps waiting
@@ -63,7 +63,7 @@ class LockQueue {
   private cancelRemoval = (): void => {};
 
   constructor(
-    private readonly core: SharedClientState,
+    private readonly core: ClientCore,
     private readonly key: LockKey,
     private readonly remove: () => void,
   ) {}

@@ -70,10 +70,10 @@ export type {
   BusQueryOptions,
 } from './classes.js';
 export { HistoryLost, RecordFound } from './event-listeners.js';
-export { MetadataCqrsModule } from './cqrs.module.js';
-export type { MetadataCqrsOptions } from './cqrs.module.js';
-export { MetadataEventsModule } from './events.module.js';
-export type { MetadataEventsAsyncOptions } from './events.module.js';
+export { MetadataCqrsModule } from './metadata-cqrs.module.js';
+export type { MetadataCqrsOptions } from './metadata-cqrs.module.js';
+export { MetadataEventsModule } from './metadata-events.module.js';
+export type { MetadataEventsAsyncOptions } from './metadata-events.module.js';
 export type { EventSubscriptionOptions } from './event-subscription.js';
 export { FileCheckpointStore, MemoryCheckpointStore } from './checkpoint-store.js';
 export type { CheckpointStore } from './checkpoint-store.js';

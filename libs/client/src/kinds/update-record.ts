@@ -3,7 +3,7 @@ import { isObject } from '@metad/foundation';
 import { createMergePatch, keyFieldsOf, queryNames, type KindDeclaration } from '@metad/kinds';
 import { retryBackoffMs } from '../call/backoff.js';
 import { waitOrAbort } from '../call/abort.js';
-import type { SharedClientState } from '../client-core.js';
+import type { ClientCore } from '../client-core.js';
 import type { CommandOptions, QueryOptions, UpdateOptions } from '../client-options.js';
 import type { CommandReply } from '../compat/record-types.js';
 
@@ -26,7 +26,7 @@ interface RecordUpdate {
  * that was read. Repeats these steps after a version conflict until `timeoutMs` has passed.
  */
 export async function updateRecord(
-  core: SharedClientState,
+  core: ClientCore,
   client: RecordAccess,
   { kind, id, change }: RecordUpdate,
   options: UpdateOptions & { readonly timeoutMs: number },

@@ -4,9 +4,9 @@ import type { KindDeclaration } from '@metad/kinds';
 import type { ClientOptions } from '../client-options.js';
 import { MetadClient } from '../metad-client.js';
 import type { WireConnection, WireMessage } from '../wire/wire-connection.js';
-import { MemoryClientClock } from './double/client-clock.js';
+import { MemoryClientClock } from './double/memory-client-clock.js';
 import { decideCommand } from './double/decide-command.js';
-import { InMemoryClusterState } from './double/memory-partitions.js';
+import { MemoryPartitions } from './double/memory-partitions.js';
 import { MemoryQueryHandler } from './double/memory-query-handler.js';
 import { MemoryWatchHandler } from './double/memory-watch-handler.js';
 import { MemoryBroker, type MemoryConnection } from './memory-broker.js';
@@ -40,7 +40,7 @@ type Answer = (names: readonly string[], data: Uint8Array) => object;
 export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   private readonly broker = new MemoryBroker(false);
   private readonly service: MemoryConnection = this.broker.connect();
-  private readonly state: InMemoryClusterState;
+  private readonly state: MemoryPartitions;
   private readonly kinds: readonly K[];
   private readonly clients: MetadClient<K>[] = [];
   private readonly clocks: MemoryClientClock[] = [];
@@ -48,7 +48,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   constructor(options: MemoryMetadOptions<K> = {}) {
     const { kinds = [], partitions = 8, strictBatches = false, now = new Date() } = options;
     this.kinds = kinds;
-    this.state = new InMemoryClusterState(kinds, partitions, now.getTime());
+    this.state = new MemoryPartitions(kinds, partitions, now.getTime());
     const subjects = createNatsSubjectBuilders('metad.v1');
     const queries = new MemoryQueryHandler(this.state);
     const watches = new MemoryWatchHandler(this.state, (inbox, message) =>

@@ -23,4 +23,4 @@ export {
   repositoryInCheckpointTransaction,
   /** @deprecated Use `repositoryInCheckpointTransaction`. */
   repositoryInCheckpointTransaction as withCheckpoint,
-} from './checkpoints.js';
+} from './typeorm-checkpoint-store.js';

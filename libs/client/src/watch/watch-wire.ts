@@ -2,9 +2,9 @@ import { MetadError } from '@metad/contract';
 import { retryBackoffMs } from '../call/backoff.js';
 import { noReplyError } from '../call/call.js';
 import { uuidV7 } from '../call/uuid-v7.js';
-import type { SharedClientState } from '../client-core.js';
+import type { ClientCore } from '../client-core.js';
 import { readReply } from '../wire/reply.js';
-import type { RequestOutcome } from '../wire/requester.js';
+import type { RequestOutcome } from '../wire/nats-requester.js';
 import type { NatsPublishOptions } from '../wire/wire-connection.js';
 import type { WatchTransport } from './watch-types.js';
 
@@ -15,7 +15,7 @@ const backoff = { baseMs: 50, capMs: 2_000 };
  * Creates the functions through which a `Watch` communicates over NATS. These functions never
  * resend a request to open a watch, because the server would open a second watch.
  */
-export function createWatchTransport(core: SharedClientState, namespace: string): WatchTransport {
+export function createWatchTransport(core: ClientCore, namespace: string): WatchTransport {
   const subject = core.subjects.watch(namespace);
   return {
     clock: core.clock,
@@ -45,7 +45,7 @@ export function createWatchTransport(core: SharedClientState, namespace: string)
   };
 }
 
-async function open(core: SharedClientState, namespace: string, request: object) {
+async function open(core: ClientCore, namespace: string, request: object) {
   const subject = core.subjects.watch(namespace);
   const { follower, requester } = core;
   await follower.untilConnected(openTimeoutMs);
@@ -63,7 +63,7 @@ async function open(core: SharedClientState, namespace: string, request: object)
  * gone, the node closes the watch by itself.
  */
 function publish(
-  core: SharedClientState,
+  core: ClientCore,
   subject: string,
   payload: string,
   options?: NatsPublishOptions,
@@ -76,6 +76,6 @@ function publish(
   }
 }
 
-function unsubscribe(core: SharedClientState, subscription: { unsubscribe(): void }): void {
+function unsubscribe(core: ClientCore, subscription: { unsubscribe(): void }): void {
   if (!core.connection.isClosed()) subscription.unsubscribe();
 }

@@ -19,7 +19,7 @@ const retryMs = 250;
  * A NATS connection whose first attempt failed and which keeps retrying in the background. Until it
  * connects, subscriptions are deferred and published messages are dropped.
  */
-export class DeferredNatsConnection implements WireConnection {
+export class DeferredConnection implements WireConnection {
   private joined: NatsConnection | null = null;
   private statuses: AsyncIterable<NatsConnectionStatusEvent> | null = null;
   private isOver = false;

@@ -6,7 +6,7 @@ import {
   type NodeConnectionOptions,
 } from '@nats-io/transport-node';
 import { closeStaleSockets, requiresTls } from '@metad/foundation';
-import { DeferredNatsConnection } from './deferred-connection.js';
+import { DeferredConnection } from './deferred-connection.js';
 import type { WireConnection } from './wire-connection.js';
 
 // Only an index signature of `any` accepts interface types, such as `NodeConnectionOptions`.
@@ -72,7 +72,7 @@ export async function openConnection(
   } catch (error) {
     // Do not retry in the background if the options are invalid, because every attempt would fail.
     if (error instanceof errors.InvalidArgumentError) throw error;
-    return new DeferredNatsConnection(open, error);
+    return new DeferredConnection(open, error);
   }
 }
 

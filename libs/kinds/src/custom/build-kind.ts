@@ -26,7 +26,7 @@ import {
 } from '../rules/field-values.js';
 import { withRecordValidation } from '../rules/dynamic/record-validation.js';
 import { issuePath } from '../rules/field-rules.js';
-import { isTraversedField } from '../rules/value-errors.js';
+import { isTraversedField } from '../rules/value-validator.js';
 import { buildKindDefinition } from '../rules/define-kind.js';
 import type { CommandDefinition, KindDefinition } from '../rules/kind.js';
 import { parseKindDeclaration, parseNewKindDeclaration } from '../rules/dynamic/read-kind.js';

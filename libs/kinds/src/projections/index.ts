@@ -5,8 +5,8 @@ import {
   tenantKindDeclaration,
 } from '../index.js';
 import { createKindProjectionClass } from './projection.js';
-import { RouteProjection } from './routing-table.projection.js';
-import { ShardProjection } from './shard-map.projection.js';
+import { RouteProjection } from './route.projection.js';
+import { ShardProjection } from './shard.projection.js';
 
 /** The projections that maintain the SQL tables of the built-in kinds. */
 export const KIND_PROJECTIONS = [

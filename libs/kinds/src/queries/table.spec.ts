@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { JsonRecordData } from '@metad/eventsourcing';
 import { createTestRecord } from '@metad/eventsourcing/testing';
-import { PendingTableSchemaChange } from '@metad/projection';
+import { PendingTableChange } from '@metad/projection';
 import { createKindProjectionClass } from '../projections/projection.js';
 import { dynamicKindTableDefinition } from './table.js';
 import { parseKindDeclaration } from '../rules/dynamic/read-kind.js';
@@ -54,7 +54,7 @@ describe('the old table of a changed kind', () => {
     pem: { type: 'text', maxLength: 9_000 },
     bits: { type: 'integer', default: 2_048 },
   };
-  const pending = new PendingTableSchemaChange(
+  const pending = new PendingTableChange(
     definitionOf(fields, ['issuer.name']),
     definitionOf({ issuer, pem: { type: 'text' } }),
   );

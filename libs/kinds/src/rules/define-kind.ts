@@ -3,7 +3,7 @@ import { invariant, memoizeFactory } from '@metad/foundation';
 import type { z } from 'zod';
 import type { KindDeclaration } from '../index.js';
 import { buildStandardCommands, commandValidators } from './commands.js';
-import { StandardCommandDecider } from './declared/declared.decider.js';
+import { StandardCommandDecider } from './declared/standard-command.decider.js';
 import { SET_RECORD_COMMAND_NAME, type SetRecordCommandData } from './declared/set-record.js';
 import { buildPreconditionSchema } from './expectation.js';
 import type {

@@ -30,7 +30,7 @@ import {
   ValueValidator,
   type SimpleValidators,
   type ValueUse,
-} from './value-errors.js';
+} from './value-validator.js';
 
 /**
  * The Zod schemas that validate one field of a kind. They are built on first use, because most

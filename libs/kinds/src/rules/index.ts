@@ -36,14 +36,14 @@ export { normalizeFieldValues, RICH_VALUES_FEATURE_LEVEL } from './field-values.
 export { MAX_FILLED_DEFAULTS_BYTES } from './default-size.js';
 export { checkValuesAtLevel } from './level-2-values.js';
 export { checkBatchPatternWork, hasPatterns, MAX_PATTERN_WORK, patternWork } from './patterns.js';
-export { UniqueIndex } from './declared/unique-values.js';
+export { UniqueIndex } from './declared/unique-index.js';
 export { parseKindDeclaration, parseNewKindDeclaration } from './dynamic/read-kind.js';
 export {
   ActiveKinds,
   diffDynamicKinds,
   applyDynamicKindsDiff,
   isInFinalRewrite,
-} from './dynamic/applied-kinds.js';
+} from './dynamic/active-kinds.js';
 export {
   diffKindDeclarations,
   isStricterKindDeclaration,
@@ -66,7 +66,7 @@ export type {
   RecordBlockingKindChange,
   RejectedKindDeclarationChange,
   RawKindDeclaration,
-} from './dynamic/applied-kinds.js';
+} from './dynamic/active-kinds.js';
 export { expectsOwnershipTtl, normalizePreconditions } from './expectation.js';
 export { shardsMax } from './shard-map/shard-map.commands.js';
 export { markChangesWithoutHistory, markRecordsWithoutHistory } from './without-history.js';

@@ -1,11 +1,11 @@
 import { PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
-import type { LiveProjectionProcessor } from '../processor/processor.js';
+import type { ProjectionProcessor } from '../processor/projection-processor.js';
 import type { SqlDatabase } from '../postgres/sql-database.js';
 import type { RemoteLagMonitor } from '../shared/remote-lag-monitor.js';
 
 interface FreshnessPorts {
   readonly database: SqlDatabase;
-  readonly processor: LiveProjectionProcessor;
+  readonly processor: ProjectionProcessor;
   readonly remoteLag: RemoteLagMonitor;
   readonly clock: Clock;
   partitions(): readonly PartitionId[];

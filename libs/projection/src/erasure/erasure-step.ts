@@ -10,7 +10,7 @@ import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
 import { ProjectionCursor } from '../checkpoint/checkpoint.js';
 import { compareAndSetCheckpoints } from '../checkpoint/checkpoint-store.js';
 import type { SqlSession } from '../postgres/sql-database.js';
-import type { ProjectionWriteBatch } from '../processor/batch.js';
+import type { ProjectionBatch } from '../processor/projection-batch.js';
 import {
   recordKey,
   type ProjectionVersion,
@@ -58,7 +58,7 @@ export function erasureStepBefore(
 interface StepPorts {
   readonly session: SqlSession;
   readonly incarnation: string;
-  createBatch(): ProjectionWriteBatch;
+  createBatch(): ProjectionBatch;
   writeRows(buffer: RowBuffer): Promise<void>;
   /** Converts an SQL error into the error that stops only the projection which owns `table`. */
   tableError(table: VersionedTable, error: unknown): unknown;

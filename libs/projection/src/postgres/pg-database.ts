@@ -1,6 +1,6 @@
 import { Client, Pool, types } from 'pg';
 import type { ClientConfig, CustomTypesConfig, DatabaseError, PoolClient, QueryResult } from 'pg';
-import { CopyFromStdinQuery } from './copy-in.js';
+import { CopyFromStdinQuery } from './copy-from-stdin-query.js';
 import { quoteIdentifier } from '../table/statements.js';
 import { checkServer } from './server-check.js';
 import type { ServerDescription, UsableServer } from './server-description.js';

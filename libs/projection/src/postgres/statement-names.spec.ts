@@ -1,11 +1,11 @@
 import { expect, it } from '@jest/globals';
-import { PreparedStatementNames } from './statement-names.js';
+import { StatementNames } from './statement-names.js';
 
-const ask = (names: PreparedStatementNames, text: string, times: number): (string | undefined)[] =>
+const ask = (names: StatementNames, text: string, times: number): (string | undefined)[] =>
   Array.from({ length: times }, () => names.nameOf(text));
 
 it('gives a frequently used statement a stable name', () => {
-  const names = new PreparedStatementNames();
+  const names = new StatementNames();
   const found = ask(names, 'SELECT 1', 10);
   expect(found.slice(0, 7)).toEqual(Array(7).fill(undefined));
   expect(new Set(found.slice(7)).size).toBe(1);
@@ -14,7 +14,7 @@ it('gives a frequently used statement a stable name', () => {
 });
 
 it('limits the number of names, however many distinct statements there are', () => {
-  const names = new PreparedStatementNames();
+  const names = new StatementNames();
   const found = new Set<string | undefined>();
   for (let at = 0; at < 5_000; at += 1) {
     for (const name of ask(names, `SELECT ${at}`, 8)) found.add(name);
@@ -23,7 +23,7 @@ it('limits the number of names, however many distinct statements there are', () 
 });
 
 it.each(['labels @> $1::jsonb', 'labels ? $1'])('never prepares a query on %s', (condition) => {
-  const names = new PreparedStatementNames();
+  const names = new StatementNames();
   for (let use = 0; use < 20; use += 1) {
     expect(names.nameOf(`SELECT * FROM resource WHERE ${condition}`)).toBeUndefined();
   }

@@ -19,7 +19,7 @@ const CONTAINMENT_OPERATOR = / (@>|\?) /;
  * takes longer than fetching a page of rows. The number of names is limited, because clients can
  * cause any number of distinct queries.
  */
-export class PreparedStatementNames {
+export class StatementNames {
   private readonly names = new Map<string, string>();
   private readonly uses = new Map<string, number>();
 

@@ -1,4 +1,4 @@
-import type { ProjectionWriteBatch, DeadLetter } from './batch.js';
+import type { ProjectionBatch, DeadLetter } from './projection-batch.js';
 import {
   FencedError,
   type CheckpointUpdate,
@@ -20,11 +20,11 @@ import { copyRowsStatement, deleteStatement, upsertStatement } from '../table/st
  * the next batch advance the in-memory log positions while this batch is being written.
  */
 export interface RowBatchReadyToWrite {
-  readonly batch: ProjectionWriteBatch;
+  readonly batch: ProjectionBatch;
   readonly moves: readonly CheckpointUpdate[];
 }
 
-export const prepareRowBatchForWrite = (batch: ProjectionWriteBatch): RowBatchReadyToWrite => ({
+export const prepareRowBatchForWrite = (batch: ProjectionBatch): RowBatchReadyToWrite => ({
   batch,
   moves: batch.moves(),
 });

@@ -2,9 +2,9 @@ import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
 import type { Checkpoint } from '../checkpoint/checkpoint.js';
 import type { LastSeenLiveTableState } from '../checkpoint/checkpoint-store.js';
 import type { ProjectionLogEntrySource } from './entry-source.js';
-import { ProjectionLagMeter } from './lag-meter.js';
+import { LagMeter } from './lag-meter.js';
 import type { ProjectionVersion } from './projection-version.js';
-import { ProjectedLogIndexTracker } from './watermark.js';
+import { Watermark } from './watermark.js';
 
 export interface DurableCheckpoint {
   readonly partition: PartitionId;
@@ -17,9 +17,9 @@ export interface DurableCheckpoint {
  * ones. Callers detect such a loss by comparing the two.
  */
 export class CheckpointCache {
-  private readonly watermarks = new Map<string, ProjectedLogIndexTracker>();
+  private readonly watermarks = new Map<string, Watermark>();
   private readonly checkpoints = new Map<string, Map<PartitionId, Checkpoint>>();
-  private readonly meters = new Map<string, ProjectionLagMeter>();
+  private readonly meters = new Map<string, LagMeter>();
 
   constructor(
     private readonly source: ProjectionLogEntrySource,
@@ -31,9 +31,9 @@ export class CheckpointCache {
   }
 
   private add(projection: string): void {
-    const watermark = new ProjectedLogIndexTracker(this.clock, this.onAwaited);
+    const watermark = new Watermark(this.clock, this.onAwaited);
     this.watermarks.set(projection, watermark);
-    this.meters.set(projection, new ProjectionLagMeter(this.source, watermark, this.clock));
+    this.meters.set(projection, new LagMeter(this.source, watermark, this.clock));
   }
 
   remove(projection: string): void {
@@ -58,11 +58,11 @@ export class CheckpointCache {
     return partitions;
   }
 
-  watermark(projection: string): ProjectedLogIndexTracker | null {
+  watermark(projection: string): Watermark | null {
     return this.watermarks.get(projection) ?? null;
   }
 
-  lag(projection: string): ProjectionLagMeter | null {
+  lag(projection: string): LagMeter | null {
     return this.meters.get(projection) ?? null;
   }
 

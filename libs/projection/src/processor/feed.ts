@@ -1,6 +1,6 @@
 import type { AppliedEntry, RecordChange } from '@metad/eventsourcing';
 import { invariant, type LogIndex, type PartitionId } from '@metad/foundation';
-import { recordOfSource, type ProjectionWriteBatch } from './batch.js';
+import { recordOfSource, type ProjectionBatch } from './projection-batch.js';
 import type { ProjectionCursor } from '../checkpoint/checkpoint.js';
 import { erasureStepBefore } from '../erasure/erasure-step.js';
 import {
@@ -78,7 +78,7 @@ export async function readPartitionIntoBatch(
   source: EntryReader,
   partition: PartitionId,
   versions: readonly ProjectionVersion[],
-  batch: ProjectionWriteBatch,
+  batch: ProjectionBatch,
   limits: BatchReadLimits & { readonly limit: ReadEndIndexGetter },
   reader: ProjectionLogReader = TABLE_WRITER,
 ): Promise<boolean> {
@@ -200,7 +200,7 @@ function applyOrParkChange(
   change: RecordChange,
   version: ProjectionVersion,
   cursor: ProjectionCursor,
-  batch: ProjectionWriteBatch,
+  batch: ProjectionBatch,
 ): void {
   const parked = version.parked.size === 0 ? undefined : version.parked.get(recordKey(change));
   if (parked) {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { asLogIndex, asPartitionId, seededRandom } from '@metad/foundation';
-import { ProjectionLagMeter } from './lag-meter.js';
-import { ProjectedLogIndexTracker } from './watermark.js';
+import { LagMeter } from './lag-meter.js';
+import { Watermark } from './watermark.js';
 
 const one = asPartitionId(1);
 
@@ -14,13 +14,13 @@ class Tables {
     monotonic: () => this.now,
     after: () => () => undefined,
   };
-  private readonly watermark = new ProjectedLogIndexTracker(this.clock);
+  private readonly watermark = new Watermark(this.clock);
   private readonly source = {
     head: () => asLogIndex(this.appliedAt.length),
     read: async () => [],
     onAdvance: () => () => undefined,
   };
-  private readonly meter = new ProjectionLagMeter(this.source, this.watermark, this.clock);
+  private readonly meter = new LagMeter(this.source, this.watermark, this.clock);
 
   constructor() {
     this.load(0);
@@ -57,7 +57,7 @@ class Tables {
   }
 }
 
-describe('ProjectionLagMeter', () => {
+describe('LagMeter', () => {
   it('measures from the last stored entry after the tables have lost data', () => {
     const tables = new Tables();
     tables.append(10);

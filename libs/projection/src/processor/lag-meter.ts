@@ -1,6 +1,6 @@
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
 import type { ProjectionLogEntrySource } from './entry-source.js';
-import type { ProjectedLogIndexTracker } from './watermark.js';
+import type { Watermark } from './watermark.js';
 
 /**
  * A sample for measuring lag. It states that the log entries after index `above` were applied no
@@ -47,12 +47,12 @@ const spacingDivisor = 16;
  * If the tables are already behind when they are opened, time counts from the timestamp of the last
  * entry that they contain. For empty tables, time counts from when they were opened.
  */
-export class ProjectionLagMeter {
+export class LagMeter {
   private readonly behind = new Map<PartitionId, PartitionBacklog>();
 
   constructor(
     private readonly source: ProjectionLogEntrySource,
-    private readonly watermark: ProjectedLogIndexTracker,
+    private readonly watermark: Watermark,
     private readonly clock: Clock,
   ) {}
 

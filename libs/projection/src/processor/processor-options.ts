@@ -1,6 +1,6 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { Clock, PartitionId } from '@metad/foundation';
-import type { ProjectionEventBus } from '../handler/projection-dispatch.js';
+import type { ProjectionEventBus } from '../handler/projection-event-delivery.js';
 import type { SqlDatabase } from '../postgres/sql-database.js';
 import { defaultBackOff, type BackOffOptions } from './delivery.js';
 import type { ProjectionLogEntrySource } from './entry-source.js';

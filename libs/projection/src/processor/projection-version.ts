@@ -2,7 +2,7 @@ import { LEASE_PROLONGED_EVENT_TYPE, type RecordChange } from '@metad/eventsourc
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { ProjectionCursor } from '../checkpoint/checkpoint.js';
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
-import type { PendingTableSchemaChange } from './pending-table-declaration.js';
+import type { PendingTableChange } from './pending-table-change.js';
 import { tableHashSeed } from '../table/row-digest.js';
 import { tableName, type ProjectionTableDefinition } from '../table/table-shape.js';
 
@@ -99,7 +99,7 @@ export class ProjectionVersion {
    * The projection's newer table declaration, if it has changed since these tables were built. It
    * stays set until a rebuild replaces the tables.
    */
-  successor: PendingTableSchemaChange | null = null;
+  successor: PendingTableChange | null = null;
 
   constructor(
     readonly definition: ProjectionDefinition,

@@ -6,7 +6,7 @@ import {
   type SqlDatabase,
   type SqlSession,
 } from '../postgres/sql-database.js';
-import { recordOfSource, type RowSource } from './batch.js';
+import { recordOfSource, type RowSource } from './projection-batch.js';
 import { writeRows, type RowBatchReadyToWrite } from './batch-writer.js';
 import { recordKey, type FailedRecord, type ProjectionVersion } from './projection-version.js';
 

@@ -10,7 +10,7 @@ const defaultSliceMs = 4;
  * Splits long work into time slices and yields the event loop between them, so that Raft is not
  * delayed. The caller checks `isOver` between small steps and awaits `next` when it is true.
  */
-export class EventLoopTimeSlicer {
+export class TimeSlicer {
   private began: number;
 
   constructor(

@@ -12,7 +12,7 @@ interface Waiter {
  * database. The values are only cached, and the database may have lost commits, so each query also
  * reads the stored checkpoints.
  */
-export class ProjectedLogIndexTracker {
+export class Watermark {
   private readonly indexes = new Map<PartitionId, LogIndex>();
   private readonly waiters = new Set<Waiter>();
 

@@ -8,7 +8,7 @@ import {
 } from '../checkpoint/checkpoint.js';
 import type { HistoryHorizon } from '../checkpoint/history-horizon.js';
 import { loadDeadLetterBlockedRecords } from '../dead-letter/parked.js';
-import type { ProjectionWriteBatch } from '../processor/batch.js';
+import type { ProjectionBatch } from '../processor/projection-batch.js';
 import { prepareRowBatchForWrite, writeBatch } from '../processor/batch-writer.js';
 import {
   sleepBeforeRetry,
@@ -18,7 +18,7 @@ import {
 } from '../processor/delivery.js';
 import type { ProjectionLogEntrySource, ProjectionLogReader } from '../processor/entry-source.js';
 import { readPartitionIntoBatch, HandlerFailure, type EntryReader } from '../processor/feed.js';
-import type { LiveProjectionProcessor } from '../processor/processor.js';
+import type { ProjectionProcessor } from '../processor/projection-processor.js';
 import { recordKey, ProjectionVersion } from '../processor/projection-version.js';
 import {
   classifySqlError,
@@ -48,7 +48,7 @@ import {
 interface RebuildPorts {
   readonly source: ProjectionLogEntrySource & RebuildRecordSource;
   readonly database: SqlDatabase;
-  readonly processor: LiveProjectionProcessor;
+  readonly processor: ProjectionProcessor;
   readonly clock: Clock;
   readonly incarnation: string;
   partitions(): readonly PartitionId[];
@@ -200,7 +200,7 @@ export class ProjectionRebuilder {
   constructor(
     private readonly ports: RebuildPorts,
     readonly version: ProjectionVersion,
-    private readonly pace: ProjectionJobThrottle,
+    private readonly throttle: ProjectionJobThrottle,
     private readonly options: RebuildOptions,
   ) {}
 
@@ -208,7 +208,7 @@ export class ProjectionRebuilder {
     const partitions = this.ports.partitions();
     const total = partitions.reduce((sum, p) => sum + this.ports.source.head(p), 0);
     const done = partitions.reduce((sum, p) => sum + (this.version.cursors.get(p)?.index ?? 0), 0);
-    const reason = this.pace.isPaused ? 'paused' : this.waitReason;
+    const reason = this.throttle.isPaused ? 'paused' : this.waitReason;
     return { done: Math.min(done, total), total, rows: this.rows, reason };
   }
 
@@ -272,7 +272,7 @@ export class ProjectionRebuilder {
       },
       createBatch: () => this.ports.processor.createBatch(),
       write: (batch) => this.write(batch),
-      turn: () => this.pace.turn(),
+      turn: () => this.throttle.turn(),
     });
     this.incompleteLoads.delete(partition);
   }
@@ -297,7 +297,7 @@ export class ProjectionRebuilder {
    */
   async verify(): Promise<VerificationReport> {
     const { source, database, clock } = this.ports;
-    const ports = { source, database, clock, turn: () => this.pace.turn() };
+    const ports = { source, database, clock, turn: () => this.throttle.turn() };
     const report = await this.withRetry(async () => {
       const known = await this.prepareVerification(ports);
       return verifyProjectionVersion(ports, this.version, known);
@@ -407,7 +407,7 @@ export class ProjectionRebuilder {
     const { phase } = this;
     if (phase.name !== 'done' || !phase.comparison) return null;
     const { source, database, clock } = this.ports;
-    const ports = { source, database, clock, turn: () => this.pace.turn() };
+    const ports = { source, database, clock, turn: () => this.throttle.turn() };
     return countDifferingRows(ports, phase.comparison.tables, (one) => source.horizon(one).index);
   }
 
@@ -529,7 +529,7 @@ export class ProjectionRebuilder {
       if (committed !== null && this.ports.source.head(partition) >= committed) return committed;
       this.waitReason = `waiting for partition ${partition}: this node is behind, or the partition has no leader`;
       await delay(this.ports.clock, pollIntervalMs);
-      await this.pace.turn();
+      await this.throttle.turn();
     }
   }
 
@@ -598,12 +598,12 @@ export class ProjectionRebuilder {
         throw new NodeBehindError(`partition ${partition}`);
       const isHeadStale = looks === 0 && this.ports.isRemote?.(partition) === true;
       if (!isHeadStale) await delay(this.ports.clock, pollIntervalMs);
-      if (!isSwitching) await this.pace.turn();
+      if (!isSwitching) await this.throttle.turn();
       await this.refreshHead(partition);
     }
     try {
       for (;;) {
-        if (!isSwitching) await this.pace.turn();
+        if (!isSwitching) await this.throttle.turn();
         const batch = await this.readBatch(partition, writing);
         await writing;
         if (batch.isEmpty) return;
@@ -643,7 +643,7 @@ export class ProjectionRebuilder {
   private async readBatch(
     partition: PartitionId,
     writing: Promise<void>,
-  ): Promise<ProjectionWriteBatch> {
+  ): Promise<ProjectionBatch> {
     const changesMax = this.options.changesMax ?? 2_000;
     const limit = (): LogIndex => this.targetIndex(partition);
     const { ports, version, reader } = this;
@@ -672,7 +672,7 @@ export class ProjectionRebuilder {
     }
   }
 
-  private async write(batch: ProjectionWriteBatch): Promise<void> {
+  private async write(batch: ProjectionBatch): Promise<void> {
     const transaction = this.transactionToJoin();
     // Inside the transaction that switches tables, a failed write cannot be retried on its own.
     // `activate` retries the whole transaction instead.
@@ -680,15 +680,15 @@ export class ProjectionRebuilder {
       await writeBatch({ ...this.ports, database: transaction }, prepareRowBatchForWrite(batch));
     else await this.writeWithRetry(batch);
     this.rows += batch.changes;
-    this.pace.spend(batch.changes);
+    this.throttle.spend(batch.changes);
   }
 
-  private async writeWithRetry(batch: ProjectionWriteBatch): Promise<void> {
+  private async writeWithRetry(batch: ProjectionBatch): Promise<void> {
     await writeBatchWithRetry(
       {
         ...this.ports,
         backOff: defaultBackOff,
-        isStopped: () => this.pace.isEnding,
+        isStopped: () => this.throttle.isEnding,
         onWaiting: (reason) => {
           this.waitReason = reason;
         },
@@ -735,7 +735,7 @@ export class ProjectionRebuilder {
         if (isOvertaken) this.overtakenRetries += 1;
         this.waitReason = describeFailure(error);
         await sleepBeforeRetry(this.ports.clock, attempt);
-        await this.pace.turn();
+        await this.throttle.turn();
         if (isFenced) this.fencedRetries += 1;
         // A failed read discards a batch that may have advanced the cursors. The live tables, on
         // which a verification job runs, are not reloaded: only the processor changes their cursors.

@@ -2,9 +2,9 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { ProjectionCursor } from '../checkpoint/checkpoint.js';
 import type { SqlSession } from '../postgres/sql-database.js';
 import type { ProjectionVersion, VersionedTable } from '../processor/projection-version.js';
-import type { EventLoopTimeSlicer } from '../processor/time-slicer.js';
+import type { TimeSlicer } from '../processor/time-slicer.js';
 import { rowHash } from '../table/row-digest.js';
-import { RowSumAccumulator } from '../table/sums.js';
+import { RowSumAccumulator } from '../table/row-sum-accumulator.js';
 import { rowKeyOf, type Row, type ProjectionTableDefinition } from '../table/table-shape.js';
 import { recordPages, type RecordStream } from './record-pages.js';
 import { scanTableRows } from './row-scan.js';
@@ -25,7 +25,7 @@ export interface PartitionRowScanParams {
   readonly session: SqlSession;
   readonly version: ProjectionVersion;
   readonly partition: PartitionId;
-  readonly slices: EventLoopTimeSlicer;
+  readonly slices: TimeSlicer;
 }
 
 /** Calls `visit` once for each row that the state machine's records should produce. */
@@ -35,7 +35,7 @@ export function createExpectedRowIterator(
   version: ProjectionVersion,
   { partition, index }: ProjectionCursor,
   source: RecordSource,
-  slices: EventLoopTimeSlicer,
+  slices: TimeSlicer,
 ): ExpectedRows {
   return async (visit) => {
     const { records } = await source.recordsAt(partition, index);
@@ -50,7 +50,7 @@ export function createExpectedRowIterator(
 export async function forEachProjectedRow(
   version: ProjectionVersion,
   records: RecordStream,
-  slices: EventLoopTimeSlicer,
+  slices: TimeSlicer,
   visit: (table: VersionedTable, row: Row) => void,
 ): Promise<void> {
   const { handler } = version.definition;

@@ -1,7 +1,7 @@
 import { canonicalJson, asPartitionId, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
 import type { VersionedTable } from '../processor/projection-version.js';
-import type { EventLoopTimeSlicer } from '../processor/time-slicer.js';
+import type { TimeSlicer } from '../processor/time-slicer.js';
 import { RowDigest } from '../table/row-digest.js';
 import { quoteIdentifier, selectColumnValueSql } from '../table/statements.js';
 import type { ColumnValue, Column, Row } from '../table/table-shape.js';
@@ -113,7 +113,7 @@ export function cellOf(column: Column, found: unknown): ColumnValue {
 export async function digestStoredRows(
   session: SqlSession,
   tables: readonly VersionedTable[],
-  slices: EventLoopTimeSlicer,
+  slices: TimeSlicer,
 ): Promise<ReadonlyMap<PartitionId, RowDigest>> {
   const digests = new Map<PartitionId, RowDigest>();
   for (const table of tables) {

@@ -8,7 +8,7 @@ import {
 } from '../checkpoint/history-horizon.js';
 import { loadDeadLetterBlockedRecords } from '../dead-letter/parked.js';
 import type { SqlDatabase } from '../postgres/sql-database.js';
-import type { ProjectionWriteBatch } from '../processor/batch.js';
+import type { ProjectionBatch } from '../processor/projection-batch.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
 import { RowDigest } from '../table/row-digest.js';
 import { quoteIdentifier } from '../table/statements.js';
@@ -35,8 +35,8 @@ interface SnapshotLoadPorts {
   horizon(): HistoryHorizon;
   /** Returns an upper bound on the timestamp of the log entry at `index`, in milliseconds. */
   timeAfter(index: LogIndex): Promise<number>;
-  createBatch(): ProjectionWriteBatch;
-  write(batch: ProjectionWriteBatch): Promise<void>;
+  createBatch(): ProjectionBatch;
+  write(batch: ProjectionBatch): Promise<void>;
   turn(): Promise<void>;
 }
 

@@ -10,7 +10,7 @@ import type { ProjectionCursor } from '../checkpoint/checkpoint.js';
 import { loadProjectionCursors } from '../checkpoint/checkpoint-store.js';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
 import { ProjectionVersion, type VersionedTable } from '../processor/projection-version.js';
-import { EventLoopTimeSlicer } from '../processor/time-slicer.js';
+import { TimeSlicer } from '../processor/time-slicer.js';
 import { RowDigest } from '../table/row-digest.js';
 import { compareHistoryTableWithLog, type RetainedLogEntryReader } from './history-differences.js';
 import {
@@ -130,10 +130,10 @@ export function queueTableScan<T>(database: SqlDatabase, scan: () => Promise<T>)
 }
 
 /**
- * A `EventLoopTimeSlicer` that checks the job's state whenever it yields. It waits while the job is paused,
+ * A `TimeSlicer` that checks the job's state whenever it yields. It waits while the job is paused,
  * and throws if the job was cancelled.
  */
-export class ThrottledTimeSlicer extends EventLoopTimeSlicer {
+export class ThrottledTimeSlicer extends TimeSlicer {
   constructor(private readonly ports: Pick<VerificationDependencies, 'clock' | 'turn'>) {
     super(ports.clock);
   }

@@ -14,8 +14,11 @@ import { createTableStatements } from '../table/table-definition.js';
 import { statisticsTargetStatements } from '../table/table-statistics.js';
 import { viewHasAllColumns, createOrReplaceView, replaceFunctions } from '../table/table-view.js';
 import { tableName, type ProjectionTableDefinition } from '../table/table-shape.js';
-import { ProjectionJobEntity } from './job.entity.js';
-import { ProjectionVersionEntity, type ProjectionVersionState } from './version.entity.js';
+import { ProjectionJobEntity } from './projection-job.entity.js';
+import {
+  ProjectionVersionEntity,
+  type ProjectionVersionState,
+} from './projection-version.entity.js';
 
 const NOT_LIVE = Not<ProjectionVersionState>('live');
 

@@ -1,7 +1,7 @@
 import type { PartitionId } from '@metad/foundation';
 import { backOffMs, defaultBackOff } from '../processor/delivery.js';
 import type { ProjectionProcessorDependencies } from '../processor/processor-options.js';
-import { InterruptibleSleep } from '../processor/sleep.js';
+import { InterruptibleSleep } from '../processor/interruptible-sleep.js';
 
 /** Minimum intervals, in milliseconds, between polls of the checkpoints that other nodes write. */
 const POLL_INTERVAL_MS = {

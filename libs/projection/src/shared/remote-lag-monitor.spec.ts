@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from '@jest/globals';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { ManualClock } from '../../../client/src/testing/index.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
-import { ProjectedLogIndexTracker } from '../processor/watermark.js';
+import { Watermark } from '../processor/watermark.js';
 import { RemoteLagMonitor } from './remote-lag-monitor.js';
 
 const partition = asPartitionId(1);
@@ -13,7 +13,7 @@ let stored: number;
 
 beforeEach(() => {
   clock = new ManualClock();
-  const watermark = new ProjectedLogIndexTracker(clock);
+  const watermark = new Watermark(clock);
   monitor = new RemoteLagMonitor({
     clock,
     partitions: () => [partition],

@@ -1,9 +1,9 @@
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
-import type { LiveProjectionProcessor } from '../processor/processor.js';
+import type { ProjectionProcessor } from '../processor/projection-processor.js';
 
 export interface RemoteLagMonitorDependencies {
   readonly clock: Pick<Clock, 'monotonic'>;
-  readonly processor: Pick<LiveProjectionProcessor, 'versions' | 'watermark' | 'pollCheckpoints'>;
+  readonly processor: Pick<ProjectionProcessor, 'versions' | 'watermark' | 'pollCheckpoints'>;
   /** Returns the partitions whose newest entries this node may not have. */
   partitions(): readonly PartitionId[];
   /** Returns a partition's commit index in the cluster, or null if it cannot be determined now. */

@@ -17,7 +17,7 @@ import type { SharedTableChangeHint } from './table-hints.js';
  */
 const hurriedMs = 100;
 
-/** The parts of the local projection processor that `MultiWriterCheckpointTracker` uses. */
+/** The parts of the local projection processor that `SharedCursors` uses. */
 interface SharedPorts extends ProjectionProcessorDependencies {
   live(): readonly ProjectionVersion[];
   /** Wakes the processor, so that it writes or stops without delay. */
@@ -35,7 +35,7 @@ interface SharedPorts extends ProjectionProcessorDependencies {
  *   queries learn when the rows that they wait for have arrived. A partition without a local
  *   replica is polled only on request, or while a query waits for its rows.
  */
-export class MultiWriterCheckpointTracker {
+export class SharedCursors {
   /**
    * The partitions whose rows this node writes, and whose log positions in memory are known to
    * match the stored checkpoints.
@@ -64,13 +64,14 @@ export class MultiWriterCheckpointTracker {
 
   constructor(
     private readonly ports: SharedPorts,
-    private readonly written: CheckpointCache,
+    private readonly checkpointCache: CheckpointCache,
   ) {
     const { clock, hints } = ports;
     this.followed = new CheckpointPoller({
       clock,
       ...(hints && { hints }),
-      awaited: () => [...written.awaited()].filter((partition) => !this.mine.has(partition)),
+      awaited: () =>
+        [...checkpointCache.awaited()].filter((partition) => !this.mine.has(partition)),
       behind: () => [...this.behind],
       look: (partitions) => this.follow(partitions),
     });
@@ -229,7 +230,7 @@ export class MultiWriterCheckpointTracker {
   private async readNow(partitions: readonly PartitionId[]): Promise<void> {
     const live = this.ports.live();
     const held = live.map(({ name }): LogIndex[] =>
-      partitions.map((one) => this.written.indexOf(name, one)),
+      partitions.map((one) => this.checkpointCache.indexOf(name, one)),
     );
     // This node may start to write a partition's rows while the checkpoints are being read. Ignore
     // the checkpoint that was read for such a partition, because the position in memory may be
@@ -255,7 +256,7 @@ export class MultiWriterCheckpointTracker {
             `projection ${name} is at ${held}, but index ${before} was written`,
           );
         }
-        this.written.moved(name, partition, cursor.checkpoint());
+        this.checkpointCache.moved(name, partition, cursor.checkpoint());
       }
     }
   }

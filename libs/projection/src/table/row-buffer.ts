@@ -1,7 +1,7 @@
 import type { PartitionId } from '@metad/foundation';
 import type { ProjectionCursor } from '../checkpoint/checkpoint.js';
 import type { VersionedTable } from '../processor/projection-version.js';
-import { RowSumAccumulator } from './sums.js';
+import { RowSumAccumulator } from './row-sum-accumulator.js';
 import { rowKeyOf, type Row } from './table-shape.js';
 
 /** The last write to one key in a batch. A null `row` means that the key is deleted. */

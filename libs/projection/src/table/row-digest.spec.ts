@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { RowDigest, rowHash, tableHashSeed } from './row-digest.js';
-import { RowSumAccumulator } from './sums.js';
+import { RowSumAccumulator } from './row-sum-accumulator.js';
 import { canonicalJson } from '@metad/foundation';
 import { encodeCopyRow, type Row, type ProjectionTableDefinition } from './table-shape.js';
 

@@ -7,9 +7,9 @@ import {
   type HistoryHorizon,
 } from '../checkpoint/history-horizon.js';
 import type { SqlDatabase } from '../postgres/sql-database.js';
-import type { LiveProjectionProcessor } from '../processor/processor.js';
+import type { ProjectionProcessor } from '../processor/projection-processor.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
-import { EventLoopTimeSlicer } from '../processor/time-slicer.js';
+import { TimeSlicer } from '../processor/time-slicer.js';
 import { readAppendedRows } from '../rebuild/row-scan.js';
 import { RowDigest } from '../table/row-digest.js';
 import { quoteIdentifier } from '../table/statements.js';
@@ -25,7 +25,7 @@ import { replaceWithStartRows, type RowReplacement } from './replace-rows.js';
 
 export interface HistoryTrimmerDependencies {
   readonly database: SqlDatabase;
-  readonly processor: LiveProjectionProcessor;
+  readonly processor: ProjectionProcessor;
   readonly clock: Clock;
   /** Returns a partition's records at a log index, or null if this node cannot reconstruct them. */
   baseAt(partition: PartitionId, index: LogIndex): Promise<Iterable<StoredRecord> | null>;
@@ -110,7 +110,7 @@ export class HistoryTrimmer {
   ): Promise<number> {
     const [table] = version.tables;
     if (!table) throw new TypeError(`projection ${version.name} has no table`);
-    const slices = new EventLoopTimeSlicer(this.ports.clock);
+    const slices = new TimeSlicer(this.ports.clock);
     const base = await this.loadBase(partition, horizon, slices);
     const startRow: StartRowLookup = (row) => {
       if (base === null) return this.ports.deriveStartRow(row);
@@ -152,7 +152,7 @@ export class HistoryTrimmer {
   private async loadBase(
     partition: PartitionId,
     horizon: LogIndex,
-    slices: EventLoopTimeSlicer,
+    slices: TimeSlicer,
   ): Promise<Base | null> {
     const records = await this.ports.baseAt(partition, horizon);
     if (records === null) return null;

@@ -1,7 +1,7 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { SqlSession } from '../postgres/sql-database.js';
 import type { VersionedTable } from '../processor/projection-version.js';
-import type { EventLoopTimeSlicer } from '../processor/time-slicer.js';
+import type { TimeSlicer } from '../processor/time-slicer.js';
 import { cellOf } from '../rebuild/row-scan.js';
 import type { RowDigest } from '../table/row-digest.js';
 import { copyRowsStatement, quoteIdentifier, selectColumnValueSql } from '../table/statements.js';
@@ -21,7 +21,7 @@ export interface RowReplacement {
   readonly startRow: StartRowLookup;
   /** Maximum number of rows that one transaction deletes. */
   readonly rowsMax: number;
-  readonly slices: EventLoopTimeSlicer;
+  readonly slices: TimeSlicer;
   /**
    * The digest of the rows up to log index `knownThrough` and of the start rows written since. It is
    * updated together with the checkpoint's digest.

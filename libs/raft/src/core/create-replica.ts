@@ -23,7 +23,7 @@ import { proposeCommands, proposeMembershipChange } from './leading/propose.js';
 import { queueReadIndexRequest } from './leading/reads.js';
 import { startLeadershipTransfer } from './leading/transfer.js';
 import { RaftLog } from './log/raft-log.js';
-import { MembershipConfigHistory } from './membership/conf-history.js';
+import { MembershipHistory } from './membership/membership-history.js';
 import { resetElectionTimer, type RaftState } from './state/raft-state.js';
 import { forwardRead } from './roles/follower.js';
 import { becomeFollower } from './roles/transitions.js';
@@ -40,9 +40,9 @@ const recoveryBytesMax = 1 << 20;
  * Entries before the snapshot are skipped, because the snapshot already includes their membership
  * changes.
  */
-export function readStoredConfs(log: StoredLog, snapshotConf: ConfState): MembershipConfigHistory {
+export function readStoredConfs(log: StoredLog, snapshotConf: ConfState): MembershipHistory {
   const base = log.snapshot().index;
-  const confs = new MembershipConfigHistory(base, snapshotConf);
+  const confs = new MembershipHistory(base, snapshotConf);
   const end = asLogIndex(log.lastIndex() + 1);
   let from = asLogIndex(base + 1);
   while (from < end) {

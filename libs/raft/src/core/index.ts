@@ -24,7 +24,7 @@ export type { MessageRejectionReason } from './state/validate-message.js';
 export { isAtLeastAsUpToDate } from './log/raft-log.js';
 export { createReplica, readStoredConfs } from './create-replica.js';
 export { applyConfChange, namesNode } from './membership/configuration.js';
-export type { ConfAt } from './membership/conf-history.js';
+export type { ConfAt } from './membership/membership-history.js';
 export { nextMembershipStep } from './membership/next-step.js';
 export type { MembershipChangeStep, DesiredReplicaSet } from './membership/next-step.js';
 export { highestValueReachedByQuorum } from './membership/quorum.js';

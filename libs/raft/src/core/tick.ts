@@ -2,7 +2,7 @@ import { isVoter } from './membership/configuration.js';
 import { highestValueReachedByQuorum } from './membership/quorum.js';
 import { startPreVote } from './roles/election.js';
 import { maybeLeaveJoint } from './leading/commit.js';
-import type { LeaderState } from './leading/leadership.js';
+import type { LeaderState } from './leading/leader-state.js';
 import { broadcastHeartbeat } from './leading/replicate.js';
 import { abortLeadershipTransfer } from './leading/transfer.js';
 import type { PeerProgress } from './leading/peer-progress.js';

@@ -2,7 +2,7 @@ import type { NodeName } from '@metad/foundation';
 import { isAtLeastAsUpToDate, namesNode, type Message } from '../core/index.js';
 import type { QuiesceNotice } from './frame/round-frame.js';
 import type { Partition } from './partition/partition.js';
-import type { PeerLinkRegistry } from './peer/peers.js';
+import type { PeerLinks } from './peer/peer-links.js';
 
 /**
  * Pauses idle partitions so that they use no CPU. A paused partition is called quiescent and has
@@ -18,7 +18,7 @@ export class QuiescenceTracker {
   private readonly active = new Set<Partition>();
 
   constructor(
-    private readonly peers: PeerLinkRegistry,
+    private readonly peers: PeerLinks,
     private readonly quietAfterTicks: number,
   ) {}
 

@@ -7,13 +7,13 @@ import type {
   DesiredReplicaSet,
 } from '../core/index.js';
 import { JOINING_REPLICA_NO_VOTE_REASON } from '../storage/log-port.js';
-import { RaftEngine } from './engine.js';
+import { RaftEngine } from './raft-engine.js';
 import { DEFAULT_NODE_LIMITS, type NodeLimits, type RaftNodeOptions } from './node-options.js';
 import type { NodeStatsSnapshot } from './node-stats.js';
 import type { Partition } from './partition/partition.js';
 import { planMembershipStep } from './partition/plan-membership-step.js';
 import { Proposal } from './partition/proposal-list.js';
-import type { InFlightProposalBudget } from './partition/proposals.js';
+import type { InFlightProposalBudget } from './partition/proposal-tracker.js';
 import { ReplicaLifecycle } from './partition/replica-lifecycle.js';
 import {
   NoLeaderError,
@@ -24,7 +24,7 @@ import {
   type RetentionStatus,
 } from './raft-node-port.js';
 import type { ProposalDropReason, ProposalObserver } from './state-machine-port.js';
-import { LeadershipTransferManager } from './leadership/transfers.js';
+import { LeadershipTransfers } from './leadership/leadership-transfers.js';
 
 /** Creates a Raft node, which stays inactive until `start` is called. */
 export function createRaftNode(options: RaftNodeOptions): RaftNode {
@@ -40,7 +40,7 @@ class RaftDriver implements RaftNode {
   private readonly limits: NodeLimits;
   private readonly engine: RaftEngine;
   private readonly admission: InFlightProposalBudget;
-  private readonly transfers: LeadershipTransferManager;
+  private readonly transfers: LeadershipTransfers;
   private readonly replicas: ReplicaLifecycle;
 
   constructor(private readonly options: RaftNodeOptions) {
@@ -48,7 +48,7 @@ class RaftDriver implements RaftNode {
     this.limits = { ...DEFAULT_NODE_LIMITS, ...options.limits };
     this.engine = new RaftEngine(options, this.limits);
     this.admission = { inFlight: 0, inFlightMax: this.limits.inFlightPerNodeMax };
-    this.transfers = new LeadershipTransferManager(this.engine, options.clock, this.limits);
+    this.transfers = new LeadershipTransfers(this.engine, options.clock, this.limits);
     this.replicas = new ReplicaLifecycle(this.engine, options, this.limits, this.admission);
   }
 
@@ -205,7 +205,7 @@ class RaftDriver implements RaftNode {
     const state = isJoining ? 'joining' : partition.state;
     const firstIndex = stored.firstIndex();
     // Report the state machine's applied index. During startup, the Raft core's applied index may
-    // be higher. See `StartupStateMachineCatchUp`.
+    // be higher. See `StartupReplay`.
     const { appliedIndex: applied } = partition;
     return { ...partition.replica.status(), applied, partition: id, firstIndex, state, reason };
   }

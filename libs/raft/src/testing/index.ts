@@ -17,4 +17,4 @@ export { findLinearizabilityViolation } from './simulation/workload/history.js';
 export type { RegisterOperation } from './simulation/workload/history.js';
 export { MemoryLogContent, MemoryNodeLog } from './memory/memory-node-log.js';
 export { MemorySnapshotStore } from './memory/memory-snapshot-store.js';
-export { MemoryNetwork } from './memory/memory-transport.js';
+export { MemoryNetwork } from './memory/memory-network.js';

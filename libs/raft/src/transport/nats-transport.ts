@@ -1,10 +1,14 @@
 import type { Clock, NodeName, Random } from '@metad/foundation';
-import { ENVELOPE_OVERHEAD_BYTES_MAX, EnvelopeCodec, type DecodedEnvelope } from './envelope.js';
-import { FragmentJoiner, isFragment, splitFrame } from './frame-fragments.js';
+import {
+  ENVELOPE_OVERHEAD_BYTES_MAX,
+  EnvelopeCodec,
+  type DecodedEnvelope,
+} from './envelope-codec.js';
+import { FragmentJoiner, isFragment, splitFrame } from './fragment-joiner.js';
 import type { MinimalNatsConnection, NatsMessage } from './nats-connection-port.js';
 import { PendingReplies, type PendingRequest } from './pending-replies.js';
 import { TransportCounters } from './transport-counters.js';
-import { AntiReplayWindow } from './replay-window.js';
+import { ReplayWindow } from './replay-window.js';
 import type {
   FrameHandler,
   SenderMembershipCheckOptions,
@@ -100,7 +104,7 @@ export class NatsTransport implements Transport {
   /** The sequence counter of the last request sent to each peer. */
   private readonly sent = new Map<NodeName, number>();
   /** The counters already received from each sender, for replay protection. */
-  private readonly windows = new Map<NodeName, AntiReplayWindow>();
+  private readonly windows = new Map<NodeName, ReplayWindow>();
   private readonly firstCounter: number;
   private closed = false;
 
@@ -290,10 +294,10 @@ export class NatsTransport implements Transport {
     return !this.envelopes.seal.isOn || this.windowOf(from).accept(counter);
   }
 
-  private windowOf(from: NodeName): AntiReplayWindow {
+  private windowOf(from: NodeName): ReplayWindow {
     let window = this.windows.get(from);
     if (window === undefined) {
-      window = new AntiReplayWindow(this.firstCounter);
+      window = new ReplayWindow(this.firstCounter);
       this.windows.set(from, window);
     }
     return window;

@@ -1,16 +1,16 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { AntiReplayWindow } from './replay-window.js';
+import { ReplayWindow } from './replay-window.js';
 
 describe('replay window', () => {
   it('accepts counters in order, each once', () => {
-    const window = new AntiReplayWindow(100);
+    const window = new ReplayWindow(100);
     expect([101, 102, 103].map((counter) => window.accept(counter))).toEqual([true, true, true]);
     expect([101, 102, 103].map((counter) => window.accept(counter))).toEqual([false, false, false]);
   });
 
   it('accepts reordered counters within the window', () => {
-    const window = new AntiReplayWindow(0);
+    const window = new ReplayWindow(0);
     expect(window.accept(1_000)).toBe(true);
     expect(window.accept(500)).toBe(true);
     expect(window.accept(500)).toBe(false);
@@ -20,7 +20,7 @@ describe('replay window', () => {
   });
 
   it('never accepts a counter at or below the floor', () => {
-    const window = new AntiReplayWindow(1_000);
+    const window = new ReplayWindow(1_000);
     expect(window.accept(1_000)).toBe(false);
     expect(window.accept(999)).toBe(false);
     expect(window.floorForSender).toBe(1_000);
@@ -35,7 +35,7 @@ describe('replay window', () => {
           { minLength: 1_000 },
         ),
         (floor, order) => {
-          const window = new AntiReplayWindow(floor);
+          const window = new ReplayWindow(floor);
           expect(order.every((step) => window.accept(floor + step))).toBe(true);
           expect(order.some((step) => window.accept(floor + step))).toBe(false);
         },

@@ -10,7 +10,7 @@ const windowSize = 1024;
  * rejected. Counters up to `floor` are always rejected, which blocks frames that were recorded
  * before this receiver started.
  */
-export class AntiReplayWindow {
+export class ReplayWindow {
   private highest: number;
   private readonly seen = new Uint8Array(windowSize);
 

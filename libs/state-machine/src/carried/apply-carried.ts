@@ -15,7 +15,7 @@ import {
   type Term,
 } from '@metad/foundation';
 import { createDeduplicationEntry } from '../deduplication/repeated-command.js';
-import type { LogDerivedClock } from '../log-clock.js';
+import type { LogClock } from '../log-clock.js';
 import { raisePartitionFeatureLevel } from '../machine-settings.js';
 import type { CommandOutcome } from '../outcome.js';
 import type { UserPartitionState } from '../state/machine-state.js';
@@ -120,7 +120,7 @@ function rememberCommand(
   remembered.add(entry, namespace, clock.age, false);
 }
 
-function toStoredRecord(record: CarriedRecord, clock: LogDerivedClock): StoredRecord {
+function toStoredRecord(record: CarriedRecord, clock: LogClock): StoredRecord {
   const { kind, namespace, key, version, value, ownership } = record;
   return {
     kind,
@@ -141,7 +141,7 @@ function toStoredRecord(record: CarriedRecord, clock: LogDerivedClock): StoredRe
 }
 
 /** Converts the end of a lease from log time to the partition's age, which is never negative. */
-function toLease(lease: CarriedLease | null, { age, time }: LogDerivedClock): Lease | null {
+function toLease(lease: CarriedLease | null, { age, time }: LogClock): Lease | null {
   if (lease === null) return null;
   const endsAt = lease.endsAt as LogTime;
   const end = Math.max(0, age + endsAt - time) as CumulativeLeaderTimeMs;

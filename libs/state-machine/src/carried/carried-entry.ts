@@ -1,5 +1,5 @@
 import type { JsonRecordData } from '@metad/eventsourcing';
-import type { DeduplicationEntry } from '../deduplication/command-rows.js';
+import type { DeduplicationEntry } from '../deduplication/deduplication-row-store.js';
 import type { AcceptedCommandOutcome, RejectedCommandOutcome } from '../outcome.js';
 
 /** First feature level at which the log may contain `carried` entries. */

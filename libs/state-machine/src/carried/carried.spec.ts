@@ -4,7 +4,7 @@ import { hashContent } from '@metad/eventsourcing';
 import { asLogIndex, asRaftTerm } from '@metad/foundation';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { encodeCarriedEntry, encodeJsonLogEntry } from '../command-codec.js';
-import { EMPTY_RAFT_CONFIG, StateMachineHarness } from '../testing/machine-log.js';
+import { EMPTY_RAFT_CONFIG, StateMachineHarness } from '../testing/state-machine-harness.js';
 import type { CarriedEntry, CarriedRecord, CarriedSnapshot } from './carried-entry.js';
 
 const START = 1_700_000_000_000;

@@ -3,7 +3,7 @@ import type { MetadError } from '@metad/contract';
 import { validateCommand, BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { DEFAULT_NAMESPACE_QUOTA, type NamespaceQuota } from './namespace-quota.js';
 import { checkNamespaceRecordQuota } from './quota.js';
-import { StateMachineHarness } from '../testing/machine-log.js';
+import { StateMachineHarness } from '../testing/state-machine-harness.js';
 
 const resource = (resourceId: string) => ({ tenantId: 'acme', resourceId });
 const filled = () => {

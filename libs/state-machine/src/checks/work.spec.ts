@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
 import { validateCommand, BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { checkRecordBytesPerCommand, maxRecordBytesPerCommand } from './work.js';
-import { StateMachineHarness } from '../testing/machine-log.js';
+import { StateMachineHarness } from '../testing/state-machine-harness.js';
 
 type Data = Record<string, unknown>;
 

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { DEFAULT_STATE_MACHINE_SETTINGS, type StateMachineSettings } from '../machine-settings.js';
 import type { CommandOutcome } from '../outcome.js';
 import { commandIdTimestamp } from './command-id.js';
-import type { DeduplicationEntry } from './command-rows.js';
+import type { DeduplicationEntry } from './deduplication-row-store.js';
 import { DeduplicationTable, type DeduplicationSnapshot } from './deduplication-table.js';
 
 const idOf = (n: number): string => {

@@ -1,7 +1,7 @@
 import type { CumulativeLeaderTimeMs } from '@metad/foundation';
 import type { StateMachineSettings } from '../machine-settings.js';
-import { DeduplicationQueue, type DeduplicationQueueSnapshot } from './command-queue.js';
-import type { DeduplicationEntry } from './command-rows.js';
+import { DeduplicationQueue, type DeduplicationQueueSnapshot } from './deduplication-queue.js';
+import type { DeduplicationEntry } from './deduplication-row-store.js';
 import {
   ANY_NAMESPACE_NUMBER,
   EvictedCommandIds,

@@ -9,10 +9,10 @@ import {
 } from '@metad/eventsourcing';
 import { firstReleaseContentOf } from '../carried/first-release-hash.js';
 import type { ApplyResult, CommandOutcome } from '../outcome.js';
-import type { LogEntryTransaction } from '../state/execution.js';
+import type { EntryExecution } from '../state/entry-execution.js';
 import { commandIdTimestamp } from './command-id.js';
 import type { EvictedCommandIds } from './evicted-command-ids.js';
-import type { DeduplicationEntry } from './command-rows.js';
+import type { DeduplicationEntry } from './deduplication-row-store.js';
 
 /** A command request together with the namespace and command name from its log entry. */
 export interface NamespacedCommandRequest {
@@ -92,7 +92,7 @@ export function answerDuplicateCommand(
 export function detectRetryOfEvictedCommand(
   { namespace, request: { commandId } }: NamespacedCommandRequest,
   forgotten: EvictedCommandIds,
-  { context }: LogEntryTransaction,
+  { context }: EntryExecution,
 ): ApplyResult | null {
   const madeAt = commandIdTimestamp(commandId);
   if (madeAt === null || !forgotten.mayContain(namespace, madeAt)) return null;
@@ -116,7 +116,7 @@ const FIXED_BYTES = 400;
 export function createDeduplicationEntry(
   addressed: NamespacedCommandRequest,
   outcome: CommandOutcome,
-  { recordBytes }: Pick<LogEntryTransaction, 'recordBytes'>,
+  { recordBytes }: Pick<EntryExecution, 'recordBytes'>,
 ): DeduplicationEntry {
   const { high, low, bytes } = contentOf(addressed);
   const { commandId } = addressed.request;

@@ -24,7 +24,7 @@ export class OffHeapChunk {
    * to end.
    */
   end = 0;
-  /** Number of bytes in this chunk that belong to current records. Only `OffHeapRecordStorage` updates it. */
+  /** Number of bytes in this chunk that belong to current records. Only `RecordHeap` updates it. */
   live = 0;
   /**
    * Reference count of this memory chunk: one for the data structure that writes to it, plus one

@@ -1,11 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
-import { ROW_NUMBER_WRAP_MASK } from './page-queue.js';
-import { NO_ROW, RowHashIndex } from './row-index.js';
+import { ROW_NUMBER_WRAP_MASK } from './paged-row-queue.js';
+import { NO_ROW, RowIndex } from './row-index.js';
 
 const HASHES = 300;
 const hashOf = (row: number): number => Math.imul(row % HASHES, 0x85ebca6b);
 
-function found(index: RowHashIndex, hash: number): number[] {
+function found(index: RowIndex, hash: number): number[] {
   const rows: number[] = [];
   for (let link = index.first(hash); link !== NO_ROW; link = index.after(link)) rows.push(link - 1);
   return rows.sort((a, b) => a - b);
@@ -15,7 +15,7 @@ describe('the row hash index', () => {
   it.each([0, 100, ROW_NUMBER_WRAP_MASK - 700])(
     'finds every stored row, starting at row %i',
     (start) => {
-      const index = new RowHashIndex();
+      const index = new RowIndex();
       const held = new Set<number>();
       for (let at = 0; at < 3_000; at += 1) {
         const row = (start + at) & ROW_NUMBER_WRAP_MASK;

@@ -25,7 +25,7 @@ const NO_WORDS = new Uint32Array(0);
  * Rows stored at the same time must be distinct modulo every power of two that is at least the
  * number of rows. This holds if rows are removed in FIFO order or if freed row numbers are reused.
  */
-export class RowHashIndex {
+export class RowIndex {
   /** For each hash bucket, the number of its first row plus 1, or 0 if the bucket is empty. */
   private heads: Uint32Array = NO_WORDS;
   /**

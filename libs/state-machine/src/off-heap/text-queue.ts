@@ -23,7 +23,7 @@ interface LinesSnapshot {
  *
  * Each line consists of a letter, a number, a space and text.
  */
-export class OffHeapLineQueue {
+export class TextQueue {
   /**
    * The memory chunks that hold the queued lines, oldest first. Chunks are numbered consecutively,
    * and `first` is the number of the oldest.

@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import { asCumulativeLeaderTimeMs, asLogTime } from '@metad/foundation';
 import { createTestRecord } from '@metad/eventsourcing/testing';
 import type { Lease, StoredRecord } from '@metad/eventsourcing';
-import { LeaseExpirySchedule } from './lease-schedule.js';
-import { RecordMetadataTable } from './record-rows.js';
+import { LeaseSchedule } from './lease-schedule.js';
+import { RecordRows } from './record-rows.js';
 
 const leaseTo = (end: number, ttlMs = 0): Lease => ({
   ttlMs,
@@ -16,10 +16,10 @@ const record = (key: string, end: number, ttlMs = 0): StoredRecord =>
   createTestRecord({ kind: 'instance', key, lease: leaseTo(end, ttlMs) });
 /** Test fixture of record rows that have leases. */
 class Leases {
-  readonly rows = new RecordMetadataTable();
+  readonly rows = new RecordRows();
   readonly held = new Map<number, StoredRecord>();
   bytes = 100;
-  readonly schedule = new LeaseExpirySchedule(
+  readonly schedule = new LeaseSchedule(
     this.rows,
     (row) => this.held.get(row) as StoredRecord,
     (row) => [this.held.get(row)?.lease ?? null],

@@ -1,7 +1,7 @@
 import { invariant } from '@metad/foundation';
 import type { CumulativeLeaderTimeMs, LogTime } from '@metad/foundation';
 import type { Lease, RecordOwnerLease, StoredRecord } from '@metad/eventsourcing';
-import type { RecordMetadataTable } from './record-rows.js';
+import type { RecordRows } from './record-rows.js';
 
 /** First feature level at which a leader change does not restart leases. */
 export const CONTINUOUS_LEASES_FEATURE_LEVEL = 3;
@@ -28,7 +28,7 @@ export const LEASE_GRACE_MS = 5_000;
  * with its real expiry. Followers never take records from the heap, so stale entries are also
  * removed whenever they may make up more than half of it.
  */
-export class LeaseExpirySchedule {
+export class LeaseSchedule {
   /** The last time at which every lease restarted with its full TTL. */
   granted: Grant = { age: 0 as CumulativeLeaderTimeMs, time: 0 as LogTime };
   /** The start of the last grace period, or null if there has been none since the last restart. */
@@ -42,7 +42,7 @@ export class LeaseExpirySchedule {
    * its size.
    */
   constructor(
-    private readonly rows: RecordMetadataTable,
+    private readonly rows: RecordRows,
     private readonly read: (row: number) => StoredRecord,
     private readonly leasesOf: (row: number) => readonly (Lease | null)[],
     private readonly bytesOf: (row: number) => number,

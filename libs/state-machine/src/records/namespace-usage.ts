@@ -1,4 +1,4 @@
-import type { NamespaceRecordUsage } from './record-names.js';
+import type { NamespaceRecordUsage } from './kind-namespace-pairs.js';
 import type { RecordStore } from './record-store.js';
 
 /** Number and size of a namespace's records, summed over all partitions of a node. */

@@ -4,9 +4,9 @@ import {
   TOMBSTONE_FIELD_OFFSET,
   RECORD_PREFIX_BYTES,
   RecordStoreSnapshot,
-} from './record-snapshot.js';
-import type { KindAndNamespace } from './record-names.js';
-import type { RecordMetadataTable } from './record-rows.js';
+} from './record-store-snapshot.js';
+import type { KindAndNamespace } from './kind-namespace-pairs.js';
+import type { RecordRows } from './record-rows.js';
 import { recordEndOffset } from './stored-record.js';
 
 /**
@@ -22,7 +22,7 @@ const DEAD_BYTES_FREE = MEMORY_CHUNK_BYTES;
  * compacted: its live records are appended again, and the chunk is reused once no snapshot pins it.
  * As a result, at most a third of the memory is dead, and one change moves at most a few chunks.
  */
-export class OffHeapRecordStorage {
+export class RecordHeap {
   private chunks: (OffHeapChunk | null)[] = [];
   /**
    * Unused indexes in the `chunks` array, left by released memory chunks. New chunks reuse them.
@@ -38,7 +38,7 @@ export class OffHeapRecordStorage {
    */
   private images = 0;
 
-  constructor(private readonly rows: RecordMetadataTable) {}
+  constructor(private readonly rows: RecordRows) {}
 
   /** Total size of current (live) records and of replaced or removed (dead) records, in bytes. */
   get bytes(): { readonly live: number; readonly dead: number } {

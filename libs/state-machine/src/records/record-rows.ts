@@ -25,7 +25,7 @@ const FREE = 0xffff_ffff;
  * Fixed-size metadata rows, one per record, stored in off-heap pages. A record keeps its row for as
  * long as it exists, and the row is reused after the record is removed.
  */
-export class RecordMetadataTable {
+export class RecordRows {
   private readonly pages: OffHeapChunk[] = [];
   private given = 0;
   /**

@@ -9,7 +9,7 @@ import {
   SNAPSHOT_BLOCK_HEADER_BYTES,
   readRecordBlock,
   type RecordStoreSnapshot,
-} from './record-snapshot.js';
+} from './record-store-snapshot.js';
 import { RecordStore } from './record-store.js';
 
 const kinds = ['tenant', 'resource', 'instance'];

@@ -9,12 +9,12 @@ import {
   type StoredRecord,
 } from '@metad/eventsourcing';
 import { UniqueIndex, type KindDefinition, type KindRegistry } from '@metad/kinds/rules';
-import { NO_ROW, RowHashIndex } from '../off-heap/row-index.js';
-import { LeaseExpirySchedule } from './lease-schedule.js';
-import { OffHeapRecordStorage } from './record-heap.js';
-import type { RecordStoreSnapshot } from './record-snapshot.js';
-import { KindNamespacePairRegistry, type NamespaceRecordUsage } from './record-names.js';
-import { RecordMetadataTable } from './record-rows.js';
+import { NO_ROW, RowIndex } from '../off-heap/row-index.js';
+import { LeaseSchedule } from './lease-schedule.js';
+import { RecordHeap } from './record-heap.js';
+import type { RecordStoreSnapshot } from './record-store-snapshot.js';
+import { KindNamespacePairs, type NamespaceRecordUsage } from './kind-namespace-pairs.js';
+import { RecordRows } from './record-rows.js';
 import {
   recordEndOffset,
   recordHasKey,
@@ -35,11 +35,11 @@ import {
  * only a few thousand objects for the garbage collector, and taking a snapshot copies no records.
  */
 export class RecordStore {
-  readonly leases: LeaseExpirySchedule;
-  private readonly rows = new RecordMetadataTable();
-  private readonly heap = new OffHeapRecordStorage(this.rows);
-  private readonly index = new RowHashIndex();
-  private readonly names = new KindNamespacePairRegistry();
+  readonly leases: LeaseSchedule;
+  private readonly rows = new RecordRows();
+  private readonly heap = new RecordHeap(this.rows);
+  private readonly index = new RowIndex();
+  private readonly names = new KindNamespacePairs();
   private readonly kinds = new Map<string, RecordsOfKind>();
   /** Caches the last record that was read or written, because it is usually read again at once. */
   private recent: StoredRecord | null = null;
@@ -58,7 +58,7 @@ export class RecordStore {
     private readonly seed = 0,
   ) {
     this.setKinds(registry);
-    this.leases = new LeaseExpirySchedule(
+    this.leases = new LeaseSchedule(
       this.rows,
       (row) => this.read(row),
       (row) => this.leasesOf(row),

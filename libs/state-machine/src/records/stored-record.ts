@@ -1,8 +1,8 @@
 import type { CumulativeLeaderTimeMs, LogIndex, LogTime } from '@metad/foundation';
 import { stringifyJsonCached } from '@metad/eventsourcing';
 import type { Lease, StoredRecord } from '@metad/eventsourcing';
-import type { OffHeapRecordStorage } from './record-heap.js';
-import type { KindAndNamespace } from './record-names.js';
+import type { RecordHeap } from './record-heap.js';
+import type { KindAndNamespace } from './kind-namespace-pairs.js';
 
 /* Binary format of a record in memory and in snapshots. Numbers are little endian.
 
@@ -58,7 +58,7 @@ interface RecordBytes {
  * size in bytes. `name` is the numeric id of the record's (kind, namespace) pair.
  */
 export function writeRecord(
-  heap: OffHeapRecordStorage,
+  heap: RecordHeap,
   row: number,
   name: number,
   record: StoredRecord,

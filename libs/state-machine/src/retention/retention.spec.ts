@@ -3,7 +3,7 @@ import { asLogIndex } from '@metad/foundation';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { encodeJsonLogEntry } from '../command-codec.js';
 import { decideSystemCommand } from '../system/system-rules.js';
-import { StateMachineHarness } from '../testing/machine-log.js';
+import { StateMachineHarness } from '../testing/state-machine-harness.js';
 import type { EraseEntryPayload, RetentionEntryResult } from './erasure.js';
 import type { RetainEntryPayload } from './partition-retention.js';
 import type { RevisedRetentionPolicy } from './retention-policy.js';

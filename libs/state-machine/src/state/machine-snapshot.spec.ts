@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { asLogIndex, asRaftTerm } from '@metad/foundation';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
-import { StateMachineHarness, EMPTY_RAFT_CONFIG } from '../testing/machine-log.js';
+import { StateMachineHarness, EMPTY_RAFT_CONFIG } from '../testing/state-machine-harness.js';
 
 const labels = { pad: 'x'.repeat(200) };
 const assign = (log: StateMachineHarness, at: number, node: string) =>

@@ -3,10 +3,13 @@ import { hashContent } from '@metad/eventsourcing';
 import type { DynamicKindSet } from '@metad/kinds/rules';
 import type { SnapshotMeta, StateSnapshot } from '@metad/raft';
 import { assertFeatureLevelSupported, type FeatureLevels } from '../feature-level.js';
-import type { LogDerivedClock } from '../log-clock.js';
+import type { LogClock } from '../log-clock.js';
 import type { StateMachineSettings } from '../machine-settings.js';
 import { applyKindDeclarationsChange, type UserPartitionState } from './machine-state.js';
-import { DEDUPLICATION_ROW_BYTES, type RejectionReason } from '../deduplication/command-rows.js';
+import {
+  DEDUPLICATION_ROW_BYTES,
+  type RejectionReason,
+} from '../deduplication/deduplication-row-store.js';
 import type { EvictedCommandIdsSnapshot } from '../deduplication/evicted-command-ids.js';
 import { SnapshotReader } from './snapshot-reader.js';
 import {
@@ -14,9 +17,9 @@ import {
   readRecordBlock,
   readSnapshotBlockHeader,
   type RecordStoreSnapshot,
-} from '../records/record-snapshot.js';
-import type { LeaseExpirySchedule } from '../records/lease-schedule.js';
-import type { KindAndNamespace } from '../records/record-names.js';
+} from '../records/record-store-snapshot.js';
+import type { LeaseSchedule } from '../records/lease-schedule.js';
+import type { KindAndNamespace } from '../records/kind-namespace-pairs.js';
 import type { DeduplicationSnapshot } from '../deduplication/deduplication-table.js';
 import type { PartitionRetention } from '../retention/partition-retention.js';
 import { RETENTION_FEATURE_LEVEL } from '../retention/retention-policy.js';
@@ -53,11 +56,11 @@ interface Header {
   readonly index: LogIndex;
   readonly term: Term;
   readonly version: number;
-  readonly clock: Pick<LogDerivedClock, 'time' | 'age' | 'term' | 'monotonic'>;
+  readonly clock: Pick<LogClock, 'time' | 'age' | 'term' | 'monotonic'>;
   /** The last time at which every lease restarted with its full TTL. */
-  readonly granted: LeaseExpirySchedule['granted'];
+  readonly granted: LeaseSchedule['granted'];
   /** The start of the last grace period for leases. Never present below feature level 3. */
-  readonly grace?: LeaseExpirySchedule['granted'];
+  readonly grace?: LeaseSchedule['granted'];
   readonly forgotten: EvictedCommandIdsSnapshot;
   readonly settings: StateMachineSettings;
   readonly kinds: DynamicKindSet;
@@ -232,7 +235,7 @@ export async function restorePartitionSnapshot(
 /** Reads the partition's clocks from the header of a snapshot, without loading its records. */
 export async function readSnapshotClock(
   chunks: AsyncIterable<Uint8Array>,
-): Promise<Pick<LogDerivedClock, 'time' | 'age'>> {
+): Promise<Pick<LogClock, 'time' | 'age'>> {
   const iterator = chunks[Symbol.asyncIterator]();
   try {
     const reader = new SnapshotReader({ [Symbol.asyncIterator]: () => iterator });

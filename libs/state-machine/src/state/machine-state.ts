@@ -1,6 +1,6 @@
 import type { LogIndex, Term } from '@metad/foundation';
 import type { ActiveKinds } from '@metad/kinds/rules';
-import type { LogDerivedClock } from '../log-clock.js';
+import type { LogClock } from '../log-clock.js';
 import type { StateMachineSettings } from '../machine-settings.js';
 import type { RecordStore } from '../records/record-store.js';
 import type { DeduplicationTable } from '../deduplication/deduplication-table.js';
@@ -18,7 +18,7 @@ export interface UserPartitionState {
    * the same version twice, even if it is removed and created again.
    */
   version: number;
-  readonly clock: LogDerivedClock;
+  readonly clock: LogClock;
   settings: StateMachineSettings;
   /** The kinds (record types) that the partition accepts. They change only through log entries. */
   kinds: ActiveKinds;

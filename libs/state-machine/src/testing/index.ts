@@ -1,4 +1,4 @@
-export { StateMachineHarness, EMPTY_RAFT_CONFIG } from './machine-log.js';
+export { StateMachineHarness, EMPTY_RAFT_CONFIG } from './state-machine-harness.js';
 export { applyResultToError, applyResultToReply } from './reply-of.js';
 export {
   PREVIOUS_RELEASE_FEATURE_LEVELS,

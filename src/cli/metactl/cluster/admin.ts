@@ -1,8 +1,8 @@
 import { NODE_FLAG, subcommandWithRequestTimeout, type SubcommandAction } from '../action.js';
 import { parseIntegerInRange } from '../flags.js';
-import type { CliOutputPrinter } from '../output/printer.js';
+import type { Printer } from '../output/printer.js';
 import type { OutputTableRow } from '../output/table.js';
-import { nodeRepliesToTableRows, replyItemsToTableRows } from '../session/session.js';
+import { nodeRepliesToTableRows, replyItemsToTableRows } from '../session/metactl-session.js';
 
 /**
  * Defines a subcommand that passes its arguments to the admin API as the fields of the request. An
@@ -32,7 +32,7 @@ export function adminSubcommand(
   });
 }
 
-function show(printer: CliOutputPrinter, reply: OutputTableRow): void {
+function show(printer: Printer, reply: OutputTableRow): void {
   if (Array.isArray(reply['items'])) printer.rows(replyItemsToTableRows(reply));
   else printer.record(reply);
 }

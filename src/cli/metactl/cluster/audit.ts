@@ -19,7 +19,7 @@ import {
   nodeRepliesToTableRows,
   replyItemsToTableRows,
   type MetactlSession,
-} from '../session/session.js';
+} from '../session/metactl-session.js';
 
 const timeOf = ({ at }: OutputTableRow): string => (typeof at === 'string' ? at : '');
 const COLUMNS: readonly OutputTableColumn[] = [

@@ -1,5 +1,5 @@
 import { stringFlag, booleanFlag } from '../flags.js';
-import type { MetactlSession } from '../session/session.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 import { resolveBackupLocation } from './backup-location.js';
 
 /** Flags of irreversible subcommands, which create a backup before they change anything. */

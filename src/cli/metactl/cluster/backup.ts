@@ -20,10 +20,10 @@ import {
   createInterruptSignal,
 } from '../action.js';
 import { booleanFlag, type FlagDefinition } from '../flags.js';
-import type { CliOutputPrinter } from '../output/printer.js';
-import { ProgressBar } from '../output/progress.js';
+import type { Printer } from '../output/printer.js';
+import { ProgressBar } from '../output/progress-bar.js';
 import type { OutputTableRow } from '../output/table.js';
-import type { MetactlSession } from '../session/session.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 import { resolveBackupLocation } from './backup-location.js';
 
 const durationFlag = (about: string, examples: string): FlagDefinition<number> => ({
@@ -174,7 +174,7 @@ export const runBackupVerification = offlineSubcommand(
 );
 
 function printManifest(
-  printer: CliOutputPrinter,
+  printer: Printer,
   place: string,
   made: BackupManifest,
   isVerbose = false,

@@ -4,7 +4,7 @@ import { type PartitionView, maxReplicaLag } from '@metad/contract/status';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { CheckFailedError } from '../../errors.js';
 import { integerFlag } from '../flags.js';
-import type { MetactlSession } from '../session/session.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 import { fetchClusterOverview, fetchHistoryCopies, type ClusterOverview } from './overview.js';
 import { fetchTableReports, findProjectionFailures, findTableProblems } from './table-problems.js';
 

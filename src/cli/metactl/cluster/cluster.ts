@@ -15,7 +15,7 @@ import {
   markColumnToTruncateFirst,
   type OutputTableRow,
 } from '../output/table.js';
-import { nodeRepliesToTableRows, type MetactlSession } from '../session/session.js';
+import { nodeRepliesToTableRows, type MetactlSession } from '../session/metactl-session.js';
 import { parsePartitionNumber } from './admin.js';
 import {
   fetchClusterOverview,

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MetadError, type DetailedJobReply } from '@metad/contract';
 import { CliTimeoutError } from '../../errors.js';
-import { ProgressBar } from '../output/progress.js';
+import { ProgressBar } from '../output/progress-bar.js';
 import type { OutputTableRow } from '../output/table.js';
-import type { MetactlSession } from '../session/session.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 
 /** A job as metactl prints it. A job that could not be started has no progress and no report. */
 export type JobRow = OutputTableRow &

@@ -3,7 +3,7 @@ import { BACKUP_BEFORE_CHANGE_FLAGS, backUpBeforeChange } from './backup-first.j
 import { UsageError } from '../../errors.js';
 import { booleanFlag } from '../flags.js';
 import { fieldColumn, fieldColumns } from '../output/table.js';
-import { nodeRepliesToTableRows, type MetactlSession } from '../session/session.js';
+import { nodeRepliesToTableRows, type MetactlSession } from '../session/metactl-session.js';
 
 const FLAGS = {
   ...BACKUP_BEFORE_CHANGE_FLAGS,

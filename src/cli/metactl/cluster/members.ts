@@ -3,14 +3,14 @@ import type { MemberStatus } from '@metad/contract';
 import { CliRejectedError, isTransientError, UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout, type SubcommandAction } from '../action.js';
 import { stringFlag, booleanFlag } from '../flags.js';
-import { ProgressBar } from '../output/progress.js';
+import { ProgressBar } from '../output/progress-bar.js';
 import {
   fieldColumn,
   fieldColumns,
   markColumnToTruncateFirst,
   type OutputTableRow,
 } from '../output/table.js';
-import type { MetactlSession } from '../session/session.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 import { parsePartitionNumber } from './admin.js';
 import { fetchClusterOverview } from './overview.js';
 import {

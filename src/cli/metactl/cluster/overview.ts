@@ -9,7 +9,7 @@ import {
   maxReplicaLag,
 } from '@metad/contract/status';
 import type { OutputTableRow } from '../output/table.js';
-import type { MetactlSession } from '../session/session.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 import { requestPlacement } from './placement.js';
 
 /**

@@ -9,10 +9,10 @@ import {
   startedMovesFirst,
 } from '@metad/contract/status';
 import { isTransientError } from '../../errors.js';
-import type { CliOutputPrinter } from '../output/printer.js';
-import { ProgressBar } from '../output/progress.js';
+import type { Printer } from '../output/printer.js';
+import { ProgressBar } from '../output/progress-bar.js';
 import { fieldColumns, type OutputTableColumn } from '../output/table.js';
-import type { MetactlSession } from '../session/session.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 
 const pollMs = 500;
 /** A wait prints its cause after this many polls in which the cause has not changed. */
@@ -52,10 +52,7 @@ const MOVE_COLUMNS = [
 ];
 
 /** Prints the replicas of the partitions as a table, with the columns of a move if any is moving. */
-export function printPlacementTable(
-  printer: CliOutputPrinter,
-  items: readonly ReplicaMoveView[],
-): void {
+export function printPlacementTable(printer: Printer, items: readonly ReplicaMoveView[]): void {
   const moveColumns = items.some(({ moving }) => moving) ? MOVE_COLUMNS : [];
   printer.rows(
     items.map((item) => ({ ...item })),
@@ -64,10 +61,7 @@ export function printPlacementTable(
 }
 
 /** Prints the moves of a dry run as a table. */
-export const printPlannedMoves = (
-  printer: CliOutputPrinter,
-  moves: readonly ReplicaMoveView[],
-): void =>
+export const printPlannedMoves = (printer: Printer, moves: readonly ReplicaMoveView[]): void =>
   printer.rows(
     moves.map((move) => ({ ...move })),
     [...fieldColumns('partition', 'replicas', 'target'), CHANGE_COLUMN],

@@ -16,7 +16,7 @@ import {
   nodeRepliesToTableRows,
   replyItemsToTableRows,
   type MetactlSession,
-} from '../session/session.js';
+} from '../session/metactl-session.js';
 import { hasJobEnded, showJobProgressUntilDone, type JobRow } from './follow-job.js';
 
 const VERSION_COLUMNS = [

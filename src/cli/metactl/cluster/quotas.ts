@@ -4,7 +4,7 @@ import { UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { byteSizeFlag, booleanFlag, integerFlag } from '../flags.js';
 import { fieldColumn, type OutputTableColumn } from '../output/table.js';
-import { replyItemsToTableRows } from '../session/session.js';
+import { replyItemsToTableRows } from '../session/metactl-session.js';
 
 const LIMITS = {
   records: integerFlag('<n>', 'maximum number of records per partition', 0, 1e12),

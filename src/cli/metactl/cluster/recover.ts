@@ -21,7 +21,7 @@ import { UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout, subcommandWithClusterConnection } from '../action.js';
 import { stringFlag, booleanFlag } from '../flags.js';
 import { fieldColumn, fieldColumns } from '../output/table.js';
-import { nodeRepliesToTableRows, type MetactlSession } from '../session/session.js';
+import { nodeRepliesToTableRows, type MetactlSession } from '../session/metactl-session.js';
 import { backUpWithProgress } from './backup.js';
 
 const node = stringFlag(

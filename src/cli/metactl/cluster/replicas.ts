@@ -2,8 +2,8 @@ import type { ClusterReplicasReply } from '@metad/contract';
 import { CliRejectedError, EXIT_CODES, isTransientError, UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag } from '../flags.js';
-import type { CliOutputPrinter } from '../output/printer.js';
-import type { MetactlSession } from '../session/session.js';
+import type { Printer } from '../output/printer.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 import {
   describeFactor,
   explainMoves,
@@ -91,7 +91,7 @@ async function setFactor(
 }
 
 function warnAboutFaultTolerance(
-  printer: CliOutputPrinter,
+  printer: Printer,
   factor: Factor,
   { items }: ClusterReplicasReply,
 ): void {

@@ -1,5 +1,5 @@
 import type { ProjectionStatusReply, VerificationStatusReply } from '@metad/contract';
-import { nodeRepliesToTableRows, type MetactlSession } from '../session/session.js';
+import { nodeRepliesToTableRows, type MetactlSession } from '../session/metactl-session.js';
 
 type OnNode<Item> = Item & { readonly node: string };
 

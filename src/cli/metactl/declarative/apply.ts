@@ -3,10 +3,10 @@ import { CliRejectedError, UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag, stringFlag, stringListFlag } from '../flags.js';
 import { applyKind, kindDeclarationChangeTimeoutMs, printKindOutcomes } from '../kinds/apply.js';
-import type { CliOutputPrinter } from '../output/printer.js';
+import type { Printer } from '../output/printer.js';
 import { HISTORY_FLAGS } from '../sending/send.js';
-import type { MetactlSession } from '../session/session.js';
-import { ApplyPlanner, type ApplyPlan } from './apply-plan.js';
+import type { MetactlSession } from '../session/metactl-session.js';
+import { ApplyPlanner, type ApplyPlan } from './apply-planner.js';
 import { changeToOutput, formatChange } from './change-text.js';
 import { describeDocumentError } from './desired-record.js';
 import { formatProblems, readDocuments } from './documents.js';
@@ -87,7 +87,7 @@ class ApplyReport {
   private readonly outcomes: object[] = [];
 
   constructor(
-    private readonly printer: CliOutputPrinter,
+    private readonly printer: Printer,
     private readonly isDryRun: boolean,
   ) {}
 

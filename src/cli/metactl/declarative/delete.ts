@@ -14,8 +14,8 @@ import {
   historyMetadataOf,
   sendCommand,
 } from '../sending/send.js';
-import { isAliasOfPart } from '../session/kinds.js';
-import type { MetactlSession } from '../session/session.js';
+import { isAliasOfPart } from '../session/kind-declaration-resolver.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 import { findCommand, toAtomicCommand } from './replacement-commands.js';
 import {
   formatRecordName,

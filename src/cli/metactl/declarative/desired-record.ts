@@ -1,7 +1,7 @@
 import { MetadError, type FieldError } from '@metad/contract';
 import { keyFieldsOf, recordKeyOf, type KindDeclaration } from '@metad/kinds';
 import { UsageError } from '../../errors.js';
-import { validateSubjectToken } from '../session/session.js';
+import { validateSubjectToken } from '../session/metactl-session.js';
 import { DocumentError, formatProblem, type RecordData, type RecordDocument } from './documents.js';
 import { formatRecordName, type RecordAddress } from './stored-record.js';
 

@@ -11,7 +11,7 @@ import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import type { FlagValues } from '../flags.js';
 import type { RecordCommand } from '../import/record-commands.js';
 import { historyMetadataOf, sendCommand, type HISTORY_FLAGS } from '../sending/send.js';
-import type { MetactlSession } from '../session/session.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 import type { DesiredRecord } from './desired-record.js';
 import type { RecordData } from './documents.js';
 import { commandsToReplaceRecord, toAtomicCommand } from './replacement-commands.js';

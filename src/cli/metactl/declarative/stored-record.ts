@@ -1,7 +1,7 @@
 import { MetadError, type RecordBody } from '@metad/contract';
 import { keyFieldsOf, queryNames, toNestedRecord, type KindDeclaration } from '@metad/kinds';
 import { UsageError } from '../../errors.js';
-import type { MetactlSession } from '../session/session.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 
 /** Identifies one record, which need not exist. */
 export interface RecordAddress {

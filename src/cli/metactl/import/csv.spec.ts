@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { UsageError } from '../../errors.js';
 import { readCsv } from './csv.js';
-import { ColumnMatcher, type TableRow } from './table.js';
+import { ColumnMatcher, type TableRow } from './column-matcher.js';
 
 async function* pieces(text: string, size: number): AsyncGenerator<string> {
   for (let at = 0; at < text.length; at += size) yield text.slice(at, at + size);

@@ -11,7 +11,7 @@ import {
   type ColumnMatcher,
   type Table,
   type TableRow,
-} from './table.js';
+} from './column-matcher.js';
 import { entryCharsMax, readLines, tooLargeMessage, type TextEntry } from './text-lines.js';
 
 const SEPARATORS = [',', ';', '\t', '|'];

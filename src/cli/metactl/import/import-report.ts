@@ -1,7 +1,7 @@
 import { appendFileSync } from 'node:fs';
 import { EXIT_CODES, UsageError } from '../../errors.js';
-import type { CliOutputPrinter } from '../output/printer.js';
-import { formatRate } from '../output/progress.js';
+import type { Printer } from '../output/printer.js';
+import { formatRate } from '../output/progress-bar.js';
 import type { ImportLine } from './import-line.js';
 import type { ImportCounts, ImportState } from './import-state.js';
 import type { LineRejection } from './importer.js';
@@ -28,7 +28,7 @@ export class ImportReport {
   private rejections = 0;
 
   constructor(
-    private readonly printer: CliOutputPrinter,
+    private readonly printer: Printer,
     /** The file of rejected lines, or null for a dry run, which writes no file. */
     private readonly rejectedFile: string | null,
   ) {}

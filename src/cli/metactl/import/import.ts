@@ -14,10 +14,10 @@ import {
   type FlagValues,
 } from '../flags.js';
 import { parseKeyValueArguments } from '../input/assignments.js';
-import { ProgressBar } from '../output/progress.js';
+import { ProgressBar } from '../output/progress-bar.js';
 import { sendCommand } from '../sending/send.js';
-import { isBuiltInKind } from '../session/kinds.js';
-import type { MetactlSession } from '../session/session.js';
+import { isBuiltInKind } from '../session/kind-declaration-resolver.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 import { concurrencyMax, concurrencyMin } from './concurrency-window.js';
 import { readCsvMappingFile } from './csv-mapping.js';
 import type { CsvMapping, ImportLine } from './import-line.js';
@@ -31,7 +31,7 @@ import {
 } from './import-state.js';
 import { ImportCommandsChanged, Importer } from './importer.js';
 import { findNamespaceFault, withCheckedNamespaces } from './line-namespace.js';
-import { ImportLineSender, type ImportTarget } from './line-sender.js';
+import { LineSender, type ImportTarget } from './line-sender.js';
 
 const patienceMsDefault = 60_000;
 const retryWaitMs = 200;
@@ -179,7 +179,7 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
   const { dryRun = false, failFast = false } = values;
   // With --fail-fast, few lines should be in flight when one is rejected.
   const { concurrency = failFast ? concurrencyMin : undefined } = values;
-  const sender = new ImportLineSender(await connectTarget(session, patience), session.kinds, {
+  const sender = new LineSender(await connectTarget(session, patience), session.kinds, {
     label,
     dryRun,
   });

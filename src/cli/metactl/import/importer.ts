@@ -1,6 +1,6 @@
 import { MetadError } from '@metad/contract';
 import { isPermanentRejection, isTransientError, UsageError } from '../../errors.js';
-import type { KindDeclarationResolver } from '../session/kinds.js';
+import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
 import {
   addLineToImportInputHash,
   initialImportInputHash,
@@ -9,8 +9,8 @@ import {
 import { ConcurrencyWindow } from './concurrency-window.js';
 import type { ImportCounts, ImportState } from './import-state.js';
 import type { ImportCommand, ImportLine, ImportRecord } from './import-line.js';
-import { ImportCommandOrderTracker, resolveCommandRecordPath } from './line-order.js';
-import type { ImportLineSender } from './line-sender.js';
+import { LineOrder, resolveCommandRecordPath } from './line-order.js';
+import type { LineSender } from './line-sender.js';
 
 interface ImportOptions {
   /** Maximum number of lines in flight. If it is undefined, the number follows the cluster's speed. */
@@ -63,7 +63,7 @@ export class Importer {
   readonly counts = emptyImportCounts();
   /** The number of rows without data that this run has read. They have no outcome. */
   emptyRows = 0;
-  private readonly order = new ImportCommandOrderTracker();
+  private readonly order = new LineOrder();
   private readonly underWay = new Set<Promise<void>>();
   private readonly window: ConcurrencyWindow;
   /** Resumes the reading of lines when a line in flight has ended. */
@@ -82,7 +82,7 @@ export class Importer {
   private isStopped = false;
 
   constructor(
-    private readonly sender: ImportLineSender,
+    private readonly sender: LineSender,
     private readonly kinds: KindDeclarationResolver,
     private readonly options: ImportOptions,
     private readonly events: ImportEvents,

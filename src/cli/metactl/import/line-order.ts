@@ -1,5 +1,5 @@
 import type { KindDeclaration } from '@metad/kinds';
-import type { KindDeclarationResolver } from '../session/kinds.js';
+import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
 import type { ImportCommand, ImportRecord } from './import-line.js';
 
 type Data = ImportCommand['data'];
@@ -14,7 +14,7 @@ type Data = ImportCommand['data'];
  * tenant acme. A command whose target record cannot be determined waits for all commands in its
  * namespace.
  */
-export class ImportCommandOrderTracker {
+export class LineOrder {
   /**
    * For each record path (namespace, kind and key), the number of commands in flight that target
    * exactly that record.

@@ -1,7 +1,10 @@
 import { MetadError, type CommandReply, type CommandRequest } from '@metad/contract';
 import { recordKeyOf } from '@metad/kinds';
 import { deriveCommandId } from '../sending/command-id.js';
-import { isPermissionDeniedError, type KindDeclarationResolver } from '../session/kinds.js';
+import {
+  isPermissionDeniedError,
+  type KindDeclarationResolver,
+} from '../session/kind-declaration-resolver.js';
 import type { ImportCommand, ImportLine, ImportRecord } from './import-line.js';
 import { commandsToRecreateRecord } from './record-commands.js';
 
@@ -35,7 +38,7 @@ interface CommandOrigin {
  * Sends the commands of one line. Each command id is derived from the line, so a line that is sent
  * twice (after a crash, or by a repeated import) takes effect once.
  */
-export class ImportLineSender {
+export class LineSender {
   /**
    * The records for which an earlier import built another command from the same line, because it
    * had other columns or another namespace. That line and all later lines for the record get ids

@@ -16,7 +16,7 @@ import { EtcdSource } from '../../mirror/etcd-source.js';
 import { KeyMap, keyMappingsSchema } from '../../mirror/key-mapping.js';
 import { SourceFault, type KeyValueStoreSource } from '../../mirror/key-source.js';
 import { MirrorState } from '../../mirror/mirror-state.js';
-import { KeyValueStoreMirror, type MirrorOptions } from '../../mirror/mirror.js';
+import { Mirror, type MirrorOptions } from '../../mirror/mirror.js';
 import { RecordMapper } from '../../mirror/record-mapper.js';
 import { RecordStore } from '../../mirror/record-store.js';
 import {
@@ -25,9 +25,9 @@ import {
   createInterruptSignal,
 } from '../action.js';
 import { stringFlag, booleanFlag } from '../flags.js';
-import type { CliOutputPrinter } from '../output/printer.js';
-import { ProgressBar } from '../output/progress.js';
-import type { MetactlSession } from '../session/session.js';
+import type { Printer } from '../output/printer.js';
+import { ProgressBar } from '../output/progress-bar.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 
 const FLAGS = {
   map: {
@@ -73,9 +73,9 @@ export const mirrorStore = subcommandWithClusterConnection(
 async function verify(
   source: KeyValueStoreSource,
   options: MirrorOptions,
-  printer: CliOutputPrinter,
+  printer: Printer,
 ): Promise<void> {
-  const mirror = new KeyValueStoreMirror(options);
+  const mirror = new Mirror(options);
   const { standing, differences } = await mirror.verify(source, new AbortController().signal);
   const { mapped, records, unmapped } = mirror.image;
   if (differences.length > 0 || printer.format !== 'table') {
@@ -92,14 +92,14 @@ async function verify(
 async function follow(
   source: KeyValueStoreSource,
   options: MirrorOptions,
-  printer: CliOutputPrinter,
+  printer: Printer,
   isOnce: boolean,
 ): Promise<void> {
   const progress = new ProgressBar(source.name, 'records');
   let hasCompared = false;
   let lastSummary: string | null = null;
   let noted = new Set<string>();
-  const mirror: KeyValueStoreMirror = new KeyValueStoreMirror({
+  const mirror: Mirror = new Mirror({
     ...options,
     onProgress: (done, total) => progress.update(done, total),
     onBatch: async (standing, changes) => {
@@ -144,7 +144,7 @@ const isTemporary = (error: unknown): boolean =>
   [SourceFault, NoRespondersError, OutcomeUnknown].some((type) => error instanceof type) ||
   isTransientError(error);
 
-function problemsOf(mirror: KeyValueStoreMirror): string[] {
+function problemsOf(mirror: Mirror): string[] {
   const problems = mirror.rejected().map(({ key, reason }) => `rejected: ${key}: ${reason}`);
   const { held } = mirror.counts;
   if (held === 0) return problems;
@@ -155,11 +155,7 @@ function problemsOf(mirror: KeyValueStoreMirror): string[] {
   ];
 }
 
-function noteSkippedKeys(
-  { image }: KeyValueStoreMirror,
-  { mapper }: MirrorOptions,
-  printer: CliOutputPrinter,
-): void {
+function noteSkippedKeys({ image }: Mirror, { mapper }: MirrorOptions, printer: Printer): void {
   if (image.mapped.size === 0) {
     printer.note(`no key under "${mapper.keyMap.prefix}" matches a pattern of the map`);
   }
@@ -169,9 +165,9 @@ function noteSkippedKeys(
 
 /** Names what the mirror cannot make equal: foreign records, and the effects of some commands. */
 async function noteUnchecked(
-  mirror: KeyValueStoreMirror,
+  mirror: Mirror,
   { mapper, store }: MirrorOptions,
-  printer: CliOutputPrinter,
+  printer: Printer,
 ): Promise<void> {
   for (const put of new Set(mapper.keyMap.rules.map((rule) => rule.put))) {
     if (store.canCompare(put)) continue;

@@ -9,7 +9,7 @@ import { COLUMN_ALIASES, isPlaceholderCell } from '../../../compat/cli/csv-colum
 import { UsageError } from '../../errors.js';
 import { csvCellsToCommandData, removeFormulaGuard, withCsvFields } from '../input/csv-cells.js';
 import type { CsvMapping, ImportCommand, ImportLine, ImportRecord } from './import-line.js';
-import { ColumnMatcher, isBlank, type Table, type TableRow } from './table.js';
+import { ColumnMatcher, isBlank, type Table, type TableRow } from './column-matcher.js';
 
 export function columnMatcherFor(
   { command, columns }: CsvMapping,

@@ -9,7 +9,7 @@ import {
   type ColumnMatcher,
   type Table,
   type TableRow,
-} from './table.js';
+} from './column-matcher.js';
 
 /** Maximum size of a workbook, both as a file and unpacked. A workbook is read into memory. */
 const workbookBytesMax = 32 * 1024 * 1024;

@@ -4,8 +4,8 @@ import { FILE_BYTES_MAX, pathOrStdin, readTextFile } from '../../../files/text-f
 import { subcommandWithRequestTimeout } from '../action.js';
 import { EXIT_CODES, CliRejectedError, UsageError } from '../../errors.js';
 import { stringListFlag, booleanFlag } from '../flags.js';
-import type { CliOutputPrinter } from '../output/printer.js';
-import type { MetactlSession } from '../session/session.js';
+import type { Printer } from '../output/printer.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 import { parseKindDeclarations, type KindDeclarationWithLocations } from './declaration-file.js';
 import { sortKindsParentsFirst } from './parents-first.js';
 
@@ -192,7 +192,7 @@ function formatValidationErrors(error: unknown, source: KindSource): readonly st
 }
 
 export function printKindOutcomes(
-  printer: CliOutputPrinter,
+  printer: Printer,
   all: readonly KindOutcome[],
   outcomePrefix: string,
 ): void {

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
-import { MetactlSession } from '../session/session.js';
+import { MetactlSession } from '../session/metactl-session.js';
 
 /** Timeout for shell completion. It is short because the user has pressed Tab and is waiting. */
 const answerMsMax = 1_000;

@@ -2,7 +2,7 @@ import { BUILT_IN_DECLARATIONS, isLockKind, type KindDeclaration } from '@metad/
 import { UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { enumFlag } from '../flags.js';
-import type { KindDeclarationResolver } from '../session/kinds.js';
+import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
 
 const LANGUAGES = ['typescript', 'json-schema'] as const;
 const FLAGS = {

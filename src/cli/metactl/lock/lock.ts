@@ -9,7 +9,7 @@ import {
   type SubcommandAction,
 } from '../action.js';
 import { booleanFlag, integerFlag, stringFlag, type FlagValues } from '../flags.js';
-import type { CliOutputPrinter } from '../output/printer.js';
+import type { Printer } from '../output/printer.js';
 import { exitStatusOfSignal, ProcessGroup } from './process-group.js';
 
 const ttlMsDefault = 30_000;
@@ -114,7 +114,7 @@ async function waitForLock(
   client: MetadClient,
   name: string,
   { timeout, ...options }: TryLockOptions & { readonly timeout: number | undefined },
-  printer: CliOutputPrinter,
+  printer: Printer,
   interrupted: AbortSignal,
 ): Promise<Lock> {
   const timedOut = timeout === undefined ? null : AbortSignal.timeout(timeout);
@@ -148,7 +148,7 @@ async function runCommand(
   command: readonly string[],
   lock: Lock,
   graceMs: number,
-  printer: CliOutputPrinter,
+  printer: Printer,
   interrupted: AbortSignal,
 ): Promise<number> {
   const env = {

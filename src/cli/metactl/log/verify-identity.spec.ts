@@ -11,11 +11,7 @@ import {
   type Entry,
   type NodeWriteAheadLog,
 } from '@metad/raft';
-import {
-  encodeJsonLogEntry,
-  SystemPartitionStateMachine,
-  type SystemCommand,
-} from '@metad/state-machine';
+import { encodeJsonLogEntry, SystemStateMachine, type SystemCommand } from '@metad/state-machine';
 import { systemClock } from '@metad/client';
 import { verifyDataDirectoryIdentity } from './verify-identity.js';
 
@@ -61,7 +57,7 @@ async function begin(committed: number): Promise<Entry[]> {
 
 /** Takes a snapshot of the entries and starts the log after it. */
 async function compacted(entries: readonly Entry[]): Promise<void> {
-  const machine = new SystemPartitionStateMachine(() => undefined);
+  const machine = new SystemStateMachine(() => undefined);
   for (const entry of entries) machine.apply(entry, undefined);
   const log = await open();
   const at = meta(entries.length);

@@ -7,7 +7,7 @@ import {
   type StoredPartition,
 } from '@metad/raft';
 import { SYSTEM_PARTITION } from '../../../consensus/system-partition.js';
-import { SystemPartitionStateMachine, UnreadableEntry } from '@metad/state-machine';
+import { SystemStateMachine, UnreadableEntry } from '@metad/state-machine';
 
 /**
  * Result of verifying a node's data directory. It covers the log and the `identity` file, which
@@ -110,7 +110,7 @@ async function readRegisteredId(directory: string, node: string): Promise<string
 }
 
 async function replaySystemState({ snapshot, entries }: StoredPartition) {
-  const machine = new SystemPartitionStateMachine(() => undefined);
+  const machine = new SystemStateMachine(() => undefined);
   await replayLog(machine, { snapshot, read: () => [entries] });
   return machine.state();
 }

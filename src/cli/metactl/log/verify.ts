@@ -2,7 +2,7 @@ import { DirectoryError, UnknownLogFormat, verifyDirectory } from '@metad/raft';
 import { offlineSubcommand } from '../action.js';
 import { CheckFailedError, UsageError } from '../../errors.js';
 import { stringFlag } from '../flags.js';
-import type { CliOutputPrinter } from '../output/printer.js';
+import type { Printer } from '../output/printer.js';
 import { fieldColumn } from '../output/table.js';
 import { directoryErrorToUsageError } from './directory-errors.js';
 import { verifyDataDirectoryIdentity, type DataDirectoryReport } from './verify-identity.js';
@@ -45,7 +45,7 @@ export const verifyLog = offlineSubcommand(
   },
 );
 
-function printVerdict(printer: CliOutputPrinter, verdict: DataDirectoryReport): void {
+function printVerdict(printer: Printer, verdict: DataDirectoryReport): void {
   const { cluster, node, sound, identity, records, segments, snapshots, archive } = verdict;
   const files = { snapshots: snapshots.length, archive: archive.length };
   const about = { cluster, node, sound, identity, records, segments: segments.length };
@@ -67,7 +67,7 @@ function printVerdict(printer: CliOutputPrinter, verdict: DataDirectoryReport): 
  * Prints, as JSON or YAML, the error code and reason for which a node would refuse to start with
  * this data directory.
  */
-function printRefusal(printer: CliOutputPrinter, fault: unknown): void {
+function printRefusal(printer: Printer, fault: unknown): void {
   const isOtherFormat = fault instanceof UnknownLogFormat;
   if (!isOtherFormat && !(fault instanceof DirectoryError)) return;
   const refused = isOtherFormat ? 'OTHER_FORMAT' : fault.code;

@@ -3,8 +3,8 @@ import { MetadError } from '@metad/contract';
 import fc from 'fast-check';
 import { parse } from 'yaml';
 import { formatCliError } from './error-text.js';
-import { CliOutputPrinter, type OutputFormat } from './printer.js';
-import { ProgressBar } from './progress.js';
+import { Printer, type OutputFormat } from './printer.js';
+import { ProgressBar } from './progress-bar.js';
 import { formatRecordSummary } from './record-text.js';
 import { fieldColumn, fieldColumns, renderTable } from './table.js';
 
@@ -27,8 +27,8 @@ function capture(print: (stream: NodeJS.WriteStream) => void): string {
   return written;
 }
 
-const printed = (format: OutputFormat, print: (printer: CliOutputPrinter) => void) =>
-  capture((stream) => print(new CliOutputPrinter(format, stream, stream)));
+const printed = (format: OutputFormat, print: (printer: Printer) => void) =>
+  capture((stream) => print(new Printer(format, stream, stream)));
 
 /** Checks that the output has no control characters within its lines, and counts the lines. */
 function plainLines(output: string): number {

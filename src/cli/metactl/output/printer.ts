@@ -21,7 +21,7 @@ const pipeWidth = 400;
  * Writes results to stdout in the requested format, and notes to stderr. Control characters are
  * escaped in all output, because a pipe often ends at a terminal too.
  */
-export class CliOutputPrinter {
+export class Printer {
   constructor(
     readonly format: OutputFormat = 'table',
     private readonly out: NodeJS.WriteStream = process.stdout,

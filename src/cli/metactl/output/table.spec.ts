@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { formatDuration, formatRateAndEta } from './progress.js';
+import { formatDuration, formatRateAndEta } from './progress-bar.js';
 import { formatTableCell, fieldColumn, renderTable, markColumnToTruncateFirst } from './table.js';
 
 const rows = [

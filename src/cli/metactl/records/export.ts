@@ -10,9 +10,12 @@ import { subcommandWithRequestTimeout } from '../action.js';
 import { enumFlag, stringFlag, type FlagValues } from '../flags.js';
 import { commandsToRecreateRecord } from '../import/record-commands.js';
 import { sortKindsParentsFirst } from '../kinds/parents-first.js';
-import { ProgressBar } from '../output/progress.js';
-import { isPermissionDeniedError, stripPluralSuffix } from '../session/kinds.js';
-import type { MetactlSession } from '../session/session.js';
+import { ProgressBar } from '../output/progress-bar.js';
+import {
+  isPermissionDeniedError,
+  stripPluralSuffix,
+} from '../session/kind-declaration-resolver.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 import {
   csvColumnsOf,
   formatCommandLines,

@@ -8,8 +8,8 @@ import {
 import { formatCsvCell } from '../input/csv-cells.js';
 import type { OutputTableRow } from '../output/table.js';
 import { isFlatForm } from '../session/form.js';
-import { stripPluralSuffix } from '../session/kinds.js';
-import type { MetactlSession } from '../session/session.js';
+import { stripPluralSuffix } from '../session/kind-declaration-resolver.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 import { formatRecordLine } from './export-formats.js';
 import { buildQueryRequest, fetchQueryPages } from './query-request.js';
 import { flattenRecord, resolveListQuery } from './shape.js';

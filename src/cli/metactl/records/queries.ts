@@ -3,7 +3,7 @@ import { queryNames } from '@metad/kinds';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { UsageError } from '../../errors.js';
 import { stringFlag, booleanFlag, integerFlag } from '../flags.js';
-import type { CliOutputPrinter } from '../output/printer.js';
+import type { Printer } from '../output/printer.js';
 import { formatFieldsAsKeyValuePairs } from '../output/record-text.js';
 import { formatTableCell, type OutputTableRow } from '../output/table.js';
 import { flattenRecord, parseRecordId, resolveListQuery } from './shape.js';
@@ -181,7 +181,7 @@ export const runQuery = subcommandWithRequestTimeout(
   },
 );
 
-function printItem(printer: CliOutputPrinter, reply: QueryReply): void {
+function printItem(printer: Printer, reply: QueryReply): void {
   if (printer.format !== 'table') printer.value(reply);
   else {
     const { item, lagMs } = reply;

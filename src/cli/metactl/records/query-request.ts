@@ -16,7 +16,7 @@ import {
   type FlagDefinition,
   type FlagValues,
 } from '../flags.js';
-import type { MetactlSession } from '../session/session.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 import { mergeWhereConditions, parseWhereConditions } from './where.js';
 
 const CONSISTENCIES = ['linearizable', 'session', 'bounded', 'any'] as const;

@@ -6,7 +6,7 @@ import {
   type OutputTableColumn,
   type OutputTableRow,
 } from '../output/table.js';
-import { stripPluralSuffix } from '../session/kinds.js';
+import { stripPluralSuffix } from '../session/kind-declaration-resolver.js';
 
 /**
  * Maps list names such as `shard` in `metactl list shards` to their queries. These queries return

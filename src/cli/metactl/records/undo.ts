@@ -11,7 +11,7 @@ import { NAMESPACE_OR_ALL_FLAG, subcommandWithRequestTimeout } from '../action.j
 import { stringFlag, booleanFlag, type FlagValues } from '../flags.js';
 import { confirm } from '../input/confirm.js';
 import { parsePastTime } from '../input/past-time.js';
-import { ProgressBar } from '../output/progress.js';
+import { ProgressBar } from '../output/progress-bar.js';
 import {
   fieldColumn,
   fieldColumns,
@@ -19,8 +19,8 @@ import {
   type OutputTableColumn,
   type OutputTableRow,
 } from '../output/table.js';
-import { isPermissionDeniedError } from '../session/kinds.js';
-import type { MetactlSession } from '../session/session.js';
+import { isPermissionDeniedError } from '../session/kind-declaration-resolver.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 import { fetchQueryPages } from './query-request.js';
 import { formatFieldsAsKeyValuePairs } from '../output/record-text.js';
 

@@ -7,7 +7,7 @@ import {
   createInterruptSignal,
 } from '../action.js';
 import { keyValueFlag, stringFlag } from '../flags.js';
-import type { OutputFormat, CliOutputPrinter } from '../output/printer.js';
+import type { OutputFormat, Printer } from '../output/printer.js';
 import { formatTableCell, type OutputTableRow } from '../output/table.js';
 import { formatFieldsAsKeyValuePairs } from '../output/record-text.js';
 import { formatYamlDocument } from '../output/yaml-text.js';
@@ -58,11 +58,11 @@ export const watchChanges = subcommandWithClusterConnection(
  * Prints a note if no node has accepted the watch yet. Without the note the user would see nothing,
  * because the client library retries silently.
  */
-function sayIfNotLive(watching: Watch, printer: CliOutputPrinter): void {
+function sayIfNotLive(watching: Watch, printer: Printer): void {
   if (!watching.standing().live) printer.note('no node has accepted the watch yet; still trying');
 }
 
-function print(message: WatchMessage, printer: CliOutputPrinter): void {
+function print(message: WatchMessage, printer: Printer): void {
   if (message.event === 'restart') {
     const hint =
       'the watch is restarting; discard the earlier output, because a new snapshot follows';

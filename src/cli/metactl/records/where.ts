@@ -10,8 +10,8 @@ import {
 } from '@metad/kinds';
 import { parseJsonText } from '../../../files/json-file.js';
 import { UsageError } from '../../errors.js';
-import { isPermissionDeniedError } from '../session/kinds.js';
-import type { MetactlSession } from '../session/session.js';
+import { isPermissionDeniedError } from '../session/kind-declaration-resolver.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 
 type Filter = Record<string, unknown>;
 

@@ -3,7 +3,7 @@ import { UsageError } from '../../errors.js';
 import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag } from '../flags.js';
 import { formatTableCell } from '../output/table.js';
-import type { MetactlSession } from '../session/session.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 import {
   describeHistoryRows,
   describeTrimmedHistory,

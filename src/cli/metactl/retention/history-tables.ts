@@ -1,5 +1,5 @@
 import type { EraseReply, TrimmedHistory } from '@metad/contract';
-import type { CliOutputPrinter } from '../output/printer.js';
+import type { Printer } from '../output/printer.js';
 import { fieldColumn, timeColumn, type OutputTableColumn } from '../output/table.js';
 
 type ErasedHistory = EraseReply['items'];
@@ -33,10 +33,7 @@ export function describeTrimmedHistory(items: readonly TrimmedHistory[]): string
 }
 
 /** Prints a row for each partition whose horizon moves. */
-export function printTrimmedHistory(
-  printer: CliOutputPrinter,
-  items: readonly TrimmedHistory[],
-): void {
+export function printTrimmedHistory(printer: Printer, items: readonly TrimmedHistory[]): void {
   const rows = items.filter(removesHistory).map((item) => ({ ...item }));
   if (rows.length === 0) return printer.text('There is no history before that time.');
   printer.rows(rows, [
@@ -48,7 +45,7 @@ export function printTrimmedHistory(
 }
 
 /** Prints a row for each partition that has, or may have, history rows of the erased records. */
-export function printErasedHistory(printer: CliOutputPrinter, items: ErasedHistory): void {
+export function printErasedHistory(printer: Printer, items: ErasedHistory): void {
   const rows = items.filter(({ historyRows }) => historyRows !== 0);
   if (rows.length === 0) return printer.text('The history table has no matching rows.');
   printer.rows(rows, [fieldColumn('partition'), ...HISTORY_COLUMNS]);

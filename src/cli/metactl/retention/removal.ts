@@ -3,8 +3,8 @@ import type { RetentionCheckReply, RetentionTarget } from '@metad/contract';
 import { CheckFailedError, isTransientError, NoRespondersError, UsageError } from '../../errors.js';
 import { booleanFlag, integerFlag, type FlagValues } from '../flags.js';
 import { confirm } from '../input/confirm.js';
-import { CliOutputPrinter } from '../output/printer.js';
-import type { MetactlSession } from '../session/session.js';
+import { Printer } from '../output/printer.js';
+import type { MetactlSession } from '../session/metactl-session.js';
 
 const defaultWaitMs = 300_000;
 const pollMs = 250;
@@ -33,7 +33,7 @@ interface Removal<Reply> {
   /** Sends the request. `confirmed` is the result of the dry run that the user has confirmed. */
   send(dryRun: boolean, confirmed?: Reply): Promise<Reply>;
   /** Prints the history that the removal covers. */
-  print(printer: CliOutputPrinter, reply: Reply): void;
+  print(printer: Printer, reply: Reply): void;
   /** Returns the confirmation question for a dry run, or null if nothing will be removed. */
   question(preview: Reply): string | null;
   /** Returns the closing message. `isChecked` is true if every node has confirmed the removal. */
@@ -59,7 +59,7 @@ export async function runRemoval<Reply extends { readonly targets: readonly Rete
   const preview = yes ? undefined : await removal.send(true);
   if (preview !== undefined) {
     // The preview belongs to the question, so it goes to stderr and is never part of JSON output.
-    removal.print(new CliOutputPrinter('table', process.stderr), preview);
+    removal.print(new Printer('table', process.stderr), preview);
     const question = removal.question(preview);
     if (question !== null) await confirm(question);
   }

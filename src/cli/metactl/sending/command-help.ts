@@ -5,7 +5,7 @@ import { BATCH_COMMAND_NAME, BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { z } from 'zod';
 import { UsageError } from '../../errors.js';
 import { formatTableCell } from '../output/table.js';
-import { MetactlSession } from '../session/session.js';
+import { MetactlSession } from '../session/metactl-session.js';
 import { EQUAL_SHARDS_HELP } from './equal-shards.js';
 
 /** The keywords of JSON Schema that the help shows. */

@@ -2,7 +2,7 @@ import { MetadError, type CommandReply, type MetadClient } from '@metad/client';
 import type { CommandRequest } from '@metad/contract';
 import { NoRespondersError, NotPermitted, OutcomeUnknown } from '../../errors.js';
 import { stringFlag, type FlagValues } from '../flags.js';
-import { validateSubjectToken } from '../session/session.js';
+import { validateSubjectToken } from '../session/metactl-session.js';
 
 /**
  * Default timeout of a command, including all retries. It is longer than a leader election takes.

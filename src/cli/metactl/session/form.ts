@@ -1,5 +1,5 @@
 import { UsageError } from '../../errors.js';
-import type { MetactlSession } from './session.js';
+import type { MetactlSession } from './metactl-session.js';
 
 /**
  * Returns true if output must have the first release's form. METAD_FORM decides if it is set, and

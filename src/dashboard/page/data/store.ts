@@ -1,5 +1,5 @@
 import type { ClusterStatusSnapshot } from '../../cluster/snapshot.js';
-import type { ServerSentEvent } from './event-parser.js';
+import type { ServerSentEvent } from './server-sent-event-parser.js';
 import { mergeRecentCommands } from './newest-commands.js';
 
 /**

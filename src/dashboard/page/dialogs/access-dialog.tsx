@@ -1,6 +1,6 @@
 import { readUserNameFromToken } from '../../../auth/browser/person-name.js';
 import { storedBearerToken } from '../data/api.js';
-import type { DashboardConnection as LiveStream } from '../data/live.js';
+import type { DashboardConnection as LiveStream } from '../data/dashboard-connection.js';
 import { signInOptions, signIn } from '../data/user-session.js';
 import { Button, LabelledFormField } from '../parts/parts.js';
 import { openDialog, type DialogOptions } from './dialog.js';

@@ -8,7 +8,7 @@ import type {
   ApiOperation,
   OpenApiField as FieldFacts,
   OpenApiReader,
-} from './openapi/interface.js';
+} from './openapi/openapi-reader.js';
 
 /**
  * Maximum number of characters of an API response that the page displays. The limit is needed

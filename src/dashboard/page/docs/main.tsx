@@ -6,7 +6,11 @@ import { EmptyState, TextFilterInput, Heading } from '../parts/parts.js';
 import { TopBar } from '../parts/top.js';
 import { applyTheme } from '../theme.js';
 import { ApiOperationView } from './call-view.js';
-import { OpenApiReader, type ApiOperation, type OpenApiDescription } from './openapi/interface.js';
+import {
+  OpenApiReader,
+  type ApiOperation,
+  type OpenApiDescription,
+} from './openapi/openapi-reader.js';
 
 const description = (await (await fetchOrThrow('/openapi.json')).json()) as OpenApiDescription;
 const described = new OpenApiReader(description, newCommandId);

@@ -2,6 +2,6 @@
  * Elections and shards for Nest applications. This entry point needs `@nestjs/core`, which
  * `@metad/client/nest` does not.
  */
-export { MetadataCoordinationModule } from './coordination.module.js';
+export { MetadataCoordinationModule } from './metadata-coordination.module.js';
 export { OnElected, ShardHandler } from './decorators.js';
 export type { OnElectedOptions, ShardHandlerOptions } from './decorators.js';

@@ -16,13 +16,13 @@ import {
 } from '@metad/state-machine';
 import { validateCommand } from '@metad/kinds/rules';
 import { asPartitionId } from '@metad/foundation';
-import type { InMemoryClusterState } from './memory-partitions.js';
+import type { MemoryPartitions } from './memory-partitions.js';
 
 const RENEWALS = 'RenewInstances';
 
 /** Executes a command as a leader would. Throws the MetadError that a leader would return. */
 export function decideCommand(
-  state: InMemoryClusterState,
+  state: MemoryPartitions,
   [sentTo = '', named = '']: readonly string[],
   data: Uint8Array,
   provedBy: string | null,

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import {
   encodeJsonLogEntry,
   FEATURE_LEVELS,
-  UserPartitionStateMachine,
+  PartitionStateMachine,
   type LogEntryHeaderFields,
 } from '@metad/state-machine';
 import type { AppliedEntry } from '@metad/eventsourcing';
@@ -17,7 +17,7 @@ import type { KindDeclaration } from '@metad/kinds';
 import { ActiveKinds, KindRegistry, buildKindDefinition, BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { getPartitionKey, getPrefixPartitionKey, PartitionMap } from '@metad/contract';
 
-type Entry = Parameters<UserPartitionStateMachine['apply']>[0];
+type Entry = Parameters<PartitionStateMachine['apply']>[0];
 
 const onlyTerm = asRaftTerm(1);
 const expiriesPerEntryMax = 256;
@@ -26,12 +26,12 @@ const expiriesPerEntryMax = 256;
  * The replicated state of a cluster, in memory: one state machine per partition, all applied
  * entries, and the current time. Entries are never compacted.
  */
-export class InMemoryClusterState {
+export class MemoryPartitions {
   readonly incarnation = randomBytes(4).toString('hex');
   readonly level = FEATURE_LEVELS.length;
   readonly now: ActiveKinds;
   private readonly map: PartitionMap;
-  private readonly machines = new Map<PartitionId, UserPartitionStateMachine>();
+  private readonly machines = new Map<PartitionId, PartitionStateMachine>();
   private readonly entries = new Map<PartitionId, AppliedEntry[]>();
   private readonly listeners = new Set<(entry: AppliedEntry) => void>();
 
@@ -62,8 +62,8 @@ export class InMemoryClusterState {
     return this.map.ownerOf(isWhole ? getPrefixPartitionKey(key) : getPartitionKey(key));
   }
 
-  machine(partition: PartitionId): UserPartitionStateMachine {
-    return this.machines.get(partition) as UserPartitionStateMachine;
+  machine(partition: PartitionId): PartitionStateMachine {
+    return this.machines.get(partition) as PartitionStateMachine;
   }
 
   /** Returns the entries that a partition applied after the given log index. */
@@ -115,6 +115,6 @@ export class InMemoryClusterState {
       for (const listener of this.listeners) listener(entry);
     };
     this.entries.set(partition, entries);
-    this.machines.set(partition, new UserPartitionStateMachine({ partition, registry, sink }));
+    this.machines.set(partition, new PartitionStateMachine({ partition, registry, sink }));
   }
 }

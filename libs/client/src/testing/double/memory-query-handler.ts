@@ -29,14 +29,14 @@ import {
   type ListQuery,
   type RecordByKeyQuery,
 } from '@metad/kinds/queries';
-import type { InMemoryClusterState } from './memory-partitions.js';
+import type { MemoryPartitions } from './memory-partitions.js';
 import { createListQueries, type SortableListItem } from './rows.js';
 
 /** Answers queries from the in-memory records, which are always up to date. */
 export class MemoryQueryHandler {
   private readonly lists: ReturnType<typeof createListQueries>;
 
-  constructor(private readonly state: InMemoryClusterState) {
+  constructor(private readonly state: MemoryPartitions) {
     this.lists = createListQueries(state);
   }
 

@@ -16,7 +16,7 @@ import {
   recordMatchesFilter,
   type WatchFilter,
 } from '@metad/kinds/queries';
-import type { InMemoryClusterState } from './memory-partitions.js';
+import type { MemoryPartitions } from './memory-partitions.js';
 
 type Send = (inbox: string, message: object) => void;
 
@@ -29,7 +29,7 @@ class MemoryWatch {
   readonly previous = new Map<PartitionId, number>();
 
   constructor(
-    private readonly state: InMemoryClusterState,
+    private readonly state: MemoryPartitions,
     readonly filter: WatchFilter,
     private readonly send: (message: object) => void,
   ) {
@@ -103,7 +103,7 @@ export class MemoryWatchHandler {
   private readonly open = new Map<string, () => void>();
 
   constructor(
-    private readonly state: InMemoryClusterState,
+    private readonly state: MemoryPartitions,
     private readonly send: Send,
   ) {}
 

@@ -14,7 +14,7 @@ import {
   type ShardMapData,
 } from '@metad/kinds';
 import type { CursorKey, ListQuery } from '@metad/kinds/queries';
-import type { InMemoryClusterState } from './memory-partitions.js';
+import type { MemoryPartitions } from './memory-partitions.js';
 
 type Params = Readonly<Record<string, unknown>>;
 type Key = CursorKey;
@@ -129,7 +129,7 @@ const countBy =
 
 /** Implements `GetHistory`: returns one item per change of a record. */
 const history =
-  (state: InMemoryClusterState): List =>
+  (state: MemoryPartitions): List =>
   (_records, { kind, id }) =>
     state.partitions().flatMap((partition) => {
       const past = state.after(partition).flatMap((entry) => {
@@ -168,7 +168,7 @@ const history =
     });
 
 /** Returns the implementation of each list query that `MemoryMetad` supports, by query name. */
-export function createListQueries(state: InMemoryClusterState): ReadonlyMap<string, List> {
+export function createListQueries(state: MemoryPartitions): ReadonlyMap<string, List> {
   const { declarations, declarationsWithLocks } = state.now;
   const ofKinds = declarationsWithLocks.map(
     (kind) => [queryNames(kind).list, recordRows(kind)] as const,

@@ -3,7 +3,7 @@ import { highestValueReachedByQuorum } from '../membership/quorum.js';
 import type { PeerProgress } from './peer-progress.js';
 import type { RaftState } from '../state/raft-state.js';
 import { becomeFollower } from '../roles/transitions.js';
-import type { LeaderState } from './leadership.js';
+import type { LeaderState } from './leader-state.js';
 import { proposeMembershipChange } from './propose.js';
 import { sendTimeoutNow } from './transfer.js';
 

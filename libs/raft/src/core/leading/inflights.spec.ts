@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { asLogIndex } from '@metad/foundation';
-import { InFlightAppendWindow } from './inflights.js';
+import { Inflights } from './inflights.js';
 
 type Op = { readonly add: number } | { readonly freeTo: number } | 'freeFirst' | 'clear';
 
@@ -18,7 +18,7 @@ describe('the window of appends in flight', () => {
         fc.array(op, { maxLength: 400 }),
         fc.integer({ min: 1, max: 100 }),
         (ops, max) => {
-          const window = new InFlightAppendWindow(max, 500);
+          const window = new Inflights(max, 500);
           let model: { last: number; bytes: number }[] = [];
           let last = 0;
           for (const next of ops) {
@@ -46,7 +46,7 @@ describe('the window of appends in flight', () => {
   });
 
   it('does not retain acknowledged batches', () => {
-    const window = new InFlightAppendWindow(1_000, 1_000_000);
+    const window = new Inflights(1_000, 1_000_000);
     for (let at = 1; at <= 500; at += 1) window.add(asLogIndex(at), 1);
     window.freeTo(asLogIndex(499));
     expect(window.count).toBe(1);
@@ -55,7 +55,7 @@ describe('the window of appends in flight', () => {
   });
 
   it('throws when a batch is added to a full window', () => {
-    const window = new InFlightAppendWindow(1, 500);
+    const window = new Inflights(1, 500);
     window.add(asLogIndex(1), 1);
     expect(() => window.add(asLogIndex(2), 1)).toThrow('nothing is sent beyond the window');
   });

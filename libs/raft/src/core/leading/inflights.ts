@@ -12,7 +12,7 @@ const NOTHING: number[] = [];
  * follower, and limits their number and total size. Usually only one batch is in flight, so the
  * oldest batch is stored in plain fields instead of an array.
  */
-export class InFlightAppendWindow {
+export class Inflights {
   count = 0;
   bytes = 0;
   private oldestLast = 0;

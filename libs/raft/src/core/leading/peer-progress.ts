@@ -1,6 +1,6 @@
 import { asLogIndex } from '@metad/foundation';
 import type { LogIndex, NodeName } from '@metad/foundation';
-import { InFlightAppendWindow } from './inflights.js';
+import { Inflights } from './inflights.js';
 
 /**
  * The leader's view of one replica's replication progress, in one of three states:
@@ -28,7 +28,7 @@ export class PeerProgress {
   wasActive = false;
   /** The latest ReadIndex round that this peer has confirmed. */
   readRound = 0;
-  readonly inflights: InFlightAppendWindow;
+  readonly inflights: Inflights;
 
   constructor(
     readonly name: NodeName,
@@ -37,7 +37,7 @@ export class PeerProgress {
     public learner: boolean,
     window: { readonly inflightAppendsMax: number; readonly inflightBytesMax: number },
   ) {
-    this.inflights = new InFlightAppendWindow(window.inflightAppendsMax, window.inflightBytesMax);
+    this.inflights = new Inflights(window.inflightAppendsMax, window.inflightBytesMax);
   }
 
   /**

@@ -5,7 +5,7 @@ import { applyConfChange, isJointConfiguration } from '../membership/configurati
 import type { RaftState } from '../state/raft-state.js';
 import type { ProposeResult } from '../replica.js';
 import { appendAsLeader, newEntry } from '../roles/transitions.js';
-import type { LeaderState } from './leadership.js';
+import type { LeaderState } from './leader-state.js';
 
 type Refusal = Extract<ProposeResult, { accepted: false }>['reason'];
 

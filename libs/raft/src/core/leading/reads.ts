@@ -9,7 +9,7 @@ import {
 } from '../state/raft-state.js';
 import type { RaftState } from '../state/raft-state.js';
 import { broadcastHeartbeat } from './replicate.js';
-import type { LeaderState } from './leadership.js';
+import type { LeaderState } from './leader-state.js';
 
 // Linearizable reads with ReadIndex (thesis §6.4). A read may use the leader's commit index once a
 // quorum confirms that the leader still led after the read arrived. Reads that arrive between two

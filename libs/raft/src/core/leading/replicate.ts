@@ -4,7 +4,7 @@ import { totalEntryBytes } from '../entry.js';
 import type { PeerProgress } from './peer-progress.js';
 import { queueOutgoingMessage } from '../state/raft-state.js';
 import type { RaftState } from '../state/raft-state.js';
-import type { LeaderState } from './leadership.js';
+import type { LeaderState } from './leader-state.js';
 
 /** Sends a peer its missing entries, up to the in-flight limit, and the current commit index. */
 export function replicateTo(raft: RaftState, peer: PeerProgress): void {

@@ -2,7 +2,7 @@ import type { NodeName } from '@metad/foundation';
 import type { PeerProgress } from './peer-progress.js';
 import { requireLeaderState, queueOutgoingMessage } from '../state/raft-state.js';
 import type { RaftState } from '../state/raft-state.js';
-import type { LeaderState } from './leadership.js';
+import type { LeaderState } from './leader-state.js';
 
 // Leadership transfer (thesis §3.10). The leader stops accepting proposals, brings the target up to
 // date, and sends it `timeoutNow`. The transfer ends when the leader sees a higher term, and is

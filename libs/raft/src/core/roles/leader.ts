@@ -2,7 +2,7 @@ import { unreachable } from '@metad/foundation';
 import type { AppendResponse, HeartbeatResponse, MessageOf } from '../message.js';
 import { requireLeaderState, type RaftState } from '../state/raft-state.js';
 import { maybeCommit } from '../leading/commit.js';
-import type { LeaderState } from '../leading/leadership.js';
+import type { LeaderState } from '../leading/leader-state.js';
 import { answerQuorumConfirmedReads, queueReadIndexRequest } from '../leading/reads.js';
 import { maybeSendTimeoutNow } from '../leading/transfer.js';
 import type { PeerProgress } from '../leading/peer-progress.js';

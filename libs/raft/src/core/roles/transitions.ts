@@ -3,7 +3,7 @@ import type { NodeName, Term } from '@metad/foundation';
 import type { Entry, EntryKind, ConfChange } from '../entry.js';
 import type { RaftState } from '../state/raft-state.js';
 import { resetElectionTimer } from '../state/raft-state.js';
-import { LeaderState } from '../leading/leadership.js';
+import { LeaderState } from '../leading/leader-state.js';
 import { rejectPendingReads } from '../leading/reads.js';
 
 const EMPTY = new Uint8Array(0);

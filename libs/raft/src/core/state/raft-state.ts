@@ -4,8 +4,8 @@ import type { Message } from '../message.js';
 import type { ReadState, Role } from '../ready.js';
 import type { LogPosition, ReplicaOptions } from '../replica.js';
 import type { RaftLog } from '../log/raft-log.js';
-import type { MembershipConfigHistory } from '../membership/conf-history.js';
-import type { LeaderState } from '../leading/leadership.js';
+import type { MembershipHistory } from '../membership/membership-history.js';
+import type { LeaderState } from '../leading/leader-state.js';
 
 /**
  * The complete state of one replica. Message handlers mutate it and have no other effects.
@@ -15,7 +15,7 @@ export interface RaftState {
   readonly options: ReplicaOptions;
   readonly self: NodeName;
   readonly log: RaftLog;
-  readonly confs: MembershipConfigHistory;
+  readonly confs: MembershipHistory;
   role: Role;
   term: Term;
   vote: NodeName | null;

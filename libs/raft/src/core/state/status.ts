@@ -2,7 +2,7 @@ import type { NodeName } from '@metad/foundation';
 import { isJointConfiguration } from '../membership/configuration.js';
 import type { RaftState } from './raft-state.js';
 import type { Progress, ReplicaStatus } from '../replica.js';
-import type { LeaderState } from '../leading/leadership.js';
+import type { LeaderState } from '../leading/leader-state.js';
 
 function progressOf(leadership: LeaderState | null): ReadonlyMap<NodeName, Progress> {
   const result = new Map<NodeName, Progress>();

@@ -30,7 +30,7 @@ export interface NodeHeartbeat {
   readonly draining: boolean;
   /**
    * True if the node has spare CPU and therefore agrees that a single node should lead all
-   * partitions. See `CpuLoadMonitor`.
+   * partitions. See `LoadMonitor`.
    */
   readonly gathers: boolean;
   readonly diskSpace: DiskSpace;
@@ -39,7 +39,7 @@ export interface NodeHeartbeat {
   readonly load: number;
   /**
    * A token that identifies the latest write to the node's write-ahead log. Peers store the token
-   * and send it back, so that the node can detect lost writes. See `NodeLogFileWriter.mark`.
+   * and send it back, so that the node can detect lost writes. See `NodeLogWriter.mark`.
    */
   readonly mark: Uint8Array;
 }

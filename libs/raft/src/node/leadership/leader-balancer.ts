@@ -12,7 +12,7 @@ import {
 import { PlacedLeaderPlanner } from './placed-leader-planner.js';
 import type { LeaderPlacement } from './preferred-leaders.js';
 import type { Partition } from '../partition/partition.js';
-import type { PeerLinkRegistry } from '../peer/peers.js';
+import type { PeerLinks } from '../peer/peer-links.js';
 
 /**
  * Maximum number of entries by which a follower may lag and still be chosen as the target of a
@@ -60,7 +60,7 @@ export class LeaderBalancer {
   private readonly handOverTerms = new WeakMap<Partition, Term>();
 
   constructor(
-    private readonly peers: PeerLinkRegistry,
+    private readonly peers: PeerLinks,
     private readonly transfer: (partition: Partition, to: NodeName) => void,
     private readonly placement: () => LeaderPlacement | null = () => null,
   ) {

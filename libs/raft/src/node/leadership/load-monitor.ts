@@ -18,7 +18,7 @@ const REST = 60;
  * that node gets busy, the leaders are spread over all nodes. High CPU use on a node that leads no
  * partition is ignored, because spreading the leaders would only add to that node's work.
  */
-export class CpuLoadMonitor {
+export class LoadMonitor {
   private rest = 0;
 
   /**

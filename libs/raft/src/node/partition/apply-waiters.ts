@@ -14,7 +14,7 @@ interface ApplyWaiter {
 const NOBODY: ApplyWaiter[] = [];
 
 /** The callers that wait for this node to apply a log index, sorted by index. */
-export class AppliedIndexWaiters {
+export class ApplyWaiters {
   private waiters = NOBODY;
 
   constructor(private readonly waitersMax: number) {}

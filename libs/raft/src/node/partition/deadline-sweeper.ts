@@ -5,7 +5,7 @@ import type { Partition } from './partition.js';
  * Enforces the deadlines of pending proposals, reads, and waits for a log index. It tracks only the
  * partitions that have such requests, so that idle partitions cost nothing.
  */
-export class RequestTimeoutSweeper {
+export class DeadlineSweeper {
   private readonly partitions = new Set<Partition>();
 
   add(partition: Partition): void {

@@ -7,18 +7,18 @@ import type { SnapshotStore, StoredSnapshot } from '../../storage/snapshot-port.
 import { computeTickTiming, HEARTBEAT_TICKS } from '../node-options.js';
 import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
 import { isKnownConf } from '../retention/base-replay.js';
-import { AppliedIndexWaiters } from './apply-waiters.js';
+import { ApplyWaiters } from './apply-waiters.js';
 import { Partition } from './partition.js';
-import { ProposalTracker } from './proposals.js';
-import type { InFlightProposalBudget } from './proposals.js';
-import { ReadIndexBatcher } from './reads.js';
+import { ProposalTracker } from './proposal-tracker.js';
+import type { InFlightProposalBudget } from './proposal-tracker.js';
+import { ReadIndexBatcher } from './read-index-batcher.js';
 
 const FRESH: HardState = { term: asRaftTerm(0), vote: null, commit: asLogIndex(0) };
 
 /**
  * Opens this node's replica of a partition from the write-ahead log. To speed up startup, a
  * background thread may replay the log up to the index `sharedTo`. In that case the Raft core
- * starts with `sharedTo` as its applied index, and `StartupStateMachineCatchUp` advances the state machine to
+ * starts with `sharedTo` as its applied index, and `StartupReplay` advances the state machine to
  * that index.
  */
 export async function openPartition(
@@ -50,7 +50,7 @@ export async function openPartition(
     stored,
     proposals: new ProposalTracker(admission, limits.inFlightPerPartitionMax),
     reads: new ReadIndexBatcher(limits.waitersPerPartitionMax),
-    waiters: new AppliedIndexWaiters(limits.waitersPerPartitionMax),
+    waiters: new ApplyWaiters(limits.waitersPerPartitionMax),
   };
   const partition = new Partition(parts, hardState.term, applied);
   partition.snapshotIndex = stored.snapshot().index;

@@ -8,11 +8,11 @@ import {
 import type { HardState, Replica, Role, StoredLog } from '../../core/index.js';
 import type { PartitionStatus } from '../raft-node-port.js';
 import type { StateMachine } from '../state-machine-port.js';
-import type { RaftReadyWriteBatch } from '../round/append-batch.js';
+import type { AppendBatch } from '../round/append-batch.js';
 import { ApplyQueue } from './apply-queue.js';
-import type { AppliedIndexWaiters } from './apply-waiters.js';
-import type { ProposalTracker } from './proposals.js';
-import type { ReadIndexBatcher } from './reads.js';
+import type { ApplyWaiters } from './apply-waiters.js';
+import type { ProposalTracker } from './proposal-tracker.js';
+import type { ReadIndexBatcher } from './read-index-batcher.js';
 import type { ReplicaRecovery } from './replica-recovery.js';
 
 /** The components that a partition is constructed from. */
@@ -23,7 +23,7 @@ interface PartitionParts {
   readonly stored: StoredLog;
   readonly proposals: ProposalTracker;
   readonly reads: ReadIndexBatcher;
-  readonly waiters: AppliedIndexWaiters;
+  readonly waiters: ApplyWaiters;
 }
 
 /**
@@ -109,7 +109,7 @@ export class Partition {
    * The pending write-ahead log write that contains this partition's latest changes, or null once
    * that write is durable.
    */
-  openBatch: RaftReadyWriteBatch | null = null;
+  openBatch: AppendBatch | null = null;
   /**
    * The latest term and vote that the Raft core has reported, or null if it has reported none yet.
    */
@@ -133,7 +133,7 @@ export class Partition {
   readonly stored: StoredLog;
   readonly proposals: ProposalTracker;
   readonly reads: ReadIndexBatcher;
-  readonly waiters: AppliedIndexWaiters;
+  readonly waiters: ApplyWaiters;
   term: Term;
   appliedIndex: LogIndex;
 

@@ -3,7 +3,7 @@ import { nextMembershipStep } from '../../core/index.js';
 import type { MembershipChangeStep, DesiredReplicaSet } from '../../core/index.js';
 import type { Transport } from '../../transport/transport-port.js';
 import type { NodeLimits } from '../node-options.js';
-import type { PeerLinkRegistry } from '../peer/peers.js';
+import type { PeerLinks } from '../peer/peer-links.js';
 import { queryReplicaStatus } from './inquire.js';
 import type { Partition } from './partition.js';
 
@@ -16,7 +16,7 @@ import type { Partition } from './partition.js';
 export async function planMembershipStep(
   wanted: DesiredReplicaSet,
   partition: Partition,
-  peers: PeerLinkRegistry,
+  peers: PeerLinks,
   transport: Transport,
   limits: NodeLimits,
 ): Promise<MembershipChangeStep> {

@@ -37,7 +37,7 @@ interface RecoveryManagerHost {
 }
 
 /** Runs the recovery of this node's damaged replicas, and answers recovering peers. */
-export class ReplicaRecoveryManager {
+export class RecoveryManager {
   private readonly open = new Map<Partition, ReplicaRecovery>();
   private ticks = 0;
   private isCondemning = false;

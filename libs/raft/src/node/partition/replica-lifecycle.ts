@@ -22,12 +22,12 @@ import {
 import type { ConfState } from '../../core/index.js';
 import { JOINING_REPLICA_NO_VOTE_REASON } from '../../storage/log-port.js';
 import type { RecoveredPartition, Tombstone } from '../../storage/log-port.js';
-import type { RaftEngine } from '../engine.js';
+import type { RaftEngine } from '../raft-engine.js';
 import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
-import { StartupStateMachineCatchUp } from '../snapshot/startup-replay.js';
+import { StartupReplay } from '../snapshot/startup-replay.js';
 import { isMemberAfter } from './is-member-after.js';
 import { openPartition } from './open-partition.js';
-import type { InFlightProposalBudget } from './proposals.js';
+import type { InFlightProposalBudget } from './proposal-tracker.js';
 
 export class ReplicaLifecycle {
   readonly deletionListeners: ((partition: PartitionId) => void)[] = [];
@@ -38,7 +38,7 @@ export class ReplicaLifecycle {
   /** For each partition with unfinished calls, resolves when the last of them has ended. */
   private readonly queues = new Map<PartitionId, Promise<unknown>>();
   private readonly fileRemovals = new RunningWrites<PartitionId>();
-  private readonly backlogs: StartupStateMachineCatchUp;
+  private readonly backlogs: StartupReplay;
 
   constructor(
     private readonly engine: RaftEngine,
@@ -47,7 +47,7 @@ export class ReplicaLifecycle {
     private readonly admission: InFlightProposalBudget,
   ) {
     this.recovered = new Map(options.log.recovered().map((found) => [found.partition, found]));
-    this.backlogs = new StartupStateMachineCatchUp(options, limits, {
+    this.backlogs = new StartupReplay(options, limits, {
       onInstalled: (partition, index) => engine.onInstalled(partition, index),
       onFailed: (partition, error) => engine.fail(partition, error),
     });

@@ -3,7 +3,7 @@ import { highestValueReachedByQuorum, type ConfState, type Message } from '../..
 import type { DiskSpace, NodeWriteAheadLog } from '../../storage/log-port.js';
 import type { Partition } from '../partition/partition.js';
 import type { DiskShortage } from '../raft-node-port.js';
-import type { PeerLinkRegistry } from './peers.js';
+import type { PeerLinks } from './peer-links.js';
 
 /** Orders the states of a disk. An unreachable node ranks below all of them. */
 const RANK: Readonly<Record<DiskSpace, number>> = { exhausted: 1, low: 2, enough: 3 };
@@ -27,7 +27,7 @@ export class ClusterDiskSpace {
 
   constructor(
     private readonly log: Pick<NodeWriteAheadLog, 'diskSpace'>,
-    private readonly peers: PeerLinkRegistry,
+    private readonly peers: PeerLinks,
   ) {}
 
   tick(): void {

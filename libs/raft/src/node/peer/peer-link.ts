@@ -5,8 +5,8 @@ import type { SendFailure, Transport } from '../../transport/transport-port.js';
 import { writeFrameHeader } from '../frame/round-frame.js';
 import type { NodeHeartbeat } from '../frame/round-frame.js';
 import type { FrameSenderAndReceiver } from '../frame/message-codec.js';
-import type { RaftReadyWriteBatch } from '../round/append-batch.js';
-import { PeerLiveness } from './liveness.js';
+import type { AppendBatch } from '../round/append-batch.js';
+import { PeerLiveness } from './peer-liveness.js';
 import { PartitionsInSentFrame, PeerMessageQueue } from './outbox.js';
 
 /** The settings and callbacks that a peer link needs from its node. */
@@ -32,7 +32,7 @@ interface HeldRequest {
    * The log write that must be durable before the reply to the peer is sent. If null, the reply is
    * sent at the end of the current event loop turn.
    */
-  batch: RaftReadyWriteBatch | null;
+  batch: AppendBatch | null;
   /**
    * True once it is known which log write, if any, the reply must wait for. This is decided at the
    * end of the event loop turn in which the request arrived.
@@ -159,7 +159,7 @@ export class PeerLink {
    * write of this turn, if any. Replies to the requests received in this turn are held until that
    * write is durable.
    */
-  endTurn(batch: RaftReadyWriteBatch | null): void {
+  endTurn(batch: AppendBatch | null): void {
     for (let at = this.held.length - 1; at >= 0; at -= 1) {
       const held = this.held[at] as HeldRequest;
       if (held.placed) break;

@@ -26,7 +26,7 @@ interface BatchItem extends PartitionLogWrite {
  * A partition's `Ready` objects must be reported as persisted in order. A `Ready` with nothing to
  * write therefore also joins the batch if an earlier `Ready` of its partition is in the batch.
  */
-export class RaftReadyWriteBatch {
+export class AppendBatch {
   readonly items: BatchItem[] = [];
   entries = 0;
   durable = false;

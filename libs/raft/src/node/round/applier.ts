@@ -18,7 +18,7 @@ interface ApplyHost {
  * Applies committed entries to the state machines fairly. It limits both the total entries per
  * event loop turn and the entries of each partition per turn.
  */
-export class CommittedEntryApplier {
+export class Applier {
   private waiting: Partition[] = [];
 
   constructor(private readonly host: ApplyHost) {}

@@ -5,8 +5,8 @@ import type { NodeWriteAheadLog } from '../../storage/log-port.js';
 import type { NodeStats } from '../node-stats.js';
 import type { Partition } from '../partition/partition.js';
 import type { EventLoopScheduler } from '../turns.js';
-import { RaftReadyWriteBatch } from './append-batch.js';
-import type { CommittedEntryApplier } from './applier.js';
+import { AppendBatch } from './append-batch.js';
+import type { Applier } from './applier.js';
 
 /** The limits and callbacks that the main loop needs from the rest of the node. */
 interface RoundHost {
@@ -23,7 +23,7 @@ interface RoundHost {
    * Sends the Raft messages that were queued in this event loop turn. Replies to requests that
    * arrived in this turn are held back until `batch` has been durably written to the log.
    */
-  endTurn(batch: RaftReadyWriteBatch | null): void;
+  endTurn(batch: AppendBatch | null): void;
   /** Sends the messages that were waiting for a log write to become durable. */
   flush(): void;
   onRoleChange(partition: Partition): void;
@@ -38,7 +38,7 @@ interface RoundHost {
 
 interface RoundParts {
   readonly log: NodeWriteAheadLog;
-  readonly applier: CommittedEntryApplier;
+  readonly applier: Applier;
   readonly turns: EventLoopScheduler;
   readonly clock: Clock;
   readonly stats: NodeStats;
@@ -59,8 +59,8 @@ interface RoundParts {
 export class RaftLoop {
   private dirty: Partition[] = [];
   private proposing: Partition[] = [];
-  private gathering = new RaftReadyWriteBatch();
-  private writing: RaftReadyWriteBatch | null = null;
+  private gathering = new AppendBatch();
+  private writing: AppendBatch | null = null;
   private lastWrite: Promise<void> = Promise.resolve();
   /**
    * True if the previous loop iteration postponed applying entries in order to start a log write
@@ -225,9 +225,9 @@ export class RaftLoop {
     else this.acknowledge(partition, ready);
   }
 
-  private write(batch: RaftReadyWriteBatch): void {
+  private write(batch: AppendBatch): void {
     const { log, clock, stats } = this.parts;
-    this.gathering = new RaftReadyWriteBatch();
+    this.gathering = new AppendBatch();
     this.writing = batch;
     const startedAt = clock.monotonic();
     const written = (): void => {
@@ -238,7 +238,7 @@ export class RaftLoop {
     this.lastWrite = log.append(batch.items, true).then(written, failed);
   }
 
-  private durable(batch: RaftReadyWriteBatch): void {
+  private durable(batch: AppendBatch): void {
     if (this.stopped) return;
     batch.durable = true;
     this.writing = null;

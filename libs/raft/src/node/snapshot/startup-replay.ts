@@ -30,7 +30,7 @@ type SnapshotChunks = AsyncIterable<Uint8Array>;
  * entries that are committed meanwhile wait until the catch-up ends. If the replayer fails, this
  * class applies the missing entries in the main thread.
  */
-export class StartupStateMachineCatchUp {
+export class StartupReplay {
   private shared: ReadonlyMap<PartitionId, LogIndex> = new Map();
   private readonly waiting: Backlog[] = [];
   private isWorking = false;

@@ -23,7 +23,7 @@ interface ArchiveRequest {
  * Entries stay in the log until they are archived, so a full archive disk costs log space but never
  * loses entries.
  */
-export class LogEntryArchiver {
+export class Archiver {
   private readonly wanted = new Map<PartitionLog, ArchiveRequest>();
   private running: Promise<void> | null = null;
   private cancelRetry: (() => void) | null = null;

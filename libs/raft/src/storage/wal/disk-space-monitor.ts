@@ -1,7 +1,7 @@
 import type { Clock } from '@metad/foundation';
 import type { FileSystem } from '../file-system-port.js';
 import type { DiskSpace } from '../log-port.js';
-import type { SegmentFileManager } from './segments.js';
+import type { Segments } from './segments.js';
 
 export interface DiskLimits {
   /**
@@ -36,7 +36,7 @@ export class DiskSpaceMonitor {
 
   constructor(
     private readonly fileSystem: FileSystem,
-    private readonly segments: SegmentFileManager,
+    private readonly segments: Segments,
     private readonly clock: Clock,
     private readonly limits: DiskLimits,
   ) {}

@@ -20,22 +20,22 @@ import {
   type Tombstone,
 } from '../log-port.js';
 import type { BatchWriter } from './write/batch-writer.js';
-import { LogEntryArchiver } from './archiver.js';
+import { Archiver } from './archiver.js';
 import type { DiskSpaceMonitor } from './disk-space-monitor.js';
 import type { PeerDurabilityMarkStore } from './peer-durability-mark-store.js';
-import type { DiskRollbackDetector } from './log-marks.js';
+import type { DiskRollbackDetector } from './disk-rollback-detector.js';
 import { PartitionLog } from './partition/partition-log.js';
 import type { RecordEncoder } from './write/record-encoder.js';
 import type { RecordReader } from './record-reader.js';
 import type { SegmentCleaner } from './segment-cleaner.js';
 import type { SegmentUsageTracker } from './partition/segment-usage-tracker.js';
-import type { SegmentFileManager } from './segments.js';
+import type { Segments } from './segments.js';
 import type { FsyncStrategy } from './write/fsync-strategy.js';
 import type { EntryCacheBudget } from './partition/entry-cache-budget.js';
 
 /** The components of a `FileNodeLog`, which `openNodeLog` creates. */
 interface LogParts {
-  readonly segments: SegmentFileManager;
+  readonly segments: Segments;
   readonly use: SegmentUsageTracker;
   readonly budget: EntryCacheBudget;
   readonly reader: RecordReader;
@@ -67,7 +67,7 @@ export class FileNodeLog implements NodeWriteAheadLog {
    * newly created partition then starts as corrupt, because it may have existed before.
    */
   private mayHaveLost: boolean;
-  private readonly archiver: LogEntryArchiver | null;
+  private readonly archiver: Archiver | null;
   private found: readonly RecoveredPartition[];
 
   constructor(private readonly parts: LogParts) {
@@ -77,7 +77,7 @@ export class FileNodeLog implements NodeWriteAheadLog {
     writer.onRotate = () => cleaner.wake();
     this.archiver =
       archive &&
-      new LogEntryArchiver(archive, clock, (log, upTo) => this.drop(log, log.snapshotMeta, upTo));
+      new Archiver(archive, clock, (log, upTo) => this.drop(log, log.snapshotMeta, upTo));
     this.found = this.sortedLogs()
       .filter(({ deletion }) => deletion === null)
       .map((log) => ({

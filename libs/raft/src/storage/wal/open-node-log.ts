@@ -31,16 +31,16 @@ import { DiskSpaceMonitor, type DiskLimits } from './disk-space-monitor.js';
 import { FileNodeLog } from './file-node-log.js';
 import { rejectLegacyDataDirectory } from './first-release.js';
 import { PeerDurabilityMarkStore } from './peer-durability-mark-store.js';
-import { DiskRollbackDetector, newLogSessionId } from './log-marks.js';
+import { DiskRollbackDetector, newLogSessionId } from './disk-rollback-detector.js';
 import { PartitionLog } from './partition/partition-log.js';
 import { RecordEncoder } from './write/record-encoder.js';
 import { readPurgedSessions, writePurgedSessions } from './purged-sessions-file.js';
 import { RecordReader } from './record-reader.js';
-import { replayLogSegments, type LogReplayResult } from './recovery/replay.js';
-import type { PartitionLogRebuilder } from './recovery/replayed-partition.js';
+import { replayLogSegments, type LogReplayResult } from './recovery/log-replayer.js';
+import type { PartitionLogRebuilder } from './recovery/partition-log-rebuilder.js';
 import { SegmentCleaner } from './segment-cleaner.js';
 import { SegmentUsageTracker } from './partition/segment-usage-tracker.js';
-import { isBlankSegment, listSegments, segmentFileName, SegmentFileManager } from './segments.js';
+import { isBlankSegment, listSegments, segmentFileName, Segments } from './segments.js';
 import { FsyncStrategy, type FsyncMode } from './write/fsync-strategy.js';
 import { EntryCacheBudget } from './partition/entry-cache-budget.js';
 
@@ -117,28 +117,35 @@ async function openLocked(
   const sequences = listSegments(fileSystem, directory);
   const { stamp, isNew, repaired } = await claimDirectory(options, fileSystem, sequences);
   if (!isNew) await options.freeSpace?.();
-  const use = new SegmentUsageTracker();
+  const segmentUsage = new SegmentUsageTracker();
   const budget = new EntryCacheBudget(options.tailBytesMax ?? TAIL_BYTES_MAX);
   const segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
-  const segments = new SegmentFileManager(fileSystem, directory, segmentBytes, stamp.salt);
+  const segments = new Segments(fileSystem, directory, segmentBytes, stamp.salt);
   const reader = new RecordReader(segments);
   const found = new Map<PartitionId, PartitionLogRebuilder>();
   const make = (partition: PartitionId): PartitionLog =>
-    new PartitionLog(partition, reader, budget, use);
+    new PartitionLog(partition, reader, budget, segmentUsage);
   const result = replayLogSegments(found, fileSystem, directory, stamp.salt, make);
   for (const name of fileSystem.list(directory)) {
     if (name.endsWith('.tmp')) fileSystem.remove(`${directory}/${name}`);
   }
   const durable = await applyRecoveryResult(result, segments, fileSystem, directory);
   const life = newLogSessionId();
-  const pace = new FsyncStrategy(options.syncMode ?? 'adaptive');
-  const writer = new BatchWriter(segments, options.clock, pace, durable, result.lastBatch, life);
+  const fsyncStrategy = new FsyncStrategy(options.syncMode ?? 'adaptive');
+  const writer = new BatchWriter(
+    segments,
+    options.clock,
+    fsyncStrategy,
+    durable,
+    result.lastBatch,
+    life,
+  );
   const encoder = new RecordEncoder(writer);
   const lost = result.unattributed || result.past.forgiven.length > 0;
   const { logs, unattributed } = finishRecovery(found.values(), lost, encoder);
   const purged = readPurgedSessions(fileSystem, options.directory);
   const marks = new DiskRollbackDetector(stamp.salt, life, result.past, purged);
-  const cleaner = new SegmentCleaner(segments, use, writer, encoder, reader, logs, {
+  const cleaner = new SegmentCleaner(segments, segmentUsage, writer, encoder, reader, logs, {
     clock: options.clock,
     saveSessions: () =>
       writePurgedSessions(
@@ -168,13 +175,13 @@ async function openLocked(
   };
   return new FileNodeLog({
     segments,
-    use,
+    use: segmentUsage,
     budget,
     reader,
     writer,
     encoder,
     cleaner,
-    pace,
+    pace: fsyncStrategy,
     logs,
     report,
     marks,
@@ -287,7 +294,7 @@ async function createDurableDirectories(fileSystem: FileSystem, directory: strin
  */
 async function applyRecoveryResult(
   result: LogReplayResult,
-  segments: SegmentFileManager,
+  segments: Segments,
   fileSystem: FileSystem,
   directory: string,
 ): Promise<SegmentPosition> {
@@ -314,7 +321,7 @@ async function applyRecoveryResult(
 }
 
 /** Truncates the last recovered segment to free its unused space. */
-function truncateLastSegment(result: LogReplayResult, segments: SegmentFileManager): void {
+function truncateLastSegment(result: LogReplayResult, segments: Segments): void {
   const newest = result.segments.at(-1);
   if (newest === undefined) return;
   const { file } = segments.get(newest.sequence);

@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter } from '../../codec/index.js';
 import { readWholeFile, writeFileAtomically, type FileSystem } from '../file-system-port.js';
 import { checksum } from './format/checksum.js';
-import type { PurgedSessions } from './log-marks.js';
+import type { PurgedSessions } from './disk-rollback-detector.js';
 
 /**
  * The file `sessions` of a data directory records which log session wrote which batches. A purge

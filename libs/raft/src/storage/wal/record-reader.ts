@@ -12,7 +12,7 @@ import {
   segmentChecksumSeed,
 } from './format/record.js';
 import type { RecordLocation } from './partition/record-location-index.js';
-import type { SegmentFileManager } from './segments.js';
+import type { Segments } from './segments.js';
 
 const WINDOW_BYTES = 256 * 1024;
 /**
@@ -44,7 +44,7 @@ export class RecordReader implements LogRecordSource {
   /** Returns the bytes of a record that is still in a write buffer, or null if it is in its file. */
   unwrittenRecord: (location: RecordLocation) => Uint8Array | null = () => null;
 
-  constructor(private readonly segments: SegmentFileManager) {}
+  constructor(private readonly segments: Segments) {}
 
   entriesAt(slot: RecordLocation, partition: PartitionId): readonly Entry[] {
     const unwritten = this.unwrittenRecord(slot);

@@ -5,7 +5,7 @@ import type { RecordEncoder } from './write/record-encoder.js';
 import type { RecordReader } from './record-reader.js';
 import { RecordLocation } from './partition/record-location-index.js';
 import type { SegmentUsageTracker } from './partition/segment-usage-tracker.js';
-import type { SegmentFileManager } from './segments.js';
+import type { Segments } from './segments.js';
 
 /**
  * Extra disk space, in segments, that the log may use beyond twice the size of the records that are
@@ -64,8 +64,8 @@ export class SegmentCleaner {
   private closed = false;
 
   constructor(
-    private readonly segments: SegmentFileManager,
-    private readonly use: SegmentUsageTracker,
+    private readonly segments: Segments,
+    private readonly segmentUsage: SegmentUsageTracker,
     private readonly writer: BatchWriter,
     private readonly encoder: RecordEncoder,
     private readonly reader: RecordReader,
@@ -147,7 +147,7 @@ export class SegmentCleaner {
 
   /** Removes all segments up to number `newest`, after copying their needed records forward. */
   private async rewriteThrough(newest: number): Promise<void> {
-    const { segments, use, writer } = this;
+    const { segments, segmentUsage: use, writer } = this;
     let copiedBytes = 0;
     try {
       while (writer.currentSegment <= newest) await writer.endSegment();
@@ -177,9 +177,9 @@ export class SegmentCleaner {
 
   private oldestCanGo(): boolean {
     if (this.segments.count < 2) return false;
-    if (!this.use.isNeeded(this.segments.oldestSequence())) return true;
+    if (!this.segmentUsage.isNeeded(this.segments.oldestSequence())) return true;
     const slack = SLACK_SEGMENTS * this.segments.bytesPerSegment;
-    return this.segments.bytesOnDisk > 2 * this.use.liveBytes + slack;
+    return this.segments.bytesOnDisk > 2 * this.segmentUsage.liveBytes + slack;
   }
 
   private async cleanOldest(): Promise<void> {
@@ -190,7 +190,7 @@ export class SegmentCleaner {
     // lost.
     this.segments.neededFrom = oldest + 1;
     await this.writer.confirm();
-    if (this.use.isNeeded(oldest)) return;
+    if (this.segmentUsage.isNeeded(oldest)) return;
     try {
       await this.segments.dropOldest();
     } finally {
@@ -199,7 +199,7 @@ export class SegmentCleaner {
   }
 
   private forget(segment: number): void {
-    this.use.forget(segment);
+    this.segmentUsage.forget(segment);
     for (const log of this.partitions.values()) log.footprint.forget(segment);
   }
 

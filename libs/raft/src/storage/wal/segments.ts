@@ -99,7 +99,7 @@ const SPARES_MAX = 2;
  * checksums are seeded with the segment number. Once `zeroSpares` has been called, the used part of
  * such a file is overwritten with zeros, so that removed entries do not remain on disk.
  */
-export class SegmentFileManager {
+export class Segments {
   /**
    * Number of the oldest log segment that is still needed. It is stored in the header of every
    * write, so that recovery can detect missing segments.

@@ -9,14 +9,14 @@ import type {
 } from '../../core/index.js';
 import { formatConfState, formatEntry, formatMessage } from './format.js';
 import { getInternalRaftState } from '../simulation/nodes/raft-internals.js';
-import type { InteractionScriptCluster } from './script-cluster.js';
+import type { ScriptCluster } from './script-cluster.js';
 import type { MessageFilter } from './script-network.js';
 
 /**
  * The implementation of one command in a Raft test script. It acts on the test cluster and may
  * print output.
  */
-type Command = (stage: InteractionScriptCluster, args: readonly string[]) => void;
+type Command = (stage: ScriptCluster, args: readonly string[]) => void;
 
 const encoder = new TextEncoder();
 const ACTIONS = { '+': 'addVoter', '~': 'addLearner', '-': 'remove' } as const;
@@ -35,14 +35,10 @@ function ruleOf(args: readonly string[]): MessageFilter {
   return { from: name(from), to: name(to), kind: args[1] ?? null };
 }
 
-const names = (stage: InteractionScriptCluster, arg: string | undefined): readonly NodeName[] =>
+const names = (stage: ScriptCluster, arg: string | undefined): readonly NodeName[] =>
   arg === undefined || arg === 'all' ? [...stage.actors.keys()] : [asNodeName(arg)];
 
-function printResult(
-  stage: InteractionScriptCluster,
-  name: string | undefined,
-  result: ProposeResult,
-): void {
+function printResult(stage: ScriptCluster, name: string | undefined, result: ProposeResult): void {
   stage.print(
     result.accepted
       ? `${name} appends ${result.index}@${result.term}`
@@ -58,7 +54,7 @@ function changeOf(args: readonly string[]): ConfChange {
   return { steps, autoLeave: !args.includes('manual') };
 }
 
-function open(stage: InteractionScriptCluster, args: readonly string[]): void {
+function open(stage: ScriptCluster, args: readonly string[]): void {
   const options = pairs(args);
   const learners = (options['learners'] ?? '').split(',').filter((name) => name !== '');
   const overrides: Record<string, number | boolean> = {};
@@ -70,7 +66,7 @@ function open(stage: InteractionScriptCluster, args: readonly string[]): void {
 }
 
 /** Splits the network into groups that cannot reach each other, written as `n1 | n2 n3`. */
-function split(stage: InteractionScriptCluster, args: readonly string[]): void {
+function split(stage: ScriptCluster, args: readonly string[]): void {
   const parts = args.join(' ').split('|');
   const groups = parts.map((part) => part.trim().split(/\s+/).map(asNodeName));
   for (const group of groups) {
@@ -91,7 +87,7 @@ function position(text = '0@0'): LogPosition {
  * Builds a Raft message from script arguments such as `append from=n1 to=n2 term=3 prev=4@2
  * commit=5 entries=5@3:x`.
  */
-function forge(stage: InteractionScriptCluster, args: readonly string[]): Message {
+function forge(stage: ScriptCluster, args: readonly string[]): Message {
   const p = pairs(args);
   const at = (text = '0@0'): [number, number] => text.split('@').map(Number) as [number, number];
   const envelope = {
@@ -134,7 +130,7 @@ function forge(stage: InteractionScriptCluster, args: readonly string[]): Messag
   };
 }
 
-function snapshot(stage: InteractionScriptCluster, [name, trailing]: readonly string[]): void {
+function snapshot(stage: ScriptCluster, [name, trailing]: readonly string[]): void {
   const { log } = stage.actor(name);
   const replica = stage.replica(name);
   const { applied, conf } = replica.status();
@@ -151,9 +147,7 @@ function snapshot(stage: InteractionScriptCluster, [name, trailing]: readonly st
  * first argument, or for all replicas, and then processes the replicas' pending work.
  */
 const each =
-  (
-    act: (stage: InteractionScriptCluster, name: NodeName, args: readonly string[]) => void,
-  ): Command =>
+  (act: (stage: ScriptCluster, name: NodeName, args: readonly string[]) => void): Command =>
   (stage, args) => {
     for (const name of names(stage, args[0])) act(stage, name, args);
     stage.work();

@@ -2,9 +2,9 @@ import { asNodeName, type NodeName } from '@metad/foundation';
 import type { ConfState, Message, Replica, ReplicaOptions } from '../../core/index.js';
 import { MemoryLog } from '../memory-log.js';
 import { createConfState } from '../replica-group.js';
-import { InteractionScriptNode } from './script-node.js';
+import { ScriptNode } from './script-node.js';
 import { formatMessage, formatReplicaStatus } from './format.js';
-import { InteractionScriptNetwork } from './script-network.js';
+import { ScriptNetwork } from './script-network.js';
 
 /**
  * Maximum number of message delivery rounds. A test script fails if the replicas are still
@@ -16,9 +16,9 @@ const settleRoundsMax = 1_000;
  * The cluster on which one Raft test script runs: its replicas, its network and the output printed
  * so far.
  */
-export class InteractionScriptCluster {
-  readonly actors = new Map<NodeName, InteractionScriptNode>();
-  readonly wires = new InteractionScriptNetwork();
+export class ScriptCluster {
+  readonly actors = new Map<NodeName, ScriptNode>();
+  readonly wires = new ScriptNetwork();
   tracing = false;
   private lines: string[] = [];
   bootstrap: ConfState = createConfState([]);
@@ -42,12 +42,12 @@ export class InteractionScriptCluster {
   add(name: NodeName): void {
     const seed = this.actors.size + 1;
     const log = new MemoryLog(this.bootstrap);
-    const actor = new InteractionScriptNode(name, log, { ...this.overrides, seed }, this.print);
+    const actor = new ScriptNode(name, log, { ...this.overrides, seed }, this.print);
     actor.start();
     this.actors.set(name, actor);
   }
 
-  actor(name: string | undefined): InteractionScriptNode {
+  actor(name: string | undefined): ScriptNode {
     const actor = this.actors.get(asNodeName(name ?? ''));
     if (actor === undefined) throw new Error(`the script has no replica named ${name}`);
     return actor;

@@ -17,7 +17,7 @@ export const matchesMessageFilter = (rule: MessageFilter, message: Message): boo
  * The simulated network of a Raft test script. It is a single message queue, with filters that drop
  * or hold back messages.
  */
-export class InteractionScriptNetwork {
+export class ScriptNetwork {
   queue: Message[] = [];
   private losing: MessageFilter[] = [];
   private keeping: MessageFilter[] = [];

@@ -20,7 +20,7 @@ const FRESH: HardState = { term: asRaftTerm(0), vote: null, commit: asLogIndex(0
  * the node is running, the Raft replica. Disk writes complete immediately unless the script has
  * suspended them with `hold-writes`.
  */
-export class InteractionScriptNode {
+export class ScriptNode {
   replica: Replica | null = null;
   writesHeld = false;
   applied: Entry[] = [];

@@ -1,5 +1,5 @@
 import { INTERACTION_SCRIPT_COMMANDS } from './commands.js';
-import { InteractionScriptCluster } from './script-cluster.js';
+import { ScriptCluster } from './script-cluster.js';
 
 // A Raft test script holds both its commands and their expected output. It starts with a comment
 // that explains its purpose. The rest consists of blocks separated by empty lines. Each block has
@@ -27,7 +27,7 @@ function parse(text: string): readonly Block[] {
     });
 }
 
-function perform(stage: InteractionScriptCluster, line: string): void {
+function perform(stage: ScriptCluster, line: string): void {
   const [word, ...args] = line.trim().split(/\s+/);
   const command = INTERACTION_SCRIPT_COMMANDS[word ?? ''];
   if (command === undefined) throw new Error(`unknown script command: ${line}`);
@@ -43,7 +43,7 @@ function perform(stage: InteractionScriptCluster, line: string): void {
  * the actual output, so that the caller can compare the two texts.
  */
 export function runInteractionScript(text: string): string {
-  const stage = new InteractionScriptCluster();
+  const stage = new ScriptCluster();
   const blocks = parse(text).map(({ commands }) => {
     for (const line of commands) if (!isComment(line)) perform(stage, line);
     const happened = stage.takeLines();

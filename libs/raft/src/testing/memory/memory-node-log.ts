@@ -28,7 +28,7 @@ import {
   DiskRollbackDetector,
   newLogSessionId,
   type WalBatchIdentity,
-} from '../../storage/wal/log-marks.js';
+} from '../../storage/wal/disk-rollback-detector.js';
 
 /**
  * One partition's log, stored in a plain array. Tests compare the on-disk log with this simple
@@ -119,7 +119,7 @@ export class MemoryLogContent {
   marks: ReadonlyMap<string, Uint8Array> = new Map();
 }
 
-/** An in-memory `NodeLogFileWriter` for tests and demonstrations. Its data is kept in `MemoryLogContent`. */
+/** An in-memory `NodeLogWriter` for tests and demonstrations. Its data is kept in `MemoryLogContent`. */
 export class MemoryNodeLog implements NodeWriteAheadLog {
   private found: readonly RecoveredPartition[];
   private readonly fresh: boolean;

@@ -8,24 +8,20 @@ import type { RetentionStatus } from '../../node/raft-node-port.js';
 import { FaultInjector } from './faults/fault-injector.js';
 import { adaptToPlacement, type DiskFaults, type SimulationPlan } from './faults/plan.js';
 import type { PlantedBug } from './faults/planted-bugs.js';
-import { SimulatedMemberRegistry } from './members/member-records.js';
-import { SimulatedOperator } from './members/operator.js';
-import {
-  createRaftCoreOnlyNodes,
-  createSimulatedProductionNodes,
-  namesOf,
-} from './nodes/create-nodes.js';
-import type { SimulatedProductionNode } from './nodes/full-node.js';
+import { SimulatedMemberRegistry } from './members/simulated-member-registry.js';
+import { SimulatedOperator } from './members/simulated-operator.js';
+import { createCoreNodes, createFullNodes, namesOf } from './nodes/create-nodes.js';
+import type { FullNode } from './nodes/full-node.js';
 import type { SimulatedNode } from './nodes/sim-node.js';
-import { RaftInvariantChecker, type ObservedNodeState } from './oracle/oracle.js';
+import { Oracle, type ObservedNodeState } from './oracle/oracle.js';
 import { Violation, assertInvariant } from './oracle/violation.js';
 import { PlacementChecker } from './placement/placement-checker.js';
-import type { SharedPlacement } from './placement/node-placement.js';
+import type { SharedPlacement } from './placement/simulated-placement.js';
 import { proposeHorizons } from './retention/retention-workload.js';
 import { SimulatedClient, ClientHistory } from './workload/client.js';
 import { findLinearizabilityViolation, type RegisterOperation } from './workload/history.js';
-import { FAULT_FREE_LINKS, SimulatedNetwork } from './world/network.js';
-import { SimulationScheduler } from './world/world.js';
+import { FAULT_FREE_LINKS, SimulatedNetwork } from './world/simulated-network.js';
+import { World } from './world/world.js';
 
 /**
  * Selects what a simulation runs. `core` runs only the Raft core and is much faster. `whole` runs
@@ -55,15 +51,15 @@ const TRIMMING_MS_MAX = 90_000;
 const DELETION_CHECK_MS = 200;
 
 class Run {
-  private readonly world: SimulationScheduler;
+  private readonly world: World;
   private readonly network: SimulatedNetwork;
-  private readonly oracle = new RaftInvariantChecker();
-  private readonly ledger = new ClientHistory();
+  private readonly oracle = new Oracle();
+  private readonly history = new ClientHistory();
   private readonly nodes: readonly SimulatedNode[];
   /** All nodes if the run has horizons, and otherwise none. */
-  private readonly trimmingNodes: readonly SimulatedProductionNode[] = [];
+  private readonly trimmingNodes: readonly FullNode[] = [];
   /** All nodes if the run has placed replicas, and otherwise none. */
-  private readonly placedNodes: readonly SimulatedProductionNode[] = [];
+  private readonly placedNodes: readonly FullNode[] = [];
   private readonly placement: SharedPlacement | null;
   private readonly nemesis: FaultInjector;
   private readonly operator: SimulatedOperator | null = null;
@@ -76,7 +72,7 @@ class Run {
     sabotage: PlantedBug | null,
   ) {
     this.staggerMs = level === 'core' ? 0 : plan.staggerMs;
-    this.world = new SimulationScheduler(plan.seed, level !== 'core');
+    this.world = new World(plan.seed, level !== 'core');
     this.network = new SimulatedNetwork(this.world);
     const { world, network, oracle } = this;
     const isPlaced = level === 'placement';
@@ -93,9 +89,9 @@ class Run {
         : null;
     this.placement = placement;
     const cast = { plan, world, network, oracle, sabotage, records, retention, placement };
-    if (level === 'core') this.nodes = createRaftCoreOnlyNodes(cast);
+    if (level === 'core') this.nodes = createCoreNodes(cast);
     else {
-      const nodes = createSimulatedProductionNodes(cast);
+      const nodes = createFullNodes(cast);
       this.nodes = nodes;
       if (retention !== null) this.trimmingNodes = nodes;
       if (isPlaced) this.placedNodes = nodes;
@@ -144,7 +140,7 @@ class Run {
   }
 
   private makeClients(): readonly SimulatedClient[] {
-    const { plan, world, nodes, ledger } = this;
+    const { plan, world, nodes, history: ledger } = this;
     return Array.from({ length: plan.clients }, (_, at) => {
       return new SimulatedClient(`c${at + 1}`, world, nodes, ledger, plan.keys, plan.thinkMs);
     });
@@ -183,7 +179,7 @@ class Run {
    */
   private async checkRetention(): Promise<void> {
     if (this.trimmingNodes.length === 0) return;
-    const members = (): SimulatedProductionNode[] => {
+    const members = (): FullNode[] => {
       const leader = this.nodes.findLast((node) => node.status()?.role === 'leader')?.status();
       return this.trimmingNodes.filter((node) => node.status() && leader?.progress.has(node.name));
     };
@@ -231,7 +227,7 @@ class Run {
       'last',
       world,
       this.nodes,
-      this.ledger,
+      this.history,
       plan.keys,
       plan.thinkMs,
     );
@@ -292,7 +288,7 @@ class Run {
 
   private judge(): void {
     this.oracle.compareLogs(this.witnesses());
-    for (const [id, index] of this.ledger.acknowledged) {
+    for (const [id, index] of this.history.acknowledged) {
       const at = this.oracle.effects.get(id);
       assertInvariant(
         at !== undefined,
@@ -304,7 +300,7 @@ class Run {
       );
     }
     const byKey = new Map<string, RegisterOperation[]>();
-    for (const operation of this.ledger.operations) {
+    for (const operation of this.history.operations) {
       const list = byKey.get(operation.key) ?? [];
       list.push(operation);
       byKey.set(operation.key, list);
@@ -316,7 +312,7 @@ class Run {
   }
 
   private report(): SimulationReport {
-    const { world, plan, network, nodes, nemesis, oracle, ledger } = this;
+    const { world, plan, network, nodes, nemesis, oracle, history: ledger } = this;
     const disks: Record<string, number> = {};
     for (const { counts } of nodes) {
       for (const [kind, count] of Object.entries(counts)) disks[kind] = (disks[kind] ?? 0) + count;

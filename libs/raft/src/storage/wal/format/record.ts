@@ -34,7 +34,7 @@ import { checksum } from './checksum.js';
  *
  * In a `batch` record, `partition` holds the id of the log session that wrote it. `sequence` and
  * `term`, unless 0, hold the id and last batch of a lost session whose loss has been handled. See
- * `log-marks.ts`.
+ * `disk-rollback-detector.ts`.
  */
 export const LOG_FORMAT_VERSION = 1;
 export const RECORD_HEADER_BYTES = 36;

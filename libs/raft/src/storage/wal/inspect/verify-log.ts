@@ -4,9 +4,9 @@ import { PartitionLog } from '../partition/partition-log.js';
 import { SegmentUsageTracker } from '../partition/segment-usage-tracker.js';
 import { EntryCacheBudget } from '../partition/entry-cache-budget.js';
 import { RecordReader } from '../record-reader.js';
-import { replayLogSegments } from '../recovery/replay.js';
-import type { PartitionLogRebuilder } from '../recovery/replayed-partition.js';
-import { segmentFileName, SegmentFileManager } from '../segments.js';
+import { replayLogSegments } from '../recovery/log-replayer.js';
+import type { PartitionLogRebuilder } from '../recovery/partition-log-rebuilder.js';
+import { segmentFileName, Segments } from '../segments.js';
 import { inspectDirectory, type InspectDirectoryOptions } from './inspected-directory.js';
 
 export interface VerifiedPartition {
@@ -40,7 +40,7 @@ export interface LogVerificationResult {
 /** Replays a data directory's log in memory, as startup does, without modifying any file. */
 export function replayLogReadOnly(options: InspectDirectoryOptions) {
   const { fileSystem, logDirectory, stamp } = inspectDirectory(options);
-  const segments = new SegmentFileManager(fileSystem, logDirectory, 0, stamp.salt);
+  const segments = new Segments(fileSystem, logDirectory, 0, stamp.salt);
   const reader = new RecordReader(segments);
   const [budget, use] = [new EntryCacheBudget(0), new SegmentUsageTracker()];
   const found = new Map<PartitionId, PartitionLogRebuilder>();

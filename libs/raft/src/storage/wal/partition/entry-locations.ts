@@ -2,7 +2,7 @@ import type { Entry } from '../../../core/index.js';
 import type { FileSystem } from '../../file-system-port.js';
 import type { LogEntryFileLocations } from '../../log-port.js';
 import { RecordReader } from '../record-reader.js';
-import { SegmentFileManager } from '../segments.js';
+import { Segments } from '../segments.js';
 import { RecordLocationIndex, RecordLocation } from './record-location-index.js';
 import { SegmentUsageTracker } from './segment-usage-tracker.js';
 
@@ -15,7 +15,7 @@ export function* readEntriesAtLocations(
   { directory, salt, partition, records }: LogEntryFileLocations,
   fileSystem: FileSystem,
 ): Generator<readonly Entry[]> {
-  const segments = new SegmentFileManager(fileSystem, directory, 0, salt);
+  const segments = new Segments(fileSystem, directory, 0, salt);
   const reader = new RecordReader(segments);
   const slots = new RecordLocationIndex(new SegmentUsageTracker());
   slots.adopt(records);

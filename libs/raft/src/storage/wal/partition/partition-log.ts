@@ -20,7 +20,7 @@ import { SegmentFootprint } from './segment-footprint.js';
 import type { SegmentUsageTracker } from './segment-usage-tracker.js';
 import type { PartitionLogState } from '../format/partition-log-state.js';
 import type { EntryCacheBudget } from './entry-cache-budget.js';
-import { RunLengthTermIndex } from './term-runs.js';
+import { TermRuns } from './term-runs.js';
 
 const EMPTY_SNAPSHOT: SnapshotMeta = {
   index: asLogIndex(0),
@@ -47,7 +47,7 @@ export class PartitionLog implements StoredLog {
   private first = asLogIndex(1);
   private last = asLogIndex(0);
   private termBefore = asRaftTerm(0);
-  private readonly terms = new RunLengthTermIndex();
+  private readonly terms = new TermRuns();
   private readonly tail = new RecentEntryCache();
   private newestBatch = 0;
   readonly slots: RecordLocationIndex;
@@ -74,9 +74,9 @@ export class PartitionLog implements StoredLog {
     readonly partition: PartitionId,
     private readonly source: LogRecordSource,
     private readonly budget: EntryCacheBudget,
-    private readonly use: SegmentUsageTracker,
+    private readonly segmentUsage: SegmentUsageTracker,
   ) {
-    this.slots = new RecordLocationIndex(use);
+    this.slots = new RecordLocationIndex(segmentUsage);
   }
 
   firstIndex(): LogIndex {
@@ -224,7 +224,7 @@ export class PartitionLog implements StoredLog {
   }
 
   movedStanding(segment: number): void {
-    this.use.moveStanding(this.standingSegment, segment);
+    this.segmentUsage.moveStanding(this.standingSegment, segment);
     this.standingSegment = segment;
   }
 

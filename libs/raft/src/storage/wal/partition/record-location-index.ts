@@ -39,7 +39,7 @@ export class RecordLocationIndex {
   private start = 0;
   private end = 0;
 
-  constructor(private readonly use: SegmentUsageTracker) {}
+  constructor(private readonly segmentUsage: SegmentUsageTracker) {}
 
   get count(): number {
     return this.end - this.start;
@@ -50,7 +50,7 @@ export class RecordLocationIndex {
     this.makeRoom();
     this.put(this.end, slot);
     this.end += 1;
-    this.use.addRecord(slot.segment, slot.length);
+    this.segmentUsage.addRecord(slot.segment, slot.length);
   }
 
   /**
@@ -64,7 +64,7 @@ export class RecordLocationIndex {
       // Overwriting the one affected row avoids shifting all later rows.
       this.release(at - 1);
       this.put(at - 1, slot);
-      this.use.addRecord(slot.segment, slot.length);
+      this.segmentUsage.addRecord(slot.segment, slot.length);
       return;
     }
     while (at > this.start && this.lastAt(at - 1) >= slot.first) {
@@ -80,7 +80,7 @@ export class RecordLocationIndex {
     this.words.copyWithin((at + 1) * WORDS, at * WORDS, this.end * WORDS);
     this.put(at, slot);
     this.end += 1;
-    this.use.addRecord(slot.segment, slot.length);
+    this.segmentUsage.addRecord(slot.segment, slot.length);
   }
 
   /**
@@ -230,7 +230,10 @@ export class RecordLocationIndex {
 
   private release(at: number): void {
     const word = at * WORDS;
-    this.use.dropRecord(this.words[word + SEGMENT] as number, this.words[word + LENGTH] as number);
+    this.segmentUsage.dropRecord(
+      this.words[word + SEGMENT] as number,
+      this.words[word + LENGTH] as number,
+    );
   }
 
   private clearWords(): void {

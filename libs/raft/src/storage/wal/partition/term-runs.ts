@@ -3,7 +3,7 @@
  * of each run of entries with the same term. Lookups are not bounds-checked, so the caller must
  * pass an index that is in the log.
  */
-export class RunLengthTermIndex {
+export class TermRuns {
   /**
    * For each run of consecutive log entries with the same term, the run's first index followed by
    * its term. Runs are in ascending index order.

@@ -1,15 +1,15 @@
 import { invariant, type Clock } from '@metad/foundation';
 import { LogFailure } from '../../log-port.js';
-import { WriteBatch } from './batch.js';
+import { WriteBatch } from './write-batch.js';
 import {
   BATCH_HEADER_RECORD_BYTES,
   BatchHeader,
   writeBatchHeader,
   segmentChecksumSeed,
 } from '../format/record.js';
-import type { WalBatchIdentity } from '../log-marks.js';
+import type { WalBatchIdentity } from '../disk-rollback-detector.js';
 import type { RecordLocation } from '../partition/record-location-index.js';
-import { SEGMENT_HEADER_BYTES, type Segment, type SegmentFileManager } from '../segments.js';
+import { SEGMENT_HEADER_BYTES, type Segment, type Segments } from '../segments.js';
 import type { FsyncStrategy } from './fsync-strategy.js';
 
 /**
@@ -71,9 +71,9 @@ export class BatchWriter {
    * segment that follows this position.
    */
   constructor(
-    private readonly segments: SegmentFileManager,
+    private readonly segments: Segments,
     private readonly clock: Clock,
-    private readonly pace: FsyncStrategy,
+    private readonly fsyncStrategy: FsyncStrategy,
     durable: SegmentPosition,
     lastBatch: number,
     life: number,
@@ -307,7 +307,7 @@ export class BatchWriter {
   }
 
   private async sync(): Promise<void> {
-    const { active, clock, pace } = this;
+    const { active, clock, fsyncStrategy: pace } = this;
     if (active === null || !this.dirty) return;
     const started = clock.monotonic();
     const { end } = active;

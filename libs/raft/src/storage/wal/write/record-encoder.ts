@@ -2,7 +2,7 @@ import { invariant, asLogIndex, type LogIndex } from '@metad/foundation';
 import type { Entry, HardState } from '../../../core/index.js';
 import { writeEntries } from '../../../codec/index.js';
 import type { PartitionLogWrite } from '../../log-port.js';
-import type { WriteBatch } from './batch.js';
+import type { WriteBatch } from './write-batch.js';
 import type { BatchWriter } from './batch-writer.js';
 import type { PartitionLog } from '../partition/partition-log.js';
 import {

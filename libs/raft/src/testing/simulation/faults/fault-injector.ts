@@ -1,9 +1,9 @@
 import type { NodeName } from '@metad/foundation';
 import type { ConfState, SingleNodeConfChange } from '../../../core/index.js';
-import type { SimulatedOperator } from '../members/operator.js';
+import type { SimulatedOperator } from '../members/simulated-operator.js';
 import type { SimulatedNode } from '../nodes/sim-node.js';
-import type { SimulatedNetwork } from '../world/network.js';
-import type { SimulationScheduler } from '../world/world.js';
+import type { SimulatedNetwork } from '../world/simulated-network.js';
+import type { World } from '../world/world.js';
 import type { EnabledFaults, SimulationPlan } from './plan.js';
 
 type Act = () => void;
@@ -21,7 +21,7 @@ export class FaultInjector {
   private readonly acts: readonly (readonly [keyof EnabledFaults, Act])[];
 
   constructor(
-    private readonly world: SimulationScheduler,
+    private readonly world: World,
     private readonly network: SimulatedNetwork,
     private readonly nodes: readonly SimulatedNode[],
     private readonly plan: SimulationPlan,

@@ -1,6 +1,6 @@
 import { seededRandom } from '@metad/foundation';
 import type { Random } from '@metad/foundation';
-import type { LinkFaults } from '../world/network.js';
+import type { LinkFaults } from '../world/simulated-network.js';
 
 /**
  * The behaviour of disks in a simulation run. Times are in milliseconds, probabilities in [0, 1].

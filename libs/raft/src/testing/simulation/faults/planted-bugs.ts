@@ -7,7 +7,7 @@ import type { SimulationPlanOverrides } from './plan.js';
 import { getInternalRaftState } from '../nodes/raft-internals.js';
 import type { NodeStores } from '../retention/history-checker.js';
 import type { SimulationDetailLevel } from '../simulate.js';
-import type { KvStateMachineBugs } from '../workload/kv-machine.js';
+import type { KvStateMachineBugs } from '../workload/kv-state-machine.js';
 
 /**
  * A deliberate bug that is injected into every node of a simulation run, to prove that the

@@ -2,7 +2,7 @@ import { asLogIndex, asRaftTerm } from '@metad/foundation';
 import type { ConfState, HardState, Ready } from '../../../core/index.js';
 import { MemoryLog } from '../../memory-log.js';
 import type { DiskFaults } from '../faults/plan.js';
-import type { SimulatedHost } from '../world/host.js';
+import type { SimulatedHost } from '../world/simulated-host.js';
 
 /** Upper bound on the duration of a simulated write, in milliseconds. */
 const delayMsMax = 3_000;
@@ -18,7 +18,7 @@ interface QueuedWrite {
  * each write becomes durable after a delay. A crash keeps the first few pending writes, may keep
  * part of the next write, and loses the rest.
  */
-export class RaftCoreOnlyNodeDisk {
+export class CoreDisk {
   readonly log: MemoryLog;
   hardState: HardState = { term: asRaftTerm(0), vote: null, commit: asLogIndex(0) };
   /** The serialized state machine data of the latest snapshot, or null if there is no snapshot. */

@@ -11,17 +11,17 @@ import type {
 } from '../../../core/index.js';
 import { testReplicaOptions } from '../../replica-group.js';
 import type { DiskFaults } from '../faults/plan.js';
-import type { RaftInvariantChecker, ObservedNodeState } from '../oracle/oracle.js';
-import { KvStateMachine, type KvStateMachineBugs } from '../workload/kv-machine.js';
-import type { SimulatedHost } from '../world/host.js';
-import { RaftCoreOnlyNodeDisk } from './core-disk.js';
-import { PendingClientRequests } from './pending-outcomes.js';
+import type { Oracle, ObservedNodeState } from '../oracle/oracle.js';
+import { KvStateMachine, type KvStateMachineBugs } from '../workload/kv-state-machine.js';
+import type { SimulatedHost } from '../world/simulated-host.js';
+import { CoreDisk } from './core-disk.js';
+import { PendingClientRequests } from './pending-client-requests.js';
 import { getInternalRaftState } from './raft-internals.js';
 import type { ProposalOutcome, SimulatedNode } from './sim-node.js';
 
 /** The settings and callbacks shared by all nodes of a simulation that runs only the Raft core. */
 interface CoreGroup {
-  readonly oracle: RaftInvariantChecker;
+  readonly oracle: Oracle;
   readonly bootstrap: ConfState;
   readonly tickMs: number;
   readonly makesUpTicks: boolean;
@@ -35,12 +35,12 @@ interface CoreGroup {
 
 /**
  * A simulated node that consists of the Raft core, a minimal driver and a simulated disk. It runs
- * many times faster than `SimulatedProductionNode`, which uses the production driver and log, so it finds bugs in
+ * many times faster than `FullNode`, which uses the production driver and log, so it finds bugs in
  * the core sooner.
  */
-export class RaftCoreOnlyNode implements SimulatedNode {
+export class CoreNode implements SimulatedNode {
   readonly name: NodeName;
-  readonly disk: RaftCoreOnlyNodeDisk;
+  readonly disk: CoreDisk;
   readonly damaged = false;
   readonly lastTrouble = null;
   private replica: Replica | null = null;
@@ -57,7 +57,7 @@ export class RaftCoreOnlyNode implements SimulatedNode {
     private readonly group: CoreGroup,
   ) {
     this.name = host.name;
-    this.disk = new RaftCoreOnlyNodeDisk(host, group.bootstrap);
+    this.disk = new CoreDisk(host, group.bootstrap);
     this.machine = this.newMachine();
   }
 
@@ -153,7 +153,7 @@ export class RaftCoreOnlyNode implements SimulatedNode {
   }
 
   // The following methods inject faults into files. They do nothing here, because this node runs
-  // only the Raft core and has no files. `SimulatedProductionNode` implements them.
+  // only the Raft core and has no files. `FullNode` implements them.
   fullDisk(): void {}
   failSync(): void {}
   rot(): void {}

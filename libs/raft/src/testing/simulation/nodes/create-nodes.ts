@@ -6,29 +6,32 @@ import {
   type ReplicaOptions,
 } from '../../../core/index.js';
 import type { JoinHandshake } from '../../../node/joining/join.js';
-import { MemoryNetwork } from '../../memory/memory-transport.js';
+import { MemoryNetwork } from '../../memory/memory-network.js';
 import { createConfState } from '../../replica-group.js';
 import type { RetentionPlan, SimulationPlan } from '../faults/plan.js';
 import { injectPlantedBug, type PlantedBug } from '../faults/planted-bugs.js';
-import type { SimulatedMemberRegistry, VersionedMemberList } from '../members/member-records.js';
-import type { SimulatedClusterMembership } from '../members/membership-tracker.js';
-import type { RaftInvariantChecker } from '../oracle/oracle.js';
+import type {
+  SimulatedMemberRegistry,
+  VersionedMemberList,
+} from '../members/simulated-member-registry.js';
+import type { SimulatedClusterMembership } from '../members/simulated-membership-reconciler.js';
+import type { Oracle } from '../oracle/oracle.js';
 import type { Violation } from '../oracle/violation.js';
-import type { SharedPlacement } from '../placement/node-placement.js';
-import { NO_STATE_MACHINE_BUGS } from '../workload/kv-machine.js';
-import { SimulatedHost } from '../world/host.js';
-import type { SimulatedNetwork } from '../world/network.js';
-import type { SimulationScheduler } from '../world/world.js';
-import { RaftCoreOnlyNode } from './core-node.js';
+import type { SharedPlacement } from '../placement/simulated-placement.js';
+import { NO_STATE_MACHINE_BUGS } from '../workload/kv-state-machine.js';
+import { SimulatedHost } from '../world/simulated-host.js';
+import type { SimulatedNetwork } from '../world/simulated-network.js';
+import type { World } from '../world/world.js';
+import { CoreNode } from './core-node.js';
 import type { SimulatedNode } from './sim-node.js';
-import { SimulatedProductionNode } from './full-node.js';
+import { FullNode } from './full-node.js';
 
 /** The shared objects from which the nodes of a simulation run are created. */
 interface SimulationContext {
   readonly plan: SimulationPlan;
-  readonly world: SimulationScheduler;
+  readonly world: World;
   readonly network: SimulatedNetwork;
-  readonly oracle: RaftInvariantChecker;
+  readonly oracle: Oracle;
   readonly sabotage: PlantedBug | null;
   /**
    * The simulated cluster's member list, or null if the run does not simulate an operator who adds
@@ -52,9 +55,9 @@ function hostOf({ plan, world }: SimulationContext, name: NodeName): SimulatedHo
   return new SimulatedHost(name, world, rate, world.random.below(5_000));
 }
 
-export function createRaftCoreOnlyNodes(cast: SimulationContext): readonly SimulatedNode[] {
+export function createCoreNodes(cast: SimulationContext): readonly SimulatedNode[] {
   const { plan, network, oracle, sabotage } = cast;
-  const nodes = new Map<NodeName, RaftCoreOnlyNode>();
+  const nodes = new Map<NodeName, CoreNode>();
   const names = namesOf(plan);
   const group = {
     oracle,
@@ -73,13 +76,11 @@ export function createRaftCoreOnlyNodes(cast: SimulationContext): readonly Simul
       network.send(message.from, message.to, () => nodes.get(message.to)?.receive(message, image));
     },
   };
-  for (const name of names) nodes.set(name, new RaftCoreOnlyNode(hostOf(cast, name), group));
+  for (const name of names) nodes.set(name, new CoreNode(hostOf(cast, name), group));
   return [...nodes.values()];
 }
 
-export function createSimulatedProductionNodes(
-  cast: SimulationContext,
-): readonly SimulatedProductionNode[] {
+export function createFullNodes(cast: SimulationContext): readonly FullNode[] {
   const { plan, world, network, oracle, sabotage } = cast;
   const names = namesOf(plan);
   const trueClock: Clock = {
@@ -87,9 +88,9 @@ export function createSimulatedProductionNodes(
     monotonic: () => world.now,
     after: (delayMs, callback) => world.after(delayMs, callback),
   };
-  const hub = new MemoryNetwork(trueClock, { frameBytesMax: 64 * 1024 });
-  hub.route = (from, to) => network.route(from, to);
-  const nodes = new Map<NodeName, SimulatedProductionNode>();
+  const memoryNetwork = new MemoryNetwork(trueClock, { frameBytesMax: 64 * 1024 });
+  memoryNetwork.route = (from, to) => network.route(from, to);
+  const nodes = new Map<NodeName, FullNode>();
   const ask = (from: NodeName, to: NodeName): Promise<JoinHandshake | null> =>
     new Promise((resolve) => {
       world.after(1_000, () => resolve(null));
@@ -104,7 +105,7 @@ export function createSimulatedProductionNodes(
     oracle,
     bootstrap: createConfState(names.slice(0, plan.voters)),
     sabotage,
-    hub,
+    hub: memoryNetwork,
     trueClock,
     members: cast.records === null || cast.placement !== null ? names : names.slice(0, plan.voters),
     changing: createSharedMembership(cast, nodes),
@@ -128,17 +129,14 @@ export function createSimulatedProductionNodes(
     },
   };
   for (const name of names) {
-    nodes.set(
-      name,
-      new SimulatedProductionNode(hostOf(cast, name), group, world.random.below(1 << 30)),
-    );
+    nodes.set(name, new FullNode(hostOf(cast, name), group, world.random.below(1 << 30)));
   }
   return [...nodes.values()];
 }
 
 function createSharedMembership(
   { world, oracle, records, sabotage, placement }: SimulationContext,
-  nodes: ReadonlyMap<NodeName, SimulatedProductionNode>,
+  nodes: ReadonlyMap<NodeName, FullNode>,
 ): SimulatedClusterMembership | null {
   if (records === null) return null;
   // Reads of the member list bypass the simulated network and its faults. In production the list is

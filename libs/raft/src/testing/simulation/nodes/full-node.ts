@@ -10,11 +10,11 @@ import type { NodeLimits } from '../../../node/node-options.js';
 import { NotAdmitted, type JoinHandshake } from '../../../node/joining/join.js';
 import { createRaftNode } from '../../../node/raft-driver.js';
 import type { PartitionStatus, RaftNode, RetentionStatus } from '../../../node/raft-node-port.js';
-import { FileDiskIdentity } from '../../../storage/disk/file-identity.js';
+import { FileDiskIdentity } from '../../../storage/disk/file-disk-identity.js';
 import type { NodeWriteAheadLog } from '../../../storage/log-port.js';
 import { openNodeLog } from '../../../storage/wal/open-node-log.js';
 import { openSnapshotStore } from '../../../storage/snapshots/file-snapshot-store.js';
-import type { MemoryNetwork } from '../../memory/memory-transport.js';
+import type { MemoryNetwork } from '../../memory/memory-network.js';
 import type { Transport } from '../../../transport/transport-port.js';
 import type { SimulatedDisk } from '../../simulated-disk.js';
 import type { DiskFaults, RetentionPlan } from '../faults/plan.js';
@@ -22,31 +22,27 @@ import { injectPlantedBug, type PlantedBug } from '../faults/planted-bugs.js';
 import {
   SimulatedMembershipReconciler,
   type SimulatedClusterMembership,
-} from '../members/membership-tracker.js';
-import type {
-  LastObservedReplica,
-  RaftInvariantChecker,
-  ObservedNodeState,
-} from '../oracle/oracle.js';
+} from '../members/simulated-membership-reconciler.js';
+import type { LastObservedReplica, Oracle, ObservedNodeState } from '../oracle/oracle.js';
 import { Violation } from '../oracle/violation.js';
-import { SimulatedPlacement, type SharedPlacement } from '../placement/node-placement.js';
+import { SimulatedPlacement, type SharedPlacement } from '../placement/simulated-placement.js';
 import { filesOfPartition, type LogCopy } from '../placement/placement-checker.js';
-import { SimulatedRetention } from '../retention/node-retention.js';
-import { NO_STATE_MACHINE_BUGS, KvStateMachine } from '../workload/kv-machine.js';
-import type { SimulatedHost } from '../world/host.js';
+import { SimulatedRetention } from '../retention/simulated-retention.js';
+import { NO_STATE_MACHINE_BUGS, KvStateMachine } from '../workload/kv-state-machine.js';
+import type { SimulatedHost } from '../world/simulated-host.js';
 import { SIMULATED_DATA_DIRECTORY, SwappableDisks } from './swappable-disks.js';
 import { findPrivateRaftPartition, getInternalRaftState } from './raft-internals.js';
 import type { ProposalOutcome, SimulatedNode } from './sim-node.js';
 import { corruptLogSegment } from './corrupt-log-segment.js';
-import { SimulatedLogReplayer } from './sim-replayer.js';
+import { SimulatedLogReplayer } from './simulated-log-replayer.js';
 import { createSimulatedTransport } from './sim-transport.js';
 
 const PARTITION = asPartitionId(1);
 const SEGMENT_BYTES = 32 * 1024;
 
-/** The settings and services shared by all `SimulatedProductionNode` instances of a simulation run. */
+/** The settings and services shared by all `FullNode` instances of a simulation run. */
 interface FullNodeGroup {
-  readonly oracle: RaftInvariantChecker;
+  readonly oracle: Oracle;
   readonly bootstrap: ConfState;
   readonly limits: Partial<NodeLimits>;
   readonly sabotage: PlantedBug | null;
@@ -80,7 +76,7 @@ interface RunningProcess {
 }
 
 /** A production Raft node that runs on a simulated disk, network, clock and event loop. */
-export class SimulatedProductionNode implements SimulatedNode {
+export class FullNode implements SimulatedNode {
   readonly name: NodeName;
   readonly shelf: SwappableDisks;
   readonly retention: SimulatedRetention | null;
@@ -252,8 +248,8 @@ export class SimulatedProductionNode implements SimulatedNode {
 
   putDiskBack(nodes: readonly SimulatedNode[]): boolean {
     const { running } = this;
-    const others = nodes.filter((node) => node instanceof SimulatedProductionNode && node !== this);
-    const shelves = (others as SimulatedProductionNode[]).map(({ shelf }) => shelf);
+    const others = nodes.filter((node) => node instanceof FullNode && node !== this);
+    const shelves = (others as FullNode[]).map(({ shelf }) => shelf);
     if (running === null || !this.shelf.putBack(this.name, running.log, shelves)) return false;
     this.count('disksPutBack');
     this.damagedIn = this.host.life;

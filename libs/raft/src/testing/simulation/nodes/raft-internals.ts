@@ -1,7 +1,7 @@
 import type { PartitionId } from '@metad/foundation';
 import type { Message, Replica } from '../../../core/index.js';
 import type { RaftState } from '../../../core/state/raft-state.js';
-import type { RaftEngine } from '../../../node/engine.js';
+import type { RaftEngine } from '../../../node/raft-engine.js';
 import type { Partition } from '../../../node/partition/partition.js';
 import type { RaftNode } from '../../../node/raft-node-port.js';
 

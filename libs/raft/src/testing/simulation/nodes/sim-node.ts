@@ -2,13 +2,13 @@ import type { LogIndex, NodeName } from '@metad/foundation';
 import type { ConfChange, ReplicaStatus } from '../../../core/index.js';
 import type { DiskFaults } from '../faults/plan.js';
 import type { ObservedNodeState } from '../oracle/oracle.js';
-import type { SimulatedHost } from '../world/host.js';
+import type { SimulatedHost } from '../world/simulated-host.js';
 
 /** The outcome of a proposal: applied at an index, certainly dropped, or unknown. */
 export type ProposalOutcome = { readonly index: LogIndex } | 'dropped' | 'unknown';
 
 /**
- * A node in the simulation. `RaftCoreOnlyNode` runs only the Raft core, and `SimulatedProductionNode` runs the
+ * A node in the simulation. `CoreNode` runs only the Raft core, and `FullNode` runs the
  * production driver and log. Each callback passed to a method is called at most once.
  */
 export interface SimulatedNode {

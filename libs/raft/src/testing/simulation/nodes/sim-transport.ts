@@ -1,17 +1,17 @@
-import type { MemoryNetwork } from '../../memory/memory-transport.js';
+import type { MemoryNetwork } from '../../memory/memory-network.js';
 import type { SenderMembershipCheckOptions, Transport } from '../../../transport/transport-port.js';
-import type { SimulatedHost } from '../world/host.js';
+import type { SimulatedHost } from '../world/simulated-host.js';
 
 /**
  * Creates an in-memory transport whose callbacks wait while the simulated process is paused, and
  * are dropped after it is killed.
  */
 export function createSimulatedTransport(
-  hub: MemoryNetwork,
+  memoryNetwork: MemoryNetwork,
   host: SimulatedHost,
   membership: SenderMembershipCheckOptions,
 ): Transport {
-  const inner = hub.transport(host.name, membership);
+  const inner = memoryNetwork.transport(host.name, membership);
   const { life } = host;
   const alive = (callback: () => void): void => {
     if (host.life === life) host.run(callback);

@@ -1,7 +1,7 @@
 import type { Clock, NodeName, Random } from '@metad/foundation';
 import { DURABILITY_MARK_FIELD_OFFSETS, readUint48At } from '../../../codec/index.js';
 import type { NodeWriteAheadLog } from '../../../storage/log-port.js';
-import { FileDiskIdentity } from '../../../storage/disk/file-identity.js';
+import { FileDiskIdentity } from '../../../storage/disk/file-disk-identity.js';
 import { PeerDurabilityMarkStore } from '../../../storage/wal/peer-durability-mark-store.js';
 import { SimulatedDisk } from '../../simulated-disk.js';
 

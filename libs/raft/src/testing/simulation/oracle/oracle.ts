@@ -51,7 +51,7 @@ const fingerprint = (entry: Entry): string =>
  * Observes all nodes of a simulation and checks the invariants of SPEC.md that span several nodes,
  * which no single node can check.
  */
-export class RaftInvariantChecker {
+export class Oracle {
   readonly applied = new Map<number, Applied>();
   appliedMax = 0;
   /** The highest retention horizon that any node has applied. */

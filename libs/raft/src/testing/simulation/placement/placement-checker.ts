@@ -2,8 +2,8 @@ import type { LogIndex, NodeName, PartitionId, Term } from '@metad/foundation';
 import { membersOf } from '../../../core/membership/configuration.js';
 import type { RaftState } from '../../../core/state/raft-state.js';
 import type { SimulatedDisk } from '../../simulated-disk.js';
-import type { SimulatedMemberRegistry } from '../members/member-records.js';
-import type { RaftInvariantChecker } from '../oracle/oracle.js';
+import type { SimulatedMemberRegistry } from '../members/simulated-member-registry.js';
+import type { Oracle } from '../oracle/oracle.js';
 import { assertInvariant } from '../oracle/violation.js';
 
 /** What the checker needs to know about a node's copy of the log. */
@@ -23,8 +23,8 @@ export class PlacementChecker {
   private newest: { readonly index: LogIndex; readonly voters: readonly NodeName[] } | null = null;
 
   constructor(
-    private readonly oracle: RaftInvariantChecker,
-    private readonly records: SimulatedMemberRegistry,
+    private readonly oracle: Oracle,
+    private readonly registry: SimulatedMemberRegistry,
   ) {}
 
   /** Called when a node sends a vote to a candidate, or acts as the leader that it voted for. */
@@ -43,7 +43,7 @@ export class PlacementChecker {
    * committed change that added it again since that move.
    */
   onDeleted(name: NodeName, raft: RaftState | null): void {
-    const settledIndex = this.records.lastSettledWithout(name);
+    const settledIndex = this.registry.lastSettledWithout(name);
     assertInvariant(
       settledIndex !== null,
       () => `placement: ${name} deleted its replica although no settled move left it out`,

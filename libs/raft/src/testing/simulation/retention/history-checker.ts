@@ -6,9 +6,9 @@ import type { SnapshotStore } from '../../../storage/snapshot-port.js';
 import { openSnapshotStore } from '../../../storage/snapshots/file-snapshot-store.js';
 import type { SimulatedDisk } from '../../simulated-disk.js';
 import { SIMULATED_DATA_DIRECTORY } from '../nodes/swappable-disks.js';
-import type { RaftInvariantChecker } from '../oracle/oracle.js';
+import type { Oracle } from '../oracle/oracle.js';
 import { assertInvariant } from '../oracle/violation.js';
-import { KvStateMachine, NO_STATE_MACHINE_BUGS } from '../workload/kv-machine.js';
+import { KvStateMachine, NO_STATE_MACHINE_BUGS } from '../workload/kv-state-machine.js';
 
 /** The stores that one process of a simulated node has opened on its disk. */
 export interface NodeStores {
@@ -32,7 +32,7 @@ export class HistoryChecker {
   constructor(
     private readonly name: NodeName,
     private readonly partition: PartitionId,
-    private readonly oracle: RaftInvariantChecker,
+    private readonly oracle: Oracle,
     /** False if the node discards compacted entries or lets archive files expire. */
     private readonly keepsArchive: boolean,
   ) {}

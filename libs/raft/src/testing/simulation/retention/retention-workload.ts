@@ -1,7 +1,7 @@
 import type { RetentionPlan } from '../faults/plan.js';
 import type { SimulatedNode } from '../nodes/sim-node.js';
 import { encodeCommand } from '../workload/kv-command.js';
-import type { SimulationScheduler } from '../world/world.js';
+import type { World } from '../world/world.js';
 
 /**
  * Proposes `retain` commands to the leader until `isOver` returns true. Most commands follow the
@@ -9,7 +9,7 @@ import type { SimulationScheduler } from '../world/world.js';
  * command is repeated, so the text of a command identifies one log entry.
  */
 export function proposeHorizons(
-  world: SimulationScheduler,
+  world: World,
   nodes: readonly SimulatedNode[],
   plan: RetentionPlan,
   isOver: () => boolean,

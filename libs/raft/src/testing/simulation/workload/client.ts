@@ -1,5 +1,5 @@
 import type { ProposalOutcome, SimulatedNode } from '../nodes/sim-node.js';
-import type { SimulationScheduler } from '../world/world.js';
+import type { World } from '../world/world.js';
 import type { RegisterOperation } from './history.js';
 import { encodeCommand } from './kv-command.js';
 import type { KvCommand } from './kv-command.js';
@@ -29,9 +29,9 @@ export class SimulatedClient {
 
   constructor(
     private readonly name: string,
-    private readonly world: SimulationScheduler,
+    private readonly world: World,
     private readonly nodes: readonly SimulatedNode[],
-    private readonly ledger: ClientHistory,
+    private readonly history: ClientHistory,
     private readonly keys: number,
     private readonly thinkMs: number,
   ) {}
@@ -73,7 +73,7 @@ export class SimulatedClient {
       invokedAt: this.world.now,
       completedAt: Infinity,
     };
-    this.ledger.operations.push(operation);
+    this.history.operations.push(operation);
     this.send({ id, kind: 'set', key, value: id }, (applied) => {
       if (applied) operation.completedAt = this.world.now;
       done(applied);
@@ -82,7 +82,7 @@ export class SimulatedClient {
 
   private increment(done: () => void): void {
     const id = this.nextId();
-    this.ledger.increments.add(id);
+    this.history.increments.add(id);
     this.send({ id, kind: 'increment', key: 'counter', value: '-' }, done);
   }
 
@@ -93,9 +93,9 @@ export class SimulatedClient {
     const answer = this.once<string | null>(null, (value) => {
       if (value === null) this.miss();
       else {
-        this.ledger.reads += 1;
+        this.history.reads += 1;
         const completedAt = this.world.now;
-        this.ledger.operations.push({ kind: 'read', key, value, invokedAt, completedAt });
+        this.history.operations.push({ kind: 'read', key, value, invokedAt, completedAt });
       }
       done(value);
     });
@@ -106,13 +106,13 @@ export class SimulatedClient {
     const node = this.world.random.below(6) > 0 ? this.aim() : this.anybody();
     const answer = this.once<ProposalOutcome>('unknown', (fate) => {
       if (typeof fate === 'object') {
-        this.ledger.acknowledged.set(command.id, fate.index);
+        this.history.acknowledged.set(command.id, fate.index);
         done(true);
       } else if (tries >= triesMax) {
         done(false);
       } else {
         this.miss();
-        this.ledger.retries += 1;
+        this.history.retries += 1;
         this.world.after(this.world.random.below(100), () => {
           this.send(command, done, tries + 1);
         });

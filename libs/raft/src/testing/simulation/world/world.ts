@@ -17,7 +17,7 @@ const settlePromises = (): Promise<void> => new Promise((resolve) => setImmediat
  * The simulation's event queue and virtual clock. Each event runs to completion before the next.
  * All randomness comes from one seed, so the same seed gives the same run.
  */
-export class SimulationScheduler {
+export class World {
   now = 0;
   events = 0;
   readonly random: Random;

@@ -1,0 +1,240 @@
+import { ERROR_CODES, MetadError } from '@metad/contract';
+import type { NatsSubjectBuilders } from '@metad/contract';
+import type { Clock, PartitionId, Random } from '@metad/foundation';
+import type { PartitionMapCache } from '../routing/partition-map-cache.js';
+import type { ConnectionStatusTracker } from '../wire/connection-status-tracker.js';
+import { readReply, type ParsedReplyBody } from '../wire/reply.js';
+import type { NatsRequester, RequestOutcome } from '../wire/nats-requester.js';
+import { abortReason, rejectOnAbort, waitOrAbort } from './abort.js';
+import { retryBackoffMs, type BackoffOptions } from './backoff.js';
+import { errorAfterLastAttempt, noReplyError, type SerializedRequest } from './call.js';
+import type { CallReport, RetryReport } from './call-statistics.js';
+
+/** The dependencies of the class that sends calls and retries them. Created once per client. */
+export interface RetryingCallerDependencies {
+  readonly requester: NatsRequester;
+  readonly connection: ConnectionStatusTracker;
+  readonly routes: PartitionMapCache;
+  readonly subjects: NatsSubjectBuilders;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+export interface RetryingCallerOptions {
+  readonly attemptTimeoutMs: number;
+  readonly backoff: BackoffOptions;
+  readonly onCall: ((report: CallReport) => void) | null;
+  readonly onRetry: ((report: RetryReport) => void) | null;
+}
+
+/** The retry state of one call. */
+interface Progress {
+  readonly startedAt: number;
+  readonly dueAt: number;
+  attempts: number;
+  /** The partition whose leader the last attempt called, or null if it was sent to any node. */
+  partition: PartitionId | null;
+  /** True if an earlier attempt may have taken effect without the client receiving its result. */
+  inDoubt: boolean;
+  /** True if calling the leader directly failed, so that the next attempt is sent to any node. */
+  avoidsLeader: boolean;
+}
+
+const DISCONNECTED: RequestOutcome = { kind: 'noResponders', reason: 'disconnected' };
+const CLOSED: RequestOutcome = { kind: 'noResponders', reason: 'closed' };
+const FULL: RequestOutcome = { kind: 'noResponders', reason: 'full' };
+
+/**
+ * Error codes that mean that the called partition leader is unreachable or no longer the leader.
+ * The client then retries immediately through an arbitrary node.
+ */
+const LEADER_UNAVAILABLE_CODES: ReadonlySet<string> = new Set([
+  'NO_LEADER',
+  'NOT_LEADER',
+  'PARTITION_MOVED',
+]);
+
+/**
+ * Retries a call until it succeeds, is definitely rejected or times out. All attempts carry the
+ * same bytes, so the server sees one command however often it is sent.
+ */
+export class RetryingCaller {
+  calls = 0;
+  failed = 0;
+  retries = 0;
+  timeouts = 0;
+  noResponders = 0;
+
+  constructor(
+    private readonly parts: RetryingCallerDependencies,
+    private readonly options: RetryingCallerOptions,
+  ) {}
+
+  /** Sends the call with retries. Throws a MetadError, or the abort signal's reason. */
+  async run(call: SerializedRequest): Promise<ParsedReplyBody> {
+    const startedAt = this.parts.clock.monotonic();
+    const progress: Progress = {
+      startedAt,
+      dueAt: startedAt + call.timeoutMs,
+      attempts: 0,
+      partition: null,
+      inDoubt: false,
+      avoidsLeader: false,
+    };
+    this.calls += 1;
+    try {
+      const reply = await this.attemptAll(call, progress);
+      this.report(call, progress, 'ok');
+      return reply;
+    } catch (error) {
+      this.failed += 1;
+      this.report(call, progress, error instanceof MetadError ? error.code : 'ABORTED');
+      throw error;
+    }
+  }
+
+  private async attemptAll(call: SerializedRequest, progress: Progress): Promise<ParsedReplyBody> {
+    for (;;) {
+      if (call.signal?.aborted) throw abortReason(call.signal);
+      const outcome = await this.attempt(call, progress);
+      const reply =
+        outcome.kind === 'reply'
+          ? readReply(outcome.message.data)
+          : this.unanswered(call, outcome, progress);
+      if (!(reply instanceof MetadError)) {
+        const isWhole =
+          progress.partition === null || call.isBrief === true || !isShortenedReply(reply);
+        return isWhole ? reply : await this.fetchFullReply(call, progress, reply);
+      }
+      if (call.kind === 'command' && !reply.definite) progress.inDoubt = true;
+      const waitMs = this.waitBeforeRetry(call, reply, outcome, progress);
+      if (waitMs === null || this.parts.clock.monotonic() + waitMs >= progress.dueAt) {
+        throw errorAfterLastAttempt(reply, waitMs !== null, progress.inDoubt, progress.attempts);
+      }
+      this.retries += 1;
+      this.options.onRetry?.({
+        ...nameOf(call),
+        attempts: progress.attempts,
+        waitMs,
+        error: reply,
+      });
+      await waitOrAbort(this.parts.clock, waitMs, call.signal);
+    }
+  }
+
+  /**
+   * Fetches the full reply to a successful command. The server may shorten a reply so that several
+   * replies fit into one NATS message. This method then resends the command in a message of its
+   * own. The server recognizes the duplicate and returns the original result. If resending fails,
+   * this method returns the shortened reply.
+   *
+   * Rejected commands are never resent this way. A rejected command may not have reached the log,
+   * so the server might execute it the second time.
+   */
+  private async fetchFullReply(
+    call: SerializedRequest,
+    progress: Progress,
+    cut: ParsedReplyBody,
+  ): Promise<ParsedReplyBody> {
+    progress.avoidsLeader = true;
+    const outcome = await this.attempt(call, progress);
+    const full = outcome.kind === 'reply' ? readReply(outcome.message.data) : cut;
+    return full instanceof MetadError ? cut : { ...full, outcome: cut['outcome'] };
+  }
+
+  private attempt(call: SerializedRequest, progress: Progress): Promise<RequestOutcome> {
+    if (this.parts.connection.connected) return this.send(call, progress);
+    return this.sendOnceConnected(call, progress);
+  }
+
+  private async sendOnceConnected(
+    call: SerializedRequest,
+    progress: Progress,
+  ): Promise<RequestOutcome> {
+    const { connection, requester, clock } = this.parts;
+    if (connection.closed) return CLOSED;
+    if (requester.size + connection.waiting >= requester.pendingMax) return FULL;
+    const leftMs = progress.dueAt - clock.monotonic();
+    await rejectOnAbort(connection.untilConnected(leftMs, call.signal), call.signal);
+    if (connection.connected) return this.send(call, progress);
+    return connection.closed ? CLOSED : DISCONNECTED;
+  }
+
+  private send(call: SerializedRequest, progress: Progress): Promise<RequestOutcome> {
+    const { requester, routes, subjects, clock } = this.parts;
+    const { point } = call;
+    const partition = point === null || progress.avoidsLeader ? null : routes.partitionOf(point);
+    progress.partition = partition;
+    progress.attempts += 1;
+    const leftMs = progress.dueAt - clock.monotonic();
+    const timeoutMs = Math.max(1, Math.min(this.options.attemptTimeoutMs, leftMs));
+    if (partition === null) {
+      const { subject, payload, namespace } = call;
+      const answer = requester.request(subject, payload, timeoutMs, namespace);
+      return rejectOnAbort(answer, call.signal);
+    }
+    const isCommand = call.kind === 'command';
+    const leader = isCommand ? subjects.leaderCommand(partition) : subjects.leaderQuery(partition);
+    return rejectOnAbort(requester.gather(leader, call.payload, timeoutMs), call.signal);
+  }
+
+  private unanswered(
+    call: SerializedRequest,
+    outcome: Exclude<RequestOutcome, { kind: 'reply' }>,
+    progress: Progress,
+  ): MetadError {
+    if (outcome.kind === 'timeout') this.timeouts += 1;
+    else this.noResponders += 1;
+    if (outcome.kind === 'noResponders' && outcome.reason === 'forbidden') {
+      if (progress.partition !== null) this.parts.routes.leadersDenied();
+    }
+    return noReplyError(call.kind, call.subject, outcome, this.parts.connection.failure);
+  }
+
+  /** Returns the delay before the next attempt, or null if a retry would get the same error. */
+  private waitBeforeRetry(
+    call: SerializedRequest,
+    error: MetadError,
+    outcome: RequestOutcome,
+    progress: Progress,
+  ): number | null {
+    const wasLeader = progress.partition !== null;
+    if (error.code === 'PARTITION_MOVED') void this.parts.routes.refresh();
+    const { reason, limit } = error.details;
+    // The server reports the limit `listReplyBytesMax` when a query result does not fit into a NATS
+    // message shared with other replies. The client retries the query in a separate message.
+    const isCrowded = limit === 'listReplyBytesMax';
+    const away = LEADER_UNAVAILABLE_CODES.has(error.code) || reason === 'forbidden' || isCrowded;
+    progress.avoidsLeader = wasLeader && away;
+    if (progress.avoidsLeader) return 0;
+    if (outcome.kind === 'noResponders' && isFinal(outcome)) return null;
+    const retryable = outcome.kind === 'timeout' || ERROR_CODES[error.code].retryable;
+    if (!retryable && call.isOfLaggard?.(error) !== true) return null;
+    const { retryAfterMs } = error.details;
+    const askedMs = typeof retryAfterMs === 'number' && retryAfterMs > 0 ? retryAfterMs : 0;
+    return retryBackoffMs(this.options.backoff, progress.attempts, this.parts.random, askedMs);
+  }
+
+  private report(call: SerializedRequest, progress: Progress, result: CallReport['result']): void {
+    const { onCall } = this.options;
+    if (onCall === null) return;
+    const { attempts, partition, startedAt } = progress;
+    const durationMs = this.parts.clock.monotonic() - startedAt;
+    onCall({ ...nameOf(call), partition, attempts, durationMs, result });
+  }
+}
+
+/**
+ * Returns true if the server shortened a reply to fit several replies into one NATS message.
+ * Resending the command then returns the full reply.
+ *
+ * The reply to a duplicate command can also be short, because the server stored only a summary of
+ * the result. Resending would not help, so this function returns false for such a reply.
+ */
+const isShortenedReply = (reply: ParsedReplyBody): boolean =>
+  reply['brief'] === true && reply['outcome'] !== 'duplicate';
+
+const nameOf = ({ kind, namespace, name }: SerializedRequest) => ({ kind, namespace, name });
+
+const isFinal = ({ reason }: { readonly reason: string }): boolean =>
+  reason === 'closed' || reason === 'forbidden';

@@ -1,0 +1,382 @@
+import { splitJsonArray } from '@metad/contract';
+import type { Clock } from '@metad/foundation';
+import { readReply } from './reply.js';
+import { ReplyInboxes, type ReplyInboxOptions } from './reply-inboxes.js';
+import { RequestBatcher } from './request-batcher.js';
+import type { WireConnection, NatsMessageHeaders, WireMessage } from './wire-connection.js';
+
+export type RequestOutcome =
+  | { readonly kind: 'reply'; readonly message: WireMessage }
+  /** The request was certainly not received: NATS reported no responders, or it was never sent. */
+  | { readonly kind: 'noResponders'; readonly reason: UnsentReason }
+  /** No reply arrived in time. The request may have been received. */
+  | { readonly kind: 'timeout' };
+
+/**
+ * Why a request was not delivered. `full` means that this client has too many requests in flight,
+ * `forbidden` that the broker denied the publish, and `tooLarge` that the request exceeds the
+ * broker's `max_payload`.
+ */
+export type UnsentReason = 'nobody' | 'full' | 'closed' | 'disconnected' | 'forbidden' | 'tooLarge';
+
+interface Pending {
+  dueAt: number;
+  /** Resolves the request's promise. Null once the request has received a reply or failed. */
+  resolve: ((outcome: RequestOutcome) => void) | null;
+}
+
+interface BatchedRequest extends Pending {
+  readonly payload: string;
+}
+
+/** A published message that is waiting for its reply. */
+interface Sent {
+  readonly subject: string;
+  readonly at: number;
+  /**
+   * The requests that the NATS message carries. Several requests are sent as a JSON array, and the
+   * reply is then a JSON array too.
+   */
+  readonly requests: readonly Pending[];
+  /** The queue that batched the requests, or null if they were not queued. */
+  readonly queue: RequestBatcher<BatchedRequest> | null;
+  /**
+   * True if the message was sent to a partition leader's subject. If the reply is slow, the client
+   * sends a probe to that subject to check that the leader is alive.
+   */
+  readonly isToLeader: boolean;
+}
+
+export interface RequesterOptions extends ReplyInboxOptions {
+  /** Maximum number of requests in flight. Further requests are not sent. */
+  readonly pendingMax?: number;
+  /** NATS headers to send with every request. */
+  readonly headers?: NatsMessageHeaders;
+}
+
+const sweepMs = 50;
+/** Time to wait for late replies after a subject has lost its last subscriber. */
+const lastAnswersMs = 250;
+/**
+ * If a request to a partition leader has had no reply for this long, the client sends a probe to
+ * check that the leader is alive.
+ */
+const probeAfterMs = 300;
+/**
+ * Safety margin for network delay. If the partition leader answers a liveness probe but does not
+ * know an earlier request, the client treats that request as lost. The margin allows for a request
+ * that took longer to arrive than the probe.
+ */
+const transitAllowanceMs = 100;
+const PROBE_PAYLOAD = '[]';
+const pendingMaxDefault = 16_384;
+
+/**
+ * The result of every request that times out. One object is shared to avoid allocations, because
+ * many requests tend to time out together.
+ */
+const TIMEOUT: RequestOutcome = { kind: 'timeout' };
+const unsent = (reason: UnsentReason): RequestOutcome => ({ kind: 'noResponders', reason });
+
+/**
+ * Implements NATS request-reply with wildcard reply subscriptions and a single periodic timer for
+ * all timeouts. It replaces the NATS library's `request` method, which is ten times as expensive
+ * because it creates a promise, a timer and a stack trace for each request.
+ */
+export class NatsRequester {
+  private readonly inboxes: ReplyInboxes;
+  private readonly sent = new Map<string, Sent>();
+  private readonly queues = new Map<string, RequestBatcher<BatchedRequest>>();
+  private pending = 0;
+  private gone = { subject: '', at: 0 };
+  /** The time of the last liveness probe, by leader subject. */
+  private readonly probedAt = new Map<string, number>();
+  readonly pendingMax: number;
+  private readonly headers: { readonly headers?: NatsMessageHeaders };
+  private sequence = 0;
+  private cancelSweep: (() => void) | null = null;
+  private closed = false;
+
+  /** `inboxName` must be a single subject token that is unique on the broker. */
+  constructor(
+    private readonly connection: WireConnection,
+    private readonly clock: Clock,
+    inboxName: string,
+    options: RequesterOptions = {},
+  ) {
+    this.pendingMax = options.pendingMax ?? pendingMaxDefault;
+    this.headers = options.headers === undefined ? {} : { headers: options.headers };
+    const onReply = (token: string, message: WireMessage): void => this.onReply(token, message);
+    this.inboxes = new ReplyInboxes(connection, inboxName, options, onReply);
+  }
+
+  /** Number of requests that are still waiting for a reply. */
+  get size(): number {
+    return this.pending;
+  }
+
+  /**
+   * Sends a request and resolves with the reply, a timeout or a delivery failure. The promise never
+   * rejects. The timeout is accurate to 50 ms. `namespace` selects the subject prefix on which the
+   * reply is received.
+   */
+  request(
+    subject: string,
+    payload: Uint8Array | string,
+    timeoutMs: number,
+    namespace?: string,
+  ): Promise<RequestOutcome> {
+    return this.ask(subject, payload, timeoutMs, false, namespace);
+  }
+
+  /**
+   * Sends a request to a partition leader's subject. The request times out early if the client
+   * detects that the leader has stopped or been replaced.
+   */
+  askLeader(subject: string, payload: Uint8Array, timeoutMs: number): Promise<RequestOutcome> {
+    return this.ask(subject, payload, timeoutMs, true);
+  }
+
+  private ask(
+    subject: string,
+    payload: Uint8Array | string,
+    timeoutMs: number,
+    isToLeader: boolean,
+    namespace?: string,
+  ): Promise<RequestOutcome> {
+    const refusal = this.refusal();
+    if (refusal !== null) return Promise.resolve(refusal);
+    return new Promise((resolve) => {
+      this.pending += 1;
+      const at = this.clock.monotonic();
+      const requests = [{ dueAt: at + timeoutMs, resolve }];
+      this.publish(subject, payload, { subject, at, requests, queue: null, isToLeader }, namespace);
+    });
+  }
+
+  /**
+   * Sends a request to a partition leader's subject. Under load, several requests to the same
+   * leader are combined into one NATS message.
+   */
+  gather(subject: string, payload: string, timeoutMs: number): Promise<RequestOutcome> {
+    const refusal = this.refusal();
+    if (refusal !== null) return Promise.resolve(refusal);
+    return new Promise((resolve) => {
+      this.pending += 1;
+      const dueAt = this.clock.monotonic() + timeoutMs;
+      this.queueOf(subject).add({ payload, dueAt, resolve });
+    });
+  }
+
+  /**
+   * Fails all pending requests to a subject. Called when the NATS broker reports that this client
+   * may not publish to that subject.
+   */
+  refuse(subject: string): void {
+    this.clearQueue(subject, 'forbidden');
+    for (const [token, sent] of this.sent) {
+      if (sent.subject === subject) this.endAll(token, sent, unsent('forbidden'));
+    }
+  }
+
+  /** Ends all pending requests after a disconnect, because their replies will not arrive. */
+  interrupt(): void {
+    for (const subject of this.queues.keys()) this.clearQueue(subject, 'disconnected');
+    for (const [token, sent] of this.sent) this.endAll(token, sent, TIMEOUT);
+  }
+
+  close(): void {
+    if (this.closed) return;
+    this.closed = true;
+    this.cancelSweep?.();
+    this.inboxes.close();
+    this.interrupt();
+  }
+
+  private refusal(): RequestOutcome | null {
+    if (this.pending >= this.pendingMax) return unsent('full');
+    return this.closed || this.connection.isClosed() ? unsent('closed') : null;
+  }
+
+  private queueOf(subject: string): RequestBatcher<BatchedRequest> {
+    let queue = this.queues.get(subject);
+    if (queue !== undefined) return queue;
+    const made = new RequestBatcher<BatchedRequest>(
+      (requests) => {
+        const at = this.clock.monotonic();
+        this.publish(subject, textOf(requests), {
+          subject,
+          at,
+          requests,
+          queue: made,
+          isToLeader: true,
+        });
+      },
+      () => this.connection.info?.max_payload ?? Infinity,
+    );
+    this.queues.set(subject, (queue = made));
+    return queue;
+  }
+
+  private publish(
+    subject: string,
+    payload: Uint8Array | string,
+    sent: Sent,
+    namespace?: string,
+  ): void {
+    this.sequence += 1;
+    const token = this.sequence.toString(36);
+    this.sent.set(token, sent);
+    try {
+      const reply = this.inboxes.subjectOf(token, namespace);
+      this.connection.publish(subject, payload, { reply, ...this.headers });
+      this.cancelSweep ??= this.clock.after(sweepMs, this.sweep);
+    } catch (error) {
+      this.endAll(token, sent, unsent(reasonOfPublishError(error, sent)));
+    }
+  }
+
+  private onReply(token: string, message: WireMessage): void {
+    const sent = this.sent.get(token);
+    if (!sent) return;
+    const { requests } = sent;
+    const { data, headers } = message;
+    const isGone = data.length === 0 && headers?.code === 503;
+    if (isGone) this.shortenTimeouts(sent.subject);
+    else if (requests.length === 0) this.onProbeReply(sent, message);
+    const answers = requests.length > 1 && !isGone ? splitJsonArray(data, requests.length) : null;
+    if (answers?.length !== requests.length) {
+      // The message is not an array of replies. It either answers a single request, or carries one
+      // error that applies to every request of the batch.
+      const isAnswer = requests.length === 1 && !isGone;
+      const outcome: RequestOutcome = isGone ? unsent('nobody') : { kind: 'reply', message };
+      this.endAll(token, sent, outcome, isAnswer ? data.length : null);
+      return;
+    }
+    for (let at = 0; at < answers.length; at += 1) {
+      const answer = { subject: message.subject, data: answers[at] as Uint8Array };
+      this.end(requests[at] as Pending, { kind: 'reply', message: answer });
+    }
+    this.forget(token, sent, data.length / requests.length);
+  }
+
+  /**
+   * Shortens the timeouts of pending requests to a NATS subject that has lost its last subscriber.
+   * The node that received the requests may have been killed, and would then never reply.
+   */
+  private shortenTimeouts(subject: string): void {
+    const now = this.clock.monotonic();
+    if (this.gone.subject === subject && now < this.gone.at + sweepMs) return;
+    this.gone = { subject, at: now };
+    for (const sent of this.sent.values()) {
+      if (sent.subject !== subject) continue;
+      for (const request of sent.requests) {
+        request.dueAt = Math.min(request.dueAt, now + lastAnswersMs);
+      }
+    }
+  }
+
+  /**
+   * Handles the partition leader's reply to a liveness probe. The reply says how long the leader
+   * has been subscribed, and the age of the oldest request that it is processing.
+   *
+   * This method times out the pending requests that this leader cannot have received, so that the
+   * client retries them at once. There are two cases:
+   * - The request was sent before this leader subscribed, so a previous leader received it.
+   * - The request is older than every request that this leader is processing, so a stalled former
+   *   leader received it. NATS keeps delivering some requests to such a node for a while.
+   *
+   * The second case applies only if the leader answered the probe quickly. After a slow answer, the
+   * current leader may itself have been stalled and may still be reading its requests.
+   */
+  private onProbeReply({ subject, at: askedAt }: Sent, message: WireMessage): void {
+    const reply = readReply(message.data);
+    if (reply instanceof Error) return;
+    const { listensForMs, oldestMs } = reply;
+    if (typeof listensForMs !== 'number') return;
+    const now = this.clock.monotonic();
+    const knowsAge = typeof oldestMs === 'number' && now - askedAt <= transitAllowanceMs;
+    const hasSince = knowsAge ? askedAt - oldestMs - transitAllowanceMs : 0;
+    const since = Math.max(now - listensForMs, hasSince);
+    for (const [token, sent] of this.sent) {
+      if (sent.subject === subject && sent.at < since) this.endAll(token, sent, TIMEOUT);
+    }
+  }
+
+  /**
+   * Sends an empty request to a partition leader's subject to check that the leader is alive. If
+   * nothing is subscribed, the broker reports that at once. Otherwise the leader replies with how
+   * long it has been subscribed.
+   */
+  private probe(subject: string, now: number): void {
+    if (now - (this.probedAt.get(subject) ?? -probeAfterMs) < probeAfterMs) return;
+    this.probedAt.set(subject, now);
+    this.publish(subject, PROBE_PAYLOAD, {
+      subject,
+      at: now,
+      requests: [],
+      queue: null,
+      isToLeader: false,
+    });
+  }
+
+  private clearQueue(subject: string, reason: UnsentReason): void {
+    for (const request of this.queues.get(subject)?.clear() ?? [])
+      this.end(request, unsent(reason));
+  }
+
+  private endAll(
+    token: string,
+    sent: Sent,
+    outcome: RequestOutcome,
+    answerBytes: number | null = null,
+  ): void {
+    for (const request of sent.requests) this.end(request, outcome);
+    this.forget(token, sent, answerBytes);
+  }
+
+  private end(request: Pending, outcome: RequestOutcome): void {
+    const { resolve } = request;
+    if (resolve === null) return;
+    request.resolve = null;
+    this.pending -= 1;
+    resolve(outcome);
+  }
+
+  private forget(token: string, { queue }: Sent, answerBytes: number | null = null): void {
+    this.sent.delete(token);
+    queue?.ended(answerBytes);
+  }
+
+  private readonly sweep = (): void => {
+    const now = this.clock.monotonic();
+    const doubtful = new Set<string>();
+    for (const [token, sent] of this.sent) {
+      const isOld = now - sent.at >= probeAfterMs;
+      // A probe that checks whether the leader is alive contains no requests, so it would count as
+      // finished. Keep a recent probe pending, so that the leader's reply is still handled.
+      let open = sent.requests.length === 0 && !isOld ? 1 : 0;
+      for (const request of sent.requests) {
+        if (request.dueAt <= now) this.end(request, TIMEOUT);
+        if (request.resolve !== null) open += 1;
+      }
+      if (open === 0) this.forget(token, sent);
+      else if (isOld && sent.isToLeader) doubtful.add(sent.subject);
+    }
+    for (const subject of doubtful) this.probe(subject, now);
+    this.cancelSweep = this.sent.size > 0 ? this.clock.after(sweepMs, this.sweep) : null;
+  };
+}
+
+/** Publishing throws if the message is too large, or while the NATS connection is draining. */
+function reasonOfPublishError(error: unknown, { requests }: Sent): UnsentReason {
+  if (!/max_payload/i.test(String(error))) return 'closed';
+  // A batch is too large only if a reconnect has just lowered the limit. Its requests are retried.
+  return requests.length > 1 ? 'disconnected' : 'tooLarge';
+}
+
+function textOf(requests: readonly BatchedRequest[]): string {
+  const [first, second] = requests;
+  if (first !== undefined && second === undefined) return first.payload;
+  return `[${requests.map(({ payload }) => payload).join(',')}]`;
+}

@@ -1,0 +1,80 @@
+import type { CumulativeLeaderTimeMs } from '@metad/foundation';
+import type { DecideContext, RecordChange, StoredRecord } from '@metad/eventsourcing';
+
+/** Records the changes that one log entry has made so far, so that they can be rolled back. */
+export class EntryExecution {
+  readonly changes: RecordChange[] = [];
+  /** For each element of `changes`, the size in bytes of the changed record after that change. */
+  private readonly sizes: number[] = [];
+  /**
+   * Undo log for rolling back the log entry. Each record change or lease renewal appends two
+   * elements: the record before it and the record after it.
+   */
+  readonly steps: (StoredRecord | null)[] = [];
+  /** Lease renewals whose new expiry time must be written to the projection tables. */
+  readonly prolonged: RecordChange[] = [];
+  /** Total size, in bytes, of the records that the command's result refers to. */
+  recordBytes = 0;
+  /**
+   * Number of record changes that were dropped from `changes` by merging them with another change
+   * to the same record. They are counted because each of them has used up a version number.
+   */
+  private joined = 0;
+
+  constructor(
+    readonly context: DecideContext,
+    /** The partition's elapsed-time clock, with which leases are measured. */
+    readonly age: CumulativeLeaderTimeMs,
+    /** The highest record version that the partition had assigned before this log entry. */
+    private readonly versionBefore: number,
+  ) {}
+
+  /**
+   * The highest record version that the partition has assigned so far. All records of a partition
+   * share one version counter, and every change increments it.
+   */
+  get version(): number {
+    return this.versionBefore + this.changes.length + this.joined;
+  }
+
+  /** Records a change. `bytes` is the size of the record after the change. */
+  add(change: RecordChange, bytes: number): void {
+    this.sizes[this.changes.length] = bytes;
+    this.changes.push(change);
+    this.steps.push(change.before, change.after);
+    this.recordBytes += bytes;
+  }
+
+  /**
+   * Merges repeated overwrites of the same record within a batch into one change, from the record's
+   * original value to its final value. The merged change takes the list position of the first
+   * overwrite, so that a parent record still appears before its children.
+   */
+  join(isWhole: (change: RecordChange) => boolean): void {
+    const { changes, sizes } = this;
+    const kept: RecordChange[] = [];
+    /**
+     * Tracks the records whose latest change overwrote the whole record, so that a further
+     * overwrite can be merged into that change. `place` is the change's index in `kept`, and `at`
+     * is the index in `changes` of the latest overwrite.
+     */
+    const stated = new Map<string, { readonly place: number; at: number }>();
+    for (const [at, change] of changes.entries()) {
+      const name = `${change.kind}/${change.namespace}/${change.key}`;
+      const earlier = stated.get(name);
+      if (!isWhole(change)) {
+        stated.delete(name);
+        kept.push(change);
+      } else if (earlier === undefined) {
+        stated.set(name, { place: kept.push(change) - 1, at });
+      } else {
+        const { before } = kept[earlier.place] as RecordChange;
+        kept[earlier.place] = { ...change, before };
+        this.recordBytes -= sizes[earlier.at] as number;
+        earlier.at = at;
+      }
+    }
+    this.joined = changes.length - kept.length;
+    changes.splice(0, changes.length, ...kept);
+  }
+}

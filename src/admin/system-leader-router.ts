@@ -1,0 +1,58 @@
+import { Injectable } from '@nestjs/common';
+import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
+import { ConsensusService } from '../consensus/consensus.service.js';
+import { PeerAdminClient } from '../consensus/membership/peer-admin-client.js';
+import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
+import { proposalDroppedError } from '../consensus/proposal-outcome.js';
+
+/**
+ * Time limit for this node to catch up with the system partition's log before it handles an admin
+ * request.
+ */
+const catchUpMs = 2_000;
+
+/**
+ * Runs cluster-wide operations on the leader of partition 0, whichever node received the request.
+ */
+@Injectable()
+export class SystemLeaderRouter {
+  constructor(
+    private readonly consensus: ConsensusService,
+    private readonly peers: PeerAdminClient,
+    private readonly leaderWaitQueue: LeaderWaitQueue,
+  ) {}
+
+  /**
+   * Waits until this node has applied every change of partition 0 that was acknowledged before the
+   * call, so that it does not validate a request against stale state. Throws NO_LEADER or
+   * POSITION_NOT_REACHED.
+   */
+  async caughtUp(): Promise<void> {
+    const { consensus, leaderWaitQueue: searches } = this;
+    await searches.withRetries(() => consensus.linearize(SYSTEM_PARTITION, catchUpMs));
+  }
+
+  /** Runs `act` if this node leads partition 0, and throws NOT_LEADER otherwise. */
+  async runIfLeader<Reply>(act: () => Promise<Reply>): Promise<Reply> {
+    const { consensus } = this;
+    if (consensus.serves(SYSTEM_PARTITION)) return act();
+    throw proposalDroppedError(SYSTEM_PARTITION, 'notLeader', consensus.leaderOf(SYSTEM_PARTITION));
+  }
+
+  /**
+   * Runs `act` if this node leads partition 0, and otherwise sends the operation `noun.verb` to the
+   * leader. The request may be retried, so the operation must be idempotent.
+   */
+  runOnLeader<Reply>(
+    [noun, verb, body]: readonly [noun: string, verb: string, body: object],
+    timeoutMs: number,
+    act: () => Promise<Reply>,
+  ): Promise<Reply> {
+    const { consensus, peers, leaderWaitQueue: searches } = this;
+    return searches.withRetries(() => {
+      const leader = consensus.leaderOf(SYSTEM_PARTITION);
+      if (leader === null || leader === consensus.node.self) return this.runIfLeader(act);
+      return peers.ask<Reply>(leader, noun, verb, body, timeoutMs);
+    });
+  }
+}

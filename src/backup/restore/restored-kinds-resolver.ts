@@ -1,0 +1,223 @@
+import { isJsonEqual } from '@metad/eventsourcing';
+import {
+  ActiveKinds,
+  createFieldDefaultsApplier,
+  immutablePropertyErrors,
+  isInFinalRewrite,
+  isStricterKindDeclaration,
+  replacesDefault,
+  withoutRemovedDefaults,
+  type DynamicKind,
+  type DynamicKindSet,
+  type KindRegistry,
+} from '@metad/kinds/rules';
+import { PartitionStateMachine } from '@metad/state-machine';
+import type { PartitionId } from '@metad/foundation';
+import type { SnapshotStore } from '@metad/raft';
+import { RestoreRefused } from './restore-time.js';
+
+const CANCELLED = {
+  reason: 'the cluster was restored to a time at which this change had not finished',
+  records: [],
+  count: 0,
+};
+
+/**
+ * Thrown when no declaration of a kind fits the records of all restored partitions. The restore
+ * must start again, and stop every log before the change of kinds with this generation.
+ */
+class KindsConflict extends Error {
+  constructor(readonly generation: number) {
+    super(`the restored partitions disagree about the kinds of generation ${generation}`);
+  }
+}
+
+/**
+ * Runs a restore, and repeats it with earlier cutoffs until the partitions agree about the kinds.
+ * `restore` receives the highest generation of the kinds that it may apply, or null for no limit.
+ */
+export async function retryUntilKindsAgree<Result extends { readonly notes: readonly string[] }>(
+  restore: (generationMax: number | null) => Promise<Result>,
+): Promise<Result> {
+  for (let generationMax: number | null = null; ;) {
+    try {
+      const result = await restore(generationMax);
+      if (generationMax === null) return result;
+      const note =
+        'a change to a kind conflicted with the records of another partition, so each partition was restored only up to that change; later commands are missing';
+      return { ...result, notes: [...result.notes, note] };
+    } catch (error) {
+      if (!(error instanceof KindsConflict)) throw error;
+      // A snapshot at the start of the backup already contains the change.
+      if (generationMax !== null && error.generation > generationMax) {
+        throw new RestoreRefused(
+          'a kind was being changed at the requested time, and the backup does not reach back to the start of that change: choose a later time',
+        );
+      }
+      generationMax = error.generation - 1;
+    }
+  }
+}
+
+/** A restored partition that has records of a kind, with the declaration that it applied last. */
+interface Holder {
+  readonly partition: PartitionId;
+  readonly kinds: ActiveKinds;
+  readonly declared: DynamicKind;
+}
+
+/**
+ * Chooses the dynamic kinds of a restored cluster so that every restored record stays valid.
+ *
+ * A change to a kind spans all partitions, but each log is cut by its own leader's clock, or ends
+ * where its surviving copy ends. One partition can therefore have finished a change while another
+ * still has records that the change deletes or forbids. The records take precedence:
+ *
+ * - A pending change is cancelled, so that the restored cluster does not go on to delete records.
+ * - A finished change is reverted if some partition has records that do not fit it.
+ * - If no declaration fits all records, `resolve` throws; see `retryUntilKindsAgree`.
+ */
+export class RestoredKindsResolver {
+  /** Messages that tell the operator which changes the restore has cancelled. */
+  readonly notes: string[] = [];
+  private newest: DynamicKindSet;
+  private readonly holders = new Map<string, Holder[]>();
+
+  constructor(
+    system: DynamicKindSet,
+    private readonly builtIn: KindRegistry,
+    /** The store to which the restore writes each partition's snapshot. */
+    private readonly snapshots: SnapshotStore,
+  ) {
+    this.newest = system;
+  }
+
+  /** Records the kinds of a restored user partition. */
+  add(partition: PartitionId, { kinds, records }: PartitionStateMachine): void {
+    if (kinds.generation > this.newest.generation) this.newest = kinds;
+    for (const declared of kinds.applied) {
+      const [record] = records.records(declared.kind);
+      if (record === undefined) continue;
+      const holders = this.holders.get(declared.kind) ?? [];
+      holders.push({ partition, kinds, declared });
+      this.holders.set(declared.kind, holders);
+    }
+  }
+
+  /** Returns the kinds of the restored cluster. Call it after all partitions have been added. */
+  async resolve(): Promise<DynamicKindSet> {
+    const { newest } = this;
+    // Partitions adopt a declaration only if its generation is higher than their own.
+    const generation = newest.generation + 1;
+    const chosen = new Map(newest.applied.map((one) => [one.kind, one]));
+    for (const [kind, holders] of this.holders) {
+      chosen.set(kind, await this.choose(chosen.get(kind), holders));
+    }
+    const applied = [...chosen.values()]
+      .sort((a, b) => a.since - b.since)
+      .map((one): DynamicKind => {
+        const { kind, written, since, next } = one;
+        const isLastStep = isInFinalRewrite(one);
+        if (newest.applied.includes(one) && (next === undefined || isLastStep)) return one;
+        this.notes.push(
+          `a change to kind ${kind} had not finished at that time and was cancelled; repeat it if you still want it`,
+        );
+        // The last step of a change only rewrites records to match `written`, so it is resumed.
+        return isLastStep
+          ? { kind, written, since, generation, next: written }
+          : { kind, written, since, generation, refused: CANCELLED };
+      });
+    if (this.notes.length === 0) return newest;
+    const kinds = { generation, applied };
+    if (!this.isCoherent(kinds)) throw new KindsConflict(newest.generation);
+    return kinds;
+  }
+
+  /** Returns the newest declaration of a kind that fits the records of all its holders. */
+  private async choose(
+    newest: DynamicKind | undefined,
+    holders: readonly Holder[],
+  ): Promise<DynamicKind> {
+    if (newest !== undefined && holders.some(({ declared }) => declared.since !== newest.since)) {
+      // The kind was removed and created again, and records of the removed kind remain.
+      throw new KindsConflict(newest.since);
+    }
+    const older = new Map(holders.map(({ declared }) => [declared.generation, declared]));
+    if (newest !== undefined) older.set(newest.generation, newest);
+    for (const candidate of [...older.values()].sort((a, b) => b.generation - a.generation)) {
+      if (await this.fitsAll(candidate, holders)) return candidate;
+    }
+    throw new KindsConflict((newest ?? this.newest).generation);
+  }
+
+  private async fitsAll(candidate: DynamicKind, holders: readonly Holder[]): Promise<boolean> {
+    for (const holder of holders) if (!(await this.fits(candidate, holder))) return false;
+    return true;
+  }
+
+  /** Returns true if a partition's records of a kind are valid under the candidate declaration. */
+  private async fits(
+    candidate: DynamicKind,
+    { partition, kinds, declared }: Holder,
+  ): Promise<boolean> {
+    if (candidate.generation === declared.generation) return true;
+    if (candidate.since !== declared.since) return false;
+    const { kind, written, since } = declared;
+    const generation = kinds.generation + 1;
+    const pending = { kind, written, since, generation, next: candidate.written };
+    const applied = kinds.applied.map((one) => (one === declared ? pending : one));
+    const registry = compile(kinds, { generation, applied });
+    const definition = registry?.kind(kind);
+    if (!registry || !definition?.next) return false;
+    const [before, after] = [definition.declaration, definition.next.declaration];
+    const mayReject =
+      isInFinalRewrite(declared) ||
+      isStricterKindDeclaration(before, after) ||
+      immutablePropertyErrors(before, after).length > 0;
+    if (!mayReject) return true;
+    const { records } = await this.load(partition);
+    records.setKinds(registry);
+    // A restore rewrites no records, so a record must not depend on a default that the candidate
+    // replaces, nor store a field that the candidate removes.
+    const withDefaults = replacesDefault(before, after) ? createFieldDefaultsApplier(before) : null;
+    for (const record of records.records(kind)) {
+      const { value } = record;
+      if (records.checkConstraints(record, false) !== null) return false;
+      if (withDefaults !== null && withDefaults(value) !== value) return false;
+      if (!isJsonEqual(withoutRemovedDefaults(value, before, after), value)) return false;
+    }
+    return true;
+  }
+
+  /** Loads a restored partition again, because a restore keeps only one of them in memory. */
+  private async load(partition: PartitionId): Promise<PartitionStateMachine> {
+    const { builtIn: registry, snapshots } = this;
+    const machine = new PartitionStateMachine({ partition, registry, sink: () => undefined });
+    const stored = snapshots.latest(partition);
+    if (stored === null) throw new Error(`partition ${partition} has not been restored yet`);
+    await machine.restore(stored.meta, snapshots.read(partition, stored.meta.index));
+    return machine;
+  }
+
+  /**
+   * Returns true if declarations from different generations can be used together: their names do
+   * not collide, and every child kind has a parent kind whose records do not expire.
+   */
+  private isCoherent(kinds: DynamicKindSet): boolean {
+    const registry = compile(ActiveKinds.only(this.builtIn), kinds);
+    if (registry === null) return false;
+    return kinds.applied.every(({ kind }) => {
+      const parent = registry.kind(kind)?.declaration.parent;
+      return parent === undefined || registry.kind(parent.kind)?.declaration.ttl === undefined;
+    });
+  }
+}
+
+/** Returns the registry of `kinds`, or null if one of the declarations is invalid among the others. */
+function compile(base: ActiveKinds, kinds: DynamicKindSet): KindRegistry | null {
+  try {
+    return base.following(kinds).registry;
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,177 @@
+import { MetadError, type KindOutcome } from '@metad/contract';
+import { isJsonEqual } from '@metad/eventsourcing';
+import { valueAtPath, type KindDeclaration } from '@metad/kinds';
+import { CliRejectedError } from '../../errors.js';
+import { parseKindSource, planKinds, type KindSource } from '../kinds/apply.js';
+import { sortKindsParentsFirst } from '../kinds/parents-first.js';
+import type { MetactlSession } from '../session/metactl-session.js';
+import {
+  describeDocumentError,
+  resolveDesiredRecord,
+  type DesiredRecord,
+} from './desired-record.js';
+import { DocumentError, formatProblems, type Documents, type RecordDocument } from './documents.js';
+import { predictChange } from './predict-change.js';
+import { StaleVersionError, type PlannedChange, type RecordWriter } from './record-writer.js';
+import { formatRecordName, readStoredRecord } from './stored-record.js';
+
+/** Number of records whose dry runs are in flight at once. */
+const planConcurrency = 16;
+
+/** What `metactl apply` would do, in the order in which it must be done. */
+export interface ApplyPlan {
+  readonly kinds: readonly { readonly source: KindSource; readonly planned: KindOutcome }[];
+  readonly records: readonly PlannedChange[];
+}
+
+interface PlanOptions {
+  /** The value of `--namespace`, which no document may contradict. */
+  readonly namespace?: string;
+  readonly ignoreVersions?: true;
+}
+
+/** Validates all documents against the cluster and computes their effects, without any write. */
+export class ApplyPlanner {
+  /** The declarations in the input that differ from those of the cluster, by name. */
+  private readonly pendingKinds = new Map<string, { kind: KindDeclaration; isNew: boolean }>();
+  /** The data of each record in the input and its position in the order of writing, by name. */
+  private readonly inputs = new Map<string, { data: object; index: number }>();
+  private readonly problems: string[] = [];
+  private hasStaleVersion = false;
+
+  constructor(
+    private readonly session: MetactlSession,
+    private readonly writer: RecordWriter,
+    private readonly options: PlanOptions,
+  ) {}
+
+  /** Throws a `CliRejectedError` that lists the errors of all documents. */
+  async plan(documents: Documents): Promise<ApplyPlan> {
+    const kinds = await this.planDeclarations(sortKindsParentsFirst(documents.kinds));
+    const desired = sortParentsFirst(await this.resolveRecords(documents.records));
+    desired.forEach((record, index) =>
+      this.inputs.set(formatRecordName(record), { data: record.data, index }),
+    );
+    const records: PlannedChange[] = [];
+    for (let start = 0; start < desired.length; start += planConcurrency) {
+      const group = desired.slice(start, start + planConcurrency);
+      const results = await Promise.allSettled(group.map((record) => this.planRecord(record)));
+      results.forEach((result, index) => {
+        const record = group[index] as DesiredRecord;
+        if (result.status === 'fulfilled') records.push(result.value);
+        else this.addProblems(result.reason, record.document, record);
+      });
+    }
+    this.throwProblems();
+    return { kinds, records };
+  }
+
+  private async planDeclarations(sources: readonly KindSource[]): Promise<ApplyPlan['kinds']> {
+    const seen = new Set<unknown>();
+    for (const source of sources) {
+      if (typeof source.kind === 'string' && seen.has(source.kind)) {
+        this.problems.push(
+          `${source.file}:${source.placeOf('')}  ${source.kind} is declared twice`,
+        );
+      }
+      seen.add(source.kind);
+    }
+    this.throwProblems();
+    const outcomes = await planKinds(this.session, sources);
+    const kinds = sources.map((source, index) => ({
+      source,
+      planned: outcomes[index] as KindOutcome,
+    }));
+    for (const { source, planned } of kinds) {
+      if (planned.outcome === 'unchanged') continue;
+      const kind = await parseKindSource(this.session, source, sources);
+      this.pendingKinds.set(kind.kind, { kind, isNew: planned.outcome === 'created' });
+    }
+    return kinds;
+  }
+
+  private async resolveRecords(documents: readonly RecordDocument[]): Promise<DesiredRecord[]> {
+    const records = new Map<string, DesiredRecord>();
+    for (const document of documents) {
+      try {
+        const kind = await this.findKind(document.kind);
+        const record = resolveDesiredRecord(document, kind, this.namespaceOf(document));
+        const name = formatRecordName(record);
+        const first = records.get(name)?.document.locate('');
+        if (first !== undefined) throw new DocumentError('', `${name} also appears at ${first}`);
+        records.set(name, this.options.ignoreVersions ? { ...record, version: undefined } : record);
+      } catch (error) {
+        this.addProblems(error, document);
+      }
+    }
+    return [...records.values()];
+  }
+
+  private async findKind(name: string): Promise<KindDeclaration> {
+    const kind = this.pendingKinds.get(name)?.kind ?? (await this.session.kinds.named(name));
+    if (kind.kind === name) return kind;
+    throw new DocumentError('kind', `must be the exact name of the kind: ${kind.kind}`);
+  }
+
+  private namespaceOf({ namespace }: RecordDocument): string {
+    const flag = this.options.namespace;
+    if (namespace === undefined) return this.session.namespace;
+    if (flag === undefined || flag === namespace) return namespace;
+    throw new DocumentError('namespace', `is ${namespace}, but --namespace is ${flag}`);
+  }
+
+  private async planRecord(record: DesiredRecord): Promise<PlannedChange> {
+    const pending = this.pendingKinds.get(record.kind.kind);
+    if (pending?.isNew === true) return predictChange(record, null);
+    if (pending === undefined) {
+      try {
+        return await this.writer.plan(record);
+      } catch (error) {
+        if (!this.dependsOnEarlierRecord(record, error)) throw error;
+      }
+    }
+    return predictChange(record, await readStoredRecord(this.session, record));
+  }
+
+  /**
+   * Returns true if an earlier document may remove the cause of a rejection, by creating a missing
+   * parent or by giving up a unique value.
+   */
+  private dependsOnEarlierRecord(record: DesiredRecord, error: unknown): boolean {
+    if (!(error instanceof MetadError)) return false;
+    const { kind, namespace, data } = record;
+    const { rule, id, fields } = error.details;
+    if (rule === 'parent-exists' && kind.parent !== undefined) {
+      const parentId = kind.parent.by.map((name) => data[name]).join('/');
+      return this.inputs.has(`${kind.parent.kind} ${namespace}/${parentId}`);
+    }
+    if (rule !== 'unique') return false;
+    const holder = this.inputs.get(formatRecordName({ ...record, id: String(id) }));
+    const index = this.inputs.get(formatRecordName(record))?.index ?? 0;
+    if (holder === undefined || holder.index > index) return false;
+    return (fields as string[]).some(
+      (path) => !isJsonEqual(valueAtPath(holder.data, path), valueAtPath(data, path)),
+    );
+  }
+
+  private addProblems(error: unknown, document: RecordDocument, record?: DesiredRecord): void {
+    this.hasStaleVersion ||= error instanceof StaleVersionError;
+    this.problems.push(...describeDocumentError(error, document, record));
+  }
+
+  private throwProblems(): void {
+    if (this.problems.length === 0) return;
+    const message = formatProblems('the input was rejected; nothing was changed', this.problems);
+    const hint =
+      '\nHint: --ignore-versions overwrites the stored records; add --dry-run to see the differences';
+    throw new CliRejectedError(this.hasStaleVersion ? message + hint : message);
+  }
+}
+
+/** Sorts records so that parents precede their children. Records of one kind keep their order. */
+function sortParentsFirst(records: readonly DesiredRecord[]): DesiredRecord[] {
+  const kinds = new Map(records.map(({ kind }) => [kind.kind, kind]));
+  return sortKindsParentsFirst([...kinds.values()]).flatMap(({ kind }) =>
+    records.filter((record) => record.kind.kind === kind),
+  );
+}

@@ -1,0 +1,78 @@
+import { Inject, Injectable } from '@nestjs/common';
+import {
+  checkNamespaceRecordQuota,
+  checkRecordBytesPerCommand,
+  NamespaceMemoryLimiter,
+} from '@metad/state-machine';
+import type { Clock } from '@metad/foundation';
+import { MemoryPressureDetector } from '../limits/memory/memory-pressure-detector.js';
+import { CLOCK } from '../common/tokens.js';
+import { createLogEntryHeaderFields } from '../consensus/entry-stamp.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
+import { requireLocalMachine } from '../consensus/placement/local-machine.js';
+import { QuotaCache } from '../consensus/quota-cache.js';
+import { renewsOrRemoves, type DryRunResult } from './command-effect.js';
+import type { RoutedCommand } from './command-router.js';
+import { PeerMemoryPressure, replicaMemoryFullError } from './peer-memory-pressure.js';
+
+/** Checks a command against the node's limits and quotas before it enters the log. */
+@Injectable()
+export class AdmissionControl {
+  constructor(
+    private readonly directory: PartitionDirectory,
+    private readonly machines: PartitionStateMachines,
+    @Inject(CLOCK) private readonly clock: Clock,
+    private readonly memory: MemoryPressureDetector,
+    private readonly quotas: QuotaCache,
+    @Inject(PeerMemoryPressure)
+    private readonly peerMemory: Pick<PeerMemoryPressure, 'fullReplicaOf'>,
+  ) {}
+
+  /**
+   * Throws if a command exceeds a limit or quota, and otherwise returns its estimated processing
+   * cost. The cost limit applies to every command. Dry runs and commands that only remove data are
+   * exempt from the memory and quota checks. `bytes` is the size of the request.
+   */
+  check(routed: RoutedCommand, bytes = 0): number {
+    const { namespace, request, partition, checked } = routed;
+    const { records } = requireLocalMachine(this.machines, partition);
+    const { featureLevel } = this.directory.cluster();
+    const work = checkRecordBytesPerCommand(records, namespace, checked, featureLevel);
+    if (!checked.grows || request.dryRun === true) return work;
+    const grownBytes = this.growthOf(routed);
+    if (this.memory.isFull(bytes) && grownBytes() > 0) throw this.memory.fullError();
+    const fullNode = this.peerMemory.fullReplicaOf(partition);
+    if (fullNode !== null && grownBytes() > 0) throw replicaMemoryFullError(fullNode, partition);
+    if (!this.quotas.isOwn(namespace)) this.room.check(namespace, this.memory, grownBytes);
+    checkNamespaceRecordQuota(records, namespace, checked, this.quotas.of(namespace), grownBytes);
+    return work;
+  }
+
+  /**
+   * Computes what a command would do to the state that this node has applied. The commands in
+   * flight are not considered, so the real result may differ.
+   */
+  predict({ namespace, command, request, partition }: RoutedCommand): DryRunResult {
+    const stamp = createLogEntryHeaderFields(this.clock, this.directory.cluster().featureLevel);
+    return requireLocalMachine(this.machines, partition).dryRun(namespace, command, request, stamp);
+  }
+
+  /**
+   * Returns a function that computes how many bytes the command would add to the partition's state.
+   * A renewal counts as adding nothing, even if its new TTL takes more bytes to store.
+   *
+   * The returned function is anonymous for speed. For a named closure, the bundler inserts a call
+   * that sets `name` every time the closure is created.
+   */
+  private growthOf(routed: RoutedCommand) {
+    return (): number => {
+      const predicted = this.predict(routed);
+      return renewsOrRemoves(routed.checked, predicted) ? 0 : predicted.grownBytes;
+    };
+  }
+
+  private readonly room = new NamespaceMemoryLimiter(() =>
+    this.machines.localPartitions().map((id) => this.machines.user(id).records),
+  );
+}

@@ -1,0 +1,73 @@
+import { requireValidName, type CommandRequest } from '@metad/contract';
+import {
+  resolveRequestName,
+  resolveRequestNamespace,
+  parseCommandEnvelope,
+  type RequestBody,
+} from '@metad/contract/requests';
+import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
+import type { IncomingRequest } from '../transport/incoming-request.js';
+import type { RoutedCommand } from './command-router.js';
+
+/** Holds the state of one command while the node handles it. */
+export class InFlightCommand {
+  readonly startedAt = performance.now();
+  /**
+   * The namespace, command name and body are stored as soon as each is parsed, so that the audit
+   * log can describe a request that later fails validation.
+   */
+  namespace = '';
+  command = '';
+  body: RequestBody | null = null;
+  /**
+   * The validated command and its partition. Null unless this node handles the command as the
+   * partition's leader.
+   */
+  routed: RoutedCommand | null = null;
+  /** True if the command was forwarded and the leader has replied. */
+  isAnsweredByLeader = false;
+  /** True once the command has entered the `FairQueue`, which it must then leave. */
+  isInFairQueue = false;
+
+  constructor(
+    readonly request: IncomingRequest,
+    /**
+     * True if the request was sent to the NATS subject of a partition's leader. The namespace and
+     * command name are then in the body instead of the subject.
+     */
+    readonly isAtLeader: boolean,
+    readonly trace: CommandTrace | null = null,
+  ) {}
+
+  /**
+   * Parses and validates the request's namespace, its command name and the fields that all commands
+   * share, such as `commandId`. Throws TOO_LARGE or INVALID_ARGUMENT.
+   */
+  read(): void {
+    const { isAtLeader, request } = this;
+    if (!isAtLeader) {
+      const [namespace = '', command = '', user] = request.names;
+      this.namespace = namespace;
+      this.command = command;
+      if (user !== undefined) requireValidName('user', user);
+    }
+    this.body = request.read();
+    const { namespace, command } = this.body.value;
+    this.namespace = resolveRequestNamespace(isAtLeader ? null : this.namespace, namespace);
+    this.command = resolveRequestName('command', isAtLeader ? null : this.command, command);
+    parseCommandEnvelope(this.body.value);
+  }
+
+  /** The command's parsed and validated request body. Valid only after `read()` has been called. */
+  get envelope(): CommandRequest {
+    return this.request.read().value as unknown as CommandRequest;
+  }
+
+  /**
+   * The request body as the bytes that the Raft log will store. Valid only after `read()` has been
+   * called.
+   */
+  get bytes(): Uint8Array {
+    return this.request.read().body;
+  }
+}

@@ -1,0 +1,227 @@
+import { randomUUID } from 'node:crypto';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { Inject, Injectable } from '@nestjs/common';
+import { MetadError } from '@metad/contract';
+import { asPartitionId, type Clock, type PartitionId } from '@metad/foundation';
+import {
+  encodeCommandLogEntry,
+  findConstraintViolations,
+  findRecordsLackingDefaults,
+  type PartitionStateMachine,
+} from '@metad/state-machine';
+import { keyFieldsOf, type CommandVerb } from '@metad/kinds';
+import {
+  isInFinalRewrite,
+  replacesDefault,
+  RICH_DECLARATIONS_FEATURE_LEVEL,
+  type KindDefinition,
+  type RecordBlockingKindChange,
+} from '@metad/kinds/rules';
+import { CLOCK } from '../../common/tokens.js';
+import { ConsensusService } from '../consensus.service.js';
+import { createLogEntryHeaderFields } from '../entry-stamp.js';
+import { PartitionDirectory } from '../partition-directory.js';
+import { PartitionStateMachines } from '../partition-state-machines.js';
+import { KindsPropagator } from './kinds-propagator.js';
+
+/** Number of records that are checked before yielding to the event loop. */
+const recordsPerTurn = 500;
+/**
+ * Time limit for one request to validate records against a changed kind. After this time, the node
+ * replies with the partitions that it has finished.
+ */
+const answerMs = 500;
+const reportedRecordsMax = 10;
+const commandsAtOnce = 256;
+
+interface Replica {
+  readonly partition: PartitionId;
+  readonly machine: PartitionStateMachine;
+}
+
+export interface KindRecordValidationRequest {
+  readonly kind: string;
+  /**
+   * The version number of the cluster's kind declarations at the time when this change was
+   * proposed.
+   */
+  readonly generation: number;
+  readonly partitions: readonly number[];
+}
+
+/**
+ * The result of validating existing records against a changed kind (record type), in the partitions
+ * that one node leads.
+ */
+export interface KindRecordValidationResult {
+  /** The partitions in which all records of the kind have been validated. */
+  readonly partitions: readonly number[];
+  /**
+   * The first few records that violate the kind's new declaration. `count` is the total number of
+   * such records.
+   */
+  readonly records: readonly RecordBlockingKindChange[];
+  readonly count: number;
+}
+
+/**
+ * Validates existing records against the proposed new declaration of their kind (record type), in
+ * the partitions that this node leads.
+ */
+@Injectable()
+export class KindRecordValidator {
+  constructor(
+    private readonly consensus: ConsensusService,
+    private readonly machines: PartitionStateMachines,
+    private readonly propagator: KindsPropagator,
+    private readonly directory: PartitionDirectory,
+    @Inject(CLOCK) private readonly clock: Clock,
+  ) {}
+
+  /**
+   * Validates the records of the requested partitions against a changed kind. A partition that
+   * cannot be checked now is omitted from the result, so the caller must request it again.
+   */
+  async answer(question: KindRecordValidationRequest): Promise<KindRecordValidationResult> {
+    const endsAt = this.clock.monotonic() + answerMs;
+    const partitions: number[] = [];
+    const records: RecordBlockingKindChange[] = [];
+    let count = 0;
+    for (const partition of question.partitions.map(asPartitionId)) {
+      if (!this.consensus.serves(partition) || !this.machines.has(partition)) continue;
+      // The replica can be deleted during the check. Its proposals then fail, and the records of the
+      // machine remain readable.
+      const machine = this.machines.user(partition);
+      const replica = { partition, machine };
+      const kind = await this.changing(replica, question);
+      if (kind === null) continue;
+      const found = await collect(findConstraintViolations(machine.records, kind));
+      const applied = machine.kinds.find(kind.kind);
+      if (applied !== null && isInFinalRewrite(applied)) {
+        if (await this.finishChange(replica, kind, found)) partitions.push(partition);
+      } else if (applied?.withRecords === true) {
+        const reason = `the kind ${kind.kind} is removed with its records`;
+        await this.proposeForEach(replica, kind, found, 'delete', reason);
+        // A deletion may have failed. The partition therefore counts as done only when a later
+        // check finds no records of the kind.
+        if (found.length === 0) partitions.push(partition);
+      } else {
+        const blocking = found.length > 0 ? found : await this.preserveDefaults(replica, kind);
+        if (blocking === null) break;
+        count += blocking.length;
+        records.push(...blocking.slice(0, reportedRecordsMax - records.length));
+        partitions.push(partition);
+      }
+      if (this.clock.monotonic() >= endsAt) break;
+    }
+    return { partitions, records, count };
+  }
+
+  /**
+   * Waits until the partition has applied the proposed change to a kind (record type), and returns
+   * the kind's definition. Returns null if the partition's records cannot be validated now, for
+   * example because this node no longer leads it.
+   */
+  private async changing(
+    { partition, machine }: Replica,
+    { kind, generation }: KindRecordValidationRequest,
+  ): Promise<KindDefinition | null> {
+    try {
+      await this.propagator.propagate(partition);
+    } catch (error) {
+      if (error instanceof MetadError) return null;
+      throw error;
+    }
+    const { kinds } = machine;
+    return kinds.find(kind)?.generation === generation ? kinds.registry.kind(kind) : null;
+  }
+
+  /**
+   * Performs the last step of a change, and returns true once it is complete. A patch that names
+   * only the key drops the fields that the kind no longer declares, and stores all defaults. No
+   * write can undo that, so the records need no second check.
+   */
+  private async finishChange(
+    replica: Replica,
+    kind: KindDefinition,
+    withRemovedFields: readonly RecordBlockingKindChange[],
+  ): Promise<boolean> {
+    const reason = `a field was removed from the kind ${kind.kind}`;
+    const isDone = await this.proposeForEach(replica, kind, withRemovedFields, 'patch', reason);
+    const mayGainDefaults =
+      this.directory.cluster().featureLevel >= RICH_DECLARATIONS_FEATURE_LEVEL;
+    return isDone && (!mayGainDefaults || (await this.storeDefaults(replica, kind)));
+  }
+
+  /**
+   * If the pending change replaces a default, stores the current defaults in the records that lack
+   * them. Returns the records whose rewrite was rejected, or null if the work is not finished.
+   */
+  private async preserveDefaults(
+    replica: Replica,
+    kind: KindDefinition,
+  ): Promise<readonly RecordBlockingKindChange[] | null> {
+    if (!kind.next || !replacesDefault(kind.declaration, kind.next.declaration)) return [];
+    if (!(await this.storeDefaults(replica, kind))) return null;
+    return collect(findRecordsLackingDefaults(replica.machine.records, kind));
+  }
+
+  private async storeDefaults(replica: Replica, kind: KindDefinition): Promise<boolean> {
+    const { records } = replica.machine;
+    const lacking = await collect(findRecordsLackingDefaults(records, kind));
+    const reason = `a default of the kind ${kind.kind} was changed`;
+    return this.proposeForEach(replica, kind, lacking, 'patch', reason);
+  }
+
+  /**
+   * Deletes or rewrites records with the kind's ordinary commands, so that history, projections and
+   * watchers see the changes. Returns true if all commands were applied within the time limit.
+   */
+  private async proposeForEach(
+    { partition, machine }: Replica,
+    { kind, declaration }: KindDefinition,
+    records: readonly RecordBlockingKindChange[],
+    verb: Extract<CommandVerb, 'delete' | 'patch'>,
+    reason: string,
+  ): Promise<boolean> {
+    const commands = Object.entries(declaration.commands);
+    const [command = ''] = commands.find(([, one]) => one === verb) ?? [];
+    const propose = ({ namespace, id }: RecordBlockingKindChange): Promise<unknown> => {
+      const owner = machine.lookup(kind, namespace, id)?.ownership?.owner;
+      const request = {
+        commandId: randomUUID(),
+        data: keyFieldsOf(declaration, id),
+        ...(verb === 'delete' && owner !== undefined && { expect: { owner } }),
+        meta: { reason },
+      };
+      const stamp = createLogEntryHeaderFields(this.clock, this.directory.cluster().featureLevel);
+      const body = Buffer.from(JSON.stringify(request));
+      const entry = encodeCommandLogEntry({ ...stamp, namespace, command, body });
+      return this.consensus.propose(partition, entry);
+    };
+    const endsAt = this.clock.monotonic() + answerMs;
+    let isApplied = true;
+    for (let at = 0; at < records.length; at += commandsAtOnce) {
+      if (this.clock.monotonic() >= endsAt) return false;
+      const ends = await Promise.allSettled(records.slice(at, at + commandsAtOnce).map(propose));
+      isApplied &&= ends.every(({ status }) => status === 'fulfilled');
+    }
+    return isApplied;
+  }
+}
+
+/** Collects the results of a scan over records, and yields to the event loop at intervals. */
+async function collect(
+  scan: Iterable<RecordBlockingKindChange | null>,
+): Promise<RecordBlockingKindChange[]> {
+  const found: RecordBlockingKindChange[] = [];
+  let left = recordsPerTurn;
+  for (const record of scan) {
+    if (record !== null) found.push(record);
+    left -= 1;
+    if (left > 0) continue;
+    await nextTurn();
+    left = recordsPerTurn;
+  }
+  return found;
+}

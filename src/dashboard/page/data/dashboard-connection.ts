@@ -1,0 +1,113 @@
+import { ApiError, fetchOrThrow } from './api.js';
+import { loadPermissions } from './rights.js';
+import { ServerSentEventParser, type ServerSentEvent } from './server-sent-event-parser.js';
+
+/** The state of the dashboard's connection to its node. */
+export type ConnectionState =
+  | { readonly kind: 'connecting' | 'live' }
+  | {
+      readonly kind: 'lost';
+      readonly since: number;
+      /**
+       * The time of the next connection attempt. Infinity if the user must first provide a token.
+       */
+      readonly retryAt: number;
+      readonly reason: string;
+    };
+
+/**
+ * The dashboard treats its event stream as broken if no event arrives for this long. The node
+ * normally sends an event every second.
+ */
+const silenceMsMax = 6_000;
+const backOffMsMin = 500;
+const backOffMsMax = 10_000;
+
+/**
+ * Keeps the dashboard's event stream open, reconnecting with exponential backoff. It uses `fetch`,
+ * because an `EventSource` cannot send the bearer token.
+ */
+export class DashboardConnection {
+  link: ConnectionState = { kind: 'connecting' };
+  private failures = 0;
+  private attempt = new AbortController();
+  private wake: () => void = () => undefined;
+  private silence = 0;
+
+  constructor(
+    private readonly path: string,
+    private readonly onEvent: (event: ServerSentEvent) => void,
+    /** Called whenever the state of the dashboard's connection to the node changes. */
+    private readonly onChange: () => void,
+  ) {}
+
+  async run(): Promise<never> {
+    for (;;) {
+      const fault = await this.read().catch((error: unknown) => error);
+      clearTimeout(this.silence);
+      const needsToken = fault instanceof ApiError && [401, 403].includes(fault.status);
+      const delay = needsToken ? Infinity : this.nextDelay();
+      const since = this.link.kind === 'lost' ? this.link.since : Date.now();
+      this.link = { kind: 'lost', since, retryAt: Date.now() + delay, reason: describeError(fault) };
+      this.onChange();
+      await new Promise<void>((resolve) => {
+        this.wake = resolve;
+        if (delay !== Infinity) setTimeout(resolve, delay);
+      });
+    }
+  }
+
+  /** Reconnects immediately with the current token. */
+  retry(): void {
+    this.failures = 0;
+    this.attempt.abort(new Error('reconnecting'));
+    this.wake();
+  }
+
+  /**
+   * Reads the dashboard's event stream until the stream ends. Always throws an error that says why
+   * it ended.
+   */
+  private async read(): Promise<never> {
+    this.attempt = new AbortController();
+    this.listenForSilence();
+    const parser = new ServerSentEventParser();
+    await loadPermissions();
+    const response = await fetchOrThrow(this.path, { signal: this.attempt.signal });
+    const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+    for (;;) {
+      const part = await reader?.read();
+      if (part === undefined || part.done) throw new Error('the node ended the stream');
+      this.listenForSilence();
+      for (const event of parser.feed(part.value)) this.take(event);
+    }
+  }
+
+  private take(event: ServerSentEvent): void {
+    if (event.event === 'closing') return;
+    this.failures = 0;
+    this.link = { kind: 'live' };
+    this.onEvent(event);
+    this.onChange();
+  }
+
+  private listenForSilence(): void {
+    const { attempt } = this;
+    clearTimeout(this.silence);
+    const end = (): void => attempt.abort(new Error('the node stopped sending updates'));
+    this.silence = window.setTimeout(end, silenceMsMax);
+  }
+
+  /**
+   * Returns the delay before the next reconnection attempt. Half of the delay is random, so that
+   * browsers do not all reconnect at the same moment.
+   */
+  private nextDelay(): number {
+    const whole = Math.min(backOffMsMax, backOffMsMin * 2 ** this.failures);
+    this.failures += 1;
+    return whole / 2 + (Math.random() * whole) / 2;
+  }
+}
+
+const describeError = (fault: unknown): string =>
+  fault instanceof TypeError ? 'the node does not answer' : (fault as Error).message;

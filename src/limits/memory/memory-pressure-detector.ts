@@ -1,0 +1,152 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { MetadError } from '@metad/contract';
+import { formatByteSize, type Clock } from '@metad/foundation';
+import type { Logger } from '../../common/logger.js';
+import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { ProcessMemoryMeter } from './process-memory-meter.js';
+
+/** The memory use and memory limits of the process, in bytes. */
+export interface MemoryUsageAndLimits {
+  readonly usedBytes: number;
+  /** The memory limit, above which the process is killed. */
+  readonly maxBytes: number;
+  /** The used size of the V8 heap. `heapMaxBytes` is its limit. */
+  readonly heapUsedBytes: number;
+  readonly heapMaxBytes: number;
+}
+
+export interface MemoryUsageSource {
+  read(): MemoryUsageAndLimits;
+  /** Runs a full garbage collection, which blocks the process. */
+  collect(): void;
+}
+
+const MEASURE_EVERY_MS = 250;
+/**
+ * Number of accepted request bytes after which memory use is measured again without waiting for the
+ * interval. Large requests use memory quickly, because their bytes are copied several times.
+ */
+const MEASURE_EVERY_BYTES = 2 * 1_024 ** 2;
+const COLLECT_EVERY_MS = 5_000;
+/**
+ * After a forced garbage collection, the next one must wait this many times as long as the
+ * collection took. Forced collections therefore use at most 2% of the time.
+ */
+const COLLECT_REST = 50;
+/**
+ * Fraction of the memory limit that is kept free. The reserve is needed for uncollected garbage,
+ * snapshots, projection rebuilds and the node's next startup.
+ */
+const RESERVE = 0.2;
+/** Minimum memory reserve in bytes. A few concurrent requests of maximum size need this much. */
+const RESERVE_BYTES_MIN = 128 * 1_024 ** 2;
+/**
+ * Additional fraction of memory that must be freed before a node that ran short of memory accepts
+ * writes again. This hysteresis prevents rapid switching.
+ */
+const HYSTERESIS = 0.08;
+const retryAfterMs = 5_000;
+
+/**
+ * Detects when the process is so close to its memory limit that records must not be added or
+ * enlarged.
+ */
+@Injectable()
+export class MemoryPressureDetector {
+  private full = false;
+  private reading: MemoryUsageAndLimits;
+  private measuredAt = -Infinity;
+  private admitted = 0;
+  private collectFrom = -Infinity;
+
+  constructor(
+    @Inject(ProcessMemoryMeter) private readonly memory: MemoryUsageSource,
+    @Inject(CLOCK) private readonly clock: Pick<Clock, 'monotonic'>,
+    @Inject(LOGGER) private readonly logger: Logger,
+  ) {
+    this.reading = memory.read();
+  }
+
+  /**
+   * Returns true if memory is nearly full. Measures a few times per second, or more often under
+   * heavy writes, and otherwise returns the cached result. `bytes` is the size of the request that
+   * is about to be admitted.
+   */
+  isFull(bytes = 0): boolean {
+    const now = this.clock.monotonic();
+    this.admitted += bytes;
+    const isFresh = now - this.measuredAt < MEASURE_EVERY_MS;
+    if (isFresh && this.admitted < MEASURE_EVERY_BYTES) return this.full;
+    this.measuredAt = now;
+    this.admitted = 0;
+    this.reading = this.memory.read();
+    // Force a garbage collection before reporting that memory is full. V8 does not know the
+    // process's memory limit, so much of the used memory may be garbage.
+    if (this.isShort() && now >= this.collectFrom) this.collect(now);
+    const isFull = this.isShort();
+    if (isFull !== this.full) {
+      this.full = isFull;
+      const { use } = this;
+      if (isFull)
+        this.logger.error(
+          { use },
+          'memory is nearly full; rejecting commands that add or enlarge records',
+        );
+      else
+        this.logger.info(
+          { use },
+          'memory is available again; accepting commands that add or enlarge records',
+        );
+    }
+    return isFull;
+  }
+
+  /** The most recent memory measurement. */
+  get latest(): MemoryUsageAndLimits {
+    return this.reading;
+  }
+
+  /**
+   * Number of bytes that can still be used before memory counts as full, as of the last
+   * measurement.
+   */
+  get left(): number {
+    const { usedBytes, maxBytes } = this.reading;
+    return Math.max(0, maxBytes - reserveOf(maxBytes) - usedBytes);
+  }
+
+  /** The last memory measurement as human-readable text. */
+  get use(): string {
+    const { usedBytes, maxBytes, heapUsedBytes, heapMaxBytes } = this.reading;
+    const heap = `${formatByteSize(heapUsedBytes)} of ${formatByteSize(heapMaxBytes)}`;
+    return `${formatByteSize(usedBytes)} of ${formatByteSize(maxBytes)} in use, heap ${heap}`;
+  }
+
+  /**
+   * Returns the STORAGE_FULL error for a command that would add or enlarge a record while memory is
+   * full.
+   */
+  fullError(): MetadError {
+    const message = `the memory of this node is nearly full (${this.use}): cannot add or enlarge records`;
+    const details = { limit: 'memory', max: this.reading.maxBytes, retryAfterMs };
+    return new MetadError('STORAGE_FULL', message, details);
+  }
+
+  private isShort(): boolean {
+    const { usedBytes, maxBytes, heapUsedBytes, heapMaxBytes } = this.reading;
+    const relief = this.full ? HYSTERESIS : 0;
+    const reserve = reserveOf(maxBytes) + maxBytes * relief;
+    return (
+      usedBytes >= maxBytes - reserve || heapUsedBytes >= heapMaxBytes * (1 - RESERVE - relief)
+    );
+  }
+
+  private collect(began: number): void {
+    this.memory.collect();
+    const took = this.clock.monotonic() - began;
+    this.collectFrom = began + Math.max(COLLECT_EVERY_MS, took * COLLECT_REST);
+    this.reading = this.memory.read();
+  }
+}
+
+const reserveOf = (maxBytes: number): number => Math.max(maxBytes * RESERVE, RESERVE_BYTES_MIN);

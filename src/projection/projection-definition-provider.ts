@@ -1,0 +1,114 @@
+import type { DynamicKind, ActiveKinds } from '@metad/kinds/rules';
+import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
+import {
+  KIND_PROJECTIONS,
+  LockProjection,
+  createKindProjectionClass,
+} from '@metad/kinds/projections';
+import { dynamicKindTableDefinition } from '@metad/kinds/queries';
+import {
+  sortAndValidateProjections,
+  getProjectionDefinition,
+  type ProjectionDefinition,
+} from '@metad/projection';
+import type { KnownKinds } from '../consensus/known-kinds.js';
+import { HistoryProjection } from './history/history.projection.js';
+import type { ProjectionSet } from './projection-ports.js';
+
+/** The projection classes that are built into every cluster. */
+export const BUILT_IN_PROJECTIONS = [...KIND_PROJECTIONS, HistoryProjection] as const;
+
+const lockProjection = (): ProjectionDefinition => ({
+  ...(getProjectionDefinition(new LockProjection()) as ProjectionDefinition),
+  isLateAddition: true,
+});
+
+/**
+ * Returns all projection definitions without starting a Nest application: the built-in projections,
+ * one for each record kind in `kinds`, and the additional `projections`.
+ */
+export function listProjectionDefinitions(
+  kinds: KnownKinds,
+  projections: readonly ProjectionDefinition[] = [],
+): readonly ProjectionDefinition[] {
+  const own = BUILT_IN_PROJECTIONS.flatMap((type) => getProjectionDefinition(new type()) ?? []);
+  return new ProjectionDefinitionProvider(() => [...own, ...projections], kinds).now().definitions;
+}
+
+/**
+ * Lists the current projections: those compiled into the binary, and one for each record kind that
+ * was declared at runtime.
+ */
+export class ProjectionDefinitionProvider {
+  private readonly made = new WeakMap<DynamicKind, ProjectionDefinition>();
+  /** Cache of the projections that are defined in code. They never change while the node runs. */
+  private program: readonly ProjectionDefinition[] | null = null;
+  private readonly locks = lockProjection();
+  private last: {
+    readonly kinds: ActiveKinds;
+    readonly hasLocks: boolean;
+    readonly projected: ProjectionSet;
+  } | null = null;
+
+  constructor(
+    /**
+     * Returns the projections that Nest has discovered. It is called on first use, because
+     * discovery has not finished when this object is constructed.
+     */
+    private readonly brought: () => readonly ProjectionDefinition[],
+    private readonly known: Pick<KnownKinds, 'now'>,
+    /**
+     * Returns true once the cluster's feature level allows locks. Until then the table of locks is
+     * left out, because nodes of earlier releases may share the schema and would not update it.
+     */
+    private readonly hasLocks: () => boolean = () => true,
+  ) {}
+
+  now(): ProjectionSet {
+    const kinds = this.known.now;
+    const hasLocks = this.hasLocks();
+    if (this.last?.kinds === kinds && this.last.hasLocks === hasLocks) return this.last.projected;
+    const applied = kinds.applied.map((one) => this.definitionOf(one, kinds));
+    const brought = (this.program ??= [...this.brought(), ...customKindProjections(kinds)]);
+    // If a record kind declared at runtime has the same name as a custom projection, the kind's
+    // projection takes precedence.
+    const taken = new Set(applied.map(({ name }) => name));
+    const left = brought.filter((one) => one.applied === undefined || !taken.has(one.name));
+    const definitions = sortAndValidateProjections([
+      ...left,
+      ...(hasLocks ? [this.locks] : []),
+      ...applied,
+    ]);
+    const projected = { definitions, generation: kinds.generation };
+    this.last = { kinds, hasLocks, projected };
+    return projected;
+  }
+
+  private definitionOf(applied: DynamicKind, kinds: ActiveKinds): ProjectionDefinition {
+    const known = this.made.get(applied);
+    if (known !== undefined) return known;
+    const { kind, since, generation } = applied;
+    const declaration = kinds.registry.kind(kind)?.declaration;
+    const projection =
+      declaration &&
+      createKindProjectionClass(declaration, dynamicKindTableDefinition(declaration));
+    const definition = projection && getProjectionDefinition(new projection());
+    if (!definition)
+      throw new TypeError(
+        `cannot create a projection for kind ${kind}: its declaration is missing`,
+      );
+    const made = { ...definition, applied: { since, generation } };
+    this.made.set(applied, made);
+    return made;
+  }
+}
+
+/**
+ * Returns a projection for each record kind that the application defines in code. metad's built-in
+ * kinds are skipped, because they already have projections.
+ */
+const customKindProjections = ({ builtIn }: ActiveKinds): ProjectionDefinition[] =>
+  builtIn.kinds.flatMap(({ kind, declaration }) => {
+    if (BUILT_IN_DECLARATIONS.some((one) => one.kind === kind)) return [];
+    return getProjectionDefinition(new (createKindProjectionClass(declaration))()) ?? [];
+  });

@@ -1,0 +1,65 @@
+import { Injectable } from '@nestjs/common';
+import { MetadError, type RecordBody } from '@metad/contract';
+import type { StoredRecord } from '@metad/eventsourcing';
+import type { PartitionId } from '@metad/foundation';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
+import { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
+import { requireLocalMachine } from '../../consensus/placement/local-machine.js';
+import { toCommandReply, toApiRecordBody } from '@metad/state-machine';
+
+/** Looks up records by key in this node's own state machines. */
+@Injectable()
+export class InMemoryRecordLookup {
+  constructor(
+    private readonly machines: PartitionStateMachines,
+    private readonly directory: PartitionDirectory,
+  ) {}
+
+  /**
+   * Returns the partition that owns a routing key. Normally only the key's prefix is hashed. If
+   * `prefix` is true, the caller has already extracted that prefix, so all of `key` is hashed.
+   */
+  partitionOf(key: string, prefix: boolean): PartitionId {
+    return this.directory.partitionOf(key, prefix);
+  }
+
+  /** Returns the generation of the partition map, which increases whenever a key may have moved. */
+  mapGeneration(): number {
+    return this.directory.map().generation;
+  }
+
+  find(partition: PartitionId, kind: string, namespace: string, key: string): StoredRecord | null {
+    return requireLocalMachine(this.machines, partition).lookup(kind, namespace, key);
+  }
+
+  /** Returns a record as the JSON that clients receive, or null if `find` must be used instead. */
+  findJson(partition: PartitionId, kind: string, namespace: string, key: string): string | null {
+    return requireLocalMachine(this.machines, partition).lookupJson(kind, namespace, key);
+  }
+
+  /** Converts a stored record to the form that clients receive. */
+  bodyOf(record: StoredRecord): RecordBody {
+    return toApiRecordBody(record);
+  }
+
+  /**
+   * Returns the original reply or error body of a command. Returns null if the command is not in
+   * the deduplication table or was sent to another namespace.
+   */
+  outcomeOf(
+    partition: PartitionId,
+    namespace: string,
+    commandId: string,
+  ): Readonly<Record<string, unknown>> | null {
+    const outcome = requireLocalMachine(this.machines, partition).outcomeOf(namespace, commandId);
+    if (outcome === null) return null;
+    const { incarnation } = this.directory.cluster();
+    try {
+      const result = { outcome, duplicate: false };
+      return { ...toCommandReply(result, { incarnation, partition }) };
+    } catch (error) {
+      if (error instanceof MetadError) return { ...error.toBody() };
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,74 @@
+import { Inject, Injectable, Optional } from '@nestjs/common';
+import type { StoredRecord } from '@metad/eventsourcing';
+import type { PartitionId } from '@metad/foundation';
+import { ProtocolAdapter } from '../common/protocol-adapter.js';
+import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
+import { ClusterEntrySource } from '../events/cluster-entry-source.js';
+import type { PartitionImage } from '../events/event-source.js';
+import { recordToJson } from '@metad/state-machine';
+import { withFieldDefaults } from '@metad/kinds/rules';
+
+/** Gives watches read access to the cluster's partitions and records. */
+@Injectable()
+export class LocalRecordReader {
+  /** Returns a record as JSON, in the form that clients receive. */
+  readonly bodyText = (record: StoredRecord): string =>
+    this.adapter.recordJson(
+      record,
+      recordToJson(withFieldDefaults(record, this.kinds.now.registry)),
+    );
+
+  constructor(
+    private readonly source: ClusterEntrySource,
+    private readonly directory: PartitionDirectory,
+    @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now'>,
+    @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
+  ) {}
+
+  /**
+   * Returns the cluster's incarnation ID. Throws NO_LEADER until this node has loaded the cluster's
+   * metadata from partition 0.
+   */
+  incarnation(): string {
+    return this.directory.cluster().incarnation;
+  }
+
+  /** Returns all data partitions in order, or none until this node has loaded partition 0. */
+  partitions(): readonly PartitionId[] {
+    return this.directory.known ? this.directory.map().partitions() : [];
+  }
+
+  /**
+   * Hashes the whole `key` and returns the partition that owns it. This node need not have a
+   * replica of that partition.
+   */
+  partitionOf(key: string): PartitionId {
+    return this.directory.partitionOf(key, true);
+  }
+
+  /** Returns the generation of the kind declarations, on which the partitions of a filter depend. */
+  kindsGeneration(): number {
+    return this.kinds.now.generation;
+  }
+
+  /**
+   * Calls `listener` whenever the set of partitions or the cluster's incarnation may have changed.
+   * Also calls it immediately if both are already known.
+   */
+  onChange(listener: () => void): void {
+    this.directory.onChange(listener);
+  }
+
+  /**
+   * Returns a snapshot of a partition's current records, which later changes do not affect. A null
+   * `namespace` or `kind` selects all.
+   */
+  capture(
+    partition: PartitionId,
+    namespace: string | null,
+    kind: string | null,
+  ): Promise<Pick<PartitionImage, 'index' | 'records'>> {
+    return this.source.currentRecords(partition, namespace, kind);
+  }
+}

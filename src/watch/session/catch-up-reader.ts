@@ -1,0 +1,186 @@
+import type { AppliedEntry } from '@metad/eventsourcing';
+import { asLogIndex, type PartitionId } from '@metad/foundation';
+import type { AllPartitionsEntrySource } from '../../events/event-source.js';
+import { encodeLogEntryWatchMessages } from '../channel/watch-channel.js';
+import { changeMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
+import type { WatchHub } from '../channel/watch-hub.js';
+import type { EncodedChange } from '../encoded-change.js';
+import type { WatchMessageEncoder } from '../watch-message-encoder.js';
+import type { ConcurrencyLimiter } from '../../limits/concurrency-limiter.js';
+import { ReplayScheduler } from './replay-scheduler.js';
+import type { CatchUpPosition, Watcher } from './watcher.js';
+
+const entriesPerRead = 128;
+/** Maximum number of lagging watchers that read the log at the same time. The others wait. */
+const readersMax = 16;
+
+/**
+ * Sends missed events to watchers that have fallen behind, by reading the log from each watcher's
+ * own position. A watcher that has caught up receives further events from the shared `WatchHub`.
+ */
+export class CatchUpReader {
+  private reading = 0;
+  /** Number of watchers that are currently catching up. */
+  private served = 0;
+  private readonly queue: (() => void)[] = [];
+  private readonly turns: ReplayScheduler;
+
+  /**
+   * Creates the catch-up reader. `now` returns monotonic milliseconds. `onFailed` ends a watch
+   * whose missed entries cannot be read.
+   */
+  constructor(
+    private readonly hub: WatchHub,
+    private readonly source: AllPartitionsEntrySource,
+    private readonly messages: WatchMessageEncoder,
+    now: () => number,
+    replayLimiter: ConcurrencyLimiter,
+    private readonly onFailed: (watcher: Watcher, error: unknown) => void,
+  ) {
+    this.turns = new ReplayScheduler(now, replayLimiter);
+    hub.onBehind = (watcher, partition) => {
+      this.keepMissed(watcher, partition);
+      this.begin(watcher);
+    };
+  }
+
+  /**
+   * Asks the entry buffer to keep the entries that a watcher has missed in a local partition.
+   * Otherwise they would be evicted while the watcher waits for its client, and reading them would
+   * need a log replay. The buffer still evicts them when it is full, or after a minute.
+   */
+  keepMissed(watcher: Watcher, partition: PartitionId): void {
+    const from = watcher.behind.get(partition);
+    if (from !== undefined) this.source.keepAfter(partition, asLogIndex(from.cursor), watcher);
+  }
+
+  /** Starts to catch a watcher up in the background, unless it is already catching up. */
+  begin(watcher: Watcher): void {
+    if (watcher.catchingUp || watcher.ended) return;
+    watcher.catchingUp = true;
+    for (const partition of watcher.behind.keys()) this.keepMissed(watcher, partition);
+    this.served += 1;
+    void this.run(watcher)
+      .catch((error: unknown) => this.onFailed(watcher, error))
+      .finally(() => {
+        watcher.catchingUp = false;
+        this.served -= 1;
+        if (watcher.behind.size > 0) this.begin(watcher);
+        if (this.served === 0) this.messages.clearCache();
+      });
+  }
+
+  /**
+   * Only a limited number of watchers may replay old log entries at once. This method takes that
+   * permission from stalled watchers if others are waiting for it. Call it about once per second.
+   */
+  sweep(): void {
+    this.turns.sweep();
+  }
+
+  private async run(watcher: Watcher): Promise<void> {
+    try {
+      // Check all partitions before any event is sent. A client of an earlier release takes a
+      // snapshot only after several resets in a row, and each event restarts its count.
+      for (const [partition, { cursor }] of [...watcher.behind]) {
+        await this.source.checkHorizon?.(partition, asLogIndex(cursor), watcher);
+      }
+      while (!watcher.ended && watcher.behind.size > 0) {
+        await watcher.untilRoom();
+        await this.untilReadable(watcher);
+        await this.enter();
+        try {
+          for (const [partition] of [...watcher.behind]) await this.follow(watcher, partition);
+        } finally {
+          this.exit();
+        }
+      }
+    } finally {
+      this.turns.leave(watcher);
+      this.source.release(watcher);
+    }
+  }
+
+  /**
+   * Requests permission for a watcher to replay old log entries, if some of the entries that it
+   * missed are no longer in memory. Waits for the permission only if the watcher has no entries to
+   * read from memory meanwhile.
+   */
+  private async untilReadable(watcher: Watcher): Promise<void> {
+    const behind = [...watcher.behind.keys()];
+    const replayed = behind.filter((partition) => this.replays(watcher, partition));
+    if (replayed.length === 0) return this.turns.leave(watcher);
+    this.turns.ask(watcher);
+    if (replayed.length === behind.length) await this.turns.until(watcher);
+  }
+
+  /**
+   * Sends a watcher its next missed events from one partition. If the events come from a replay of
+   * old log entries, this method keeps reading the same partition. Switching to another partition
+   * could force the replay to start over.
+   */
+  private async follow(watcher: Watcher, partition: PartitionId): Promise<void> {
+    let replays = this.replays(watcher, partition);
+    do {
+      if (watcher.ended || !watcher.hasRoom) return;
+      if (replays && !this.turns.has(watcher)) return;
+      await this.advance(watcher, partition);
+      replays = this.replays(watcher, partition);
+    } while (replays);
+  }
+
+  private replays(watcher: Watcher, partition: PartitionId): boolean {
+    const at = watcher.behind.get(partition);
+    return at !== undefined && this.source.isReplayed(partition, asLogIndex(at.cursor));
+  }
+
+  private async advance(watcher: Watcher, partition: PartitionId): Promise<void> {
+    const from = watcher.behind.get(partition);
+    if (from === undefined) return;
+    const cursor = asLogIndex(from.cursor);
+    const entries = await this.source.read(partition, cursor, entriesPerRead, watcher);
+    if (watcher.ended) return;
+    let at: CatchUpPosition = from;
+    for (const entry of entries) {
+      if (!watcher.hasRoom) break;
+      at = this.deliver(watcher, entry, at);
+    }
+    watcher.behind.set(partition, at);
+    const hubCursor = this.hub.cursorOf(partition);
+    if (at.cursor < hubCursor) return;
+    watcher.becomeLive(partition, hubCursor);
+    this.source.release(watcher, partition);
+  }
+
+  private deliver(
+    watcher: Watcher,
+    entry: AppliedEntry,
+    { previous }: CatchUpPosition,
+  ): CatchUpPosition {
+    const passed = this.passing(watcher.filter, entry);
+    if (passed.length === 0) return { cursor: entry.index, previous };
+    const encoded = encodeLogEntryWatchMessages(this.messages, entry, passed, previous);
+    for (const message of encoded) watcher.send(message);
+    return { cursor: entry.index, previous: entry.index };
+  }
+
+  private passing(filter: WatchFilter, entry: AppliedEntry): EncodedChange[] {
+    return entry.changes
+      .filter((change) => changeMatchesFilter(filter, change))
+      .map((change) => this.messages.cachedText(entry, change));
+  }
+
+  private enter(): Promise<void> {
+    if (this.reading < readersMax) {
+      this.reading += 1;
+      return Promise.resolve();
+    }
+    return new Promise((resolve) => this.queue.push(resolve));
+  }
+
+  private exit(): void {
+    const next = this.queue.shift();
+    if (next === undefined) this.reading -= 1;
+    else next();
+  }
+}

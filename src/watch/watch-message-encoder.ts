@@ -1,0 +1,132 @@
+import { Inject, Injectable, Optional } from '@nestjs/common';
+import { formatLogPosition } from '@metad/contract';
+import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
+import type { LogIndex, PartitionId } from '@metad/foundation';
+import { ProtocolAdapter } from '../common/protocol-adapter.js';
+import type { PositionCompacted } from '../events/event-source.js';
+import { horizonDetails } from '../events/horizon-details.js';
+import { EncodedChange } from './encoded-change.js';
+import { LocalRecordReader } from './local-record-reader.js';
+import {
+  EncodedChangeCache,
+  type EncodedChangeCacheLimits,
+} from './session/encoded-change-cache.js';
+
+/**
+ * Encodes the messages of a watch.
+ *
+ * Each change message has a `previous` position: that of the last matching event in the same
+ * partition, or the position at which the watch started. A consumer that has seen everything up to
+ * `previous` has missed nothing. If a log entry has several matching events, all but the last carry
+ * `more: true`, because the entry's position is complete only after the last one.
+ */
+@Injectable()
+export class WatchMessageEncoder {
+  private readonly kept: EncodedChangeCache;
+
+  constructor(
+    @Inject(LocalRecordReader)
+    private readonly records: Pick<LocalRecordReader, 'bodyText' | 'incarnation'>,
+    @Optional() limits?: EncodedChangeCacheLimits,
+    @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
+  ) {
+    this.kept = new EncodedChangeCache(limits);
+  }
+
+  position(partition: PartitionId, index: number): string {
+    return formatLogPosition(this.records.incarnation(), partition, index);
+  }
+
+  positions(indexes: Iterable<readonly [PartitionId, number]>): string {
+    return this.adapter.position(this.records.incarnation(), indexes);
+  }
+
+  /**
+   * Returns the JSON encoding of a record change for watchers that are up to date. The encoding is
+   * not cached for later, because all those watchers receive the change at the same moment.
+   */
+  liveText(entry: AppliedEntry, change: RecordChange): EncodedChange {
+    return new EncodedChange(
+      entry,
+      change,
+      this.position(entry.partition, entry.index),
+      this.records,
+      this.adapter,
+    );
+  }
+
+  /**
+   * Returns a change's cached encoding for lagging watchers, which may need it at different times.
+   */
+  cachedText(entry: AppliedEntry, change: RecordChange): EncodedChange {
+    const known = this.kept.of(change);
+    if (known !== undefined) return known;
+    const text = this.liveText(entry, change);
+    this.kept.add(text);
+    return text;
+  }
+
+  /** Clears the cache of encoded changes once no watcher lags, so that its memory can be freed. */
+  clearCache(): void {
+    this.kept.clear();
+  }
+
+  change(text: EncodedChange, partition: PartitionId, previous: number, more: boolean): Uint8Array {
+    const { sent } = text;
+    if (sent?.previous === previous && sent.more === more) return sent.bytes;
+    const last = more ? ',"more":true}' : '}';
+    const chain = `,"previous":"${this.position(partition, previous)}"${last}`;
+    const bytes = text.withChainFields(chain);
+    text.sent = { previous, more, bytes };
+    this.kept.updateSize(text);
+    return bytes;
+  }
+
+  snapshot(record: StoredRecord, partition: PartitionId, index: LogIndex): Uint8Array {
+    const position = this.position(partition, index);
+    const body = this.records.bodyText(record);
+    return Buffer.from(`{"event":"snapshot","record":${body},"position":"${position}"}`);
+  }
+
+  snapshotEnd(position: string): Uint8Array {
+    return encode({ event: 'snapshot-end', position });
+  }
+
+  /**
+   * Encodes a watch's progress message. `messages` is the number of messages sent earlier on the
+   * watch, which lets the client detect lost messages.
+   */
+  progress(position: string, messages: number): Uint8Array {
+    return encode({ event: 'progress', position, messages });
+  }
+
+  /**
+   * Encodes a reset message. `available` is the position from which a new watch can resume without
+   * a gap, or null if this node cannot name one. If the watch fell behind a retention horizon, the
+   * message also names the partition and its horizon.
+   */
+  reset(reason: WatchResetReason, available: string | null, cause?: PositionCompacted): Uint8Array {
+    const details = cause?.horizon && {
+      partition: cause.partition,
+      horizon: horizonDetails(cause.horizon),
+    };
+    return encode({ event: 'reset', reason, available, ...details });
+  }
+}
+
+/**
+ * The reason why a watch ended. After SLOW_CONSUMER, NODE_STOPPING or CONNECTION_LOST, the consumer
+ * can resume from its last position. After MESSAGE_TOO_LARGE, it can do so once the broker's
+ * `max_payload` has been raised, and after PARTITION_UNAVAILABLE once a replica of each watched
+ * partition answers. After the other reasons it must start from a snapshot.
+ */
+export type WatchResetReason =
+  | 'SLOW_CONSUMER'
+  | 'NODE_STOPPING'
+  | 'CONNECTION_LOST'
+  | 'MESSAGE_TOO_LARGE'
+  | 'PARTITION_UNAVAILABLE'
+  | 'POSITION_COMPACTED'
+  | 'INCARNATION_CHANGED';
+
+const encode = (body: object): Uint8Array => Buffer.from(JSON.stringify(body));
