@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { patienceMs } from '../../../fixtures/eventually.js';
-import { retryUntilFinalReply } from '../../../fixtures/cluster/replies.js';
+import { retryUntilFinalReply, withOriginalOutcome } from '../../../fixtures/cluster/replies.js';
 import { CONSISTENCIES, ERRORS, EXPECTATIONS } from './contract-names.js';
 import type { Ledger } from './ledger.js';
 
@@ -82,7 +82,11 @@ export class Wire {
   /** Sends a command. The envelope needs only `data`; the command id defaults to a new one. */
   async command(name: string, envelope: Fields & { data: Fields }, namespace = 'prod') {
     const body: Fields = { commandId: randomUUID(), ...envelope };
-    const answer = await this.ask(`cmd.${namespace}.${name}`, body);
+    let answer = await this.ask(`cmd.${namespace}.${name}`, body);
+    // Even a new command can be a duplicate, because a node may forward it to the leader twice.
+    if (answer.reply !== null && !('commandId' in envelope)) {
+      answer = { reply: withOriginalOutcome(answer.reply), error: null };
+    }
     this.noteCommand(name, body, answer);
     return answer;
   }
