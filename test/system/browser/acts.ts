@@ -63,6 +63,7 @@ export function actsChapter(inBrowser: InBrowser, at: () => Desk): void {
       const line = await doByHand(page);
       expect(line).toContain('app.kubernetes.io/name":null');
       expect(line).toContain('--expect version=');
+      await at().cluster.settled();
       await page.reload();
       await fact(page, 'node', 'node-b').waitFor();
       await fact(page, 'labels.tier', 'it’s "cold" \\$HOME').waitFor();
@@ -85,9 +86,11 @@ export function actsChapter(inBrowser: InBrowser, at: () => Desk): void {
       const { base, desk } = at();
       const name = { tenantId: 'acme', resourceId: 'cache-2' };
       await send(base, 'AssignResource', { ...name, node: 'node-a' });
+      await at().cluster.settled();
       const page = await desk.show('records/resource/prod/acme%2Fcache-2');
       await open(page, 'Assign resource');
       await send(base, 'AssignResource', { ...name, node: 'node-z' });
+      await at().cluster.settled();
       await fill(page, 'node', 'node-b');
       await submit(page, 'Assign resource');
       await page.locator('dialog .fault', { hasText: 'version' }).waitFor();

@@ -70,6 +70,7 @@ export function recordsChapter(inBrowser: InBrowser, at: () => Desk): void {
       );
       const resourceId = 'x'.repeat(490);
       await send(base, 'AssignResource', { tenantId: 'long', resourceId, node: 'n', labels });
+      await at().cluster.settled();
       const page = await desk.show('records/resource/prod//_id/long%2F');
       const row = page.locator('tbody tr', { hasText: 'long/x' });
       await row.waitFor();
@@ -118,6 +119,7 @@ export function recordsChapter(inBrowser: InBrowser, at: () => Desk): void {
       const written = { kind: 'gpu-pool', about, key, fields, indexes: ['size'] };
       expect((await cluster.request('admin._any.kind.apply', { written })).error).toBeUndefined();
       await send(base, 'PutGpuPool', { region: 'eu-1', pool: 'a100', size: 8 });
+      await at().cluster.settled();
       const page = await desk.show('records');
       const row = page.locator('tbody tr', { hasText: about });
       expect(await row.innerText()).toMatch(/^gpu-pool[^]*Applied[^]*Ready$/);
