@@ -506,7 +506,7 @@ function fileRows(): Row[] {
     ],
     ['Lines in one CSV row', count(ofImport('csv', 'rowLinesMax')), 'The import stops'],
     ['CSV header', `${count(ofImport('csv', 'headerCharsMax'))} characters`, rejected],
-    ['CSV columns', count(ofImport('table', 'columnsMax')), rejected],
+    ['CSV columns', count(ofImport('column-matcher', 'columnsMax')), rejected],
     ['`.xlsx` workbook, unpacked', bytes(ofImport('workbook', 'workbookBytesMax')), rejected],
     ['Cells in a workbook', count(ofImport('workbook', 'workbookCellsMax')), rejected],
     ['Command data (`metactl cmd -f`)', bytes(FILE_BYTES_MAX.commandData), error('TOO_LARGE')],

@@ -71,6 +71,7 @@ describe('the options of a test run', () => {
       stallSeed: 42,
       allowsSkips: false,
       keep: 'f',
+      recordsDurations: false,
       jest: ['test/a', '-t', 'one'],
     });
     expect(readOptions(['quick', '--stall', '5'], 42)).toMatchObject({ stallSeed: 5, jest: [] });

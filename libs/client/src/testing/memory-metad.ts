@@ -40,7 +40,7 @@ type Answer = (names: readonly string[], data: Uint8Array) => object;
 export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   private readonly broker = new MemoryBroker(false);
   private readonly service: MemoryConnection = this.broker.connect();
-  private readonly state: MemoryPartitions;
+  private readonly partitions: MemoryPartitions;
   private readonly kinds: readonly K[];
   private readonly clients: MetadClient<K>[] = [];
   private readonly clocks: MemoryClientClock[] = [];
@@ -48,17 +48,17 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   constructor(options: MemoryMetadOptions<K> = {}) {
     const { kinds = [], partitions = 8, strictBatches = false, now = new Date() } = options;
     this.kinds = kinds;
-    this.state = new MemoryPartitions(kinds, partitions, now.getTime());
+    this.partitions = new MemoryPartitions(kinds, partitions, now.getTime());
     const subjects = createNatsSubjectBuilders('metad.v1');
-    const queries = new MemoryQueryHandler(this.state);
-    const watches = new MemoryWatchHandler(this.state, (inbox, message) =>
+    const queries = new MemoryQueryHandler(this.partitions);
+    const watches = new MemoryWatchHandler(this.partitions, (inbox, message) =>
       this.service.publish(inbox, JSON.stringify(message)),
     );
     this.serve(subjects.commands, (names, data) =>
-      decideCommand(this.state, names, data, null, strictBatches),
+      decideCommand(this.partitions, names, data, null, strictBatches),
     );
     this.serve(subjects.commandsBy, ([user = '', ...names], data) =>
-      decideCommand(this.state, names, data, formatIdentity('nats', user), strictBatches),
+      decideCommand(this.partitions, names, data, formatIdentity('nats', user), strictBatches),
     );
     this.serve(subjects.queries, (names, data) => queries.answer(names, data));
     this.serve(subjects.watches, (names, data) => watches.take(names, data));
@@ -69,7 +69,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
    * `MetadataClientModule.forRoot`.
    */
   get wire(): { connection: WireConnection; clock: Clock; kinds: readonly K[] } {
-    const clock = new MemoryClientClock(() => this.state.time);
+    const clock = new MemoryClientClock(() => this.partitions.time);
     this.clocks.push(clock);
     return { connection: this.broker.connect(), clock, kinds: this.kinds };
   }
@@ -94,7 +94,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     do {
       const clocks = clocksWithLeases();
       const stepMs = Math.min(leftMs, ...clocks.map((clock) => clock.msUntilNextTimer()));
-      this.state.advance(stepMs);
+      this.partitions.advance(stepMs);
       for (const clock of clocks) clock.advance(stepMs);
       leftMs -= stepMs;
       await runPendingPromises();

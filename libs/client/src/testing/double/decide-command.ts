@@ -22,7 +22,7 @@ const RENEWALS = 'RenewInstances';
 
 /** Executes a command as a leader would. Throws the MetadError that a leader would return. */
 export function decideCommand(
-  state: MemoryPartitions,
+  partitions: MemoryPartitions,
   [sentTo = '', named = '']: readonly string[],
   data: Uint8Array,
   provedBy: string | null,
@@ -33,28 +33,34 @@ export function decideCommand(
   const command = resolveRequestName('command', named, value['command']);
   const request = parseCommandEnvelope(value);
   requireSingleNamespaceForCommand(namespace);
-  const { registry } = state.now;
+  const { registry } = partitions.now;
   const checked = validateCommand(registry, namespace, command, request, ({ key, prefix }) =>
-    state.partitionOf(key, prefix),
+    partitions.partitionOf(key, prefix),
   );
   const { warnings } = checked;
   const spansKeys = warnings?.find(({ code }) => code === 'BATCH_SPANS_PARTITION_KEYS');
   if (strictBatches && spansKeys) throw new MetadError('CROSS_PARTITION', spansKeys.message);
   const partition = asPartitionId(checked.partition);
-  const scope = { incarnation: state.incarnation, partition };
-  const machine = state.machine(partition);
-  checkRecordBytesPerCommand(machine.records, namespace, checked, state.level);
+  const scope = { incarnation: partitions.incarnation, partition };
+  const machine = partitions.machine(partition);
+  checkRecordBytesPerCommand(machine.records, namespace, checked, partitions.level);
   if (request.dryRun === true) {
-    const result = machine.dryRun(namespace, command, request, state.stamp());
+    const result = machine.dryRun(namespace, command, request, partitions.stamp());
     return { ...dryRunReply(result, scope), ...(warnings && { warnings }) };
   }
   if (command === RENEWALS) {
     const requests = [{ namespace, body: Buffer.from(body).toString() }];
-    const entry = encodeJsonLogEntry('renewals', state.stamp(), { command, requests });
-    const [result] = state.apply(partition, entry) as readonly ApplyResult[];
+    const entry = encodeJsonLogEntry('renewals', partitions.stamp(), { command, requests });
+    const [result] = partitions.apply(partition, entry) as readonly ApplyResult[];
     return toCommandReply(result as ApplyResult, scope, request.brief);
   }
-  const entry = encodeCommandLogEntry({ namespace, command, ...state.stamp(), body, provedBy });
-  const result = state.apply(partition, entry) as ApplyResult;
+  const entry = encodeCommandLogEntry({
+    namespace,
+    command,
+    ...partitions.stamp(),
+    body,
+    provedBy,
+  });
+  const result = partitions.apply(partition, entry) as ApplyResult;
   return { ...toCommandReply(result, scope, request.brief), ...(warnings && { warnings }) };
 }

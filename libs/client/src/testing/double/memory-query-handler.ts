@@ -36,13 +36,13 @@ import { createListQueries, type SortableListItem } from './rows.js';
 export class MemoryQueryHandler {
   private readonly lists: ReturnType<typeof createListQueries>;
 
-  constructor(private readonly state: MemoryPartitions) {
-    this.lists = createListQueries(state);
+  constructor(private readonly partitions: MemoryPartitions) {
+    this.lists = createListQueries(partitions);
   }
 
   /** Answers a query. Throws the MetadError that a real node would return. */
   answer([sentTo = '', named = '']: readonly string[], data: Uint8Array): QueryReply {
-    const { state } = this;
+    const { partitions: state } = this;
     const { value } = readRequestBody(data, DEFAULT_API_LIMITS.requestBytesMax);
     const { namespace: inBody, query: queryInBody, ...request } = value;
     const namespace = resolveRequestNamespace(sentTo, inBody);
@@ -68,7 +68,7 @@ export class MemoryQueryHandler {
     query: RecordByKeyQuery,
     { namespace, params }: ValidatedQueryRequest,
   ): QueryReply {
-    const { state } = this;
+    const { partitions: state } = this;
     checkQueryNamespaceScope(namespace, query.name);
     const partition = state.partitionOf(query.partitionKey(namespace, params as never) ?? '');
     const key = query.key(params as never);
@@ -81,7 +81,7 @@ export class MemoryQueryHandler {
   }
 
   private outcome(name: string, { namespace, params }: ValidatedQueryRequest): QueryReply {
-    const { state } = this;
+    const { partitions: state } = this;
     checkQueryNamespaceScope(namespace, name);
     const { commandId, key } = params as { commandId: string; key: string };
     for (const partition of [state.partitionOf(key, false), state.partitionOf(key)]) {
@@ -107,7 +107,7 @@ export class MemoryQueryHandler {
     query: ListQuery,
     { namespace, params, limit, cursor }: ValidatedQueryRequest,
   ): QueryReply {
-    const { state } = this;
+    const { partitions: state } = this;
     const list = this.lists.get(query.name);
     const isPast = params['from'] !== undefined || params['to'] !== undefined;
     if (list === undefined || isPast) throw notAnswered(isPast ? 'from and to' : query.name);
@@ -133,7 +133,7 @@ export class MemoryQueryHandler {
   }
 
   private positionAndLag(partitions: readonly PartitionId[]) {
-    const { state } = this;
+    const { partitions: state } = this;
     const indexes = partitions.map((one) => [one, state.machine(one).appliedIndex()] as const);
     return { position: formatMultiPartitionPosition(state.incarnation, indexes), lagMs: 0 };
   }

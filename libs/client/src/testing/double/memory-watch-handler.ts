@@ -29,22 +29,22 @@ class MemoryWatch {
   readonly previous = new Map<PartitionId, number>();
 
   constructor(
-    private readonly state: MemoryPartitions,
+    private readonly partitions: MemoryPartitions,
     readonly filter: WatchFilter,
     private readonly send: (message: object) => void,
   ) {
-    for (const partition of partitionsForFilter(filter, state)) {
-      this.previous.set(partition, state.machine(partition).appliedIndex());
+    for (const partition of partitionsForFilter(filter, partitions)) {
+      this.previous.set(partition, partitions.machine(partition).appliedIndex());
     }
   }
 
   /** Returns the watch's log position, covering every partition that can hold matching records. */
   position(): string {
-    return formatMultiPartitionPosition(this.state.incarnation, this.previous);
+    return formatMultiPartitionPosition(this.partitions.incarnation, this.previous);
   }
 
   snapshot(): void {
-    const { state, filter } = this;
+    const { partitions: state, filter } = this;
     for (const [partition, index] of this.previous) {
       const { records } = state.machine(partition);
       for (const record of records.records(filter.kind, filter.namespace)) {
@@ -66,13 +66,13 @@ class MemoryWatch {
     for (const [partition, now] of this.previous) {
       const from = indexes.get(partition) ?? (indexes.size > 1 ? 0 : now);
       this.previous.set(partition, from);
-      for (const entry of this.state.after(partition, from)) this.sendChanges(entry);
+      for (const entry of this.partitions.after(partition, from)) this.sendChanges(entry);
     }
   }
 
   sendChanges(entry: AppliedEntry): void {
     const { partition, index, time, commandId, actor, provedBy } = entry;
-    const { incarnation } = this.state;
+    const { incarnation } = this.partitions;
     const passing = entry.changes.filter((change) => changeMatchesFilter(this.filter, change));
     for (const [at, { type, data, kind, namespace, key, before, after }] of passing.entries()) {
       const previous = this.previous.get(partition) ?? 0;
@@ -103,7 +103,7 @@ export class MemoryWatchHandler {
   private readonly open = new Map<string, () => void>();
 
   constructor(
-    private readonly state: MemoryPartitions,
+    private readonly partitions: MemoryPartitions,
     private readonly send: Send,
   ) {}
 
@@ -112,7 +112,7 @@ export class MemoryWatchHandler {
    * an invalid request.
    */
   take([sentTo = '']: readonly string[], data: Uint8Array): object {
-    const { state } = this;
+    const { partitions: state } = this;
     const { value } = readRequestBody(data, DEFAULT_API_LIMITS.requestBytesMax);
     const namespace = resolveRequestNamespace(sentTo, value['namespace']);
     const { close, watchId, filter, from, inbox } = value as Readonly<Record<string, string>>;

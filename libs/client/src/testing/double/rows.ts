@@ -129,10 +129,10 @@ const countBy =
 
 /** Implements `GetHistory`: returns one item per change of a record. */
 const history =
-  (state: MemoryPartitions): List =>
+  (partitions: MemoryPartitions): List =>
   (_records, { kind, id }) =>
-    state.partitions().flatMap((partition) => {
-      const past = state.after(partition).flatMap((entry) => {
+    partitions.partitions().flatMap((partition) => {
+      const past = partitions.after(partition).flatMap((entry) => {
         const ofIt = ({ key, kind: its }: RecordChange): boolean => its === kind && key === id;
         return entry.changes.filter(ofIt).map((change, step) => ({ entry, change, step }));
       });
@@ -168,8 +168,8 @@ const history =
     });
 
 /** Returns the implementation of each list query that `MemoryMetad` supports, by query name. */
-export function createListQueries(state: MemoryPartitions): ReadonlyMap<string, List> {
-  const { declarations, declarationsWithLocks } = state.now;
+export function createListQueries(partitions: MemoryPartitions): ReadonlyMap<string, List> {
+  const { declarations, declarationsWithLocks } = partitions.now;
   const ofKinds = declarationsWithLocks.map(
     (kind) => [queryNames(kind).list, recordRows(kind)] as const,
   );
@@ -179,6 +179,6 @@ export function createListQueries(state: MemoryPartitions): ReadonlyMap<string, 
     ['ListRoutes', routes],
     ['ListServices', services],
     ['CountBy', countBy(declarations)],
-    ['GetHistory', history(state)],
+    ['GetHistory', history(partitions)],
   ]);
 }
