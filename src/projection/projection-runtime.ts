@@ -35,11 +35,11 @@ class ReopenSignal {
 }
 
 /** The background tasks that check the tables periodically. */
-interface BackgroundTasks {
+interface TableMonitors {
   readonly supervisor: ProjectionSupervisor;
   readonly freshness: PeriodicTask;
   readonly retention: HistoryRetention;
-  readonly register: SchemaMembership;
+  readonly membership: SchemaMembership;
 }
 
 /**
@@ -53,7 +53,7 @@ export class ProjectionRuntime {
     readonly letters: DeadLetterManager,
     readonly kinds: KindTableSynchronizer,
     readonly remoteLag: RemoteLagMonitor,
-    private readonly watchers: BackgroundTasks,
+    private readonly monitors: TableMonitors,
     private readonly loss: ReopenSignal,
   ) {}
 
@@ -62,18 +62,18 @@ export class ProjectionRuntime {
     return this.loss.found;
   }
 
-  get register(): SchemaMembership {
-    return this.watchers.register;
+  get membership(): SchemaMembership {
+    return this.monitors.membership;
   }
 
   /** Returns why a projection's tables could not be built yet, or null if nothing has failed. */
   whyWaiting(projection: string): string | null {
-    return this.watchers.supervisor.whyWaiting(projection);
+    return this.monitors.supervisor.whyWaiting(projection);
   }
 
   /** Returns the error of the last automatic build of a projection's tables, or null if none. */
   buildFailure(projection: string): string | null {
-    return this.watchers.supervisor.buildFailure(projection);
+    return this.monitors.supervisor.buildFailure(projection);
   }
 
   /** Returns the lowest checkpoint of a partition. Paused and halted projections do not count. */
@@ -85,7 +85,7 @@ export class ProjectionRuntime {
 
   /** Tells the supervisor that another node has activated a different version of a projection. */
   switched(): void {
-    this.watchers.supervisor.scheduleCheck();
+    this.monitors.supervisor.scheduleCheck();
   }
 
   lose(reason: string): void {
@@ -109,7 +109,7 @@ export class ProjectionRuntime {
     const leaderOf = (partition: PartitionId) => ports.leaderOf(partition);
     const definitions = () => projected().definitions;
     const opened = definitions().filter(isCompiledInProjection);
-    const register = await SchemaMembership.join(database, schema, history, {
+    const membership = await SchemaMembership.join(database, schema, history, {
       node: ports.node,
       clock,
       leaderOf,
@@ -120,7 +120,7 @@ export class ProjectionRuntime {
     });
     const { incarnation, former = [] } = history;
     await retireForeignVersions(database, incarnation);
-    const supervisor = new ProjectionSupervisor(ports, incarnation, database, register);
+    const supervisor = new ProjectionSupervisor(ports, incarnation, database, membership);
     const shared = {
       source,
       eventBus: ports.eventBus,
@@ -130,7 +130,7 @@ export class ProjectionRuntime {
       node: ports.node,
       leaderOf,
       ...(ports.hints && { hints: ports.hints }),
-      writes: (partition: PartitionId) => register.writes(partition),
+      writes: (partition: PartitionId) => membership.writes(partition),
       partitions: () => ports.partitions(),
       committed: (partition: PartitionId) => ports.committed(partition),
       present: (partition: PartitionId, kind: string | null) => ports.present(partition, kind),
@@ -146,9 +146,9 @@ export class ProjectionRuntime {
       },
     };
     const versions = await openLiveProjectionVersions(database, opened);
-    await register.publishMatch(tablesMatchDeclarations(opened, versions));
+    await membership.publishMatch(tablesMatchDeclarations(opened, versions));
     const pause = (version: ProjectionVersion): void => {
-      if (register.isPaused(version.name)) version.fault ??= OPERATOR_PAUSE_STOP_REASON;
+      if (membership.isPaused(version.name)) version.fault ??= OPERATOR_PAUSE_STOP_REASON;
     };
     versions.forEach(pause);
     const processor = new ProjectionProcessor(
@@ -161,7 +161,7 @@ export class ProjectionRuntime {
       versions,
     );
     const { peers, publicName } = ports;
-    const built = { ...shared, processor, definitions, sharing: () => register.nodes };
+    const built = { ...shared, processor, definitions, sharing: () => membership.nodes };
     const jobs = new ProjectionJobRunner({
       ...built,
       former,
@@ -172,8 +172,8 @@ export class ProjectionRuntime {
     await jobs.start();
     processor.start();
     letters.start();
-    register.start();
-    const needed = () => register.needed;
+    membership.start();
+    const needed = () => membership.needed;
     const followed = { ...shared, projected, processor, jobs, supervisor, needed, pause };
     const kinds = new KindTableSynchronizer(followed, opened);
     supervisor.start(processor, jobs, definitions, (definition) => kinds.open(definition));
@@ -194,8 +194,8 @@ export class ProjectionRuntime {
       ...(ports.trimPoint && { trimPoint: ports.trimPoint }),
     });
     retention.start();
-    const watchers = { supervisor, freshness, register, retention };
-    return new ProjectionRuntime(processor, jobs, letters, kinds, remoteLag, watchers, loss);
+    const monitors = { supervisor, freshness, membership, retention };
+    return new ProjectionRuntime(processor, jobs, letters, kinds, remoteLag, monitors, loss);
   }
 
   /**
@@ -206,17 +206,17 @@ export class ProjectionRuntime {
     // All components must stop concurrently. The others may be waiting for an exclusive task, which
     // a processor that cannot load its checkpoints rejects only when it stops.
     const { jobs, processor, kinds, letters } = this;
-    const { supervisor, freshness, register } = this.watchers;
+    const { supervisor, freshness, membership } = this.monitors;
     const components: { stop(): Promise<void> }[] = [
       supervisor,
       freshness,
-      register,
+      membership,
       jobs,
       processor,
       kinds,
       letters,
     ];
-    components.push(this.watchers.retention);
+    components.push(this.monitors.retention);
     await Promise.all(components.map((component) => component.stop()));
     // The supervisor's last check may have started a job in the meantime.
     await jobs.stop();

@@ -106,7 +106,7 @@ function failureOf(
  */
 export function getProjectionStatus(
   name: string,
-  running: Pick<ProjectionRuntime, 'processor' | 'remoteLag' | 'register'> | null,
+  running: Pick<ProjectionRuntime, 'processor' | 'remoteLag' | 'membership'> | null,
   ports: Pick<ProjectionEngineDependencies, 'partitions' | 'clock' | 'source' | 'history'>,
   waiting: string | null,
   buildError: string | null,
@@ -124,12 +124,12 @@ export function getProjectionStatus(
     const reason = waiting ?? running?.processor.reason ?? INITIAL_BUILD_STATUS_MESSAGE;
     return { name, state, ...nothing, reason, failure: buildFailure };
   }
-  const { processor, remoteLag, register } = running;
+  const { processor, remoteLag, membership } = running;
   const { fault } = version;
   const lag = processor.lag(name);
   const lagEntriesOf = (partition: PartitionId): number =>
     Math.max(lag?.lagEntries([partition]) ?? 0, remoteLag.lagEntries(name, partition));
-  const unwritten = partitions.map((one) => register.whyUnwritten(one)).find(Boolean) ?? null;
+  const unwritten = partitions.map((one) => membership.whyUnwritten(one)).find(Boolean) ?? null;
   const ownState = fault ? FAULT_STATES[fault.kind] : PROCESSOR_STATES[processor.state];
   const state = ownState === 'live' && unwritten !== null ? 'waiting' : ownState;
   const unmeasured =

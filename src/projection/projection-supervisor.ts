@@ -339,11 +339,11 @@ export class ProjectionSupervisor {
    * index, because its rows must then come from a different log.
    */
   private async findAhead(processor: ProjectionProcessor): Promise<void> {
-    const { membership: register } = this;
+    const { membership } = this;
     // The node that writes a partition's rows checks them. Without such a node, every node does.
     const checked = this.ports
       .partitions()
-      .filter((one) => register.writes(one) || register.whyUnwritten(one) !== null);
+      .filter((one) => membership.writes(one) || membership.whyUnwritten(one) !== null);
     const check = async (partition: PartitionId): Promise<void> => {
       const head = this.ports.source.head(partition);
       // Read the checkpoint from the table version and not from the processor's cached position

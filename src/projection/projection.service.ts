@@ -226,7 +226,7 @@ export class ProjectionService {
    */
   async pause(name: string): Promise<void> {
     this.live(name);
-    const { processor, register } = this.mustRun();
+    const { processor, membership } = this.mustRun();
     await processor.exclusive(async () => {
       // A rebuild may have replaced the version while this task was queued.
       const version = this.live(name);
@@ -234,7 +234,7 @@ export class ProjectionService {
         const message = `cannot pause projection ${name} because it is already stopped: ${version.fault.reason}`;
         throw new MetadError('RULE_VIOLATED', message, { rule: 'projection-live' });
       }
-      await register.pause(name);
+      await membership.pause(name);
       version.fault = OPERATOR_PAUSE_STOP_REASON;
     });
   }
@@ -245,12 +245,12 @@ export class ProjectionService {
    */
   async resume(name: string): Promise<boolean> {
     this.live(name);
-    const { processor, register } = this.mustRun();
+    const { processor, membership } = this.mustRun();
     return processor.exclusive(async () => {
       const version = this.live(name);
       const kind = version.fault?.kind;
       if (kind !== 'paused' && kind !== 'handler' && kind !== 'rejected') return false;
-      await register.resume(name);
+      await membership.resume(name);
       version.fault = null;
       return true;
     });
@@ -263,7 +263,7 @@ export class ProjectionService {
   schema(): SchemaStatus {
     const { running, reason } = this;
     const { schema } = this.settings;
-    return running ? { schema, nodes: running.register.nodes } : { schema, nodes: [], reason };
+    return running ? { schema, nodes: running.membership.nodes } : { schema, nodes: [], reason };
   }
 
   /**
@@ -340,14 +340,14 @@ export class ProjectionService {
     this.session = {
       database: open.database,
       incarnation: history.incarnation,
-      writes: (partition) => running.register.writes(partition),
+      writes: (partition) => running.membership.writes(partition),
       projectedIndex: (partition) => running.projectedIndex(partition),
     };
     const erasures = new ErasureCleaner({
       database: open.database,
       incarnation: history.incarnation,
       clock: ports.clock,
-      writtenPartitions: () => ports.partitions().filter((one) => running.register.writes(one)),
+      writtenPartitions: () => ports.partitions().filter((one) => running.membership.writes(one)),
       definitions: () => projected().definitions,
       liveVersions: () => running.processor.versions,
       findOtherCopies: async () => this.settings.adapter?.findCopies?.(open.database, schema) ?? [],
@@ -360,7 +360,7 @@ export class ProjectionService {
     this.tables.open({
       queries: open.queries,
       processor: running.processor,
-      whyUnwritten: (partition) => running.register.whyUnwritten(partition),
+      whyUnwritten: (partition) => running.membership.whyUnwritten(partition),
       incarnation: history.incarnation,
       isSettled: () => running.kinds.isSettled,
       whyAbsent: (projection) => running.whyWaiting(projection) ?? INITIAL_BUILD_STATUS_MESSAGE,

@@ -21,6 +21,9 @@ export async function runJest(run: JestRun): Promise<Pick<RunSummary, 'suites' |
     process.execPath,
     '--experimental-vm-modules',
     '--disable-warning=ExperimentalWarning',
+    // A larger young generation makes the workers collect garbage less often.
+    '--min-semi-space-size=32',
+    '--max-semi-space-size=32',
     run.program,
     ...run.args,
     '--json',

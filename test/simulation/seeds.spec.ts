@@ -29,7 +29,7 @@ const groups = (from: number, count: number, size: number): number[][] =>
   );
 
 describe('seeds with whole nodes', () => {
-  it.each(due(groups(1, 108, 12)))(
+  it.each(due(groups(1, 108, 4)))(
     'keep all invariants in the group that starts at seed %d',
     async (...seeds) => {
       for (const seed of seeds) expect(await run('whole', seed)).toBe('held');
@@ -38,7 +38,7 @@ describe('seeds with whole nodes', () => {
 });
 
 describe('seeds with membership changes', () => {
-  it.each(due(groups(1, 24, 4)))(
+  it.each(due(groups(1, 24, 3)))(
     'keep all invariants in the group that starts at seed %d',
     async (...seeds) => {
       for (const seed of seeds) expect(await run('members', seed)).toBe('held');
@@ -65,7 +65,7 @@ describe('seeds with moving replicas', () => {
 });
 
 describe('seeds with Raft cores only', () => {
-  it.each(due(groups(1, 180, 20)))(
+  it.each(due(groups(1, 180, 12)))(
     'keep all invariants in the group that starts at seed %d',
     async (...seeds) => {
       for (const seed of seeds) expect(await run('core', seed)).toBe('held');
@@ -78,14 +78,14 @@ describe('seeds that once failed', () => {
     .split('\n')
     .filter((line) => /^(core|whole|members|retention|placement) \d+/.test(line));
 
-  it.each(lines)('%s', async (line) => {
+  it.each(due(lines))('%s', async (line) => {
     const [level, seed] = line.split(' ');
     expect(await run(level as SimulationLevel, Number(seed))).toBe('held');
   });
 });
 
 describe('a simulation run', () => {
-  it.each(['core', 'whole', 'members', 'retention', 'placement'] as const)(
+  it.each(due(['core', 'whole', 'members', 'retention', 'placement'] as const))(
     'at level %s is determined by its seed',
     async (level) => {
       expect(await runSimulation(generateSimulationPlan(7), level)).toEqual(
