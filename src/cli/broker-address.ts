@@ -4,8 +4,14 @@ import {
   type NatsConnection,
   type NodeConnectionOptions,
 } from '@nats-io/transport-node';
-import { closeStaleSockets, requiresTls } from '@metad/foundation';
-import { parseBrokerServersAndCredentials, splitBrokerUrls } from '../config/broker-url.js';
+import {
+  BROKER_PING_OPTIONS,
+  describeUnusableBrokerUrl,
+  openBrokerConnection,
+  parseBrokerServersAndCredentials,
+  requiresTls,
+  splitBrokerUrls,
+} from '@metad/foundation';
 import { maskedUrl } from '../config/masked-url.js';
 import {
   credsFileAuthenticator,
@@ -75,6 +81,8 @@ function isOn(env: NodeJS.ProcessEnv, variable: string): boolean {
  * indefinitely.
  */
 export async function connectBroker(address: BrokerAddress, name: string): Promise<NatsConnection> {
+  const unusable = describeUnusableBrokerUrl(address.servers);
+  if (unusable !== null) throw new CannotConnect(unusable);
   const { tlsCa, tlsCert, tlsKey, tlsFirst = false } = address;
   const isTlsRequired =
     requiresTls(address.servers) || tlsCa !== undefined || tlsCert !== undefined || tlsFirst;
@@ -83,22 +91,20 @@ export async function connectBroker(address: BrokerAddress, name: string): Promi
     name,
     authenticator: authenticatorsOf(address, isTlsRequired),
     maxReconnectAttempts: -1,
-    // By default, the NATS client closes the connection for good after two rejected logins.
-    ignoreAuthErrorAbort: true,
     // Time limit for the NATS connection handshake, in case the server accepts the connection and
     // then stops responding.
     timeout: 5_000,
     reconnectTimeWait: 250,
-    pingInterval: 10_000,
+    ...BROKER_PING_OPTIONS,
+    // An import over a slow link can delay the pings by several seconds.
+    maxPingOut: 8,
     noAsyncTraces: true,
   };
   if (isTlsRequired) {
     options.tls = brokerTlsOptions({ ca: tlsCa, cert: tlsCert, key: tlsKey }, tlsFirst);
   }
   try {
-    const connection = await connect(options);
-    void closeStaleSockets(connection);
-    return connection;
+    return await openBrokerConnection(connect, options);
   } catch (error) {
     const servers = maskedUrl(address.servers.join(', '));
     throw new CannotConnect(`cannot connect to ${servers}: ${textOf(error)}`);

@@ -4,10 +4,9 @@ import {
   INVALID_NAME_MESSAGE,
   NAME_PATTERN,
 } from '@metad/contract';
-import { asNodeName, parseByteSize } from '@metad/foundation';
+import { asNodeName, isBrokerUrl, parseByteSize, splitBrokerUrls } from '@metad/foundation';
 import { isLoopback, isHttpsOrLoopbackUrl } from './loopback.js';
 import { z } from 'zod';
-import { splitBrokerUrls, isBrokerUrl } from './broker-url.js';
 import type { TracingSettings } from '../telemetry/tracing/open-tracing.js';
 import { createSecretReader, SECRET_FILE_VARIABLES, type SecretFileVariable } from './secrets.js';
 import { misspeltVariables } from './unknown-variables.js';

@@ -16,12 +16,3 @@ export function maskedUrl(text: string): string {
     })
     .replace(PASSWORD_PARAMETER_PATTERN, `$1${SECRET_MASK}`);
 }
-
-/** Percent-decodes a part of a URL. Returns `otherwise` if it is malformed. */
-export function decodeUrlComponent(text: string, otherwise = text): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return otherwise;
-  }
-}

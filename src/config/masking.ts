@@ -1,6 +1,6 @@
+import { decodeUrlComponent } from '@metad/foundation';
 import {
   URL_CREDENTIALS_PATTERN,
-  decodeUrlComponent,
   SECRET_MASK,
   maskedUrl,
   PASSWORD_PARAMETER_PATTERN,

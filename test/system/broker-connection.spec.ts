@@ -8,7 +8,7 @@ import { pipeline } from 'node:stream';
 import { createServer } from 'node:tls';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
-import { closeStaleSockets } from '@metad/foundation';
+import { openBrokerConnection } from '@metad/foundation';
 import { createUser } from '@nats-io/nkeys';
 import { connect } from '@nats-io/transport-node';
 import { brokerAddressFromEnv, connectBroker } from '../../src/cli/broker-address.js';
@@ -129,7 +129,7 @@ describeWith(missingNatsServer(), 'a connection to the broker', () => {
   it('leaves a frozen broker although its writes are pending', async () => {
     const broker = await startBroker(PASSWORD);
     const connection = await closedLater(
-      connect({
+      openBrokerConnection(connect, {
         servers: `127.0.0.1:${broker.server.port}`,
         user: 'ops',
         pass: 'sesame',
@@ -138,7 +138,6 @@ describeWith(missingNatsServer(), 'a connection to the broker', () => {
         maxReconnectAttempts: -1,
       }),
     );
-    void closeStaleSockets(connection);
     const monitor = new NatsConnectionMonitor(connection, logger);
     await whileStopped([broker.server.pid], async () => {
       for (let count = 0; count < 32; count += 1) connection.publish('a', new Uint8Array(1e6));

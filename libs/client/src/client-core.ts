@@ -10,6 +10,7 @@ import {
 import type { Clock, Random } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, lockKindDeclaration, type KindDeclaration } from '@metad/kinds';
 import type { BackoffOptions } from './call/backoff.js';
+import { RequestSerializer } from './call/request-serializer.js';
 import { RetryingCaller } from './call/retrying-caller.js';
 import type { ClientStatistics } from './call/call-statistics.js';
 import type { ClientOptions } from './client-options.js';
@@ -22,6 +23,8 @@ import { systemClock } from './wire/system-clock.js';
 import type { WireConnection } from './wire/wire-connection.js';
 
 const attemptTimeoutMsDefault = 2_500;
+/** A client reports at most this many different warnings. */
+const warningsMax = 1_000;
 const backoffDefault = { baseMs: 20, capMs: 1_000 };
 
 export const systemRandom: Random = {
@@ -42,10 +45,11 @@ export class ClientCore {
   readonly points: PartitionKeyHashResolver;
   readonly follower: ConnectionStatusTracker;
   readonly caller: RetryingCaller;
+  readonly requestSerializer: RequestSerializer;
   readonly handles: OpenHandles;
   private readonly restoredListeners = new Set<() => void>();
   private readonly closers = new Set<() => void>();
-  private readonly reportedWarningCodes = new Set<string>();
+  private readonly reportedWarnings = new Set<string>();
   private disconnects = 0;
 
   private constructor(
@@ -72,6 +76,9 @@ export class ClientCore {
       },
       refused: (subject) => this.requester.refuse(subject),
     });
+    this.requestSerializer = new RequestSerializer(options.strict === true, (warning, key) =>
+      this.warnOnce(warning, key),
+    );
     this.caller = this.newCaller(options);
   }
 
@@ -115,11 +122,11 @@ export class ClientCore {
     return () => void this.restoredListeners.delete(listener);
   }
 
-  /** Reports a warning from a reply, unless a warning with the same code was reported before. */
-  warnOnce(warning: CommandWarning): void {
+  /** Reports a warning, unless a warning with the same key was reported before. */
+  warnOnce(warning: CommandWarning, key: string = warning.code): void {
     const { code, message } = warning;
-    if (this.reportedWarningCodes.has(code)) return;
-    this.reportedWarningCodes.add(code);
+    if (this.reportedWarnings.has(key) || this.reportedWarnings.size >= warningsMax) return;
+    this.reportedWarnings.add(key);
     if (this.options.onWarning) this.options.onWarning(warning);
     else process.emitWarning(message, { type: 'MetadWarning', code });
   }

@@ -22,6 +22,11 @@ export interface ClientOptions<
    * to an arbitrary node, which forwards them.
    */
   readonly kinds?: readonly Kind[];
+  /**
+   * If true, a call fails with INVALID_ARGUMENT if a property of its `expect`, query parameters or
+   * filter is undefined. By default, the client omits the property and reports a warning.
+   */
+  readonly strict?: boolean;
   /** Prefix of the cluster's NATS subjects. Default `metad.v1`. */
   readonly subjectPrefix?: string;
   /**
@@ -61,8 +66,9 @@ export interface ClientOptions<
   /** Called before every retry with the error and the delay. Must not throw. */
   readonly onRetry?: (report: RetryReport) => void;
   /**
-   * Called for the first warning with each code in the replies to commands. By default, the client
-   * passes the warning to `process.emitWarning`. Must not throw.
+   * Called for the first warning with each code in the replies to commands, and once for each
+   * undefined condition (see `strict`). By default, the client passes the warning to
+   * `process.emitWarning`. Must not throw.
    */
   readonly onWarning?: (warning: CommandWarning) => void;
   /** Replaces the system clock in tests. */

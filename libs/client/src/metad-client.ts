@@ -237,7 +237,8 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
    * of the existing records, and runs until it is closed.
    */
   watch(filter: RecordFilter = {}, options: WatchOptions = {}): Watch {
-    return new Watch(createWatchTransport(this.core, this.namespace), filter, options);
+    const normalized = this.core.requestSerializer.normalizeFilter('watch', filter);
+    return new Watch(createWatchTransport(this.core, this.namespace), normalized, options);
   }
 
   /**
@@ -250,7 +251,10 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     kind: Name,
     options: CacheOptions<KindRecords[Name]> = {},
   ): RecordCache<KindRecords[Name]> {
-    const filter = { ...options.filter, kind };
+    const filter = {
+      ...this.core.requestSerializer.normalizeFilter('cache', options.filter),
+      kind,
+    };
     const watch = this.watch(filter, { from: 'snapshot', progress: true });
     const context = {
       clock: this.core.clock,
@@ -342,7 +346,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     const [noun = '', verb = ''] = operation.split('.');
     for (const [field, name] of Object.entries({ node, noun, verb })) requireValidName(field, name);
     const subject = core.subjects.admin(node, noun, verb);
-    const payload = JSON.stringify(request);
+    const payload = core.requestSerializer.serializeOperation(operation, request);
     const outcome = await core.requester.request(subject, payload, timeoutMs, ALL_NAMESPACES);
     if (outcome.kind === 'timeout')
       throw new MetadError('OUTCOME_UNKNOWN', `timed out waiting for the reply to ${operation}`);
@@ -426,7 +430,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
       command: name,
       data,
       ...(expect !== undefined && { expect }),
-      ...(deadline !== undefined && { deadline: deadline.toISOString() }),
+      ...(deadline !== undefined && { deadline }),
       ...(meta !== undefined && { meta }),
       ...(dryRun !== undefined && { dryRun }),
       ...(brief && { brief }),
@@ -435,7 +439,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
       kind: 'command',
       namespace,
       name,
-      payload: JSON.stringify(body),
+      payload: core.requestSerializer.serialize(name, body),
       isBrief: brief,
       subject:
         user === undefined
@@ -467,7 +471,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
       kind: 'query',
       namespace,
       name,
-      payload: JSON.stringify(body),
+      payload: core.requestSerializer.serialize(name, body),
       subject: core.subjects.query(namespace, name),
       // Only a linearizable read needs the partition leader. Queries with weaker consistency go to
       // an arbitrary node, which spreads the load.

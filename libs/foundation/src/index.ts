@@ -35,6 +35,14 @@ export { EMPTY_LIST, appendToSmallArray } from './short-list.js';
 export { FixedBucketHistogram } from './fixed-bucket-histogram.js';
 export { parseLogLine, formatLogLine, formatLogMessage } from './log-line.js';
 export type { LogLine } from './log-line.js';
-export { requiresTls } from './requires-tls.js';
-export { closeStaleSockets } from './close-stale-sockets.js';
+export { decodeUrlComponent } from './decode-url-component.js';
+export {
+  describeUnusableBrokerUrl,
+  isBrokerUrl,
+  parseBrokerServersAndCredentials,
+  requiresTls,
+  splitBrokerUrls,
+} from './broker-url.js';
+export { openBrokerConnection } from './broker-connection.js';
+export { BROKER_PING_OPTIONS } from './broker-failover.js';
 export { RunningWrites } from './running-writes.js';

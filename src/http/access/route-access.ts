@@ -1,7 +1,7 @@
 import { ALL_NAMESPACES } from '@metad/contract';
+import { decodeUrlComponent } from '@metad/foundation';
 import type { AccessRight } from '../../auth/tokens/tokens-file.js';
 import type { CallerPermissions } from './caller.js';
-import { decodeUrlComponent } from '../../config/masked-url.js';
 
 /** The permission that a request requires. A null `namespace` means all namespaces. */
 export type RequiredPermission =

@@ -6,8 +6,7 @@ import {
   usernamePasswordAuthenticator,
   type Authenticator,
 } from '@nats-io/transport-node';
-import { requiresTls } from '@metad/foundation';
-import { parseBrokerServersAndCredentials, splitBrokerUrls } from '../../config/broker-url.js';
+import { parseBrokerServersAndCredentials, requiresTls, splitBrokerUrls } from '@metad/foundation';
 import { readSecret } from '../../config/secrets.js';
 import { readPemFile } from '../../files/text-file.js';
 

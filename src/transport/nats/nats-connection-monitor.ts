@@ -1,9 +1,14 @@
 import { connect, type NatsConnection, type NodeConnectionOptions } from '@nats-io/transport-node';
-import { closeStaleSockets, requiresTls } from '@metad/foundation';
+import {
+  BROKER_PING_OPTIONS,
+  openBrokerConnection,
+  parseBrokerServersAndCredentials,
+  requiresTls,
+  splitBrokerUrls,
+} from '@metad/foundation';
 import { createNodeInboxPrefix } from './reply-subject-policy.js';
 import type { NatsSettings } from '../../config/configuration.js';
 import type { Logger } from '../../common/logger.js';
-import { parseBrokerServersAndCredentials, splitBrokerUrls } from '../../config/broker-url.js';
 import { DEFAULT_PAYLOAD_BYTES_MAX } from './broker-limits.js';
 import {
   credsFileAuthenticator,
@@ -16,7 +21,6 @@ import { DeniedSubscriptions } from './denied-subscriptions.js';
 import { installFastPublish } from './fast-publish.js';
 
 const reconnectWaitMs = 250;
-const pingIntervalMs = 5_000;
 /**
  * Time limit for the NATS handshake. Without it, a broker that fails during the handshake would
  * block the connection forever.
@@ -39,23 +43,12 @@ export async function connectNats(
   const options = connectionOptions(settings, name, logger);
   const stopWarning = warnWhileUnreachable(options, logger);
   try {
-    const connection = await connect(options);
-    retryRejectedLogins(connection);
-    void closeStaleSockets(connection);
+    const connection = await openBrokerConnection(connect, options);
     void explainOutages(connection, options, logger);
     return installFastPublish(connection);
   } finally {
     stopWarning();
   }
-}
-
-/**
- * By default, the NATS client closes for good at the second rejected login of its life. The option
- * that prevents this is set only now, so that wrong credentials still fail the node's start.
- */
-function retryRejectedLogins(connection: NatsConnection): void {
-  const { options } = connection as unknown as { options: NodeConnectionOptions };
-  options.ignoreAuthErrorAbort = true;
 }
 
 /**
@@ -107,7 +100,7 @@ function warnWhileUnreachable(
 async function whyUnreachable(options: NodeConnectionOptions): Promise<string | null> {
   const asked = { waitOnFirstConnect: false, reconnect: false, timeout: warningIntervalMs };
   try {
-    const connection = await connect({ ...options, ...asked });
+    const connection = await openBrokerConnection(connect, { ...options, ...asked });
     await connection.close();
     return null;
   } catch (error) {
@@ -133,8 +126,7 @@ function connectionOptions(
     maxReconnectAttempts: -1,
     reconnectTimeWait: reconnectWaitMs,
     reconnectJitter: reconnectWaitMs,
-    pingInterval: pingIntervalMs,
-    maxPingOut: 2,
+    ...BROKER_PING_OPTIONS,
     ignoreClusterUpdates: false,
     noAsyncTraces: true,
     inboxPrefix: createNodeInboxPrefix(),

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { splitBrokerUrls } from '../../../src/config/broker-url.js';
+import { splitBrokerUrls } from '@metad/foundation';
 import { maskedUrl } from '../../../src/config/masked-url.js';
 import { startBroker } from '../broker/embedded-broker.js';
 import { findNatsServer, startNatsServer } from '../broker/nats-server.js';

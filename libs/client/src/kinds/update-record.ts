@@ -3,6 +3,7 @@ import { isObject } from '@metad/foundation';
 import { createMergePatch, keyFieldsOf, queryNames, type KindDeclaration } from '@metad/kinds';
 import { retryBackoffMs } from '../call/backoff.js';
 import { waitOrAbort } from '../call/abort.js';
+import { checkJsonValues } from '../call/json-value.js';
 import type { ClientCore } from '../client-core.js';
 import type { CommandOptions, QueryOptions, UpdateOptions } from '../client-options.js';
 import type { CommandReply } from '../compat/record-types.js';
@@ -81,6 +82,7 @@ function findWriteCommand({ kind, commands }: KindDeclaration): string {
 
 /** Returns all of the new data, as a `merge` command requires, with null for each removal. */
 function toMergeData(stored: Data, wanted: Data): Data {
+  checkJsonValues({ data: wanted });
   // Serializing drops undefined properties, which must count as removed.
   const sent = JSON.parse(JSON.stringify(wanted)) as Data;
   return { ...sent, ...createMergePatch(stored, sent) };

@@ -24,6 +24,8 @@ export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration>
    * even if the keys happen to share a partition. Default false, as in a real cluster.
    */
   readonly strictBatches?: boolean;
+  /** The default of the option `strict` for the clients that `client()` creates. */
+  readonly strict?: boolean;
   /** The initial time. Default: the current time. Afterwards only `advance` moves the clock. */
   readonly now?: Date;
 }
@@ -42,12 +44,14 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   private readonly service: MemoryConnection = this.broker.connect();
   private readonly partitions: MemoryPartitions;
   private readonly kinds: readonly K[];
+  private readonly strict: boolean;
   private readonly clients: MetadClient<K>[] = [];
   private readonly clocks: MemoryClientClock[] = [];
 
   constructor(options: MemoryMetadOptions<K> = {}) {
     const { kinds = [], partitions = 8, strictBatches = false, now = new Date() } = options;
     this.kinds = kinds;
+    this.strict = options.strict ?? false;
     this.partitions = new MemoryPartitions(kinds, partitions, now.getTime());
     const subjects = createNatsSubjectBuilders('metad.v1');
     const queries = new MemoryQueryHandler(this.partitions);
@@ -78,7 +82,11 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   async client(options: string | ClientOptions<K>): Promise<MetadClient<K>> {
     const { connection, ...wire } = this.wire;
     const given = typeof options === 'string' ? { namespace: options } : options;
-    const client = await MetadClient.over<K>(connection, { ...wire, ...given });
+    const client = await MetadClient.over<K>(connection, {
+      ...wire,
+      strict: this.strict,
+      ...given,
+    });
     this.clients.push(client);
     return client;
   }

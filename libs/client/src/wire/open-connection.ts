@@ -5,7 +5,14 @@ import {
   type NatsConnection,
   type NodeConnectionOptions,
 } from '@nats-io/transport-node';
-import { closeStaleSockets, requiresTls } from '@metad/foundation';
+import {
+  BROKER_PING_OPTIONS,
+  describeUnusableBrokerUrl,
+  openBrokerConnection,
+  parseBrokerServersAndCredentials,
+  requiresTls,
+  splitBrokerUrls,
+} from '@metad/foundation';
 import { DeferredConnection } from './deferred-connection.js';
 import type { WireConnection } from './wire-connection.js';
 
@@ -35,8 +42,9 @@ export interface NatsOptions {
 
 export interface OpenConnectionOptions {
   /**
-   * `nats://…` or `tls://…` addresses; default `nats://127.0.0.1:4222`. If any of them is a
-   * `tls://` address, every server must offer TLS.
+   * `nats://…` or `tls://…` addresses, as an array or separated by commas; default
+   * `nats://127.0.0.1:4222`. If any of them is a `tls://` address, every server must offer TLS. The
+   * first `user:password@` or `token@` applies to all servers, unless `nats` has credentials.
    */
   readonly servers?: readonly string[] | string;
   /** Passed on to the NATS client: credentials, TLS, name. */
@@ -61,11 +69,7 @@ export async function openConnection(
   options: OpenConnectionOptions,
 ): Promise<ClosableNatsConnection> {
   const natsOptions = natsOptionsOf(options);
-  const open = async (): Promise<NatsConnection> => {
-    const connection = await connect({ ...natsOptions });
-    void closeStaleSockets(connection);
-    return connection;
-  };
+  const open = (): Promise<NatsConnection> => openBrokerConnection(connect, natsOptions);
   if (options.waitForConnection !== false) return open();
   try {
     return await open();
@@ -76,9 +80,22 @@ export async function openConnection(
   }
 }
 
-function natsOptionsOf({ servers, nats = {} }: OpenConnectionOptions): NodeConnectionOptions {
+/** Translates the client's options into those of the NATS client. */
+export function natsOptionsOf({
+  servers,
+  nats = {},
+}: OpenConnectionOptions): NodeConnectionOptions {
   const given = nats as NodeConnectionOptions;
-  const urls = [servers ?? given.servers ?? []].flat();
+  const urls = [servers ?? given.servers ?? []]
+    .flat()
+    .flatMap(splitBrokerUrls)
+    .filter((url) => url !== '');
+  const unusable = describeUnusableBrokerUrl(urls);
+  if (unusable !== null) throw new errors.InvalidArgumentError(unusable);
+  const { servers: addresses, ...urlCredentials } = parseBrokerServersAndCredentials(urls);
+  const hasCredentials = (given.authenticator ?? given.user ?? given.token) !== undefined;
+  // A program that sets one ping option keeps the default of earlier releases for the other.
+  const hasPingOptions = (given.pingInterval ?? given.maxPingOut) !== undefined;
   const needsTls = requiresTls(urls);
   if (needsTls && given.tls === null) {
     throw new errors.InvalidArgumentError('a tls:// URL requires TLS, but nats.tls is null');
@@ -87,15 +104,13 @@ function natsOptionsOf({ servers, nats = {} }: OpenConnectionOptions): NodeConne
     timeout: 5_000, // Handshake timeout, in case a server stops during the handshake.
     reconnectTimeWait: 250,
     reconnectJitter: 250,
-    pingInterval: 10_000,
-    // By default, the NATS client closes the connection for good after two rejected logins. With
-    // `waitOnFirstConnect`, however, that is the only way in which wrong credentials are reported.
-    ignoreAuthErrorAbort: given.waitOnFirstConnect !== true,
     ...given,
+    ...(hasPingOptions ? { pingInterval: given.pingInterval ?? 10_000 } : BROKER_PING_OPTIONS),
+    ...(!hasCredentials && urlCredentials),
     ...(given.authenticator && { authenticator: [given.authenticator].flat().map(withFallback) }),
     maxReconnectAttempts: given.maxReconnectAttempts ?? -1,
     noAsyncTraces: true,
-    ...(servers !== undefined && { servers: typeof servers === 'string' ? servers : [...servers] }),
+    servers: addresses,
     ...(needsTls && { tls: { ...given.tls } }),
   };
 }

@@ -1,0 +1,57 @@
+import { leaveFrozenBrokers, type NatsConnectionInternals } from './broker-failover.js';
+
+/** The number of failed logins after which a first connection ignores advertised brokers. */
+const firstLoginsMax = 16;
+
+interface LoginOptions {
+  servers?: unknown;
+  authenticator?: unknown;
+  ignoreAuthErrorAbort?: boolean;
+  waitOnFirstConnect?: boolean;
+}
+
+/**
+ * Opens the NATS connection of a node, the client or metactl with the NATS client's `connect`.
+ * Wrong credentials fail the call. Once established, the connection retries rejected logins and
+ * leaves frozen brokers.
+ */
+export async function openBrokerConnection<
+  Options extends LoginOptions,
+  Connection extends NatsConnectionInternals,
+>(connect: (options: Options) => Promise<Connection>, options: Options): Promise<Connection> {
+  const connection = await (options.waitOnFirstConnect === true
+    ? connect({ ...options })
+    : connectWithLoginLimit(connect, options));
+  // By default, the NATS client closes for good at the second rejected login of its life. The
+  // option that prevents this is set only now, so that wrong credentials are reported.
+  const { ignoreAuthErrorAbort = true } = options;
+  Object.assign(connection.protocol?.options ?? {}, { ignoreAuthErrorAbort });
+  void leaveFrozenBrokers(connection);
+  return connection;
+}
+
+/**
+ * The NATS client drops a broker that rejects the first connection, for example because of
+ * `max_connections`, but the next broker of the cluster advertises it again. Without a limit, the
+ * attempts would neither pause nor end.
+ */
+async function connectWithLoginLimit<Options extends LoginOptions, Connection>(
+  connect: (options: Options) => Promise<Connection>,
+  options: Options,
+): Promise<Connection> {
+  let loginsLeft = firstLoginsMax;
+  const countLogin = (): void => {
+    loginsLeft -= 1;
+    if (loginsLeft < 0) throw new Error(`the brokers have rejected ${firstLoginsMax} logins`);
+  };
+  try {
+    const authenticator = [countLogin, options.authenticator ?? []].flat();
+    const connection = await connect({ ...options, authenticator });
+    loginsLeft = Infinity;
+    return connection;
+  } catch (error) {
+    if (loginsLeft >= 0) throw error;
+    // One more attempt at each configured broker yields the brokers' own error message.
+    return connect({ ...options, ignoreClusterUpdates: true });
+  }
+}
