@@ -96,8 +96,6 @@ export async function connectBroker(address: BrokerAddress, name: string): Promi
     timeout: 5_000,
     reconnectTimeWait: 250,
     ...BROKER_PING_OPTIONS,
-    // An import over a slow link can delay the pings by several seconds.
-    maxPingOut: 8,
     noAsyncTraces: true,
   };
   if (isTlsRequired) {

@@ -1,7 +1,7 @@
 import { leaveFrozenBrokers, type NatsConnectionInternals } from './broker-failover.js';
 
-/** The number of failed logins after which a first connection ignores advertised brokers. */
-const firstLoginsMax = 16;
+/** A first connection tries one login for each configured broker, and this many more. */
+const extraLoginsMax = 2;
 
 interface LoginOptions {
   servers?: unknown;
@@ -33,25 +33,20 @@ export async function openBrokerConnection<
 /**
  * The NATS client drops a broker that rejects the first connection, for example because of
  * `max_connections`, but the next broker of the cluster advertises it again. Without a limit, the
- * attempts would neither pause nor end.
+ * attempts would never end.
  */
 async function connectWithLoginLimit<Options extends LoginOptions, Connection>(
   connect: (options: Options) => Promise<Connection>,
   options: Options,
 ): Promise<Connection> {
-  let loginsLeft = firstLoginsMax;
+  let loginsLeft = Math.max(1, [options.servers].flat().length) + extraLoginsMax;
   const countLogin = (): void => {
     loginsLeft -= 1;
-    if (loginsLeft < 0) throw new Error(`the brokers have rejected ${firstLoginsMax} logins`);
+    if (loginsLeft < 0)
+      throw new Error('no broker completed the login; check their connection limits and logs');
   };
-  try {
-    const authenticator = [countLogin, options.authenticator ?? []].flat();
-    const connection = await connect({ ...options, authenticator });
-    loginsLeft = Infinity;
-    return connection;
-  } catch (error) {
-    if (loginsLeft >= 0) throw error;
-    // One more attempt at each configured broker yields the brokers' own error message.
-    return connect({ ...options, ignoreClusterUpdates: true });
-  }
+  const authenticator = [countLogin, options.authenticator ?? []].flat();
+  const connection = await connect({ ...options, authenticator });
+  loginsLeft = Infinity;
+  return connection;
 }
