@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { assign } from './assign.js';
+import { assign, refusalsMax } from './assign.js';
 
 const shardsOn = (nodes) => nodes.map((node, at) => ({ shardId: `s${at}`, node }));
 
@@ -64,5 +64,42 @@ describe('assign', () => {
 
   it('moves nothing if there are no instances', () => {
     expect(assign(shardsOn(['a', 'b']), [])).toEqual([]);
+  });
+});
+
+describe('assign with refusals', () => {
+  it('settles in two rounds, with each shard on an instance that accepts it if one does', () => {
+    const instances = [...'abcd'];
+    const nodes = fc.array(fc.constantFrom(...instances, 'gone'), { minLength: 3, maxLength: 20 });
+    const refused = fc.subarray(['s0', 's1', 's2'], { minLength: 1 }).map((ids) => new Set(ids));
+    const entries = fc.array(fc.tuple(fc.constantFrom(...instances, 'gone'), refused));
+    const property = fc.property(nodes, entries, (placement, pairs) => {
+      const refusals = new Map(pairs);
+      const round = (shards) => afterMoves(shards, assign(shards, instances, refusals));
+      const shards = round(round(shardsOn(placement)));
+      expect(assign(shards, instances, refusals)).toEqual([]);
+      for (const { shardId, node } of shards) {
+        const accepting = instances.filter((one) => !refusals.get(one)?.has(shardId));
+        expect(accepting.length > 0 ? accepting : instances).toContain(node);
+      }
+      const healthy = instances.filter((one) => !refusals.has(one));
+      expect(
+        isBalanced(
+          shards.filter(({ node }) => healthy.includes(node)),
+          healthy,
+        ),
+      ).toBe(true);
+    });
+    fc.assert(property, { numRuns: 500, seed: 1 });
+  });
+
+  it('moves no refused shard to an instance that refuses many', () => {
+    const shards = shardsOn([...'ab'.repeat(refusalsMax)]);
+    const refusals = new Map([
+      ['a', new Set()],
+      ['b', new Set()],
+    ]);
+    for (const { shardId, node } of shards) refusals.get(node).add(shardId);
+    expect(assign(shards, ['a', 'b'], refusals)).toEqual([]);
   });
 });

@@ -48,6 +48,7 @@ export const checks = {
   handler: isFunction,
   ttlMs: optional(integer(MIN_TTL_MS, MAX_TTL_MS)),
   owner: optional(text(ownerLabelBytesMax)),
+  waitOnClose: optional((value) => (typeof value === 'boolean' ? null : 'must be a boolean')),
   signal: optional((value) => (value instanceof AbortSignal ? null : 'must be an AbortSignal')),
   onError: optional(isFunction),
 };

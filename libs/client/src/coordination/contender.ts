@@ -3,7 +3,7 @@ import { retryBackoffMs } from '../call/backoff.js';
 import type { ClaimOptions } from './claim.js';
 import type { CoordinationContext } from './context.js';
 import { isCausedByAbort, reportError, type ErrorListener } from './errors.js';
-import type { Lease, LockKey } from './lease.js';
+import { describeKey, type Lease, type LockKey } from './lease.js';
 import { acquire } from './lock-queue.js';
 
 /** Delay before a contender competes again after an error. Other contenders go first meanwhile. */
@@ -25,7 +25,8 @@ export interface ContenderOptions extends Omit<ClaimOptions, 'signal'> {
  * - A handler that returns keeps the lock until its signal aborts.
  * - A handler that throws gives up the lock, and the contender competes again after a delay.
  * - The lock is released only after the handler has ended, and two calls never overlap.
- * - Renewals end when the signal aborts, so the lock of a handler that hangs expires.
+ * - After `stop`, renewals continue for at most `closeTimeoutMs`, so a slow handler keeps the lock
+ *   and the lock of a handler that hangs expires.
  */
 export class Contender {
   private readonly stopping = new AbortController();
@@ -53,7 +54,11 @@ export class Contender {
    */
   stop(reason: Error): Promise<void> {
     this.stopping.abort(reason);
-    this.current?.stop(reason);
+    const { closeTimeoutMs } = this.context.core.handles;
+    this.current?.drain(reason, closeTimeoutMs, () => {
+      const message = `the handler for ${describeKey(this.key)} is still running ${closeTimeoutMs} ms after its signal aborted (closeTimeoutMs); its lock is left to expire`;
+      reportError(this.options.subject, new Error(message), this.options.onError);
+    });
     return this.stopped;
   }
 

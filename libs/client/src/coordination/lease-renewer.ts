@@ -8,8 +8,8 @@ import { instantOf, timerMsMax, type Lease } from './lease.js';
 export const renewalsPerTtl = 3;
 
 /**
- * Renews leases until their signals abort. All leases of one renewer must have the same group and
- * time to live, because they are renewed together in batches.
+ * Renews leases until their renewal signals abort. All leases of one renewer must have the same
+ * group and time to live, because they are renewed together in batches.
  *
  * A round of renewals starts on schedule even if the previous round is unanswered, so that one lost
  * message does not cost the lease.
@@ -23,9 +23,9 @@ export class LeaseRenewer {
   constructor(private readonly context: CoordinationContext) {}
 
   add(lease: Lease): void {
-    if (lease.signal.aborted) return;
+    if (lease.renewalSignal.aborted) return;
     this.leases.add(lease);
-    lease.signal.addEventListener('abort', () => this.remove(lease), { once: true });
+    lease.renewalSignal.addEventListener('abort', () => this.remove(lease), { once: true });
     if (this.cancelTimer !== null) return;
     const ageMs = this.context.core.clock.monotonic() - lease.sentAt.monotonic;
     this.schedule(lease.ttlMs, ageMs);
@@ -44,7 +44,7 @@ export class LeaseRenewer {
     const delayMs = Math.max(0, Math.floor(ttlMs / renewalsPerTtl - elapsedMs));
     this.cancelTimer = this.context.core.clock.after(delayMs, () => {
       this.schedule(ttlMs, 0);
-      const live = [...this.leases].filter(({ signal }) => !signal.aborted);
+      const live = [...this.leases].filter(({ renewalSignal }) => !renewalSignal.aborted);
       while (live.length > 0) {
         void this.renew(live.splice(0, DEFAULT_API_LIMITS.batchCommandsMax), ttlMs);
       }
@@ -73,7 +73,9 @@ export class LeaseRenewer {
       if (!(error instanceof MetadError) || !isDefiniteRejection(error)) return;
       if (only !== undefined) leases[0]?.lose(`the renewal was rejected: ${error.message}`, error);
       // One rejected step rejects a whole batch, so the leases of the batch are renewed separately.
-      else for (const lease of leases) if (!lease.signal.aborted) void this.renew([lease], ttlMs);
+      else
+        for (const lease of leases)
+          if (!lease.renewalSignal.aborted) void this.renew([lease], ttlMs);
     }
   }
 }

@@ -54,13 +54,17 @@ export class Lease implements Claim {
    * checks the clock, so the result is correct even if a pause has delayed the timers.
    */
   readonly signal: AbortSignal;
+  /** Aborts when the claim must no longer be renewed: with `signal`, or later after `drain`. */
+  readonly renewalSignal: AbortSignal;
   /** Resolves when the claim was released or lost, or its usable time has run out. */
   readonly ended: Promise<void>;
   private readonly controller = new AbortController();
+  private readonly renewalController = new AbortController();
   private isStopped = false;
   private isEnded = false;
   private resolveEnded = (): void => {};
   private cancelTimer = (): void => {};
+  private cancelDrainTimer = (): void => {};
   private releasing: Promise<void> | null = null;
 
   constructor(
@@ -73,6 +77,9 @@ export class Lease implements Claim {
     ({ key: this.key, owner: this.owner, fence: this.fence, ttlMs: this.ttlMs } = claim);
     this.ended = new Promise((resolve) => (this.resolveEnded = resolve));
     this.signal = checkBeforeReading(this.controller.signal, () => this.checkDeadline());
+    this.renewalSignal = checkBeforeReading(this.renewalController.signal, () =>
+      this.checkDeadline(),
+    );
     this.watchDeadline();
   }
 
@@ -82,10 +89,17 @@ export class Lease implements Claim {
     if (sentAt.monotonic >= this.sentAt.monotonic) this.sentAt = sentAt;
   }
 
-  /** Aborts the signal, which also ends renewals. The claim remains until its release or expiry. */
-  stop(reason: Error): void {
+  /**
+   * Aborts the signal, but lets renewals continue while the holder finishes its work. If the lease
+   * is still held after `timeoutMs`, calls `onTimeout` and leaves the claim to expire.
+   */
+  drain(reason: Error, timeoutMs: number, onTimeout?: () => void): void {
     if (this.isStopped) return;
     this.isStopped = true;
+    this.cancelDrainTimer = this.clock.after(timeoutMs, () => {
+      this.renewalController.abort();
+      onTimeout?.();
+    });
     this.controller.abort(reason);
   }
 
@@ -101,6 +115,14 @@ export class Lease implements Claim {
   release(): Promise<void> {
     this.stop(abortError(`the lease on ${describeKey(this.key)} was released`));
     return (this.releasing ??= this.sendRelease().then(() => this.end()));
+  }
+
+  /** Ends the renewals and aborts the signal. The claim remains until its release or expiry. */
+  private stop(reason: Error): void {
+    this.isStopped = true;
+    this.cancelDrainTimer();
+    this.renewalController.abort();
+    this.controller.abort(reason);
   }
 
   private checkDeadline(): void {

@@ -17,6 +17,12 @@ export interface TryLockOptions {
    * each acquisition. Default: the host name and the process id.
    */
   readonly owner?: string | undefined;
+  /**
+   * If true, `client.close()` aborts the lock's signal and then keeps the lock until the holder
+   * calls `release()`, for at most `closeTimeoutMs`. By default, it waits only for the election or
+   * shard handler that took the lock, and releases any other lock at once.
+   */
+  readonly waitOnClose?: boolean | undefined;
 }
 
 export interface LockOptions extends TryLockOptions {
@@ -36,7 +42,7 @@ export interface Lock {
    * Reading `aborted` or calling `throwIfAborted()` checks the clock, and is correct right after the
    * process was paused. Listeners and derived signals learn of the loss when timers run again.
    *
-   * `client.close()` aborts the signal and releases the lock without waiting for the holder's code.
+   * `client.close()` also aborts the signal; see the option `waitOnClose`.
    */
   readonly signal: AbortSignal;
   /**
@@ -54,9 +60,9 @@ export async function lock(
   name: string,
   options: LockOptions,
 ): Promise<Lock> {
-  const { ttlMs, owner, signal } = checks;
+  const { ttlMs, owner, waitOnClose, signal } = checks;
   checkArgument('lock', 'name', name, checks.lockName);
-  checkOptions('lock', options, { ttlMs, owner, signal });
+  checkOptions('lock', options, { ttlMs, owner, waitOnClose, signal });
   return (await openLock(context, name, options, acquire)) as Lock;
 }
 
@@ -65,9 +71,9 @@ export async function tryLock(
   name: string,
   options: TryLockOptions,
 ): Promise<Lock | null> {
-  const { ttlMs, owner } = checks;
+  const { ttlMs, owner, waitOnClose } = checks;
   checkArgument('tryLock', 'name', name, checks.lockName);
-  checkOptions('tryLock', options, { ttlMs, owner });
+  checkOptions('tryLock', options, { ttlMs, owner, waitOnClose });
   return openLock(context, name, options, tryClaim);
 }
 
@@ -75,7 +81,7 @@ export async function tryLock(
 async function openLock(
   context: CoordinationContext,
   name: string,
-  { ttlMs = ttlMsDefault, owner, signal }: LockOptions,
+  { ttlMs = ttlMsDefault, owner, waitOnClose = false, signal }: LockOptions,
   take: (
     context: CoordinationContext,
     key: LockKey,
@@ -86,9 +92,14 @@ async function openLock(
   const waiting = new AbortController();
   const cancel = (): void => waiting.abort(signal?.reason);
   let lease: Lease | null = null;
-  const forget = context.core.handles.add(async () => {
+  const { handles } = context.core;
+  const handlerEnded = handles.enclosingHandlerEnded();
+  const forget = handles.add(async () => {
     waiting.abort(clientClosedError());
-    lease?.stop(clientClosedError());
+    if (lease !== null) {
+      lease.drain(clientClosedError(), handles.closeTimeoutMs);
+      await (waitOnClose ? lease.ended : handlerEnded);
+    }
     await (await taking)?.release();
   });
   signal?.addEventListener('abort', cancel, { once: true });

@@ -66,6 +66,7 @@ async function connect(options = {}) {
     });
   peer.client = await MetadClient.over(connection, {
     namespace: 'acme',
+    strict: true,
     routing: 'any',
     random: { fraction: () => 0.5, below: () => 0 },
     clock: {
@@ -170,6 +171,20 @@ describe("a lock's signal", () => {
     await advance(2 * ttlMs);
     expect(lock.signal.aborted).toBe(false);
   });
+
+  it.each([100, 2_500, 4_900])(
+    'survives, with the defaults, a broker that loses everything for 7 s from %i ms on',
+    async (startMs) => {
+      const peer = await connect();
+      const lock = await peer.client.lock('job');
+      await advance(startMs, 500);
+      peer.onSend = () => 'drop';
+      await advance(7_000, 500);
+      peer.onSend = () => 0;
+      await advance(15_000, 500);
+      expect(lock.signal.aborted).toBe(false);
+    },
+  );
 
   it.each(['monotonic', 'wall'])(
     'reads as aborted after a pause on the %s clock, before any timer has run',
@@ -315,6 +330,7 @@ describe('an acquisition', () => {
     ['job', { ttlMs: '500' }, 'ttlMs must be an integer'],
     ['job', { ttl: 500 }, 'ttl is not an option'],
     ['job', { owner: 'a\n' }, 'owner must not contain control characters'],
+    ['job', { waitOnClose: 1 }, 'waitOnClose must be a boolean'],
     ['job', { signal: {} }, 'signal must be an AbortSignal'],
   ])('rejects bad input before sending anything (%#)', async (name, options, message) => {
     const { client, sent } = await connect();
@@ -465,6 +481,38 @@ describe('an election', () => {
     expect([election.isLeader, handler.mock.calls.length]).toEqual([true, 2]);
   });
 
+  it('passes from a candidate whose handler always throws to one that works', async () => {
+    const fail = jest.fn().mockRejectedValue(new Error('broken'));
+    (await connect()).client.elect('job', { onError: () => {} }, fail);
+    await advance(30_000, 1_000);
+    const failures = fail.mock.calls.length;
+    expect(failures).toBeLessThan(15);
+    const healthy = (await connect()).client.elect('job', {}, () => {});
+    await advance(30_000, 1_000);
+    expect([healthy.isLeader, fail.mock.calls.length]).toEqual([true, failures]);
+  });
+
+  it.each(['client', 'election'])(
+    'keeps the leadership and the locks of a slow handler while its %s closes',
+    async (what) => {
+      const { client } = await connect();
+      const election = client.elect('job', { ttlMs: 5_000 }, async ({ signal }) => {
+        const lock = await client.lock('inner', { ttlMs: 5_000 });
+        await once(signal, 'abort');
+        await new Promise((resolve) => clock.after(7_000, resolve));
+        await lock.release();
+      });
+      await settle();
+      const next = (await connect()).client.elect('job', {}, () => {});
+      const closed = observe({ client, election }[what].close());
+      await advance(6_900, 300);
+      expect([closed.isSettled, next.isLeader]).toEqual([false, false]);
+      expect(await holder('inner')).not.toBeNull();
+      await advance(100);
+      expect([closed.isSettled, next.isLeader, await holder('inner')]).toEqual([true, true, null]);
+    },
+  );
+
   it('emits a warning if onError is missing or fails', async () => {
     const emitWarning = jest.spyOn(process, 'emitWarning').mockImplementation(() => {});
     const { client } = await connect();
@@ -481,7 +529,7 @@ describe('an election', () => {
     const peer = await connect();
     const ends = [];
     const handler = () => new Promise((resolve) => ends.push(resolve));
-    const election = peer.client.elect('job', { ttlMs }, handler);
+    const election = peer.client.elect('job', { ttlMs, onError: () => {} }, handler);
     await settle();
     peer.connection.cut();
     await advance(ttlMs);
@@ -558,6 +606,18 @@ describe('closing the client', () => {
     expect(() => client.elect('job', {}, () => {})).toThrow('the client is closed');
   });
 
+  it.each(['lock', 'tryLock'])('waits for the release of a %s with waitOnClose', async (method) => {
+    const { client } = await connect();
+    const lock = await client[method]('job', { ttlMs, waitOnClose: true });
+    const closed = observe(client.close());
+    await advance(3 * ttlMs, 100);
+    expect([lock.signal.aborted, closed.isSettled]).toEqual([true, false]);
+    expect(await holder()).toMatchObject({ fence: lock.fence });
+    await lock.release();
+    await settle();
+    expect([closed.isSettled, await holder()]).toEqual([true, null]);
+  });
+
   it('needs a valid closeTimeoutMs', async () => {
     await expect(connect({ closeTimeoutMs: Infinity })).rejects.toThrow('closeTimeoutMs must be');
   });
@@ -572,22 +632,27 @@ describe('closing the client', () => {
     expect([lock.error.name, closed.isSettled, await holder()]).toEqual(['AbortError', true, null]);
   });
 
-  it('gives up on a handler that hangs, and leaves its lock to expire', async () => {
-    const { client } = await connect({ closeTimeoutMs: 300 });
-    client.elect('job', { ttlMs }, () => new Promise(() => {}));
-    await settle();
-    const closed = observe(client.close());
-    await advance(300);
-    expect([closed.isSettled, (await holder()) === null]).toEqual([true, false]);
-    await advance(ttlMs);
-    expect(await holder()).toBeNull();
-  });
+  it.each(['client', 'election'])(
+    'leaves the lock of a handler that hangs to expire (%s)',
+    async (what) => {
+      const { client } = await connect({ closeTimeoutMs: 300 });
+      const onError = jest.fn();
+      const election = client.elect('job', { ttlMs, onError }, () => new Promise(() => {}));
+      await settle();
+      const closed = observe({ client, election }[what].close());
+      await advance(300);
+      expect([closed.isSettled, (await holder()) === null]).toEqual([true, false]);
+      expect(onError.mock.calls[0][0].message).toContain('job/lock is still running 300 ms');
+      await advance(ttlMs + 30);
+      expect(await holder()).toBeNull();
+    },
+  );
 
   it('ends without a broker, and leaves no timer', async () => {
     const peer = await connect({ closeTimeoutMs: 300 });
     await peer.client.lock('job');
     const waiter = observe(peer.client.lock('job'));
-    peer.client.elect('leader', {}, () => new Promise(() => {}));
+    peer.client.elect('leader', { onError: () => {} }, () => new Promise(() => {}));
     await settle();
     peer.connection.cut();
     const closed = observe(peer.client.close());

@@ -30,7 +30,7 @@ export async function runAssigner(
   await view.untilCaughtUp(() => view.contains(lease), signal);
   for (let failures = 0; ;) {
     const { map, revision } = view;
-    const moves = assign(map?.data.shards ?? [], view.members().instances);
+    const moves = assign(map?.data.shards ?? [], view.members().instances, view.refusals());
     if (map === null || moves.length === 0) {
       await view.until(() => view.revision > revision, signal);
       continue;

@@ -8,6 +8,7 @@ import type { Shard } from '@metad/kinds';
 import { describeKey, type LockKey } from './lease.js';
 
 const membershipPrefix = 'worker:';
+const refusalPrefix = 'refusal:';
 
 /** Returns the key of the lock that the assigner of a map holds. */
 export const assignerKeyOf = (map: string): LockKey => ({ group: map, name: 'assigner' });
@@ -32,13 +33,21 @@ export function claimKeyOf(map: string, shardId: string): LockKey {
 /** Returns true if a lock's name is the name of a shard's claim. */
 export const isClaimName = (name: string): boolean => /^shard[:#]/.test(name);
 
+/** Returns the key of the lock that a worker holds for as long as it refuses a shard. */
+export const refusalKeyOf = (map: string, instance: string, shardId: string): LockKey => ({
+  group: map,
+  name: `${refusalPrefix}${digestOf(`${instance}/${shardId}`)}`,
+});
+
+export const isRefusalName = (name: string): boolean => name.startsWith(refusalPrefix);
+
 /** Returns the digest by which a claim states the keys that its owner serves. */
 export const boundsDigestOf = ({ start, end }: Shard): string =>
   digestOf(JSON.stringify([start, end]));
 
 /**
- * Returns the label of a lock's owner. The tag is the service in a membership, and the digest of
- * the shard's bounds in a claim.
+ * Returns the label of a lock's owner. The tag is the service in a membership, the digest of the
+ * shard's bounds in a claim, and the digest of the shard's id in a refusal.
  */
 export const ownerLabelOf = (instance: string, tag: string): string => `${instance}/${tag}`;
 
@@ -46,5 +55,7 @@ export const ownerLabelOf = (instance: string, tag: string): string => `${instan
 export const tagOfOwner = (owner: string): string =>
   owner.slice(owner.indexOf('/') + 1, owner.lastIndexOf('#'));
 
-const digestOf = (text: string): string =>
+export const instanceOfOwner = (owner: string): string => owner.slice(0, owner.indexOf('/'));
+
+export const digestOf = (text: string): string =>
   createHash('sha256').update(text).digest('hex').slice(0, 32);

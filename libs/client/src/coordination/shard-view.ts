@@ -5,6 +5,7 @@ import type { LockRecord } from '../kinds/lock.js';
 import type { ShardMapRecord } from '../kinds/shard-map.js';
 import type { RecordCache } from '../watch/record-cache.js';
 import { RequiredPosition } from '../watch/required-position.js';
+import type { Refusals } from './assign.js';
 import { errorBackoff } from './contender.js';
 import type { CoordinationContext } from './context.js';
 import { abortError, explainMissingLocks } from './errors.js';
@@ -12,8 +13,11 @@ import { describeKey, type Claim, type LockKey } from './lease.js';
 import {
   boundsDigestOf,
   claimKeyOf,
+  digestOf,
   instanceOfMembership,
+  instanceOfOwner,
   isClaimName,
+  isRefusalName,
   tagOfOwner,
 } from './shard-locks.js';
 
@@ -101,6 +105,21 @@ export class ShardView {
     const service = members[0]?.service;
     const instances = members.filter((one) => one.service === service).map((one) => one.instance);
     return { service, instances };
+  }
+
+  /** Returns the workers' refusals of shards that are in the map. */
+  refusals(): Refusals {
+    const refusals = new Map<string, Set<string>>();
+    const locks = this.locks().filter(({ data }) => isRefusalName(data.name));
+    if (locks.length === 0) return refusals;
+    const ids = new Map(this.map?.data.shards.map(({ shardId }) => [digestOf(shardId), shardId]));
+    for (const { owner = '' } of locks) {
+      const shardId = ids.get(tagOfOwner(owner));
+      if (shardId === undefined) continue;
+      const instance = instanceOfOwner(owner);
+      refusals.set(instance, (refusals.get(instance) ?? new Set<string>()).add(shardId));
+    }
+    return refusals;
   }
 
   /**

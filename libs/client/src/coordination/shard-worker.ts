@@ -12,9 +12,12 @@ import {
   assignerKeyOf,
   boundsDigestOf,
   claimKeyOf,
+  digestOf,
   membershipKeyOf,
   ownerLabelOf,
+  refusalKeyOf,
 } from './shard-locks.js';
+import { ShardRefusals } from './shard-refusals.js';
 import { ShardView } from './shard-view.js';
 
 /** Maximum size of the options `map`, `service` and `instance`, which are parts of lock ids. */
@@ -84,11 +87,12 @@ export function startShardWorker(
 }
 
 /**
- * A shard worker competes for three types of lock, which it renews together:
+ * A shard worker competes for four types of lock, which it renews together:
  *
  * - its membership, which tells the assigner that the worker accepts shards;
  * - the assigner's lock, whose holder writes the assignment into the shard map;
- * - a claim for each shard that the map assigns to the worker.
+ * - a claim for each shard that the map assigns to the worker;
+ * - a refusal for each shard whose handler keeps failing, which asks the assigner to move the shard.
  *
  * The map says who should serve a shard, and the claim says who may. Safety rests on the claims
  * alone, so an outdated copy of the map can delay a handover but cannot cause two owners.
@@ -98,6 +102,7 @@ class Worker implements ShardWorker {
   private readonly shared: ContenderOptions;
   private readonly membership: Contender;
   private readonly assigner: Contender;
+  private readonly refusals: ShardRefusals;
   private readonly assigned = new Map<string, AssignedShard>();
   /** The contenders that were stopped but have not yet released their locks. */
   private readonly stopping = new Set<Promise<void>>();
@@ -123,6 +128,7 @@ class Worker implements ShardWorker {
       subject: `worker ${instance} of shard map ${map}`,
       handle: this,
     };
+    this.refusals = new ShardRefusals(context.core.clock, (shardId) => this.refuse(shardId));
     this.view = new ShardView(context, map, {
       onChange: () => this.reconcile(),
       onError: (error) => this.report(error),
@@ -165,6 +171,7 @@ class Worker implements ShardWorker {
     // the shards while the handlers are ending.
     this.stopContender(this.assigner, reason);
     this.stopContender(this.membership, reason);
+    this.refusals.close();
     for (const shardId of this.assigned.keys()) this.giveUp(shardId, reason);
     return this.closed;
   }
@@ -212,25 +219,42 @@ class Worker implements ShardWorker {
   }
 
   /**
-   * Runs the handler. Rejects if the handler is still running `ttlMs` after its signal aborted, so
+   * Runs the handler. Rejects if the handler is still running `ttlMs` after the renewals ended, so
    * that a handler that hangs cannot keep the worker from serving the shard again.
    */
-  private async serve(shard: Shard, { fence, signal, ttlMs }: Lease): Promise<void> {
-    const { clock } = this.context.core;
+  private async serve(shard: Shard, { fence, signal, renewalSignal, ttlMs }: Lease): Promise<void> {
+    const { core } = this.context;
     let reject: (error: Error) => void = () => {};
     const overdue = new Promise<never>((_resolve, rejectOverdue) => (reject = rejectOverdue));
-    const message = `the handler of shard ${shard.shardId} is still running ${ttlMs} ms after its signal aborted`;
+    const message = `the handler of shard ${shard.shardId} is still running ${ttlMs} ms after the renewals of its lock ended`;
     let cancel = (): void => {};
     const startTimer = (): void => {
-      cancel = clock.after(Math.min(ttlMs, timerMsMax), () => reject(new Error(message)));
+      cancel = core.clock.after(Math.min(ttlMs, timerMsMax), () => reject(new Error(message)));
     };
-    signal.addEventListener('abort', startTimer);
+    const stopTimer = (): void => {
+      renewalSignal.removeEventListener('abort', startTimer);
+      cancel();
+    };
+    renewalSignal.addEventListener('abort', startTimer);
+    const forget = core.onClose(stopTimer);
     try {
       await Promise.race([this.handler({ shard, fence, signal }), overdue]);
+    } catch (error) {
+      if (!signal.aborted) this.refusals.recordFailure(shard.shardId);
+      throw error;
     } finally {
-      signal.removeEventListener('abort', startTimer);
-      cancel();
+      forget();
+      stopTimer();
     }
+  }
+
+  /** Holds the lock that states a refusal, until the returned function is called. */
+  private refuse(shardId: string): () => void {
+    const { map, instance } = this.options;
+    const key = refusalKeyOf(map, instance, shardId);
+    const options = { ...this.shared, owner: ownerLabelOf(instance, digestOf(shardId)) };
+    const contender = new Contender(this.context, key, options, () => {});
+    return () => this.stopContender(contender, abortError('the refusal has ended'));
   }
 
   private giveUp(shardId: string, reason: Error): void {

@@ -2,6 +2,8 @@ import { once } from 'node:events';
 import { MetadError } from '@metad/contract';
 import { MetadClient } from '../metad-client.js';
 import { ManualClock, MemoryMetad } from '../testing/index.js';
+import { closeTimeoutMsDefault } from './open-handles.js';
+import { failuresKeptMs, refusalMsMin, shardFailuresMax, ShardRefusals } from './shard-refusals.js';
 import { catchUpMs, progressCheckMs } from './shard-view.js';
 
 const ttlMs = 900;
@@ -79,7 +81,7 @@ async function connect() {
       },
     });
   const random = { fraction: () => 0.5, below: () => 0 };
-  const options = { namespace: 'acme', routing: 'any', random, clock };
+  const options = { namespace: 'acme', strict: true, routing: 'any', random, clock };
   peer.client = await MetadClient.over(connection, options);
   peers.push(peer);
   return peer;
@@ -278,11 +280,136 @@ describe('shard workers', () => {
     await createMap(2);
     const a = await startWorker('a', () => new Promise(() => {}));
     const b = await startWorker('b');
-    await advance(ttlMs - 100);
+    await advance(closeTimeoutMsDefault, 250);
     expect(b.ids()).toEqual([]);
-    await advance(200);
+    expect(a.errors).toEqual([expect.stringContaining('m/shard:s1 is still running 10000 ms')]);
+    await advance(ttlMs + 100);
     expect(b.ids()).toEqual(['s1']);
-    expect(a.errors).toEqual([expect.stringContaining('shard s1 is still running 900 ms after')]);
+  });
+
+  it.each([
+    ['the worker closes', (b) => b.worker.close()],
+    ['the client closes', (b) => b.client.close()],
+    [
+      'the shard is merged',
+      () => admin.command('MergeShards', { map: 'm', into: 's0', from: 's1' }),
+    ],
+    [
+      'the shard moves',
+      () =>
+        admin.batch(
+          [
+            ['s0', 'b'],
+            ['s1', 'a'],
+          ].map(([shardId, node]) => ({ command: 'MoveShard', data: { map: 'm', shardId, node } })),
+        ),
+    ],
+  ])('let a handler take longer than ttlMs to end when %s', async (_when, stop) => {
+    await createMap(2);
+    const finish = new AbortController();
+    const a = await startWorker('a');
+    const b = await startWorker('b', () => once(finish.signal, 'abort'));
+    const hasTakenOver = () => a.worker.shards().some(({ shard }) => shard.end === 2 ** 32);
+    const stopping = stop(b);
+    await advance(3 * ttlMs);
+    expect(hasTakenOver()).toBe(false);
+    finish.abort();
+    await stopping;
+    await settle();
+    expect([hasTakenOver(), b.errors]).toEqual([true, []]);
+  });
+
+  describe('whose handlers keep failing', () => {
+    const options = { ttlMs: 600_000 };
+    const failOn =
+      (...ids) =>
+      ({ shard }) => {
+        if (ids.includes(shard.shardId)) throw new Error('no disk');
+      };
+
+    it('give their shards away, and try again after a delay that doubles', async () => {
+      await createMap(4);
+      let handler = failOn('s0', 's1', 's2', 's3');
+      const a = await startWorker('a', undefined, options);
+      const b = await startWorker('b', (call) => handler(call), options);
+      await advance(3_000);
+      expect([...countsOf(a, b), b.errors.length]).toEqual([4, 0, 2 * shardFailuresMax]);
+      await advance(refusalMsMin, 1_000);
+      expect([...countsOf(a, b), b.errors.length]).toEqual([4, 0, 2 * shardFailuresMax + 2]);
+      handler = failOn();
+      await advance(1.5 * refusalMsMin, 5_000);
+      expect(countsOf(a, b)).toEqual([4, 0]);
+      await advance(refusalMsMin, 5_000);
+      expect(countsOf(a, b)).toEqual([2, 2]);
+      expect(calls.slice(0, 2).map(({ signal }) => signal.aborted)).toEqual([false, false]);
+    });
+
+    it('move a shard that fails everywhere ever more rarely, and no other shard', async () => {
+      await createMap(6);
+      const workers = [];
+      for (const name of 'abc') workers.push(await startWorker(name, failOn('s0'), options));
+      const healthy = workers.flatMap(({ worker }) => worker.shards());
+      const movesWithin = async (ms) => {
+        workers[0].sent.length = 0;
+        await advance(ms, 5_000);
+        return workers[0].sent.filter(isMove).length;
+      };
+      expect(await movesWithin(25_000)).toBe(2);
+      await movesWithin(900_000);
+      expect(await movesWithin(450_000)).toBeLessThanOrEqual(3);
+      expect(healthy.map(({ signal }) => signal.aborted)).toEqual(Array(5).fill(false));
+    });
+
+    it('forget old failures', async () => {
+      const refused = [];
+      const refusals = new ShardRefusals(clock, (shardId) => {
+        refused.push(shardId);
+        return () => {};
+      });
+      for (let count = 1; count < shardFailuresMax; count += 1) {
+        refusals.recordFailure('recent');
+        refusals.recordFailure('old');
+      }
+      await clock.advance(failuresKeptMs - 1);
+      refusals.recordFailure('recent');
+      await clock.advance(1);
+      refusals.recordFailure('old');
+      expect(refused).toEqual(['recent']);
+    });
+
+    it('give away a shard whose handler takes long to fail', async () => {
+      const runMs = 30_000;
+      await createMap(1);
+      const failLater = () =>
+        new Promise((_, reject) => clock.after(runMs, () => reject(new Error('timeout'))));
+      const a = await startWorker('a', failLater, { ttlMs: 10 * runMs });
+      await startWorker('b', undefined, { ttlMs: 10 * runMs });
+      await advance(shardFailuresMax * runMs + 5_000, runMs);
+      expect([a.errors.length, (await storedShards())[0].node]).toEqual([shardFailuresMax, 'b']);
+    });
+
+    it('keep retrying a shard that is not moved, and leave no refusal on close', async () => {
+      await createMap(1);
+      let handler = failOn('s0');
+      const a = await startWorker('a', (call) => handler(call), options);
+      await advance(3_000);
+      expect(await lockNames()).toContainEqual(expect.stringMatching(/^refusal:/));
+      handler = failOn();
+      await advance(3_000);
+      expect(a.ids()).toEqual(['s0']);
+      await a.client.close();
+      expect(clock.timers).toEqual([]);
+      expect(await lockNames()).toEqual([]);
+    });
+  });
+
+  it('leave no timer when the client closes with a handler that hangs', async () => {
+    await createMap(1);
+    const a = await startWorker('a', () => new Promise(() => {}), { ttlMs: 15_000 });
+    const closing = a.client.close();
+    await advance(closeTimeoutMsDefault, 1_000);
+    await closing;
+    expect(clock.timers).toEqual([]);
   });
 
   it('keep their other shards when one step of a renewal is rejected', async () => {
