@@ -51,6 +51,7 @@ const client = await MetadClient.connect({
   servers,
   subjectPrefix,
   namespace,
+  strict: true,
   waitForConnection: false,
 });
 const stopping = new AbortController();
