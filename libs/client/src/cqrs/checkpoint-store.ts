@@ -31,7 +31,7 @@ export class MemoryCheckpointStore implements CheckpointStore {
   }
 
   async save(name: string, position: string, before: string | null): Promise<boolean> {
-    if ((await this.load(name)) !== before) return false;
+    if ((this.positions.get(name) ?? null) !== before) return false;
     this.positions.set(name, position);
     return true;
   }
@@ -42,6 +42,8 @@ export class MemoryCheckpointStore implements CheckpointStore {
  * this store only if a single instance of the application runs.
  */
 export class FileCheckpointStore implements CheckpointStore {
+  private lastSave: Promise<unknown> = Promise.resolve();
+
   constructor(private readonly folder: string) {}
 
   async load(name: string): Promise<string | null> {
@@ -53,7 +55,18 @@ export class FileCheckpointStore implements CheckpointStore {
     }
   }
 
-  async save(name: string, position: string, before: string | null): Promise<boolean> {
+  /** Saves run one at a time, because a rebuild can be requested while the subscription saves. */
+  save(name: string, position: string, before: string | null): Promise<boolean> {
+    const saving = this.lastSave.then(() => this.replaceFile(name, position, before));
+    this.lastSave = saving.catch(() => undefined);
+    return saving;
+  }
+
+  private async replaceFile(
+    name: string,
+    position: string,
+    before: string | null,
+  ): Promise<boolean> {
     if ((await this.load(name)) !== before) return false;
     await mkdir(this.folder, { recursive: true });
     const path = this.pathOf(name);

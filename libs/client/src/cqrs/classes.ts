@@ -83,6 +83,9 @@ function defineRequestClass(name: string): unknown {
   return named[name];
 }
 
+/** The event classes that were created so far, by event name. */
+export const declaredEventClasses = new Map<string, unknown>();
+
 function defineEventClass(name: string): unknown {
   const named = {
     [name]: class {
@@ -93,6 +96,7 @@ function defineEventClass(name: string): unknown {
       ) {}
     },
   };
+  declaredEventClasses.set(name, named[name]);
   return named[name];
 }
 

@@ -1,16 +1,18 @@
 import 'reflect-metadata';
 import { ContextIdFactory, type DiscoveryService, type ModuleRef } from '@nestjs/core';
+import { EventBus } from '@nestjs/cqrs';
 import type { RecordBody } from '@metad/contract';
 import type { ChangeMessage, RestartMessage, SnapshotMessage } from '../watch/watch-types.js';
 
-/** The metadata key under which `@EventsHandler` stores event classes. Nest does not export it. */
+// The metadata keys of `@EventsHandler` and `@Saga`, which Nest does not export.
 const EVENTS_HANDLER_METADATA = '__eventsHandler__';
+const SAGA_METADATA = '__saga__';
 
 /**
- * An event that tells the application that it may have missed events. Either metad no longer
- * retains the events after the application's checkpoint, or the cluster was restored from a backup.
- * The application must discard any state that it built from events. It then receives a
- * `RecordFound` event for every existing record.
+ * An event that tells the application to discard any state that it built from events: metad no
+ * longer retains the events after the checkpoint, the cluster was restored, a snapshot was
+ * interrupted, or a rebuild was requested. The application then receives a `RecordFound` for every
+ * existing record or, in a rebuild without `from: 'snapshot'`, all past events.
  */
 export class HistoryLost {
   static readonly happens = 'restart';
@@ -39,31 +41,57 @@ export interface EventListener {
   take(occurrence: SubscribedWatchMessage): Promise<void>;
 }
 
-/** Finds the application's `@EventsHandler` providers and groups them by event name. */
-export function discoverEventListeners(
+/** A provider with `@EventsHandler` or `@Saga`. */
+export interface EventConsumer {
+  readonly type: { readonly name: string };
+  readonly token: unknown;
+  readonly instance: object;
+  /** The instances of the modules that the provider's own module imports. */
+  readonly importedModules: readonly unknown[];
+  readonly listeners: readonly (readonly [event: string, listener: EventListener])[];
+  /** The names of the properties that are sagas. */
+  readonly sagas: readonly string[];
+}
+
+export function discoverEventConsumers(
   discovery: DiscoveryService,
   moduleRef: ModuleRef,
-): ReadonlyMap<string, readonly EventListener[]> {
-  const found = new Map<string, EventListener[]>();
-  for (const wrapper of discovery.getProviders()) {
+): readonly EventConsumer[] {
+  const providers = discovery.getProviders().filter(({ isAlias }) => !isAlias);
+  // Without `CqrsModule`, nothing starts the sagas.
+  const hasEventBus = providers.some(({ instance }) => instance instanceof EventBus);
+  return providers.flatMap((wrapper) => {
     const instance = wrapper.instance as Handler | null;
     const type = instance?.constructor ?? wrapper.metatype;
-    const heard = type && (Reflect.getMetadata(EVENTS_HANDLER_METADATA, type) as unknown);
-    if (!Array.isArray(heard)) continue;
+    if (typeof type !== 'function') return [];
+    const events = (Reflect.getMetadata(EVENTS_HANDLER_METADATA, type) ??
+      []) as HandledEventClass[];
+    const sagas = (Reflect.getMetadata(SAGA_METADATA, type) ?? []) as string[];
+    if (events.length + sagas.length === 0) return [];
+    const isStatic = wrapper.isDependencyTreeStatic();
     const handler = async (): Promise<Handler | null> =>
-      wrapper.isDependencyTreeStatic()
+      isStatic
         ? instance
         : moduleRef.resolve(type as never, ContextIdFactory.create(), { strict: false });
-    for (const event of heard as readonly HandledEventClass[]) {
+    const listeners = events.flatMap((event) => {
       // Skip event classes that do not represent a metad event.
-      if (typeof event.happens !== 'string') continue;
+      if (typeof event.happens !== 'string') return [];
       const take = async (occurrence: SubscribedWatchMessage): Promise<void> => {
         await (await handler())?.handle(new event(...partsOf(occurrence)));
       };
-      found.set(event.happens, [...(found.get(event.happens) ?? []), { take }]);
-    }
-  }
-  return found;
+      return [[event.happens, { take }] as const];
+    });
+    // Nest reads sagas from the provider's class, so it starts none that a factory has created.
+    const startsSagas = hasEventBus && isStatic && wrapper.metatype === type;
+    return {
+      type,
+      token: wrapper.token,
+      instance: instance ?? {},
+      importedModules: [...(wrapper.host?.imports ?? [])].map((module) => module.instance),
+      listeners,
+      sagas: startsSagas ? sagas : [],
+    };
+  });
 }
 
 function partsOf(occurrence: SubscribedWatchMessage): readonly unknown[] {

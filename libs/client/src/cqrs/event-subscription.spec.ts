@@ -185,8 +185,8 @@ describe('a position that cannot be resumed', () => {
       script.start({ restart: note, snapshot: note }, store);
       await store.until('m1.c2.1.3');
       expect(seen).toEqual([
-        ['restart', 'm1.c1.1.9'],
-        ['snapshot', 'm1.c1.1.9'],
+        ['restart', expect.stringMatching(/^loading:/)],
+        ['snapshot', expect.stringMatching(/^loading:/)],
       ]);
     },
   );

@@ -1,11 +1,22 @@
+import { once } from 'node:events';
 import { setTimeout as after } from 'node:timers/promises';
-import type { LoggerService } from '@nestjs/common';
+import type { LoggerService, Type } from '@nestjs/common';
 import { retryBackoffMs, type BackoffOptions } from '../call/backoff.js';
 import { systemRandom } from '../client-core.js';
 import { WatchCursor } from '../watch/watch-cursor.js';
 import type { ChangeMessage, WatchMessage } from '../watch/watch-types.js';
 import type { CheckpointStore } from './checkpoint-store.js';
+import {
+  countEntriesBetween,
+  createLoadingMarker,
+  createRebuildMarker,
+  formatCheckpoint,
+  parseCheckpoint,
+  startOfLog,
+  type Checkpoint,
+} from './checkpoint.js';
 import type { EventListener, SubscribedWatchMessage } from './event-listeners.js';
+import { hasEventClass, type SagaInput } from './saga-input.js';
 
 export interface EventSubscriptionOptions {
   /** The name under which the subscription's checkpoint is saved. */
@@ -16,6 +27,11 @@ export interface EventSubscriptionOptions {
    * and `snapshot` first delivers a `RecordFound` for each existing record.
    */
   readonly from?: 'now' | 'snapshot';
+  /**
+   * Handler and saga classes that belong to this subscription. A class that no subscription names
+   * belongs to the subscriptions that its own module imports, or else to all.
+   */
+  readonly handlers?: readonly Type[];
   /** Overrides the client's namespace. */
   readonly namespace?: string;
   /**
@@ -24,30 +40,74 @@ export interface EventSubscriptionOptions {
   readonly backoff?: BackoffOptions;
 }
 
+export interface EventSubscriptionStatus {
+  /** `starting` means that there is no checkpoint yet, and `loading` that a snapshot is incomplete. */
+  readonly state: Checkpoint['state'];
+  /** The position up to which events are handled, by any instance. */
+  readonly position: string | null;
+  /**
+   * The number of log entries after `position`, in all namespaces. Null if there is no position or
+   * the cluster does not answer.
+   */
+  readonly lag: number | null;
+  /** The latest failure in this instance, or null if the subscription has advanced since. */
+  readonly lastError: { readonly message: string; readonly time: string } | null;
+}
+
 export interface EventSubscriptionDependencies {
   /** Streams committed events and progress messages, starting at the position `from`. */
   watch(from: string, signal: AbortSignal): AsyncIterable<WatchMessage>;
   readonly listeners: ReadonlyMap<string, readonly EventListener[]>;
+  readonly sagas?: readonly SagaInput[];
   readonly logger: Pick<LoggerService, 'warn' | 'error'>;
 }
 
 const backoffDefault = { baseMs: 100, capMs: 10_000 };
+/** Time for which a subscription waits for a node to report the end of the log. */
+const logEndWaitMsMax = 5_000;
+/** Number of times that `rebuild` tries to replace a checkpoint that keeps moving. */
+const rebuildAttemptsMax = 100;
+
+type Messages = AsyncIterator<WatchMessage, unknown>;
 
 /** Thrown when another instance of the application has advanced the shared checkpoint. */
 class CheckpointMoved extends Error {}
+
+/** Groups events by log entry. After a reconnection, other partitions can interrupt an entry. */
+class EntryCollector {
+  private readonly incomplete = new Map<string, ChangeMessage[]>();
+
+  /** Returns the events of the entry if `change` completes it, and otherwise null. */
+  add(change: ChangeMessage): readonly ChangeMessage[] | null {
+    const entry = this.incomplete.get(change.position) ?? [];
+    entry.push(change);
+    if (change.more === true) this.incomplete.set(change.position, entry);
+    else this.incomplete.delete(change.position);
+    return change.more === true ? null : entry;
+  }
+}
 
 /**
  * Delivers committed events to handlers in order, and saves the position after each log entry. A
  * failing handler blocks later events and is retried until it succeeds.
  *
  *     load position → watch from there → run the handlers of an entry's events → save → next entry
+ *
+ * Every write of the checkpoint is a compare-and-set. An instance that loses one waits, and then
+ * starts again from the stored checkpoint. No other coordination between instances is needed.
  */
 export class EventSubscription {
-  private readonly ending = new AbortController();
+  private isEnding = false;
+  /** Ends the current watch or delay, so that the subscription stops or reads its checkpoint again. */
+  private attempt = new AbortController();
   private running: Promise<void> = Promise.resolve();
+  /** The checkpoint that this instance last read or wrote. */
   private saved: string | null = null;
-  /** Number of consecutive failures since a position was last saved. */
+  /** A position after `saved` that was not saved because its events have no handler. */
+  private skippedTo: string | null = null;
+  /** Number of consecutive failures since the checkpoint last changed. */
   private failures = 0;
+  private lastError: EventSubscriptionStatus['lastError'] = null;
 
   constructor(
     private readonly ports: EventSubscriptionDependencies,
@@ -63,74 +123,238 @@ export class EventSubscription {
    * saved.
    */
   async stop(): Promise<void> {
-    this.ending.abort();
+    this.isEnding = true;
+    this.attempt.abort();
     await this.running;
   }
 
-  private get isEnding(): boolean {
-    return this.ending.signal.aborted;
+  async status(): Promise<EventSubscriptionStatus> {
+    const end = await this.readLogEnd().catch(() => null);
+    const stored = await this.options.checkpoints.load(this.options.name);
+    const isCurrent = stored === this.saved;
+    const checkpoint = parseCheckpoint(stored);
+    const position = (isCurrent ? this.skippedTo : null) ?? checkpoint.position;
+    const lag = position === null || end === null ? null : countEntriesBetween(position, end);
+    return { state: checkpoint.state, position, lag, lastError: this.lastError };
+  }
+
+  async rebuild(): Promise<void> {
+    const { name, checkpoints } = this.options;
+    if (!this.handlesHistoryLost) {
+      throw new Error(
+        `to be rebuilt, subscription ${name} needs a HistoryLost handler that discards its state`,
+      );
+    }
+    const request = async (): Promise<void> => {
+      for (let attempt = 0; attempt < rebuildAttemptsMax; attempt += 1) {
+        const before = await checkpoints.load(name);
+        const marker = createRebuildMarker(parseCheckpoint(before));
+        if (await checkpoints.save(name, marker, before)) return;
+      }
+      throw new Error(
+        `subscription ${name} was not rebuilt, because its checkpoint keeps changing`,
+      );
+    };
+    await (checkpoints.transaction?.(request) ?? request());
+    this.attempt.abort();
+  }
+
+  private get handlesHistoryLost(): boolean {
+    return this.ports.listeners.has('restart');
+  }
+
+  private get isAtomic(): boolean {
+    return this.options.checkpoints.transaction !== undefined;
+  }
+
+  /** Time for which this instance leaves the checkpoint to another one. */
+  private get standbyMs(): number {
+    return (this.options.backoff ?? backoffDefault).capMs;
   }
 
   private async run(): Promise<void> {
-    const { name, backoff = backoffDefault } = this.options;
     while (!this.isEnding) {
+      this.attempt = new AbortController();
       try {
-        await this.follow();
+        await this.resume();
       } catch (error) {
-        if (this.isEnding) return;
-        if (error instanceof CheckpointMoved) await this.wait(backoff.capMs);
-        else await this.retryLater(`failed to read events for subscription ${name}`, error);
+        if (this.attempt.signal.aborted) continue;
+        if (error instanceof CheckpointMoved) await this.wait(this.standbyMs);
+        else await this.retryLater(`subscription ${this.options.name} failed`, error);
+      } finally {
+        this.attempt.abort();
       }
     }
   }
 
-  private async follow(): Promise<void> {
+  /** Continues from the stored checkpoint. */
+  private async resume(): Promise<void> {
     const { name, checkpoints, from = 'now' } = this.options;
-    this.saved = await checkpoints.load(name);
+    for (const { started } of this.ports.sagas ?? []) {
+      this.attempt.signal.throwIfAborted();
+      const waiting = new AbortController();
+      const aborted = once(this.attempt.signal, 'abort', { signal: waiting.signal });
+      await Promise.race([started, aborted]).finally(() => waiting.abort());
+    }
+    const stored = await checkpoints.load(name);
+    if (stored !== this.saved) this.hasSaved(stored);
+    const { state, position, replayEnd } = parseCheckpoint(stored);
+    if (position !== null) return this.follow(position);
+    if (state === 'starting') return this.follow(from);
+    if (state === 'loading') {
+      // An instance that is still loading replaces its marker in this time.
+      await this.wait(this.standbyMs);
+      await this.checkUnmoved();
+      return this.follow('snapshot', 'SNAPSHOT_INTERRUPTED');
+    }
+    if (from === 'snapshot') return this.follow('snapshot', 'REBUILD');
+    const start = startOfLog(await this.readLogEnd());
+    await this.deliver(
+      [{ event: 'restart', reason: 'REBUILD' }],
+      formatCheckpoint(start, replayEnd),
+    );
+    return this.follow(start);
+  }
+
+  private async readLogEnd(): Promise<string> {
+    for await (const message of this.ports.watch('now', AbortSignal.timeout(logEndWaitMsMax))) {
+      if (message.event === 'progress') return message.position;
+    }
+    throw new Error(`no node reported the end of the log within ${logEndWaitMsMax} ms`);
+  }
+
+  /** Watches until the attempt ends. With a `reason`, `HistoryLost` precedes the snapshot. */
+  private async follow(from: string, reason?: string): Promise<void> {
+    const messages = this.ports.watch(from, this.attempt.signal)[Symbol.asyncIterator]();
+    if (from === 'snapshot') await this.loadSnapshot(messages, reason);
+    for (;;) await this.loadSnapshot(messages, await this.deliverChanges(messages));
+  }
+
+  private async next(messages: Messages): Promise<WatchMessage> {
+    const result = await messages.next();
+    this.attempt.signal.throwIfAborted();
+    if (result.done === true) throw new Error('the client is closed');
+    return result.value;
+  }
+
+  /** Delivers events until the watch restarts, and returns the reason for the restart. */
+  private async deliverChanges(messages: Messages): Promise<string> {
+    const { position, replayEnd } = parseCheckpoint(this.saved);
     const cursor = new WatchCursor();
-    let entry: ChangeMessage[] = [];
-    let isSnapshot = false;
-    for await (const message of this.ports.watch(this.saved ?? from, this.ending.signal)) {
-      if (this.isEnding) return;
-      if (message.event === 'change') {
-        entry.push(message);
-        if (message.more === true) continue;
-        cursor.reach(message.position);
-        await this.deliver(entry, isSnapshot ? null : cursor.position());
-        entry = [];
-      } else if (message.event === 'restart' || message.event === 'snapshot') {
-        if (message.event === 'restart') cursor.forget();
-        entry = [];
-        // The checkpoint is not saved while a snapshot is being delivered. After a crash, the
-        // subscription would otherwise resume past records that it never received.
-        isSnapshot = true;
-        await this.deliver([message], null);
+    if (position !== null) cursor.reach(position);
+    const entries = new EntryCollector();
+    for (;;) {
+      const message = await this.next(messages);
+      if (message.event === 'restart') return message.reason;
+      const entry = message.event === 'change' ? entries.add(message) : [];
+      if (entry === null) continue;
+      cursor.reach(message.position);
+      const checkpoint = formatCheckpoint(cursor.position(), replayEnd);
+      const isReplayed =
+        replayEnd !== null && countEntriesBetween(replayEnd, message.position) === 0;
+      const sagas = isReplayed ? [] : (this.ports.sagas ?? []);
+      const endsReplay = isReplayed && checkpoint === cursor.position();
+      if (entry.some(({ type }) => this.ports.listeners.has(type))) {
+        await this.deliver(entry, checkpoint);
+      } else if (
+        entry.length === 0 ||
+        endsReplay ||
+        (sagas.length > 0 && entry.some(hasEventClass))
+      ) {
+        await this.save(checkpoint);
       } else {
-        if (message.event === 'snapshot-end') isSnapshot = false;
-        cursor.reach(message.position);
-        if (!isSnapshot) await this.save(cursor.position());
+        // The position is saved with the next progress message.
+        this.skippedTo = cursor.position();
       }
+      // A saga cannot be rolled back, so only the instance that saved the position publishes.
+      for (const change of entry) for (const saga of sagas) saga.publish(change);
     }
   }
 
   /**
-   * Passes events to the application's handlers and then saves the checkpoint. If the events have
-   * no handler, this method saves nothing. The checkpoint is then saved later, when the server
-   * sends its periodic progress message.
+   * Delivers a snapshot, and saves its position. Meanwhile the checkpoint is a marker, which keeps
+   * other instances out and shows an interruption to the instance that continues.
    */
-  private async deliver(occurrences: readonly SubscribedWatchMessage[], position: string | null) {
-    const isAtomic = this.options.checkpoints.transaction !== undefined;
+  private async loadSnapshot(messages: Messages, reason?: string): Promise<void> {
+    // The marker is written only when a node has answered.
+    const first = await this.next(messages);
+    if (this.isAtomic && !this.handlesHistoryLost && reason === undefined) {
+      return this.loadSnapshotInTransaction(messages, first);
+    }
+    await this.deliver(
+      reason === undefined ? [] : [{ event: 'restart', reason }],
+      createLoadingMarker(),
+    );
+    let markedAt = performance.now();
+    const end = await this.readSnapshot(messages, first, async (message) => {
+      const isHandled = this.callsFor(message).length > 0;
+      const isDue =
+        (this.isAtomic && isHandled) || performance.now() - markedAt > this.standbyMs / 4;
+      if (isDue) markedAt = performance.now();
+      // An instance without a transaction must notice a takeover before it calls a handler.
+      if (isHandled && !this.isAtomic) await this.checkUnmoved();
+      if (isHandled || isDue) await this.deliver([message], isDue ? createLoadingMarker() : null);
+    });
+    await this.save(end);
+  }
+
+  /** Loads all records or none, for an application that cannot discard a partial snapshot. */
+  private async loadSnapshotInTransaction(messages: Messages, first: WatchMessage): Promise<void> {
+    let end = '';
+    await this.inTransaction(async () => {
+      // There is no checkpoint to lock yet. Writing one makes the other instances wait.
+      const marker = createLoadingMarker();
+      await this.replace(marker);
+      end = await this.readSnapshot(messages, first, async (message) => {
+        if (message.event === 'restart') throw new Error('the snapshot was interrupted');
+        for (const call of this.callsFor(message)) await call();
+      });
+      await this.replace(end, marker);
+    });
+    this.hasSaved(end);
+  }
+
+  /** Passes on the messages up to the end of a snapshot, and returns the position reached. */
+  private async readSnapshot(
+    messages: Messages,
+    first: WatchMessage,
+    handle: (message: SubscribedWatchMessage) => Promise<void>,
+  ): Promise<string> {
+    const cursor = new WatchCursor();
+    for (let message = first; ; message = await this.next(messages)) {
+      if (message.event === 'restart') cursor.forget();
+      else if (message.event !== 'snapshot') cursor.reach(message.position);
+      if (message.event === 'snapshot-end') return cursor.position();
+      if (message.event !== 'progress') await handle(message);
+    }
+  }
+
+  /** Passes events to the application's handlers until they succeed, and then saves `checkpoint`. */
+  private async deliver(
+    occurrences: readonly SubscribedWatchMessage[],
+    checkpoint: string | null,
+  ): Promise<void> {
+    const { isAtomic } = this;
     const calls = occurrences.flatMap((each) => this.callsFor(each));
+    if (calls.length === 0) return checkpoint === null ? undefined : this.save(checkpoint);
+    if (!isAtomic && this.handlesHistoryLost && occurrences[0]?.event === 'restart') {
+      // Claim the checkpoint first, so that no instance discards what another one has loaded.
+      const current = parseCheckpoint(this.saved);
+      await this.save(
+        occurrences[0].reason === 'REBUILD' ? createRebuildMarker(current) : createLoadingMarker(),
+      );
+    }
     let done = 0;
     const work = async (): Promise<void> => {
       for (; done < calls.length; done += 1) await calls[done]?.();
-      if (position !== null) await this.replace(position);
+      if (checkpoint !== null) await this.replace(checkpoint);
     };
-    while (calls.length > 0) {
+    for (;;) {
+      this.attempt.signal.throwIfAborted();
       try {
         if (isAtomic) await this.inTransaction(work);
         else await work();
-        if (position !== null) this.hasSaved(position);
+        if (checkpoint !== null) this.hasSaved(checkpoint);
         return;
       } catch (error) {
         if (error instanceof CheckpointMoved) throw error;
@@ -141,7 +365,6 @@ export class EventSubscription {
           `a handler of ${about.join(', ')} failed and is blocking later events`,
           error,
         );
-        if (this.isEnding) throw error;
       }
     }
   }
@@ -152,6 +375,8 @@ export class EventSubscription {
     if (listeners.length > 0 || occurrence.event !== 'restart') {
       return listeners.map((listener) => () => listener.take(occurrence));
     }
+    // No event is missed if the first snapshot is repeated. Records are delivered at least once.
+    if (occurrence.reason === 'SNAPSHOT_INTERRUPTED' && !this.isAtomic) return [];
     const message =
       `events may have been missed (${occurrence.reason}), and nothing handles HistoryLost. Add ` +
       `a handler, or delete the checkpoint ${this.options.name} and restart to skip them`;
@@ -159,32 +384,40 @@ export class EventSubscription {
   }
 
   private inTransaction(work: () => Promise<void>): Promise<void> {
-    const { name, checkpoints } = this.options;
     const guarded = async (): Promise<void> => {
-      if ((await checkpoints.load(name)) !== this.saved) throw new CheckpointMoved();
+      await this.checkUnmoved();
       await work();
     };
-    return checkpoints.transaction?.(guarded) ?? guarded();
+    return this.options.checkpoints.transaction?.(guarded) ?? guarded();
   }
 
-  private async save(position: string): Promise<void> {
-    if (position === this.saved) return;
-    await this.replace(position);
-    this.hasSaved(position);
-  }
-
-  private async replace(position: string): Promise<void> {
+  private async checkUnmoved(): Promise<void> {
     const { name, checkpoints } = this.options;
-    if (!(await checkpoints.save(name, position, this.saved))) throw new CheckpointMoved();
+    if ((await checkpoints.load(name)) !== this.saved) throw new CheckpointMoved();
   }
 
-  private hasSaved(position: string): void {
-    this.saved = position;
+  private async save(checkpoint: string): Promise<void> {
+    // An idle subscription must also notice a rebuild that another instance has requested.
+    if (checkpoint === this.saved) await this.checkUnmoved();
+    else await this.replace(checkpoint);
+    this.hasSaved(checkpoint);
+  }
+
+  private async replace(checkpoint: string, before = this.saved): Promise<void> {
+    const { name, checkpoints } = this.options;
+    if (!(await checkpoints.save(name, checkpoint, before))) throw new CheckpointMoved();
+  }
+
+  private hasSaved(checkpoint: string | null): void {
+    this.saved = checkpoint;
+    this.skippedTo = null;
     this.failures = 0;
+    this.lastError = null;
   }
 
   private async retryLater(what: string, error: unknown): Promise<void> {
     this.failures += 1;
+    this.lastError = { message: `${what}: ${String(error)}`, time: new Date().toISOString() };
     const { backoff = backoffDefault } = this.options;
     const waitMs = Math.round(retryBackoffMs(backoff, this.failures, systemRandom, 0));
     const reason = error instanceof Error ? (error.stack ?? error.message) : String(error);
@@ -193,6 +426,6 @@ export class EventSubscription {
   }
 
   private async wait(ms: number): Promise<void> {
-    await after(ms, undefined, { signal: this.ending.signal }).catch(() => undefined);
+    await after(ms, undefined, { signal: this.attempt.signal }).catch(() => undefined);
   }
 }

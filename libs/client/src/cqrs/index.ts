@@ -77,3 +77,5 @@ export type { MetadataEventsAsyncOptions } from './metadata-events.module.js';
 export type { EventSubscriptionOptions } from './event-subscription.js';
 export { FileCheckpointStore, MemoryCheckpointStore } from './checkpoint-store.js';
 export type { CheckpointStore } from './checkpoint-store.js';
+export { EventSubscriptions } from './event-subscriptions.js';
+export type { EventSubscriptionStatus } from './event-subscription.js';

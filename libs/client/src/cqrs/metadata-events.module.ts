@@ -1,6 +1,7 @@
+import { randomUUID } from 'node:crypto';
 import {
+  Global,
   Inject,
-  Logger,
   Module,
   type DynamicModule,
   type FactoryProvider,
@@ -8,11 +9,12 @@ import {
   type OnApplicationBootstrap,
   type OnModuleDestroy,
 } from '@nestjs/common';
-import { DiscoveryModule, DiscoveryService, ModuleRef } from '@nestjs/core';
+import { DiscoveryModule } from '@nestjs/core';
 import type { MetadClient } from '../metad-client.js';
 import { METADATA_CLIENT } from '../nest/index.js';
-import { discoverEventListeners } from './event-listeners.js';
-import { EventSubscription, type EventSubscriptionOptions } from './event-subscription.js';
+import type { EventSubscription, EventSubscriptionOptions } from './event-subscription.js';
+import { EventSubscriptions } from './event-subscriptions.js';
+import { SubscriptionRegistry } from './subscription-registry.js';
 
 export interface MetadataEventsAsyncOptions {
   readonly imports?: NonNullable<ModuleMetadata['imports']>;
@@ -23,6 +25,16 @@ export interface MetadataEventsAsyncOptions {
 }
 
 const OPTIONS = Symbol('EventSubscriptionOptions');
+const MODULE_ID = Symbol('MetadataEventsModuleId');
+
+/** Provides what all subscriptions of an application share. */
+@Global()
+@Module({
+  imports: [DiscoveryModule],
+  providers: [SubscriptionRegistry, EventSubscriptions],
+  exports: [SubscriptionRegistry, EventSubscriptions],
+})
+class EventSubscriptionsModule {}
 
 /**
  * Delivers committed events to the application's `@EventsHandler` classes, from startup to
@@ -31,14 +43,15 @@ const OPTIONS = Symbol('EventSubscriptionOptions');
  */
 @Module({})
 export class MetadataEventsModule implements OnApplicationBootstrap, OnModuleDestroy {
-  private subscription: EventSubscription | null = null;
+  private readonly subscription: EventSubscription;
 
   constructor(
-    @Inject(METADATA_CLIENT) private readonly client: MetadClient,
-    @Inject(OPTIONS) private readonly options: EventSubscriptionOptions,
-    @Inject(DiscoveryService) private readonly discovery: DiscoveryService,
-    @Inject(ModuleRef) private readonly moduleRef: ModuleRef,
-  ) {}
+    @Inject(METADATA_CLIENT) client: MetadClient,
+    @Inject(OPTIONS) options: EventSubscriptionOptions,
+    @Inject(SubscriptionRegistry) subscriptionRegistry: SubscriptionRegistry,
+  ) {
+    this.subscription = subscriptionRegistry.register(this, client, options);
+  }
 
   static forRoot(options: EventSubscriptionOptions): DynamicModule {
     return this.forRootAsync({ useFactory: () => options });
@@ -52,21 +65,13 @@ export class MetadataEventsModule implements OnApplicationBootstrap, OnModuleDes
     const options: FactoryProvider = { provide: OPTIONS, inject, useFactory };
     return {
       module: MetadataEventsModule,
-      imports: [...imports, DiscoveryModule],
-      providers: [options],
+      imports: [...imports, EventSubscriptionsModule],
+      // Nest 10 merges dynamic modules whose definitions look alike, so each gets a unique value.
+      providers: [options, { provide: MODULE_ID, useValue: randomUUID() }],
     };
   }
 
   onApplicationBootstrap(): void {
-    const { client, options, discovery, moduleRef } = this;
-    const watched = options.namespace === undefined ? client : client.in(options.namespace);
-    const ports = {
-      watch: (from: string, signal: AbortSignal) =>
-        watched.watch({}, { from, signal, progress: true }),
-      listeners: discoverEventListeners(discovery, moduleRef),
-      logger: new Logger(MetadataEventsModule.name),
-    };
-    this.subscription = new EventSubscription(ports, options);
     this.subscription.start();
   }
 
@@ -76,6 +81,6 @@ export class MetadataEventsModule implements OnApplicationBootstrap, OnModuleDes
    * `app.enableShutdownHooks()`.
    */
   async onModuleDestroy(): Promise<void> {
-    await this.subscription?.stop();
+    await this.subscription.stop();
   }
 }

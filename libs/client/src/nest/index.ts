@@ -10,3 +10,4 @@ export type {
   /** @deprecated Use `MetadataClientGlobalOption`. */
   MetadataClientGlobalOption as MetadataClientRoot,
 } from './metadata-client.module.js';
+export { MetadExceptionFilter } from './metad-exception.filter.js';

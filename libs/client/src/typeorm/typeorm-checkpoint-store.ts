@@ -16,18 +16,39 @@ export const EventCheckpoint = new EntitySchema<CheckpointRow>({
 });
 
 const current = new AsyncLocalStorage<EntityManager>();
+const warnedEntities = new WeakSet<object>();
+
+/** Time after which PostgreSQL ends the transaction of a frozen instance, which holds the row lock. */
+const silenceMsMax = 30_000;
+
+/** Returns the manager of the current checkpoint transaction, if it is on the same data source. */
+function findTransaction(other: EntityManager): EntityManager | undefined {
+  const manager = current.getStore();
+  return manager !== undefined && isOfSame(manager, other) ? manager : undefined;
+}
 
 /**
  * Returns a TypeORM repository that writes inside the transaction in which the event subscription
  * saves its checkpoint. An event handler's writes then take effect exactly once per event. Outside
- * that transaction, the given repository is returned unchanged.
+ * that transaction, the given repository is returned unchanged, with one warning per entity.
  */
 export function repositoryInCheckpointTransaction<Entity extends object>(
   repository: Repository<Entity>,
 ): Repository<Entity> {
-  const manager = current.getStore();
-  if (manager === undefined || !isOfSame(manager, repository.manager)) return repository;
-  return manager.withRepository(repository);
+  const manager = findTransaction(repository.manager);
+  if (manager !== undefined) return manager.withRepository(repository);
+  // A mock repository in an application's unit test has no metadata.
+  const { metadata } = repository as Partial<Repository<Entity>>;
+  if (metadata !== undefined && !warnedEntities.has(metadata)) {
+    warnedEntities.add(metadata);
+    process.emitWarning(
+      `repositoryInCheckpointTransaction was called for ${metadata.name} outside a checkpoint ` +
+        'transaction, so its writes may be repeated. The handler must belong only to a ' +
+        "subscription with a TypeOrmCheckpointStore on the repository's data source",
+      { code: 'METAD_NO_CHECKPOINT_TRANSACTION' },
+    );
+  }
+  return repository;
 }
 
 const isOfSame = (a: EntityManager, b: EntityManager): boolean =>
@@ -46,7 +67,7 @@ export class TypeOrmCheckpointStore implements CheckpointStore {
   constructor(private readonly dataSource: DataSource) {}
 
   async load(name: string): Promise<string | null> {
-    const manager = current.getStore();
+    const manager = findTransaction(this.dataSource.manager);
     const row = await (manager ?? this.dataSource.manager).findOne(EventCheckpoint, {
       where: { name },
       // The row lock makes other instances wait until this transaction ends.
@@ -62,7 +83,8 @@ export class TypeOrmCheckpointStore implements CheckpointStore {
       .split('.')
       .map((part) => driver.escape(part))
       .join('.');
-    const rows: unknown = await (current.getStore() ?? this.dataSource.manager).query(
+    const { manager } = this.dataSource;
+    const rows: unknown = await (findTransaction(manager) ?? manager).query(
       `INSERT INTO ${table} AS held (name, position) VALUES ($1, $2)
         ON CONFLICT (name) DO UPDATE SET position = $2 WHERE held.position = $3 RETURNING name`,
       [name, position, before],
@@ -71,6 +93,22 @@ export class TypeOrmCheckpointStore implements CheckpointStore {
   }
 
   async transaction(work: () => Promise<void>): Promise<void> {
-    await this.dataSource.transaction((manager) => current.run(manager, work));
+    await this.dataSource.transaction(async (manager) => {
+      if (this.dataSource.options.type !== 'postgres') return current.run(manager, work);
+      await manager.query(`SET LOCAL idle_in_transaction_session_timeout = ${silenceMsMax}`);
+      // The heartbeat keeps a slow handler's transaction open. If it fails, so does the checkpoint.
+      let heartbeat: Promise<unknown> | null = null;
+      const timer = setInterval(() => {
+        heartbeat ??= manager.query('SELECT 1').then(
+          () => (heartbeat = null),
+          () => null,
+        );
+      }, silenceMsMax / 6);
+      try {
+        await current.run(manager, work);
+      } finally {
+        clearInterval(timer);
+      }
+    });
   }
 }

@@ -1,0 +1,24 @@
+import { Inject, Injectable } from '@nestjs/common';
+import type { EventSubscriptionStatus } from './event-subscription.js';
+import { SubscriptionRegistry } from './subscription-registry.js';
+
+/** Inspects and rebuilds the application's subscriptions. It can be injected in every module. */
+@Injectable()
+export class EventSubscriptions {
+  constructor(
+    @Inject(SubscriptionRegistry) private readonly subscriptionRegistry: SubscriptionRegistry,
+  ) {}
+
+  async status(name: string): Promise<EventSubscriptionStatus> {
+    return this.subscriptionRegistry.find(name).status();
+  }
+
+  /**
+   * Makes the subscription deliver `HistoryLost`, followed by all past events or, with
+   * `from: 'snapshot'`, by all records. Resolves when the request is stored in the checkpoint. Any
+   * instance may then perform the rebuild, and `status` reports its progress.
+   */
+  async rebuild(name: string): Promise<void> {
+    await this.subscriptionRegistry.find(name).rebuild();
+  }
+}

@@ -1,0 +1,39 @@
+import { merge, Subject, type Observable } from 'rxjs';
+import type { ChangeMessage } from '../watch/watch-types.js';
+import { declaredEventClasses } from './classes.js';
+import * as builtInEvents from './events.js';
+
+type Saga = (events: Observable<unknown>) => unknown;
+type EventConstructor = new (data: object, change: ChangeMessage) => object;
+
+const builtInEventClasses = new Map<string, unknown>(Object.entries(builtInEvents));
+
+export const hasEventClass = ({ type }: ChangeMessage): boolean => declaredEventClasses.has(type);
+
+/**
+ * Adds metad's events to the stream that Nest passes to one `@Saga`. Publishing them on the
+ * `EventBus` instead would run every `@EventsHandler` a second time.
+ */
+export class SagaInput {
+  private readonly events = new Subject<object>();
+  /** Resolves when `CqrsModule` has started the saga. Earlier events would be lost. */
+  readonly started: Promise<void>;
+
+  constructor(provider: object, property: string) {
+    const sagas = provider as Record<string, Saga>;
+    const saga = Reflect.get(provider, property) as Saga;
+    this.started = new Promise((resolve) => {
+      sagas[property] = (eventBus) => {
+        // Each copy of `CqrsModule` starts the saga. Only the first run receives metad's events.
+        sagas[property] = saga;
+        resolve();
+        return saga.call(provider, merge(eventBus, this.events));
+      };
+    });
+  }
+
+  publish(change: ChangeMessage): void {
+    const type = builtInEventClasses.get(change.type) ?? declaredEventClasses.get(change.type);
+    if (type !== undefined) this.events.next(new (type as EventConstructor)(change.data, change));
+  }
+}
