@@ -1,8 +1,9 @@
 import { Module } from '@nestjs/common';
+import { APP_FILTER } from '@nestjs/core';
 import { CqrsModule } from '@nestjs/cqrs';
 import { TypeOrmModule } from '@nestjs/typeorm';
 import { MetadataCqrsModule, MetadataEventsModule } from '@metad/client/cqrs';
-import { MetadataClientModule } from '@metad/client/nest';
+import { MetadataClientModule, MetadExceptionFilter } from '@metad/client/nest';
 import { EventCheckpoint, ResourceView, TypeOrmCheckpointStore } from '@metad/client/typeorm';
 import { DataSource } from 'typeorm';
 import { Arrivals, CountArrivals, ResetAssignmentCountsHandler } from './arrivals.js';
@@ -18,6 +19,7 @@ import { PlacementService } from './placement.service.js';
       useFactory: () => ({
         servers: process.env['NATS_URL'] ?? 'nats://127.0.0.1:4222',
         namespace: process.env['NAMESPACE'] ?? 'prod',
+        strict: true,
         actor: 'placement-consumer',
       }),
     }),
@@ -40,6 +42,12 @@ import { PlacementService } from './placement.service.js';
     TypeOrmModule.forFeature([ResourceView, Arrivals]),
   ],
   controllers: [PlacementController],
-  providers: [PlacementService, NodeLoad, CountArrivals, ResetAssignmentCountsHandler],
+  providers: [
+    PlacementService,
+    NodeLoad,
+    CountArrivals,
+    ResetAssignmentCountsHandler,
+    { provide: APP_FILTER, useClass: MetadExceptionFilter },
+  ],
 })
 export class AppModule {}

@@ -9,12 +9,13 @@ import { repository, runIn } from '../../fixtures/packages.js';
 import type { PackedClient } from './packed-client.js';
 
 // Compiles the TypeScript snippets of the client's pages against the packed client, with the
-// compiler options of `nest new`, and runs those that need no database.
+// compiler options of `nest new`, and runs those that need no database. The Nest guide has its own
+// suite, client-package-application.spec.ts.
 
 const read = (page: string) => readFileSync(join(repository, page), 'utf8');
 
 /** A snippet that begins with `// name.ts` is that file. The others, in order, form `main.ts`. */
-function filesOf(page: string): Record<string, string> {
+export function filesOf(page: string): Record<string, string> {
   const files: Record<string, string> = {};
   for (const [, code = ''] of read(page).matchAll(/^```ts\n(.*?)^```$/gms)) {
     const [, name = 'main.ts'] = /^\/\/ (\S+\.ts)\n/.exec(code) ?? [];
@@ -23,15 +24,21 @@ function filesOf(page: string): Record<string, string> {
   return files;
 }
 
-/** The output of `metactl kind types` for the kind of the custom kinds guide. */
-function generatedKinds(): string {
+/** The declaration of the kind of the custom kinds guide. */
+export function gpuPoolYaml(): string {
   const guide = read('docs/guides/custom-kinds.md');
-  const [, yaml = ''] = /gpu-pool\.yaml <<'END'\n(.*?)^END$/ms.exec(guide) ?? [];
-  return generateTypeScript([parseKindDeclaration(parse(yaml), [])]);
+  return /gpu-pool\.yaml <<'END'\n(.*?)^END$/ms.exec(guide)?.[1] ?? '';
 }
 
+/** The output of `metactl kind types` for that kind. */
+const generatedKinds = () => generateTypeScript([parseKindDeclaration(parse(gpuPoolYaml()), [])]);
+
 /** Writes the files into a project and compiles them to `dist`. Throws on a compiler error. */
-function build(folder: string, type: 'module' | 'commonjs', files: Record<string, string>): void {
+export function build(
+  folder: string,
+  type: 'module' | 'commonjs',
+  files: Record<string, string>,
+): void {
   const compilerOptions = { ...nodeNext, strict: true, skipLibCheck: true };
   const sources = { ...files, 'metad-kinds.ts': generatedKinds() };
   writeFileSync(join(folder, 'package.json'), JSON.stringify({ type }));
@@ -41,38 +48,6 @@ function build(folder: string, type: 'module' | 'commonjs', files: Record<string
     writeFileSync(join(folder, 'src', name), code);
   runIn(folder, process.execPath, [join(repository, 'node_modules/typescript/bin/tsc')]);
 }
-
-/** Starts the guide's modules, moves a resource, and waits until the event handler has logged it. */
-const NEST_MAIN = `
-import { Module } from '@nestjs/common';
-import { NestFactory } from '@nestjs/core';
-import { CommandBus } from '@nestjs/cqrs';
-import { AssignResource } from '@metad/client/cqrs';
-import { AppModule } from './app.module.js';
-import { Placement } from './placement.js';
-import { ReportsModule } from './reports.module.js';
-
-@Module({ imports: [AppModule, ReportsModule] })
-class RootModule {}
-
-async function main(): Promise<void> {
-  const logged: string[] = [];
-  const print = console.log;
-  console.log = (line: string) => logged.push(line);
-  const app = await NestFactory.createApplicationContext(RootModule, { logger: ['error'] });
-  const placement = app.get(Placement);
-  // The subscription starts in the background with new events, so repeat until one arrives.
-  while (!logged.some((line) => line.includes('node-b'))) {
-    const resource = { tenantId: 'globex', resourceId: 'db-2', node: 'node-a' };
-    await app.get(CommandBus).execute(new AssignResource(resource));
-    await placement.move('globex', 'db-2', 'node-a', 'node-b');
-  }
-  print(await placement.nodeOf('globex', 'db-2'));
-  print(logged.find((line) => line.includes('node-b')));
-  await app.close();
-}
-void main();
-`;
 
 export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => string): void {
   const runMain = (folder: string) =>
@@ -103,15 +78,5 @@ export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => 
       'of the guide %s compile and print what the guide shows',
       (name) => void expectOutputAsShown(`docs/guides/${name}.md`),
     );
-
-    it('of the Nest guide compile, send commands and handle events', () => {
-      const nest = ['common', 'core', 'cqrs', 'typeorm'].map((name) => `@nestjs/${name}`);
-      const others = ['typeorm', 'rxjs', 'reflect-metadata', '@types/node'];
-      const folder = packed().newFolder(...nest, ...others);
-      const files = filesOf('docs/guides/nest.md');
-      expect(Object.keys(files)).not.toContain('main.ts');
-      build(folder, 'commonjs', { ...files, 'main.ts': NEST_MAIN });
-      expect(runMain(folder)).toMatch(/^node-b\ndb-2 is on node-b since \d{4}-/);
-    });
   });
 }

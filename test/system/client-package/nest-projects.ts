@@ -102,6 +102,48 @@ it('runs a decorated method', async () => {
 }, 240_000);
 `;
 
+const subscriptionsTest = `
+import { Module } from '@nestjs/common';
+import { CqrsModule, EventsHandler, ofType, Saga } from '@nestjs/cqrs';
+import { Test } from '@nestjs/testing';
+import * as metad from '@metad/client/cqrs';
+import { METADATA_CLIENT, MetadataClientModule } from '@metad/client/nest';
+import { MemoryMetad } from '@metad/client/testing';
+import { map, Observable } from 'rxjs';
+
+it('keeps two subscriptions apart', async () => {
+  const seen: string[] = [];
+  const features = ['a', 'b'].map((name) => {
+    @EventsHandler(metad.ResourceAssigned)
+    class Handler {
+      handle = () => seen.push(name);
+      @Saga()
+      saga = (events: Observable<object>) =>
+        events.pipe(ofType(metad.ResourceAssigned), map(() => void seen.push('saga ' + name)));
+    }
+    const options = { name, checkpoints: new metad.MemoryCheckpointStore() };
+    @Module({ imports: [metad.MetadataEventsModule.forRoot(options)], providers: [Handler] })
+    class Feature {}
+    return Feature;
+  });
+  const memory = new MemoryMetad();
+  const client = MetadataClientModule.forRoot({ namespace: 'prod', ...memory.wire });
+  const app = await Test.createTestingModule({ imports: [CqrsModule, client, ...features] }).compile();
+  await app.init();
+  const caughtUp = async () => {
+    for (const name of ['a', 'b'])
+      while ((await app.get(metad.EventSubscriptions).status(name)).lag !== 0)
+        await new Promise((resolve) => setTimeout(resolve, 10));
+  };
+  await caughtUp();
+  await app.get(METADATA_CLIENT).command('AssignResource', { tenantId: 't', resourceId: 'r', node: 'n' });
+  await caughtUp();
+  await app.close();
+  await memory.close();
+  expect(seen.sort()).toEqual(['a', 'b', 'saga a', 'saga b']);
+}, 240_000);
+`;
+
 /** Compiler options of Nest 10 and early Nest 11, whose module resolution ignores `exports`. */
 const commonJs = { ...common, module: 'commonjs', target: 'ES2021' };
 export const nodeNext = {
@@ -145,12 +187,13 @@ const check = (folder: string, compiler = folder): string =>
 export function nestProjectsChapter(packed: () => PackedClient): void {
   describe('the client package in a Nest project', () => {
     it('type-checks with Nest 10 without strict mode, and runs in its default Jest setup', () => {
-      const nest = ['common', 'core', 'testing'].map((name) => `@nestjs/${name}@10`);
+      const nest = ['common', 'core', 'cqrs', 'testing'].map((name) => `@nestjs/${name}@10`);
       const tools = ['typescript@5.1', 'jest@29', 'ts-jest@29.1', '@types/jest@29'];
       const folder = projectOf(packed(), [...nest, ...tools], { strictNullChecks: false });
       expect(check(folder)).toBe('');
       writeFileSync(join(folder, 'src/application.spec.ts'), test);
       writeFileSync(join(folder, 'src/election.spec.ts'), electionTest);
+      writeFileSync(join(folder, 'src/subscriptions.spec.ts'), subscriptionsTest);
       runIn(folder, process.execPath, ['node_modules/jest/bin/jest.js']);
     });
 
