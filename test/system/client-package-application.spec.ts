@@ -137,6 +137,8 @@ describeWith(missingNatsServer(), 'the application of the Nest guide', () => {
       await startInstance('b');
       await following('b', 'copy');
     });
+    // The instance survives the loss of its transaction, but its handler still hangs.
+    await following('a', 'copy');
     await instance('a').kill();
     await startInstance('a');
     expect(await sql('SELECT id FROM copied ORDER BY id')).toEqual(

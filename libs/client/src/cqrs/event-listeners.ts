@@ -1,6 +1,6 @@
 import 'reflect-metadata';
 import { ContextIdFactory, type DiscoveryService, type ModuleRef } from '@nestjs/core';
-import { EventBus } from '@nestjs/cqrs';
+import { CqrsModule, EventBus } from '@nestjs/cqrs';
 import type { RecordBody } from '@metad/contract';
 import type { ChangeMessage, RestartMessage, SnapshotMessage } from '../watch/watch-types.js';
 
@@ -58,8 +58,10 @@ export function discoverEventConsumers(
   moduleRef: ModuleRef,
 ): readonly EventConsumer[] {
   const providers = discovery.getProviders().filter(({ isAlias }) => !isAlias);
-  // Without `CqrsModule`, nothing starts the sagas.
-  const hasEventBus = providers.some(({ instance }) => instance instanceof EventBus);
+  // Without `CqrsModule`, or with a mock of its bus, nothing starts the sagas.
+  const hasEventBus = [CqrsModule, EventBus].every((type) =>
+    providers.some(({ instance }) => instance instanceof type),
+  );
   return providers.flatMap((wrapper) => {
     const instance = wrapper.instance as Handler | null;
     const type = instance?.constructor ?? wrapper.metatype;

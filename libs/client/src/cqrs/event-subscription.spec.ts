@@ -125,6 +125,16 @@ describe('events for the handlers of an application', () => {
     expect(script.asked).toEqual(['now', 'm1.c1.1.5']);
   });
 
+  it('are handled by whole entries, and keep the saved position of other partitions', async () => {
+    const store = new WatchedStore();
+    await store.save('billing', 'm1.c1.1.4,2.9,3.7', null);
+    const seen: string[] = [];
+    script = new Scripted([change('Put', 1, 5, true), change('Put', 2, 10), change('Put', 1, 5)]);
+    script.start({ Put: (event) => seen.push((event as ChangeMessage).position) }, store);
+    await store.until('m1.c1.1.5,2.10,3.7');
+    expect(seen).toEqual(['m1.c1.2.10', 'm1.c1.1.5', 'm1.c1.1.5']);
+  });
+
   it('wait for a handler that fails until it succeeds', async () => {
     const store = new WatchedStore();
     const seen: string[] = [];

@@ -1,10 +1,9 @@
-import { once } from 'node:events';
 import { setTimeout as after } from 'node:timers/promises';
 import type { LoggerService, Type } from '@nestjs/common';
 import { retryBackoffMs, type BackoffOptions } from '../call/backoff.js';
 import { systemRandom } from '../client-core.js';
 import { WatchCursor } from '../watch/watch-cursor.js';
-import type { ChangeMessage, WatchMessage } from '../watch/watch-types.js';
+import type { WatchMessage } from '../watch/watch-types.js';
 import type { CheckpointStore } from './checkpoint-store.js';
 import {
   countEntriesBetween,
@@ -15,6 +14,7 @@ import {
   startOfLog,
   type Checkpoint,
 } from './checkpoint.js';
+import { EntryCollector } from './entry-collector.js';
 import type { EventListener, SubscribedWatchMessage } from './event-listeners.js';
 import { hasEventClass, type SagaInput } from './saga-input.js';
 
@@ -72,20 +72,6 @@ type Messages = AsyncIterator<WatchMessage, unknown>;
 
 /** Thrown when another instance of the application has advanced the shared checkpoint. */
 class CheckpointMoved extends Error {}
-
-/** Groups events by log entry. After a reconnection, other partitions can interrupt an entry. */
-class EntryCollector {
-  private readonly incomplete = new Map<string, ChangeMessage[]>();
-
-  /** Returns the events of the entry if `change` completes it, and otherwise null. */
-  add(change: ChangeMessage): readonly ChangeMessage[] | null {
-    const entry = this.incomplete.get(change.position) ?? [];
-    entry.push(change);
-    if (change.more === true) this.incomplete.set(change.position, entry);
-    else this.incomplete.delete(change.position);
-    return change.more === true ? null : entry;
-  }
-}
 
 /**
  * Delivers committed events to handlers in order, and saves the position after each log entry. A
@@ -190,12 +176,6 @@ export class EventSubscription {
   /** Continues from the stored checkpoint. */
   private async resume(): Promise<void> {
     const { name, checkpoints, from = 'now' } = this.options;
-    for (const { started } of this.ports.sagas ?? []) {
-      this.attempt.signal.throwIfAborted();
-      const waiting = new AbortController();
-      const aborted = once(this.attempt.signal, 'abort', { signal: waiting.signal });
-      await Promise.race([started, aborted]).finally(() => waiting.abort());
-    }
     const stored = await checkpoints.load(name);
     if (stored !== this.saved) this.hasSaved(stored);
     const { state, position, replayEnd } = parseCheckpoint(stored);

@@ -48,7 +48,7 @@ export class MetadataEventsModule implements OnApplicationBootstrap, OnModuleDes
   constructor(
     @Inject(METADATA_CLIENT) client: MetadClient,
     @Inject(OPTIONS) options: EventSubscriptionOptions,
-    @Inject(SubscriptionRegistry) subscriptionRegistry: SubscriptionRegistry,
+    @Inject(SubscriptionRegistry) private readonly subscriptionRegistry: SubscriptionRegistry,
   ) {
     this.subscription = subscriptionRegistry.register(this, client, options);
   }
@@ -72,7 +72,8 @@ export class MetadataEventsModule implements OnApplicationBootstrap, OnModuleDes
   }
 
   onApplicationBootstrap(): void {
-    this.subscription.start();
+    // This hook must not wait, because the hook of `CqrsModule` may run after it.
+    void this.subscriptionRegistry.waitForSagas().then(() => this.subscription.start());
   }
 
   /**

@@ -24,6 +24,7 @@ interface Registration {
 export class SubscriptionRegistry implements OnModuleInit {
   private readonly logger = new Logger('MetadataEventsModule');
   private readonly registrations: Registration[] = [];
+  private readonly sagaStarts: Promise<void>[] = [];
 
   constructor(
     @Inject(DiscoveryService) private readonly discoveryService: DiscoveryService,
@@ -45,6 +46,11 @@ export class SubscriptionRegistry implements OnModuleInit {
     const subscription = new EventSubscription({ watch, listeners, sagas, logger }, options);
     this.registrations.push({ module, namespace, options, listeners, sagas, subscription });
     return subscription;
+  }
+
+  /** Resolves when `CqrsModule` has started the sagas, which it does all at once. */
+  async waitForSagas(): Promise<void> {
+    if (this.sagaStarts.length > 0) await Promise.race(this.sagaStarts);
   }
 
   find(name: string): EventSubscription {
@@ -69,6 +75,7 @@ export class SubscriptionRegistry implements OnModuleInit {
       }
       for (const property of consumer.sagas) {
         const input = new SagaInput(consumer.instance, property);
+        this.sagaStarts.push(input.started);
         for (const { sagas } of chooseOnePerNamespace(owners)) sagas.push(input);
       }
       if (consumer.listeners.length === 0) continue;
