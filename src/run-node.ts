@@ -1,5 +1,5 @@
 import { setFlagsFromString } from 'node:v8';
-import { NestFactory } from '@nestjs/core';
+import { NestFactory, type NestApplication } from '@nestjs/core';
 import type { NestExpressApplication } from '@nestjs/platform-express';
 import { AuditLog } from './audit/audit-log.js';
 import { DroppedConnectionCounter } from './http/open-connections.js';
@@ -8,6 +8,10 @@ import { DirectoryError, LockedError, UnknownLogFormat } from '@metad/raft';
 import { AppModule } from './app.module.js';
 import { deniedAccessToAuditEvent } from './audit/audit-event-mappers.js';
 import type { NodeBootstrapOptions } from './node/core.module.js';
+import { EventDelivery } from './application/event-delivery.js';
+import { ApplicationHandlers } from './events/application-handlers.js';
+import { HealthChecks } from './node/health/health-checks.js';
+import { HostedApplication, shutdownHooksMsMax } from './application/hosted-application.js';
 import { ReplyCopyInterceptor } from './application/reply-copy.interceptor.js';
 import { LeaderWaitQueue } from './command/leader-wait-queue.js';
 import { HttpDrain } from './http/http-drain.js';
@@ -23,9 +27,10 @@ import {
 import { LifecycleHooks } from './common/lifecycle-hooks.js';
 import { NodeLifecycle } from './node/node-lifecycle.js';
 import { LocalNodeInfo } from './common/local-node-info.js';
-import { createNestLogger, type Logger } from './common/logger.js';
+import type { Logger } from './common/logger.js';
+import { createNestLogger } from './node/nest-logger.js';
 import { connectNats } from './transport/nats/nats-connection-monitor.js';
-import { NatsServerStrategy } from './transport/nats/nats-server.strategy.js';
+import { NatsServerStrategy, UnusablePatternError } from './transport/nats/nats-server.strategy.js';
 import { MetricsRegistry } from './telemetry/metrics-registry.js';
 import { requestMetrics } from './node/process-metrics.js';
 import { startOpenTelemetryTracing } from './telemetry/tracing/open-tracing.js';
@@ -50,6 +55,12 @@ export async function runNode(
   const { configuration, logger, version } = program;
   const { node, cluster, nats, http } = configuration;
   logger.info({ version, pid: process.pid }, 'starting');
+  const { imports, guards, interceptors } = program.extensions;
+  const application =
+    imports.length + guards.length + interceptors.length > 0
+      ? new HostedApplication(program.extensions, configuration, logger)
+      : null;
+  if (application !== null && !(await application.prepare(process.argv[1] ?? ''))) return 1;
   const connection = await connectNats(nats, `${cluster}/${node}`, logger);
   const tracing =
     configuration.tracing &&
@@ -69,12 +80,9 @@ export async function runNode(
   const wide = restrictPermissionsToOwner(configuration.dataDir);
   if (wide.closed + wide.open > 0)
     logger.warn(wide, 'the data directory was accessible to other users');
-  const { imports, interceptors } = program.extensions;
   if (imports.length + interceptors.length > 0)
     app.useGlobalInterceptors(new ReplyCopyInterceptor());
   const strategy = app.get(NatsServerStrategy);
-  app.connectMicroservice({ strategy }, { inheritAppConfig: true });
-  app.connectMicroservice({ strategy: strategy.peerTransport });
   app.disable('x-powered-by');
   const audit = app.get(AuditLog);
   const httpDrain = new HttpDrain(app.getHttpServer(), droppedConnections);
@@ -82,6 +90,16 @@ export async function runNode(
   const authenticator = installHttpAuthenticator(app, http, logger, (refused) =>
     audit.record(deniedAccessToAuditEvent(refused)),
   );
+  try {
+    app.connectMicroservice({ strategy }, { inheritAppConfig: true });
+    app.connectMicroservice({ strategy: strategy.peerTransport });
+    application?.connectControllers(app);
+  } catch (error) {
+    reportStartupError(error, logger);
+    authenticator.close();
+    await connection.close();
+    return 1;
+  }
   await app.startAllMicroservices();
   const probePort = await app
     .listen(http.port, http.host)
@@ -101,6 +119,10 @@ export async function runNode(
   const probes = url.replace(/\d+$/, String(probePort));
   app.get(MetricsRegistry).expose(droppedConnectionMetrics(droppedConnections));
   app.get(MetricsRegistry).expose(requestMetrics(strategy.statistics, () => strategy.unanswerable));
+  if (app.get(ApplicationHandlers).exist) {
+    const delivery = app.get(EventDelivery);
+    app.get(HealthChecks).register('handlers', ['ready'], () => delivery.checkReadiness());
+  }
   const discovery = app.get(ServiceDiscovery);
   discovery.start();
   const lifecycle = app.get(NodeLifecycle);
@@ -110,10 +132,16 @@ export async function runNode(
   // The HTTP server starts last and stops first, because it needs all other components to answer
   // the requests that it has accepted.
   app.get(LifecycleHooks).add({ name: 'http', stop: (ms) => httpDrain.drain(ms) });
-  const code = await lifecycle.untilStopped({ http: url, probes });
+  let code = await lifecycle.untilStopped({ http: url, probes });
   discovery.stop();
   authenticator.close();
-  await waitForPromiseOrTimeout(shutdownStepMsMax, Promise.all([app.close(), httpDrain.end()]));
+  // Nest passes the signal to the shutdown hooks, although its interface omits the parameter.
+  const closable: Pick<NestApplication, 'close'> = app;
+  const closing = Promise.all([closable.close(lifecycle.signal), httpDrain.end()]);
+  // After a fatal error, the process must end quickly so that it can be restarted.
+  const hooksMs = code === 0 ? shutdownHooksMsMax : shutdownStepMsMax;
+  if (application === null) await waitForPromiseOrTimeout(shutdownStepMsMax, closing);
+  else if (!(await application.waitForShutdown(closing, hooksMs))) code = 1;
   if (tracing) await waitForPromiseOrTimeout(shutdownStepMsMax, endTracing(tracing, logger));
   await waitForPromiseOrTimeout(shutdownStepMsMax, connection.close());
   logger.info({ exitCode: code }, 'stopped');
@@ -126,15 +154,19 @@ const endTracing = (tracer: CommandTracer, logger: Logger): Promise<void> =>
   });
 
 /**
- * Logs a one-line error if the data directory cannot be used. Rethrows any other startup error,
- * which is a bug.
+ * Logs a one-line error if the data directory or a message pattern cannot be used. Rethrows any
+ * other startup error, which is a bug.
  */
 function reportStartupError(error: unknown, logger: Logger): null {
   if (error instanceof DirectoryError) {
     logger.fatal({ code: error.code }, error.message);
     return null;
   }
-  if (error instanceof LockedError || error instanceof UnknownLogFormat) {
+  if (
+    error instanceof LockedError ||
+    error instanceof UnknownLogFormat ||
+    error instanceof UnusablePatternError
+  ) {
     logger.fatal(error.message);
     return null;
   }

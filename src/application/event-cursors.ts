@@ -1,20 +1,7 @@
 import { typeOrmRepositoryForSession, type SqlSession } from '@metad/projection';
 import type { Repository } from 'typeorm';
+import { CREATE_EVENT_CURSOR_TABLE_SQL } from '../projection/schema/event-cursor-table.js';
 import { EventCursorEntity } from './event-cursor.entity.js';
-
-/**
- * SQL that creates the table of event delivery cursors. A node runs it only if its application has
- * event handlers. It is kept out of the migrations so that clusters without event handlers need no
- * schema upgrade.
- */
-export const CREATE_EVENT_CURSOR_TABLE_SQL = `CREATE TABLE IF NOT EXISTS _event_cursor (
-  incarnation text,
-  partition integer,
-  index bigint NOT NULL,
-  holder text,
-  held_until timestamptz,
-  PRIMARY KEY (incarnation, partition)
-)`;
 
 /** How long a node may deliver a partition's events without renewing its lease on the cursor. */
 export const eventDeliveryCursorLeaseMs = 6_000;
@@ -38,7 +25,11 @@ export class EventCursors {
     incarnation: string,
     node: string,
   ): Promise<EventCursors> {
-    await database.run({ text: CREATE_EVENT_CURSOR_TABLE_SQL });
+    // `CREATE TABLE IF NOT EXISTS` needs the CREATE privilege even if the table exists.
+    const missing = await database.run({
+      text: "SELECT 1 WHERE to_regclass('_event_cursor') IS NULL",
+    });
+    if (missing.rows.length > 0) await database.run({ text: CREATE_EVENT_CURSOR_TABLE_SQL });
     return new EventCursors(
       await typeOrmRepositoryForSession(database, EventCursorEntity),
       incarnation,

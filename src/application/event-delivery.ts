@@ -43,6 +43,7 @@ const retryMs = 1_000;
 /** Interval at which a node reads from PostgreSQL how far other nodes have delivered events. */
 const observeMs = 1_000;
 const readEntriesMax = 512;
+const INSUFFICIENT_PRIVILEGE = '42501';
 
 @Injectable()
 export class EventDelivery implements OnApplicationBootstrap {
@@ -63,7 +64,7 @@ export class EventDelivery implements OnApplicationBootstrap {
    */
   private readonly observed = new Map<PartitionId, number>();
   private observedAt = -Infinity;
-  private failure: { reason: string; at: number } | null = null;
+  private failure: { reason: string; at: number; isDenied: boolean } | null = null;
   private isStopped = false;
 
   constructor(
@@ -96,6 +97,17 @@ export class EventDelivery implements OnApplicationBootstrap {
       "the application's event handlers receive no committed events, because their progress is " +
         'stored in the database and this node has none; set DATABASE_URL',
     );
+  }
+
+  /**
+   * Fails only for missing privileges, which need an operator. An unreachable database must not take
+   * all nodes out of service.
+   */
+  checkReadiness(): { ok: boolean; detail: string } {
+    const { failure } = this;
+    if (failure !== null) return { ok: !failure.isDenied, detail: failure.reason };
+    const isConnected = this.opened !== null && this.opened.session === this.projections?.session;
+    return { ok: true, detail: isConnected ? 'delivering events' : 'waiting for a database' };
   }
 
   private stop(): Promise<void> {
@@ -243,11 +255,17 @@ export class EventDelivery implements OnApplicationBootstrap {
   }
 
   private recordFailure(error: unknown): void {
-    const reason = describeFailure(error);
+    const isDenied = (error as { code?: unknown } | null)?.code === INSUFFICIENT_PRIVILEGE;
+    const remedy =
+      "; run the output of `metad schema print --upgrade --role` as the schema's owner";
+    const reason = describeFailure(error) + (isDenied ? remedy : '');
     if (reason !== this.failure?.reason) {
-      this.logger.warn({ reason }, 'cannot deliver events to the application; retrying');
+      this.logger[isDenied ? 'error' : 'warn'](
+        { reason },
+        'cannot deliver events to the application; retrying',
+      );
     }
-    this.failure = { reason, at: this.clock.monotonic() };
+    this.failure = { reason, at: this.clock.monotonic(), isDenied };
     this.opened = null; // Recreate the cursor table on retry, in case it was dropped.
   }
 }

@@ -5,9 +5,12 @@ import { ApplicationHandlers } from './application-handlers.js';
 import { EventIds } from './event-ids.js';
 import { OrderedEventPublisher } from './ordered-event-publisher.js';
 
+/** The only instance of `CqrsModule` in a node. Nest identifies a dynamic module by reference. */
+export const NODE_CQRS_MODULE = CqrsModule.forRoot({ eventIdProvider: new EventIds() });
+
 /** Provides Nest's command, query and event buses, with ordered delivery of committed events. */
 @Module({
-  imports: [CqrsModule.forRoot({ eventIdProvider: new EventIds() }), DiscoveryModule],
+  imports: [NODE_CQRS_MODULE, DiscoveryModule],
   providers: [OrderedEventPublisher, ApplicationHandlers],
   exports: [CqrsModule, ApplicationHandlers],
 })

@@ -57,6 +57,11 @@ function handlerOf(type: object, handle: (event: CommittedEvent) => unknown, sco
   return Handler;
 }
 
+it('cannot be replaced by a module', async () => {
+  const { bus } = await start();
+  expect(() => (bus.publisher = { publish: () => undefined })).toThrow('cannot replace');
+});
+
 describe('an event that is published to a projection', () => {
   const rows = { append: () => undefined, replace: () => undefined };
 

@@ -6,22 +6,29 @@
  * This publisher instead calls the handlers of events from the Raft log directly. The handlers
  * therefore run in the order in which the events are published, and the caller sees their results.
  */
-import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
+import { Inject, Injectable } from '@nestjs/common';
 import { EventBus, type IEvent, type IEventPublisher } from '@nestjs/cqrs';
 import { CommittedEvent } from '@metad/eventsourcing';
 import { ProjectionEventDelivery } from '@metad/projection';
 import { ApplicationHandlers } from './application-handlers.js';
 
 @Injectable()
-export class OrderedEventPublisher implements IEventPublisher, OnModuleInit {
+export class OrderedEventPublisher implements IEventPublisher {
   constructor(
     private readonly eventBus: EventBus,
     @Inject(ApplicationHandlers)
     private readonly application: Pick<ApplicationHandlers, 'handle'>,
-  ) {}
-
-  onModuleInit(): void {
-    this.eventBus.publisher = this;
+  ) {
+    eventBus.publisher = this;
+    Object.defineProperty(eventBus, 'publisher', {
+      get: () => this,
+      set: () => {
+        throw new Error(
+          "a module cannot replace the publisher of the node's EventBus, because the projections " +
+            'depend on it; subscribe to the bus instead',
+        );
+      },
+    });
   }
 
   publish(event: IEvent, context?: unknown): Promise<void> | void {

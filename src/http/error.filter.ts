@@ -7,12 +7,14 @@ import {
   type ArgumentsHost,
 } from '@nestjs/common';
 import { BaseExceptionFilter } from '@nestjs/core';
+import { BaseRpcExceptionFilter, NatsContext } from '@nestjs/microservices';
 import { invalidFieldError, MetadError } from '@metad/contract';
 import type { Request, Response } from 'express';
 import type { Observable } from 'rxjs';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import type { Logger } from '../common/logger.js';
 import { LOGGER } from '../common/tokens.js';
+import { decodeUrlComponent } from '../config/masked-url.js';
 import { RpcErrorFilter } from '../transport/rpc-error.filter.js';
 import { sendJson, routeNotFoundError } from './http-answer.js';
 import { HttpRequest } from './http-request.js';
@@ -24,6 +26,7 @@ import { HttpRequest } from './http-request.js';
 @Catch()
 export class ErrorFilter extends BaseExceptionFilter {
   private readonly rpc = new RpcErrorFilter();
+  private readonly baseRpcExceptionFilter = new BaseRpcExceptionFilter<unknown, never>();
 
   constructor(
     @Inject(LOGGER) private readonly logger: Logger,
@@ -33,7 +36,12 @@ export class ErrorFilter extends BaseExceptionFilter {
   }
 
   override catch(exception: unknown, host: ArgumentsHost): Observable<never> | void {
-    if (host.getType() === 'rpc') return this.rpc.catch(exception);
+    if (host.getType() === 'rpc') {
+      // An application's own message patterns get Nest's default error reply.
+      return host.switchToRpc().getContext<unknown>() instanceof NatsContext
+        ? this.baseRpcExceptionFilter.catch(exception, host)
+        : this.rpc.catch(exception);
+    }
     const request = host.switchToHttp().getRequest<Request>();
     const response = host.switchToHttp().getResponse<Response>();
     const error = routingError(exception, request) ?? exception;
@@ -52,7 +60,7 @@ export class ErrorFilter extends BaseExceptionFilter {
 function routingError(exception: unknown, request: Request): MetadError | null {
   if (request.route !== undefined) return null;
   if (exception instanceof NotFoundException) return routeNotFoundError(request);
-  if (exception instanceof BadRequestException)
+  if (exception instanceof BadRequestException && decodeUrlComponent(request.path, '') === '')
     return invalidFieldError('path', 'cannot be decoded');
   return null;
 }

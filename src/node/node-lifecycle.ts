@@ -44,6 +44,8 @@ interface ListenUrls {
  */
 @Injectable()
 export class NodeLifecycle {
+  /** The signal that has stopped the node, if any. */
+  signal: NodeJS.Signals | undefined;
   private stopRequested!: (reason: string) => void;
   private readonly stopReason: Promise<string>;
   private draining: Promise<void> | null = null;
@@ -237,6 +239,7 @@ export class NodeLifecycle {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) {
       process.on(signal, () => {
         if (this.isStopping) process.exit(130);
+        this.signal = signal;
         this.stopRequested(signal);
       });
     }

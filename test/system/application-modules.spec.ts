@@ -1,8 +1,11 @@
+import 'reflect-metadata';
 import { randomUUID } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { ClientNats } from '@nestjs/microservices';
+import { lastValueFrom } from 'rxjs';
 import { eventually } from '../fixtures/eventually.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 
@@ -13,6 +16,10 @@ interface Line {
   readonly index: number;
   readonly holding?: string;
   readonly note?: string;
+  readonly onBus?: string;
+  readonly signal?: string;
+  readonly visitor?: string;
+  readonly ordering?: string;
 }
 
 const folder = mkdtempSync(join(tmpdir(), 'metad-application-'));
@@ -125,6 +132,13 @@ describe("an application's @EventsHandler", () => {
     await eventually('the note arrives', () => lines().some(({ note }) => note === 'hello'));
   });
 
+  it('shares its events with an injected EventBus and with a saga, whose error is logged', async () => {
+    expect(lines().filter(({ onBus }) => onBus === 'hello')).toHaveLength(1);
+    await eventually('the error is logged', () =>
+      cluster.logs().includes('this saga always fails'),
+    );
+  });
+
   it('does not receive the history again when the schema is dropped and rebuilt', async () => {
     const before = received().length;
     await eventually('the schema is dropped', () =>
@@ -223,5 +237,70 @@ describe("an application's global guards, interceptors and filters", () => {
   it('do not hide the cause when a body is malformed', async () => {
     const { error } = await cluster.request('cmd.prod.PlaceTenant', '{"data":');
     expect(error?.message).toContain('not JSON');
+  });
+});
+
+describe("an application's controllers", () => {
+  let client: ClientNats;
+  beforeAll(async () => {
+    client = new ClientNats({ servers: [cluster.broker.url] });
+    await eventually('the client connects', () => client.connect());
+  });
+  afterAll(() => client.close());
+
+  const order = (item: string) =>
+    lastValueFrom(client.send<object>(`shop.${cluster.broker.cluster}.order`, { item }));
+
+  it.each([
+    ['json', 201, '{"item":"tea"}', '"item":"tea"'],
+    ['x-www-form-urlencoded', 201, 'item=tea', '"item":"tea"'],
+    ['json', 400, '{"item":', 'JSON'],
+    ['json', 413, JSON.stringify({ item: 'x'.repeat(1_000_000) }), 'too large'],
+  ])('answer a body of type %s with %d', async (type, status, body, text) => {
+    const headers = { 'content-type': `application/${type}` };
+    const response = await fetch(`${cluster.httpOf('n1')}/shop`, { method: 'POST', headers, body });
+    expect([response.status, await response.text()]).toEqual([
+      status,
+      expect.stringContaining(text),
+    ]);
+  });
+
+  it("receive the events and requests of Nest's client", async () => {
+    cluster.nats.publish(`shop.${cluster.broker.cluster}.visit`, 'not JSON');
+    await eventually('the error is logged', () =>
+      cluster.logs().includes('failed to handle a message'),
+    );
+    client.emit(`shop.${cluster.broker.cluster}.visit`, { visitor: 'acme' });
+    await eventually('the event arrives', () => lines().some(({ visitor }) => visitor));
+    expect(await order('tea')).toEqual({ item: 'tea', interceptedAs: 'rpc' });
+    expect(lines().filter(({ visitor }) => visitor)).toHaveLength(1);
+  });
+
+  it.each([
+    ['unknown', 'no such item'],
+    ['broken', 'Internal server error'],
+    ['huge', "the reply could not be sent; see the node's log"],
+  ])('answer the order "%s" with an error', (item, message) =>
+    expect(order(item)).rejects.toEqual({ status: 'error', message }),
+  );
+
+  it('are named at startup if they will not work', () => {
+    expect(cluster.node('n1').text.match(/"route":"[^"]*"|pattern \S+ receives nothing/g)).toEqual([
+      '"route":"POST /api/v1/shop"',
+      'pattern shop.kafka receives nothing',
+    ]);
+  });
+
+  it('finish their calls when the node stops, and so do the shutdown hooks', async () => {
+    writeFileSync(`${file}.hold`, '');
+    const reply = order('slow');
+    const { pid } = await eventually('the call has begun', () => lines().find((l) => l.ordering));
+    const node = cluster.nodes.map((name) => cluster.node(name)).find((one) => one.pid === pid)!;
+    const stopped = node.stop();
+    await node.says(/"msg":"stopping"/);
+    rmSync(`${file}.hold`);
+    expect(await reply).toMatchObject({ item: 'slow' });
+    expect(await stopped).toBe(0);
+    expect(lines()).toContainEqual({ pid, signal: 'SIGTERM' });
   });
 });

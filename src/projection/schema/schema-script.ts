@@ -11,6 +11,7 @@ import {
 import type { QueryRunner } from 'typeorm';
 import { UnknownFlagError } from '../../config/command-line.js';
 import { MIGRATIONS } from '../../../migrations/index.js';
+import { CREATE_EVENT_CURSOR_TABLE_SQL } from './event-cursor-table.js';
 import { MIGRATION_LOCK, MIGRATIONS_TABLE } from './read-model-schema.js';
 
 interface SchemaScriptOptions {
@@ -69,6 +70,7 @@ export async function generateSchemaSetupScript(
     // creates later.
     'SET LOCAL check_function_bodies = off',
     ...(await (upgrade ? upgradeStatements : creationStatements)(definitions, schema)),
+    CREATE_EVENT_CURSOR_TABLE_SQL,
     ...(role === null ? [] : granted(name, quoteIdentifier(role))),
     'COMMIT',
   ];

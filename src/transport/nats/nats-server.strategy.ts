@@ -51,8 +51,37 @@ const READ_ONLY_PATTERNS: readonly MessagePatternName[] = [
   MESSAGE_PATTERNS.watch,
 ];
 
+/** Returns true for the message patterns of metad's own controllers. */
+export const isNodePattern = (pattern: unknown): pattern is MessagePatternName =>
+  Object.values<unknown>(MESSAGE_PATTERNS).includes(pattern);
+
+/** An application's controller has a message pattern that a node cannot serve. */
+export class UnusablePatternError extends Error {
+  constructor(pattern: string, reason: string) {
+    super(`the application's message pattern "${pattern}" ${reason}`);
+  }
+}
+
+/** The subscriptions of an application's own controllers. */
+interface ApplicationEndpoints {
+  readonly subscriptions: readonly {
+    readonly subject: string;
+    readonly queue: string;
+    readonly receive: (message: Msg) => void;
+  }[];
+  /** Returns the number of messages that are being handled. */
+  pending(): number;
+}
+
 /** A minimal Nest transport that only stores the controllers' message handlers and does no I/O. */
 class HandlerRegistry extends Server implements CustomTransportStrategy {
+  override addHandler(...args: Parameters<Server['addHandler']>): void {
+    const pattern: unknown = args[0];
+    if (isNodePattern(pattern) && this.getHandlers().has(pattern))
+      throw new UnusablePatternError(pattern, 'is reserved by metad');
+    super.addHandler(...args);
+  }
+
   listen(callback: () => void): void {
     callback();
   }
@@ -86,6 +115,7 @@ export class NatsServerStrategy extends HandlerRegistry {
   /** Number of requests that were ignored because their reply subject is not allowed. */
   unanswerable = 0;
   private readonly subscriptions = new Map<string, Subscription>();
+  private application: ApplicationEndpoints = { subscriptions: [], pending: () => 0 };
   /** True once the node has stopped serving. No new NATS subscription is created afterwards. */
   private isShut = false;
   private readonly inboxes: ReplySubjectPolicy;
@@ -104,6 +134,11 @@ export class NatsServerStrategy extends HandlerRegistry {
     this.inboxes = new ReplySubjectPolicy(configuration.nats.inboxPrefix);
   }
 
+  /** Adds an application's subjects to those that `openShared` subscribes to. */
+  serveApplication(endpoints: ApplicationEndpoints): void {
+    this.application = endpoints;
+  }
+
   /** Subscribes to the subjects that any node answers. Called when the node is ready to serve. */
   openShared(): void {
     this.subscribe(this.subjects.commands, QUEUE, MESSAGE_PATTERNS.command);
@@ -111,6 +146,9 @@ export class NatsServerStrategy extends HandlerRegistry {
     this.subscribe(this.subjects.queries, QUEUE, MESSAGE_PATTERNS.query);
     this.subscribe(this.subjects.watches, QUEUE, MESSAGE_PATTERNS.watch);
     this.subscribe(this.subjects.adminOf('_any'), QUEUE, MESSAGE_PATTERNS.admin);
+    for (const { subject, queue, receive } of this.application.subscriptions) {
+      this.openSubscription(subject, queue, receive);
+    }
   }
 
   /**
@@ -138,6 +176,7 @@ export class NatsServerStrategy extends HandlerRegistry {
   async closeShared(): Promise<void> {
     const { commands, commandsBy, queries, watches } = this.subjects;
     const shared = [commands, commandsBy, queries, watches, this.subjects.adminOf('_any')];
+    shared.push(...this.application.subscriptions.map(({ subject }) => subject));
     await Promise.all(shared.map((subject) => this.unsubscribe(subject)));
   }
 
@@ -146,7 +185,7 @@ export class NatsServerStrategy extends HandlerRegistry {
    * them may be the drain that is waiting for this number to reach zero.
    */
   pending(): number {
-    let pending = 0;
+    let pending = this.application.pending();
     for (const [pattern, { inFlight }] of this.statistics) {
       if (pattern !== MESSAGE_PATTERNS.admin && pattern !== MESSAGE_PATTERNS.peer)
         pending += inFlight;
@@ -209,12 +248,20 @@ export class NatsServerStrategy extends HandlerRegistry {
   }
 
   private subscribe(subject: string, queue: string | null, pattern: MessagePatternName): void {
-    if (this.isShut || this.subscriptions.has(subject)) return;
     const endpoint = this.createEndpoint(subject, pattern);
+    this.openSubscription(subject, queue, this.receive.bind(this, endpoint));
+  }
+
+  private openSubscription(
+    subject: string,
+    queue: string | null,
+    receive: (message: Msg) => void,
+  ): void {
+    if (this.isShut || this.subscriptions.has(subject)) return;
     const subscription = this.connection.subscribe(subject, {
       ...(queue !== null && { queue }),
       callback: (error, message) => {
-        if (!error) this.receive(endpoint, message);
+        if (!error) receive(message);
       },
     });
     this.subscriptions.set(subject, subscription);

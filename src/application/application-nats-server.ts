@@ -1,0 +1,104 @@
+import { ServerNats, type MessageHandler, type NatsContext } from '@nestjs/microservices';
+import type { Msg } from '@nats-io/transport-node';
+import { defer, finalize } from 'rxjs';
+import type { Configuration } from '../config/configuration.js';
+import {
+  isNodePattern,
+  UnusablePatternError,
+  type NatsServerStrategy,
+} from '../transport/nats/nats-server.strategy.js';
+import { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
+
+const SUBJECT = /^[^\s.]+(\.[^\s.]+)*$/;
+
+/**
+ * Nest's NATS transport for an application's own `@MessagePattern` and `@EventPattern` handlers.
+ * `NatsServerStrategy` owns the subscriptions, so they use the node's connection and exist only
+ * while the node is serving.
+ */
+export class ApplicationNatsServer extends ServerNats {
+  private readonly replySubjectPolicy: ReplySubjectPolicy;
+  private inFlight = 0;
+
+  constructor(
+    private readonly natsServerStrategy: NatsServerStrategy,
+    private readonly configuration: Configuration,
+  ) {
+    super({});
+    this.replySubjectPolicy = new ReplySubjectPolicy(configuration.nats.inboxPrefix);
+  }
+
+  override addHandler(...args: Parameters<ServerNats['addHandler']>): void {
+    const subject = this.normalizePattern(args[0] as string);
+    if (isNodePattern(subject)) return;
+    if (!SUBJECT.test(subject)) throw new UnusablePatternError(subject, 'is not a NATS subject');
+    const { subjectPrefix } = this.configuration;
+    if (matchesBelow(subject, subjectPrefix))
+      throw new UnusablePatternError(subject, `matches metad's subjects, ${subjectPrefix}.>`);
+    super.addHandler(...args);
+  }
+
+  override async listen(callback: () => void): Promise<void> {
+    // Nest gives `NatsServerStrategy` the handlers of every transport.
+    for (const pattern of this.natsServerStrategy.getHandlers().keys()) {
+      if (isNodePattern(pattern) || this.getHandlers().has(pattern)) continue;
+      this.logger.warn(
+        `the pattern ${pattern} receives nothing, because its transport is not NATS`,
+      );
+    }
+    const subscriptions = [...this.getHandlers()].map(([subject, { extras }]) => ({
+      subject,
+      queue: (extras?.['queue'] as string | undefined) ?? this.configuration.cluster,
+      receive: (message: Msg) => this.receive(subject, message),
+    }));
+    this.natsServerStrategy.serveApplication({ subscriptions, pending: () => this.inFlight });
+    callback();
+  }
+
+  /** Counts the calls that are in progress, so that a drain can wait for them. */
+  override getHandlerByPattern(pattern: string): MessageHandler | null {
+    const handler = super.getHandlerByPattern(pattern);
+    if (handler === null) return null;
+    return async (data: unknown, context: unknown) =>
+      defer(() => {
+        this.inFlight += 1;
+        return this.transformToObservable<unknown>(handler(data, context));
+      }).pipe(finalize(() => (this.inFlight -= 1)));
+  }
+
+  /** Keeps a reply that cannot be sent, for example because of its size, from ending the process. */
+  override getPublisher(message: Msg, id: string, context: NatsContext): (reply: object) => void {
+    const publish = super.getPublisher(message, id, context);
+    const tryPublish = (reply: object): boolean => {
+      try {
+        publish(reply);
+        return true;
+      } catch (error) {
+        this.logger.error(`failed to send the reply to a message on ${message.subject}`, error);
+        return false;
+      }
+    };
+    const err = { status: 'error', message: "the reply could not be sent; see the node's log" };
+    return (reply) => {
+      if (!tryPublish(reply)) tryPublish({ err, isDisposed: true });
+    };
+  }
+
+  private receive(pattern: string, message: Msg): void {
+    if (message.reply && !this.replySubjectPolicy.isAnswerable(message.reply, null)) {
+      this.natsServerStrategy.unanswerable += 1;
+      return;
+    }
+    this.handleMessage(pattern, message).catch((error: unknown) => {
+      this.logger.error(`failed to handle a message on ${message.subject}`, error);
+    });
+  }
+}
+
+/** Returns true if a subscription to `subject` would receive messages below `prefix`. */
+function matchesBelow(subject: string, prefix: string): boolean {
+  const tokens = subject.split('.');
+  const prefixTokens = prefix.split('.');
+  const differs = prefixTokens.findIndex((token, at) => tokens[at] !== token && tokens[at] !== '*');
+  return differs < 0 ? tokens.length > prefixTokens.length : tokens[differs] === '>';
+}

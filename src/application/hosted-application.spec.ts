@@ -1,0 +1,116 @@
+import 'reflect-metadata';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from '@jest/globals';
+import { Controller, forwardRef, Get, Module, Post, type Type } from '@nestjs/common';
+import { ModulesContainer, RouterModule } from '@nestjs/core';
+import { CqrsModule, EventBus } from '@nestjs/cqrs';
+import { Test } from '@nestjs/testing';
+import { pino } from 'pino';
+import { NODE_CQRS_MODULE } from '../events/event-bus.module.js';
+import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
+import { ApplicationNatsServer } from './application-nats-server.js';
+import { HostedApplication } from './hosted-application.js';
+import { findReservedRoutes } from './reserved-routes.js';
+
+const configuration = { subjectPrefix: 'metad.v1', nats: { inboxPrefix: null } } as never;
+
+function host(...imports: Type[]) {
+  const logged: string[] = [];
+  const logger = pino({}, { write: (line) => void logged.push(line) });
+  const components = { imports, guards: [], interceptors: [] };
+  return { application: new HostedApplication(components, configuration, logger), logged };
+}
+
+describe('an import of CqrsModule', () => {
+  it.each([
+    ['the class', CqrsModule, 0],
+    ['forRoot()', CqrsModule.forRoot(), 0],
+    ['a promise', Promise.resolve(CqrsModule.forRoot()), 0],
+    ['a forward reference', forwardRef(() => CqrsModule), 0],
+    ['forRoot(options)', CqrsModule.forRoot({ rethrowUnhandled: true }), 1],
+    ['forRootAsync()', CqrsModule.forRootAsync({ useFactory: () => ({}) }), 1],
+  ])("as %s gives the node's buses", async (_form, imported, warnings) => {
+    @Module({ imports: [imported, forwardRef(() => Outer)], exports: [CqrsModule] })
+    class Inner {}
+    @Module({ imports: [{ module: class Dynamic {}, imports: [Inner] }] })
+    class Outer {}
+
+    const { application, logged } = host(Outer);
+    expect(await application.prepare(import.meta.filename)).toBe(true);
+    const module = await Test.createTestingModule({ imports: [NODE_CQRS_MODULE, Outer] }).compile();
+    expect(module.get(EventBus, { each: true })).toHaveLength(1);
+    expect(logged).toHaveLength(warnings);
+  });
+});
+
+describe('a second copy of Nest', () => {
+  const project = mkdtempSync(join(tmpdir(), 'metad-nest-copy-'));
+  const copy = join(project, 'node_modules/@nestjs/common');
+  mkdirSync(copy, { recursive: true });
+  writeFileSync(join(copy, 'index.js'), '');
+  writeFileSync(join(project, 'main.js'), '');
+  afterAll(() => rmSync(project, { recursive: true }));
+
+  it.each([
+    ['stops a node with modules', [class Some {}], false],
+    ['is only reported for a node without modules', [], true],
+  ])('%s', async (_name, imports, starts) => {
+    const { application, logged } = host(...imports);
+    expect(await application.prepare(join(project, 'main'))).toBe(starts);
+    expect(logged).toEqual([expect.stringContaining(copy)]);
+  });
+});
+
+describe('a message pattern', () => {
+  const handler = async () => undefined;
+  const none = null as never;
+  const add = (pattern: string) => () =>
+    new ApplicationNatsServer(none, configuration).addHandler(pattern, handler);
+
+  it.each(['>', 'metad.>', '*.*.cmd', 'metad.v1.mine', 'two words', 'a..b', ''])(
+    '"%s" is rejected',
+    (pattern) => expect(add(pattern)).toThrow(`message pattern "${pattern}"`),
+  );
+
+  it.each(['*', 'orders.>', 'metad.mine.*'])('"%s" is accepted', (pattern) =>
+    expect(add(pattern)).not.toThrow(),
+  );
+
+  it("cannot replace a handler of metad's", () => {
+    const strategy = new NatsServerStrategy(none, none, configuration, none, none);
+    strategy.addHandler('query', handler);
+    expect(() => strategy.addHandler('query', handler)).toThrow('"query" is reserved');
+  });
+});
+
+it("finds the application's routes on reserved paths", async () => {
+  @Controller()
+  class Pages {
+    @Get(['/', 'dashboard/*path']) page() {}
+  }
+  @Controller()
+  class Orders {
+    @Get(['/', 'dashboard/orders', 'orders']) list() {}
+    @Post(['/', 'api/v1/orders']) create() {}
+  }
+  @Module({ controllers: [Orders] })
+  class AtRoot {}
+  @Module({ controllers: [Orders] })
+  class Prefixed {}
+
+  const imports = [AtRoot, Prefixed, RouterModule.register([{ path: 'shop', module: Prefixed }])];
+  const module = await Test.createTestingModule({ imports, controllers: [Pages] }).compile();
+  expect(findReservedRoutes(module.get(ModulesContainer), new Set([AtRoot, Prefixed]))).toEqual([
+    'GET /',
+    'GET /dashboard/orders',
+    'POST /api/v1/orders',
+  ]);
+});
+
+it('reports shutdown hooks that do not end', async () => {
+  const { application, logged } = host();
+  expect(await application.waitForShutdown(new Promise(() => undefined), 1)).toBe(false);
+  expect(logged).toEqual([expect.stringContaining('shutdown hooks did not finish')]);
+});
