@@ -1,6 +1,6 @@
 import { ServerNats, type MessageHandler, type NatsContext } from '@nestjs/microservices';
 import type { Msg } from '@nats-io/transport-node';
-import { defer, finalize } from 'rxjs';
+import { defer, finalize, tap } from 'rxjs';
 import type { Configuration } from '../config/configuration.js';
 import {
   isNodePattern,
@@ -59,11 +59,18 @@ export class ApplicationNatsServer extends ServerNats {
   override getHandlerByPattern(pattern: string): MessageHandler | null {
     const handler = super.getHandlerByPattern(pattern);
     if (handler === null) return null;
+    // An event has no reply that could carry its error.
+    const logEventError = (error: unknown): void => {
+      if (handler.isEventHandler) this.logger.error(`the handler of ${pattern} failed`, error);
+    };
     return async (data: unknown, context: unknown) =>
       defer(() => {
         this.inFlight += 1;
         return this.transformToObservable<unknown>(handler(data, context));
-      }).pipe(finalize(() => (this.inFlight -= 1)));
+      }).pipe(
+        tap({ error: logEventError }),
+        finalize(() => (this.inFlight -= 1)),
+      );
   }
 
   /** Keeps a reply that cannot be sent, for example because of its size, from ending the process. */

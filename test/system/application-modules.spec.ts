@@ -271,7 +271,7 @@ describe("an application's controllers", () => {
       cluster.logs().includes('failed to handle a message'),
     );
     client.emit(`shop.${cluster.broker.cluster}.visit`, { visitor: 'acme' });
-    await eventually('the event arrives', () => lines().some(({ visitor }) => visitor));
+    await eventually('the handler fails', () => cluster.logs().includes('the shop is closed'));
     expect(await order('tea')).toEqual({ item: 'tea', interceptedAs: 'rpc' });
     expect(lines().filter(({ visitor }) => visitor)).toHaveLength(1);
   });
