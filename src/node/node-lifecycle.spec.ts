@@ -17,7 +17,7 @@ async function linesOfOneLife(level: string): Promise<string[]> {
   const logger = pino({ level, base: { node: 'n1', cluster: 'metad' } }, { write });
   const configuration = { node: 'n1', members: ['n1', 'n2'], partitions: 8 };
   const membership = { onLeaving: () => undefined };
-  const stage = { start: done, stop: done, onServing: () => undefined, untilServing: done };
+  const stage = { start: done, stop: done, onServing: () => undefined, waitUntilServing: done };
   const strategy = {
     openAdmin: () => undefined,
     openShared: () => setImmediate(() => lifecycle.fail(new Error('enough'))),
