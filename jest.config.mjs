@@ -49,5 +49,5 @@ export default {
   maxWorkers: WORKERS[set ?? 'quick'],
   // A worker never frees the ES modules of finished suites, and garbage collection slows down as
   // its heap grows. In a whole set, a worker is therefore replaced when it reaches this size.
-  ...(set !== undefined && { workerIdleMemoryLimit: '600MB' }),
+  ...(set !== undefined && { workerIdleMemoryLimit: '400MB' }),
 };
