@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { ttlMsDefault } from '../coordination/check-options.js';
 import { renewalsPerTtl } from '../coordination/lease-renewer.js';
-import { natsOptionsOf } from './open-connection.js';
+import { natsOptionsOf } from './nats-options.js';
 
 describe("the options of the client's connection", () => {
   it.each([

@@ -1,0 +1,62 @@
+// The public declarations must not reach this file, because TypeScript 5.1 rejects the NATS types.
+import { errors, type Authenticator, type NodeConnectionOptions } from '@nats-io/transport-node';
+import {
+  BROKER_PING_OPTIONS,
+  describeUnusableBrokerUrl,
+  parseBrokerServersAndCredentials,
+  requiresTls,
+  splitBrokerUrls,
+} from '@metad/foundation';
+import type { OpenConnectionOptions } from './open-connection.js';
+
+/** Translates the client's options into those of the NATS client. */
+export function natsOptionsOf({
+  servers,
+  nats = {},
+}: OpenConnectionOptions): NodeConnectionOptions {
+  const given = nats as NodeConnectionOptions;
+  const urls = [servers ?? given.servers ?? []]
+    .flat()
+    .flatMap(splitBrokerUrls)
+    .filter((url) => url !== '');
+  const unusable = describeUnusableBrokerUrl(urls);
+  if (unusable !== null) throw new errors.InvalidArgumentError(unusable);
+  const { servers: addresses, ...urlCredentials } = parseBrokerServersAndCredentials(urls);
+  const hasCredentials = (given.authenticator ?? given.user ?? given.token) !== undefined;
+  // A program that sets one ping option keeps the default of earlier releases for the other.
+  const hasPingOptions = (given.pingInterval ?? given.maxPingOut) !== undefined;
+  const needsTls = requiresTls(urls);
+  if (needsTls && given.tls === null) {
+    throw new errors.InvalidArgumentError('a tls:// URL requires TLS, but nats.tls is null');
+  }
+  return {
+    timeout: 5_000, // Handshake timeout, in case a server stops during the handshake.
+    reconnectTimeWait: 250,
+    reconnectJitter: 250,
+    ...given,
+    ...(hasPingOptions ? { pingInterval: given.pingInterval ?? 10_000 } : BROKER_PING_OPTIONS),
+    ...(!hasCredentials && urlCredentials),
+    ...(given.authenticator && { authenticator: [given.authenticator].flat().map(withFallback) }),
+    maxReconnectAttempts: given.maxReconnectAttempts ?? -1,
+    noAsyncTraces: true,
+    servers: addresses,
+    ...(needsTls && { tls: { ...given.tls } }),
+  };
+}
+
+/**
+ * Repeats the last credentials if an authenticator throws, for example while its file is being
+ * replaced. The NATS client would close the connection for good, whereas it retries a rejected
+ * login.
+ */
+function withFallback(authenticator: Authenticator): Authenticator {
+  let last: { readonly credentials: ReturnType<Authenticator> } | null = null;
+  return (nonce) => {
+    try {
+      last = { credentials: authenticator(nonce) };
+    } catch (error) {
+      if (last === null) throw error;
+    }
+    return last.credentials;
+  };
+}
