@@ -16,7 +16,7 @@ x-node: &node
   security_opt: ['no-new-privileges:true']
   tmpfs: [/tmp]
   # Gives a node time to transfer leadership, finish requests and flush projections on shutdown.
-  stop_grace_period: 30s
+  stop_grace_period: 60s
   depends_on:
     nats-1: { condition: service_started }
     nats-2: { condition: service_started }

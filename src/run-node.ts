@@ -30,7 +30,7 @@ import { LocalNodeInfo } from './common/local-node-info.js';
 import type { Logger } from './common/logger.js';
 import { createNestLogger } from './node/nest-logger.js';
 import { connectNats } from './transport/nats/nats-connection-monitor.js';
-import { NatsServerStrategy, UnusablePatternError } from './transport/nats/nats-server.strategy.js';
+import { NatsServerStrategy, ReservedPatternError } from './transport/nats/nats-server.strategy.js';
 import { MetricsRegistry } from './telemetry/metrics-registry.js';
 import { requestMetrics } from './node/process-metrics.js';
 import { startOpenTelemetryTracing } from './telemetry/tracing/open-tracing.js';
@@ -60,7 +60,7 @@ export async function runNode(
     imports.length + guards.length + interceptors.length > 0
       ? new HostedApplication(program.extensions, configuration, logger)
       : null;
-  if (application !== null && !(await application.prepare(process.argv[1] ?? ''))) return 1;
+  await application?.prepare(process.argv[1] ?? '');
   const connection = await connectNats(nats, `${cluster}/${node}`, logger);
   const tracing =
     configuration.tracing &&
@@ -165,7 +165,7 @@ function reportStartupError(error: unknown, logger: Logger): null {
   if (
     error instanceof LockedError ||
     error instanceof UnknownLogFormat ||
-    error instanceof UnusablePatternError
+    error instanceof ReservedPatternError
   ) {
     logger.fatal(error.message);
     return null;

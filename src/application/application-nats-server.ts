@@ -2,11 +2,7 @@ import { ServerNats, type MessageHandler, type NatsContext } from '@nestjs/micro
 import type { Msg } from '@nats-io/transport-node';
 import { defer, finalize, tap } from 'rxjs';
 import type { Configuration } from '../config/configuration.js';
-import {
-  isNodePattern,
-  UnusablePatternError,
-  type NatsServerStrategy,
-} from '../transport/nats/nats-server.strategy.js';
+import { isNodePattern, type NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
 import { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
 
 const SUBJECT = /^[^\s.]+(\.[^\s.]+)*$/;
@@ -18,6 +14,8 @@ const SUBJECT = /^[^\s.]+(\.[^\s.]+)*$/;
  */
 export class ApplicationNatsServer extends ServerNats {
   private readonly replySubjectPolicy: ReplySubjectPolicy;
+  /** The reason for each pattern that is not subscribed to. */
+  private readonly unusable = new Map<string, string>();
   private inFlight = 0;
 
   constructor(
@@ -31,20 +29,19 @@ export class ApplicationNatsServer extends ServerNats {
   override addHandler(...args: Parameters<ServerNats['addHandler']>): void {
     const subject = this.normalizePattern(args[0] as string);
     if (isNodePattern(subject)) return;
-    if (!SUBJECT.test(subject)) throw new UnusablePatternError(subject, 'is not a NATS subject');
     const { subjectPrefix } = this.configuration;
-    if (matchesBelow(subject, subjectPrefix))
-      throw new UnusablePatternError(subject, `matches metad's subjects, ${subjectPrefix}.>`);
-    super.addHandler(...args);
+    if (!SUBJECT.test(subject)) this.unusable.set(subject, 'it is not a NATS subject');
+    else if (matchesBelow(subject, subjectPrefix))
+      this.unusable.set(subject, `it matches metad's subjects, ${subjectPrefix}.>`);
+    else super.addHandler(...args);
   }
 
   override async listen(callback: () => void): Promise<void> {
     // Nest gives `NatsServerStrategy` the handlers of every transport.
     for (const pattern of this.natsServerStrategy.getHandlers().keys()) {
       if (isNodePattern(pattern) || this.getHandlers().has(pattern)) continue;
-      this.logger.warn(
-        `the pattern ${pattern} receives nothing, because its transport is not NATS`,
-      );
+      const reason = this.unusable.get(pattern) ?? 'its transport is not NATS';
+      this.logger.warn(`the pattern ${pattern} receives nothing, because ${reason}`);
     }
     const subscriptions = [...this.getHandlers()].map(([subject, { extras }]) => ({
       subject,

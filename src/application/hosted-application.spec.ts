@@ -38,7 +38,7 @@ describe('an import of CqrsModule', () => {
     class Outer {}
 
     const { application, logged } = host(Outer);
-    expect(await application.prepare(import.meta.filename)).toBe(true);
+    await application.prepare(import.meta.filename);
     const module = await Test.createTestingModule({ imports: [NODE_CQRS_MODULE, Outer] }).compile();
     expect(module.get(EventBus, { each: true })).toHaveLength(1);
     expect(logged).toHaveLength(warnings);
@@ -53,12 +53,9 @@ describe('a second copy of Nest', () => {
   writeFileSync(join(project, 'main.js'), '');
   afterAll(() => rmSync(project, { recursive: true }));
 
-  it.each([
-    ['stops a node with modules', [class Some {}], false],
-    ['is only reported for a node without modules', [], true],
-  ])('%s', async (_name, imports, starts) => {
-    const { application, logged } = host(...imports);
-    expect(await application.prepare(join(project, 'main'))).toBe(starts);
+  it('is reported with its path', async () => {
+    const { application, logged } = host(class Some {});
+    await application.prepare(join(project, 'main'));
     expect(logged).toEqual([expect.stringContaining(copy)]);
   });
 });
@@ -66,17 +63,27 @@ describe('a second copy of Nest', () => {
 describe('a message pattern', () => {
   const handler = async () => undefined;
   const none = null as never;
-  const add = (pattern: string) => () =>
-    new ApplicationNatsServer(none, configuration).addHandler(pattern, handler);
+  async function serve(pattern: string) {
+    const strategy = new NatsServerStrategy(none, none, configuration, none, none);
+    const server = new ApplicationNatsServer(strategy, configuration);
+    const warnings: string[] = [];
+    Object.assign(server, { logger: { warn: (message: string) => warnings.push(message) } });
+    for (const transport of [strategy, server]) transport.addHandler(pattern, handler);
+    await server.listen(() => undefined);
+    return { served: [...server.getHandlers().keys()], warnings };
+  }
 
   it.each(['>', 'metad.>', '*.*.cmd', 'metad.v1.mine', 'two words', 'a..b', ''])(
-    '"%s" is rejected',
-    (pattern) => expect(add(pattern)).toThrow(`message pattern "${pattern}"`),
+    '"%s" is left out with a warning',
+    async (pattern) => {
+      const warning = expect.stringContaining(`${pattern} receives nothing, because it `);
+      expect(await serve(pattern)).toEqual({ served: [], warnings: [warning] });
+    },
   );
 
-  it.each(['*', 'orders.>', 'metad.mine.*'])('"%s" is accepted', (pattern) =>
-    expect(add(pattern)).not.toThrow(),
-  );
+  it.each(['*', 'orders.>', 'metad.mine.*'])('"%s" is served', async (pattern) => {
+    expect(await serve(pattern)).toEqual({ served: [pattern], warnings: [] });
+  });
 
   it("cannot replace a handler of metad's", () => {
     const strategy = new NatsServerStrategy(none, none, configuration, none, none);

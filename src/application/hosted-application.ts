@@ -26,21 +26,19 @@ export class HostedApplication {
     private readonly logger: Logger,
   ) {}
 
-  /** Call this before Nest loads the modules. Returns false if the node must not start. */
-  async prepare(program: string): Promise<boolean> {
+  /** Call this before Nest loads the modules. */
+  async prepare(program: string): Promise<void> {
     const { imports } = this.components;
     const packages = findDuplicateNestPackages(program);
     if (packages.length > 0) {
-      // A guard or an interceptor that neither injects nor throws Nest's classes still works.
-      this.logger[imports.length > 0 ? 'fatal' : 'warn'](
+      // The node still starts, because code that neither injects nor throws Nest's classes works.
+      this.logger.error(
         { packages },
         'the application and metad load different copies of Nest, so they cannot share providers ' +
           "or exceptions; install versions that metad's package.json accepts, and run npm dedupe",
       );
-      if (imports.length > 0) return false;
     }
     this.modules = await shareCqrsModule(imports, this.logger);
-    return true;
   }
 
   /**

@@ -1,4 +1,3 @@
-import type { LoggerService } from '@nestjs/common';
 import { destination, pino, type Logger as PinoLogger, type LoggerOptions } from 'pino';
 import type { Configuration } from '../config/configuration.js';
 import { SECRET_MASK, maskedUrl } from '../config/masked-url.js';
@@ -51,14 +50,4 @@ function humanReadable(terminal: LogTerminal): LogTerminal {
 function withoutSecrets(line: string, secrets: readonly string[]): string {
   const text = line.includes('://') ? maskedUrl(line) : line;
   return secrets.reduce((rest, secret) => rest.replaceAll(secret, SECRET_MASK), text);
-}
-
-/** Adapts the node's logger for Nest. Nest's startup messages are logged at `debug` level. */
-export function createNestLogger(logger: Logger): LoggerService {
-  const at =
-    (level: 'trace' | 'debug' | 'warn' | 'error') =>
-    (message: unknown, ...context: unknown[]): void =>
-      logger[level]({ context: context.at(-1) }, String(message));
-  const [debug, warn, error] = [at('debug'), at('warn'), at('error')];
-  return { log: debug, debug, warn, error, verbose: at('trace') };
 }

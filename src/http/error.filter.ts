@@ -9,12 +9,12 @@ import {
 import { BaseExceptionFilter } from '@nestjs/core';
 import { BaseRpcExceptionFilter, NatsContext } from '@nestjs/microservices';
 import { invalidFieldError, MetadError } from '@metad/contract';
+import { decodeUrlComponent } from '@metad/foundation';
 import type { Request, Response } from 'express';
 import type { Observable } from 'rxjs';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import type { Logger } from '../common/logger.js';
 import { LOGGER } from '../common/tokens.js';
-import { decodeUrlComponent } from '../config/masked-url.js';
 import { RpcErrorFilter } from '../transport/rpc-error.filter.js';
 import { sendJson, routeNotFoundError } from './http-answer.js';
 import { HttpRequest } from './http-request.js';

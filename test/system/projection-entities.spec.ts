@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ProjectionJobEntity, PgDatabase, typeOrmRepositoryForSession } from '@metad/projection';
-import { CREATE_EVENT_CURSOR_TABLE_SQL } from '../../src/application/event-cursors.js';
+import { CREATE_EVENT_CURSOR_TABLE_SQL } from '../../src/projection/schema/event-cursor-table.js';
 import * as jobStore from '../../src/projection/jobs/job-store.js';
 import { ProjectionPauseEntity } from '../../src/projection/schema/projection-pause.entity.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';

@@ -68,6 +68,8 @@ describe('a schema that its owner created from the output of `metad schema print
     const byHand = begin(ofRole(), await printed());
     const byItself = begin(postgres.url, schemaName());
     await Promise.all([byHand.settled(), byItself.settled()]);
+    // A node creates this table only if it has event handlers.
+    await execute(postgres.url, `DROP TABLE ${byHand.schema}._event_cursor`);
     const text = JSON.stringify(await shapeOf(byHand), null, 1);
     const wanted = JSON.stringify(await shapeOf(byItself), null, 1);
     expect(text.replaceAll(byHand.schema, byItself.schema)).toBe(wanted);

@@ -55,10 +55,10 @@ const READ_ONLY_PATTERNS: readonly MessagePatternName[] = [
 export const isNodePattern = (pattern: unknown): pattern is MessagePatternName =>
   Object.values<unknown>(MESSAGE_PATTERNS).includes(pattern);
 
-/** An application's controller has a message pattern that a node cannot serve. */
-export class UnusablePatternError extends Error {
-  constructor(pattern: string, reason: string) {
-    super(`the application's message pattern "${pattern}" ${reason}`);
+/** An application's controller has a message pattern of metad's own controllers. */
+export class ReservedPatternError extends Error {
+  constructor(pattern: string) {
+    super(`the application's message pattern "${pattern}" is reserved by metad`);
   }
 }
 
@@ -78,7 +78,7 @@ class HandlerRegistry extends Server implements CustomTransportStrategy {
   override addHandler(...args: Parameters<Server['addHandler']>): void {
     const pattern: unknown = args[0];
     if (isNodePattern(pattern) && this.getHandlers().has(pattern))
-      throw new UnusablePatternError(pattern, 'is reserved by metad');
+      throw new ReservedPatternError(pattern);
     super.addHandler(...args);
   }
 
