@@ -1,11 +1,14 @@
 import { ServerNats, type MessageHandler, type NatsContext } from '@nestjs/microservices';
 import type { Msg } from '@nats-io/transport-node';
-import { defer, finalize, tap } from 'rxjs';
+import { defer, finalize, tap, throwError } from 'rxjs';
 import type { Configuration } from '../config/configuration.js';
 import { isNodePattern, type NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
 import { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
 
 const SUBJECT = /^[^\s.]+(\.[^\s.]+)*$/;
+
+/** Number of messages that an application's handlers may process at once in one node. */
+export const inFlightMax = 4_096;
 
 /**
  * Nest's NATS transport for an application's own `@MessagePattern` and `@EventPattern` handlers.
@@ -63,6 +66,10 @@ export class ApplicationNatsServer extends ServerNats {
     return async (data: unknown, context: unknown) =>
       defer(() => {
         this.inFlight += 1;
+        if (this.inFlight > inFlightMax) {
+          const message = `the node is already handling ${inFlightMax} messages of the application`;
+          return throwError(() => ({ status: 'error', message }));
+        }
         return this.transformToObservable<unknown>(handler(data, context));
       }).pipe(
         tap({ error: logEventError }),

@@ -8,9 +8,10 @@ import { ModulesContainer, RouterModule } from '@nestjs/core';
 import { CqrsModule, EventBus } from '@nestjs/cqrs';
 import { Test } from '@nestjs/testing';
 import { pino } from 'pino';
+import { lastValueFrom } from 'rxjs';
 import { NODE_CQRS_MODULE } from '../events/event-bus.module.js';
 import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
-import { ApplicationNatsServer } from './application-nats-server.js';
+import { ApplicationNatsServer, inFlightMax } from './application-nats-server.js';
 import { HostedApplication } from './hosted-application.js';
 import { findReservedRoutes } from './reserved-routes.js';
 
@@ -83,6 +84,21 @@ describe('a message pattern', () => {
 
   it.each(['*', 'orders.>', 'metad.mine.*'])('"%s" is served', async (pattern) => {
     expect(await serve(pattern)).toEqual({ served: [pattern], warnings: [] });
+  });
+
+  it('rejects messages beyond the limit until earlier ones have ended', async () => {
+    let finish;
+    const result = new Promise((resolve) => (finish = resolve));
+    const server = new ApplicationNatsServer(none, configuration);
+    server.addHandler('slow', () => result);
+    const send = async () => lastValueFrom(await server.getHandlerByPattern('slow')!({}));
+    const accepted = Array.from({ length: inFlightMax }, send);
+    await expect(send()).rejects.toMatchObject({
+      message: expect.stringContaining('already handling'),
+    });
+    finish('done');
+    await Promise.all(accepted);
+    expect(await send()).toBe('done');
   });
 
   it("cannot replace a handler of metad's", () => {
