@@ -61,6 +61,48 @@ function lockRows(): Row[] {
       seconds(constant('open-handles', 'closeTimeoutMsDefault')),
       'The remaining locks are left to expire',
     ],
+    [
+      "Failures of a shard's handler in one worker",
+      `${count(constant('shard-refusals', 'shardFailuresMax'))}, forgotten after ${seconds(constant('shard-refusals', 'failuresKeptMs'))} without one`,
+      `The worker refuses the shard for ${seconds(constant('shard-refusals', 'refusalMsMin'))}, doubling up to ${seconds(constant('shard-refusals', 'refusalMsMax'))}`,
+    ],
+    [
+      'Shards that one worker refuses',
+      count(constant('assign', 'refusalsMax')),
+      'The worker receives no shards that others refuse',
+    ],
+  ];
+}
+
+function applicationRows(): Row[] {
+  const ofClient = (file: string, name: string): number =>
+    sourceConstant(`libs/client/src/${file}.ts`, name);
+  return [
+    [
+      'Distinct warnings of one client',
+      count(ofClient('client-core', 'warningsMax')),
+      'Further warnings are dropped',
+    ],
+    [
+      'Time for which a frozen instance locks a TypeORM checkpoint',
+      seconds(ofClient('typeorm/typeorm-checkpoint-store', 'silenceMsMax')),
+      'PostgreSQL ends its transaction',
+    ],
+    [
+      'Attempts of `EventSubscriptions.rebuild` to replace a moving checkpoint',
+      count(ofClient('cqrs/event-subscription', 'rebuildAttemptsMax')),
+      'The call throws',
+    ],
+    [
+      'Messages that the controllers of server modules handle at once',
+      count(sourceConstant('src/application/application-nats-server.ts', 'inFlightMax')),
+      'A request gets an error; an event is dropped and logged',
+    ],
+    [
+      'Shutdown hooks of server modules',
+      seconds(sourceConstant('src/application/hosted-application.ts', 'shutdownHooksMsMax')),
+      'The node logs an error and exits with code 1',
+    ],
   ];
 }
 
@@ -590,6 +632,10 @@ ${limitTable(readRows())}
 ## Locks and elections in the Node client
 
 ${limitTable(lockRows())}
+
+## Applications
+
+${limitTable(applicationRows())}
 
 ## Namespace quotas
 

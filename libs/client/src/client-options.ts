@@ -44,7 +44,8 @@ export interface ClientOptions<
   readonly pendingMax?: number;
   /**
    * Maximum time for which `close()` of the client, an election or a shard worker waits for
-   * handlers to end and for locks to be released, in milliseconds. Default 10,000.
+   * handlers to end and for locks to be released, in milliseconds. It also limits how long a lease
+   * is renewed for a handler whose shard has moved. Default 10,000.
    */
   readonly closeTimeoutMs?: number;
   /** The name sent as `meta.actor` with every command that does not set its own. */
