@@ -133,7 +133,7 @@ async function restoreNode(args: readonly string[], options: ServeOptions): Prom
   return isDone ? printResult(text) : printError(text);
 }
 
-/** Runs `metad migrate`, which creates a data directory from those of the first release. */
+/** Runs `metad migrate`, which creates a data directory from those of release 0.1. */
 async function migrateNode(args: readonly string[], options: ServeOptions): Promise<number> {
   const { runMigration, parseMigrateArgs } = await import('./cli/migrate.js');
   const wanted = orReportErrors(() => parseMigrateArgs(args, process.env));

@@ -22,7 +22,7 @@ import { ProgressBar } from './metactl/output/progress-bar.js';
 
 /** Options of `metad migrate`, parsed from its arguments and environment. */
 interface MigrateArgs extends Pick<MigrationOptions, 'directory' | 'node' | 'cluster'> {
-  /** The data directories of the first release. */
+  /** The data directories of release 0.1. */
   readonly sources: readonly string[];
   /** The members of the migrated cluster, or null if METAD_MEMBERS is not set. */
   readonly members: readonly string[] | null;

@@ -17,7 +17,7 @@ export interface FailedRequest {
 /**
  * The points at which requests enter a node and answers leave it. This class is the injection
  * token, and its methods change nothing. `src/compat` provides subclasses that translate the
- * protocol of the first release.
+ * protocol of release 0.1.
  */
 export class ProtocolAdapter {
   /** Returns the body with which a request is handled and logged. The body is not validated yet. */

@@ -18,7 +18,7 @@ export type NatsSettings = Configuration['nats'];
 
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
 
-/** The maximum number of user partitions. Only a cluster of the first release can have so many. */
+/** The maximum number of user partitions. Only a cluster of release 0.1 can have so many. */
 export const PARTITIONS_MAX = 16_384;
 export const NEW_CLUSTER_PARTITIONS_MAX = 4_096;
 
@@ -290,7 +290,7 @@ const isUnder = (subject: string, prefix: string): boolean =>
 
 /**
  * Returns whether the nodes share their SQL tables. With `METAD_FORM=flat`, each node has its own
- * tables by default, because programs of the first release query the schema `metad_<node>`.
+ * tables by default, because programs of release 0.1 query the schema `metad_<node>`.
  */
 export const tableSharing = (env: Partial<Environment>): 'own' | 'shared' =>
   env.METAD_TABLES ?? (env.METAD_FORM === 'flat' ? 'own' : 'shared');
@@ -346,7 +346,7 @@ function toConfiguration(env: Environment) {
       },
     },
     database: databaseOf(env, schema),
-    /** The form of answers. `flat` serves programs written against the first release. */
+    /** The form of answers. `flat` serves programs written against release 0.1. */
     form: env.METAD_FORM,
     http: httpSettings(env),
     subjectPrefix: env.METAD_SUBJECT_PREFIX,

@@ -41,7 +41,7 @@ export function formatMultiPartitionPosition(
  * Parses a position, which must name at least one partition. Throws INVALID_ARGUMENT for `field` if
  * the position is malformed.
  *
- * A part may repeat the prefix `m1.<incarnation>.`, as in the first release and with
+ * A part may repeat the prefix `m1.<incarnation>.`, as in release 0.1 and with
  * `METAD_FORM=flat`. Such a part may also repeat a partition, and the higher index then counts.
  */
 export function parseLogPosition(text: string, field = 'position'): ClusterLogPosition {

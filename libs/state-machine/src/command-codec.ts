@@ -187,7 +187,7 @@ export function encodeJsonLogEntry<Type extends keyof Payloads>(
   return bytes;
 }
 
-/** Encodes the result of a log entry of the first release. */
+/** Encodes the result of a log entry of release 0.1. */
 export function encodeCarriedEntry({ time, ...payload }: CarriedEntry): Uint8Array {
   const stamp = { time: time as LogTime, monotonic: time, level: CARRIED_ENTRY_FEATURE_LEVEL };
   return encodeJsonLogEntry('carried', stamp, payload);

@@ -52,7 +52,7 @@ export class LogClock {
   }
 
   /**
-   * Advances the clocks to the time of a carried entry. The first release measured leases and the
+   * Advances the clocks to the time of a carried entry. Release 0.1 measured leases and the
    * deduplication window in log time, so the age advances by the same amount, also between terms.
    */
   carry(term: Term, time: LogTime): void {

@@ -367,7 +367,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   }
 
   /**
-   * Gives an empty state machine the state of a snapshot of the first release. `capture` then
+   * Gives an empty state machine the state of a snapshot of release 0.1. `capture` then
    * returns a snapshot in today's format, which carried entries can follow.
    */
   async restoreCarried(snapshot: CarriedSnapshot): Promise<void> {

@@ -1,6 +1,6 @@
 import type { FieldDeclaration } from '@metad/kinds';
 
-/** A column in a CSV export of the first release. */
+/** A column in a CSV export of release 0.1. */
 export interface FirstReleaseColumn {
   readonly title: string;
   /** The field of a nested record, or of a listed item, that the column shows. */
@@ -11,10 +11,10 @@ export interface FirstReleaseColumn {
   readonly absent?: string;
 }
 
-/** The cell that the first release wrote for an empty list or label map. */
+/** The cell that release 0.1 wrote for an empty list or label map. */
 export const EMPTY_COLLECTION_CELL = '-';
 
-/** The cell that the first release wrote in the column `kind` for a resource without a type. */
+/** The cell that release 0.1 wrote in the column `kind` for a resource without a type. */
 const UNTYPED_RESOURCE_CELL = 'resource';
 
 const column = (title: string, field = title): FirstReleaseColumn => ({ title, field });
@@ -24,7 +24,7 @@ const pairs = (title: string): FirstReleaseColumn => ({
   type: { type: 'labels' },
 });
 
-/** The CSV columns of the first release, by the query that lists the rows. */
+/** The CSV columns of release 0.1, by the query that lists the rows. */
 export const FIRST_RELEASE_CSV_COLUMNS: ReadonlyMap<string, readonly FirstReleaseColumn[]> =
   new Map([
     [
@@ -71,14 +71,14 @@ export const FIRST_RELEASE_CSV_COLUMNS: ReadonlyMap<string, readonly FirstReleas
     ],
   ]);
 
-/** Returns true if a cell stands for a missing value under the first release's column name. */
+/** Returns true if a cell stands for a missing value under release 0.1's column name. */
 export function isPlaceholderCell(header: readonly string[], index: number, cell: string): boolean {
   if (cell === UNTYPED_RESOURCE_CELL)
     return header[index] === 'kind' && header.includes('resource');
   return cell === EMPTY_COLLECTION_CELL && header[index] === 'labels' && header.includes('tenant');
 }
 
-/** The first release's column names that a CSV import accepts, with their fields, by kind. */
+/** Release 0.1's column names that a CSV import accepts, with their fields, by kind. */
 export const COLUMN_ALIASES: ReadonlyMap<string, Readonly<Record<string, string>>> = new Map([
   ['tenant', { tenant: 'tenantId' }],
   ['resource', { tenant: 'tenantId', resource: 'resourceId', kind: 'type' }],

@@ -1,7 +1,7 @@
 type Row = Readonly<Record<string, unknown>>;
 
 /**
- * Adds the first release's fields to a node in the JSON and YAML output of metactl. `description` is
+ * Adds release 0.1's fields to a node in the JSON and YAML output of metactl. `description` is
  * the node's reply to `node.describe`, which has `cluster`, `pid` and `startedAt`.
  */
 export function withFirstReleaseNodeFields(node: Row, isAway: boolean, description: Row = {}): Row {
@@ -9,7 +9,7 @@ export function withFirstReleaseNodeFields(node: Row, isAway: boolean, descripti
   return { ...node, ...Object.fromEntries(added), lagEntries: node['lag'], away: isAway };
 }
 
-/** Adds the first release's fields to a partition in the JSON and YAML output of metactl. */
+/** Adds release 0.1's fields to a partition in the JSON and YAML output of metactl. */
 export const withFirstReleasePartitionFields = (partition: Row): Row => ({
   ...partition,
   commitIndex: partition['commit'],

@@ -1,4 +1,4 @@
-/** Converts the details of errors to the rule ids and names of the first release. */
+/** Converts the details of errors to the rule ids and names of release 0.1. */
 import type { FieldError } from '@metad/contract';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import type { FailedRequest } from '../../common/protocol-adapter.js';
@@ -6,7 +6,7 @@ import { flattenRecord, isNestedRecord, type OwnershipTtlLookup } from './flat-r
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** The first release's rule ids, by kind and current rule id. */
+/** Release 0.1's rule ids, by kind and current rule id. */
 const OLD_RULES = new Map([
   ['tenant record-exists', 'tenant-exists'],
   ['tenant removed-without-dependents', 'tenant-without-resources'],

@@ -31,7 +31,7 @@ import { flattenPosition, flattenReply, formatFlatPosition } from './flat-replie
 import { parseFlatFilter } from './old-filters.js';
 import { OldNamesAdapter } from './old-names.adapter.js';
 
-/** Answers in the form of the first release. Nodes use this adapter with `METAD_FORM=flat`. */
+/** Answers in the form of release 0.1. Nodes use this adapter with `METAD_FORM=flat`. */
 @Injectable()
 export class FlatFormAdapter extends OldNamesAdapter {
   constructor(
@@ -90,7 +90,7 @@ export class FlatFormAdapter extends OldNamesAdapter {
     return { key: firstReleaseId(kind, key), data: flattenEventData(type, data) };
   }
 
-  /** The first release put a record's id into one token, even an id that contains a slash. */
+  /** Release 0.1 put a record's id into one token, even an id that contains a slash. */
   override eventSubject(subjects: NatsSubjectBuilders, change: RecordChange): string {
     const { namespace, kind, key } = change;
     if (!FIRST_RELEASE_KINDS.has(kind)) return super.eventSubject(subjects, change);

@@ -24,7 +24,7 @@ const GRANTED_TTL_COLUMN = `CASE WHEN kind = 'resource' AND owned_until IS NOT N
     ORDER BY g.index DESC, g.step DESC LIMIT 1
   ) END AS ttl_ms`;
 
-/** Returns the flat variant of a query. Queries that the first release lacked are unchanged. */
+/** Returns the flat variant of a query. Queries that release 0.1 lacked are unchanged. */
 export function flattenQuery(query: QueryDefinition, ttlOf: OwnershipTtlLookup): QueryDefinition {
   if (RECORD_LISTS.has(query.name)) {
     return adaptSqlQuery(query, (list) => ({

@@ -1,5 +1,5 @@
 /**
- * Converts records and events of the built-in kinds to the flat form of the first release. A flat
+ * Converts records and events of the built-in kinds to the flat form of release 0.1. A flat
  * record keeps `data`, and repeats the fields of `data` beside it.
  */
 import type { RecordBody } from '@metad/contract';
@@ -7,7 +7,7 @@ import { isObject } from '@metad/foundation';
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** The kinds that the first release had. Records of all other kinds have no flat form. */
+/** The kinds that release 0.1 had. Records of all other kinds have no flat form. */
 export const FIRST_RELEASE_KINDS: ReadonlySet<unknown> = new Set([
   'tenant',
   'resource',
@@ -19,7 +19,7 @@ export const FIRST_RELEASE_KINDS: ReadonlySet<unknown> = new Set([
 /** Returns the time to live of a resource's ownership, or undefined if it is not known. */
 export type OwnershipTtlLookup = (resource: RecordBody) => number | undefined;
 
-/** Returns the id that the first release showed for a record. A resource's id had no tenant. */
+/** Returns the id that release 0.1 showed for a record. A resource's id had no tenant. */
 export const firstReleaseId = (kind: unknown, key: string): string =>
   kind === 'resource' ? key.slice(key.indexOf('/') + 1) : key;
 

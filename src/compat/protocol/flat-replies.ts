@@ -11,7 +11,7 @@ import {
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** Formats a position as the first release did: one complete position for each partition. */
+/** Formats a position as release 0.1 did: one complete position for each partition. */
 export const formatFlatPosition = (
   incarnation: string,
   indexes: Iterable<readonly [number, number]>,

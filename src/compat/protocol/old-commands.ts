@@ -1,4 +1,4 @@
-/** Translates commands of the first release, which called a resource's `type` field `kind`. */
+/** Translates commands of release 0.1, which called a resource's `type` field `kind`. */
 import { isObject } from '@metad/foundation';
 import { resourceKindDeclaration } from '@metad/kinds';
 import { BATCH_COMMAND_NAME } from '@metad/kinds/rules';

@@ -1,4 +1,4 @@
-/** Watch filters of the first release, in which a resource's id did not include its tenant. */
+/** Watch filters of release 0.1, in which a resource's id did not include its tenant. */
 import type { StoredRecord } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
 import type { RecordPredicate } from '@metad/kinds';

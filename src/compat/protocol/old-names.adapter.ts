@@ -16,7 +16,7 @@ import { toCurrentParams, withShortResourceId } from './old-queries.js';
 type Data = Readonly<Record<string, unknown>>;
 
 /**
- * Accepts the names of the first release in requests that would otherwise be rejected. Every node
+ * Accepts the names of release 0.1 in requests that would otherwise be rejected. Every node
  * uses this adapter, whatever the form of its answers.
  */
 @Injectable()
@@ -49,7 +49,7 @@ export class OldNamesAdapter extends ProtocolAdapter {
   }
 
   /**
-   * Adds the list of partitions, without which the first release's client ignores the map and lets
+   * Adds the list of partitions, without which release 0.1's client ignores the map and lets
    * nodes forward its requests. The list is omitted if the reply might exceed the broker's limit.
    */
   override clusterMapFields(map: PartitionMapData): object {

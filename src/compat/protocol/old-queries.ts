@@ -1,4 +1,4 @@
-/** Query parameters of the first release: the resource field `kind`, and short resource ids. */
+/** Query parameters of release 0.1: the resource field `kind`, and short resource ids. */
 import { ALL_NAMESPACES } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import type {

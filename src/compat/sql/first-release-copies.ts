@@ -2,7 +2,7 @@ import { quoteIdentifier, type SqlSession } from '@metad/projection';
 import type { UnversionedCopy } from '../../projection/erasure/unversioned-copies.js';
 import { movedSchemaName } from './first-release-schema.js';
 
-/** The SQL expressions for a record's kind and key in each table of the first release. */
+/** The SQL expressions for a record's kind and key in each table of release 0.1. */
 const RECORD_COLUMNS = new Map([
   ['tenant', { kind: `'tenant'`, key: 'tenant_id' }],
   ['resource', { kind: `'resource'`, key: `tenant_id || '/' || resource_id` }],

@@ -1,5 +1,5 @@
 /**
- * Moves the tables of the first release out of a node's PostgreSQL schema.
+ * Moves the tables of release 0.1 out of a node's PostgreSQL schema.
  *
  * The old tables are never dropped, because they hold the audit, which is in no log. They move to
  * the schema `<name>_first_release`. The original schema is not renamed, so it keeps its owner, its
@@ -7,7 +7,7 @@
  */
 import { quoteIdentifier, sqlStateOf, describeFailure, type SqlSession } from '@metad/projection';
 
-/** A schema migration that only the first release has. */
+/** A schema migration that only release 0.1 has. */
 const FIRST_RELEASE_MIGRATION = 'Records1790000000002';
 
 const PROJECTION_VIEWS = ['tenant', 'resource', 'service_instance', 'shard', 'route', 'history'];
@@ -29,7 +29,7 @@ const INSUFFICIENT_PRIVILEGE = '42501';
 /** The SQL expression for the grantee of the `aclexplode` row `a`, as written in a GRANT. */
 const GRANTEE = `CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END`;
 
-/** A user's view or materialized view that reads a relation of the first release. */
+/** A user's view or materialized view that reads a relation of release 0.1. */
 interface DependentView {
   readonly name: string;
   /** The statement that redefines the view, or null if the view cannot read the new relations. */
@@ -37,7 +37,7 @@ interface DependentView {
 }
 
 export interface SchemaReplacement {
-  /** The schema that holds the first release's tables now. */
+  /** The schema that holds release 0.1's tables now. */
   readonly movedTo: string;
   /** Users' views that still read the old tables, which no longer change. */
   readonly staleViews: readonly string[];
@@ -51,7 +51,7 @@ const select = async <R extends object>(
   ...values: unknown[]
 ): Promise<readonly R[]> => (await session.run<R>({ text, values })).rows;
 
-/** Returns true if the first release created the tables in the session's current schema. */
+/** Returns true if release 0.1 created the tables in the session's current schema. */
 export async function isFirstReleaseSchema(session: SqlSession): Promise<boolean> {
   const tables = await select(session, `SELECT WHERE to_regclass('schema_migration') IS NOT NULL`);
   if (tables.length === 0) return false;
@@ -60,7 +60,7 @@ export async function isFirstReleaseSchema(session: SqlSession): Promise<boolean
 }
 
 /**
- * Moves the first release's objects out of the current schema and calls `createTables`. Then gives
+ * Moves release 0.1's objects out of the current schema and calls `createTables`. Then gives
  * readers their privileges on the new views, and redirects users' views to the new views. `session`
  * must be a transaction, so that an interruption changes nothing.
  */

@@ -1,7 +1,7 @@
 import type { TableExtension } from './extended-projection.js';
 
 /**
- * The SQL expression for a record's id in the first release, where a resource's id did not include
+ * The SQL expression for a record's id in release 0.1, where a resource's id did not include
  * the tenant. The history table has an index on this expression.
  */
 const SHORT_ID = `(CASE kind WHEN 'resource'
@@ -22,7 +22,7 @@ const VIEW_COLUMNS = `kind namespace record_id record_key valid_from_index step 
   valid_to`.split(/\s+/);
 
 /**
- * Returns the SELECT of the first release's `history` view. The window is partitioned by both forms
+ * Returns the SELECT of release 0.1's `history` view. The window is partitioned by both forms
  * of the id, so that PostgreSQL can use an index for a condition on either form.
  */
 const historyView = (table: string): string => `
@@ -42,7 +42,7 @@ const historyView = (table: string): string => `
     ORDER BY valid_from_index, step)`;
 
 /**
- * Gives the `history` view the columns and values of the first release. The `change` view, which
+ * Gives the `history` view the columns and values of release 0.1. The `change` view, which
  * metad's own queries read, is the same in both forms.
  */
 export const FLAT_HISTORY: TableExtension = {

@@ -1,5 +1,5 @@
 /**
- * The SQL views of the first release, for `METAD_FORM=flat`.
+ * The SQL views of release 0.1, for `METAD_FORM=flat`.
  *
  * The views are part of the table definitions, so the projection engine redirects them whenever it
  * switches to rebuilt tables. For the same reason, changing the form rebuilds these tables.
@@ -38,7 +38,7 @@ const RESOURCE_KIND: ComputedColumn = {
 const RECORD_COLUMNS = 'version fence created_at updated_at index partition';
 
 /**
- * Defines a view that starts with the first release's columns in their original order, followed by
+ * Defines a view that starts with release 0.1's columns in their original order, followed by
  * the table's other columns. metad's own queries need those other columns.
  */
 function viewStartingWith(
@@ -81,7 +81,7 @@ const FLAT_RESOURCE: TableExtension = {
   },
   table: (table) => ({
     ...table,
-    // The first release sorts resources by resource id, whereas the primary key starts with the
+    // Release 0.1 sorts resources by resource id, whereas the primary key starts with the
     // tenant id.
     indexes: [[], ['node'], ['type'], ['owner']].map((filter) => [
       ...filter,
@@ -120,7 +120,7 @@ const EXTENSIONS = new Map([
   ['history', FLAT_HISTORY],
 ]);
 
-/** Gives the built-in projections the views of the first release. Other projections are unchanged. */
+/** Gives the built-in projections the views of release 0.1. Other projections are unchanged. */
 export const withFlatViews = (
   definitions: readonly ProjectionDefinition[],
 ): readonly ProjectionDefinition[] =>

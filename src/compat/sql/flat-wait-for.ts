@@ -1,5 +1,5 @@
 /**
- * The statement that adapts `wait_for` and the `checkpoint` view to the first release. Afterwards
+ * The statement that adapts `wait_for` and the `checkpoint` view to release 0.1. Afterwards
  * `wait_for` also accepts positions of the form `m1.x.1.5,m1.x.2.7`, and `checkpoint` also lists
  * the projection `instance` under the name `service_instance`. Running it again has no effect.
  *

@@ -19,7 +19,7 @@ import {
 } from './first-release-schema.js';
 import { withFlatViews } from './flat-tables.js';
 
-/** Adapts the read model to the SQL names and the schemas of the first release. */
+/** Adapts the read model to the SQL names and the schemas of release 0.1. */
 @Injectable()
 export class SqlCompatibility implements ReadModelAdapter {
   readonly aliases = new Map([['service_instance', 'instance']]);

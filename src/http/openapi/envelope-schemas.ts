@@ -106,7 +106,7 @@ export const SHARED_OPENAPI_SCHEMAS = {
       details: ANYTHING,
     },
   },
-  // No operation refers to these three schemas. Code generated for the first release names them.
+  // No operation refers to these three schemas. Code generated for release 0.1 names them.
   CommandReply: commandReplySchema(ANYTHING),
   QueryReply: {
     ...queryReplySchema({ item: ANYTHING, items: { type: 'array', items: ANYTHING } }),

@@ -11,7 +11,7 @@ export class SchemaRequirementEntity {
   @PrimaryColumn('text')
   readonly migration!: string;
 
-  /** The first release of metad that includes the migration. */
+  /** Release 0.1 of metad that includes the migration. */
   @Column('text', { name: 'program' })
   readonly release!: string;
 }

@@ -27,7 +27,7 @@ export function migrationInstructions(folder: string, nodes: readonly string[]):
 }
 
 /**
- * Returns true if the launcher of the first release was the last one to start nodes in the folder.
+ * Returns true if the launcher of release 0.1 was the last one to start nodes in the folder.
  * Every later launcher writes a node secret to the nodes' environment files.
  */
 export function wasLastStartedByFirstRelease(folder: string): boolean {

@@ -28,7 +28,7 @@ const dataGetters = (...names: string[]): readonly Getter[] =>
     }),
   );
 
-/** The fields that the first release had at the top level of each built-in kind's records. */
+/** The fields that release 0.1 had at the top level of each built-in kind's records. */
 const GETTERS_BY_KIND = new Map<unknown, readonly Getter[]>([
   ['tenant', dataGetters('tenantId', 'cell', 'node', 'tier', 'labels')],
   ['resource', dataGetters('tenantId', 'resourceId', 'node', 'labels')],
@@ -45,7 +45,7 @@ const SHARD_VERSION = getter('version', function () {
 });
 
 /**
- * Lets a program of the first release read `record.node` instead of `record.data.node`. Does nothing
+ * Lets a program of release 0.1 read `record.node` instead of `record.data.node`. Does nothing
  * unless the value is a record of a built-in kind in the nested form.
  */
 export function addRecordGetters(record: unknown): void {
@@ -59,7 +59,7 @@ export function addRecordGetters(record: unknown): void {
   }
 }
 
-/** Adds the first release's fields to every record in the reply to a query. */
+/** Adds release 0.1's fields to every record in the reply to a query. */
 export function addQueryReplyGetters(query: string, { item, items }: QueryReply): void {
   if (query === 'ResolveShard' && isObject(item) && !('version' in item)) {
     Object.defineProperty(item, ...SHARD_VERSION);

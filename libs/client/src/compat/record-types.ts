@@ -1,7 +1,7 @@
 import type { CommandReply as NestedCommandReply, RecordBody } from '@metad/contract';
 import type { Route, Shard } from '@metad/kinds';
 
-// The types that let programs of the first release compile. That release had no `data` in a record:
+// The types that let programs of release 0.1 compile. That release had no `data` in a record:
 // the fields of the kind were at the top level.
 
 type Labels = Readonly<Record<string, string>>;
@@ -103,7 +103,7 @@ export type ResolvedShardVersion = {
   readonly version: number;
 };
 
-/** The first release's name for the type of a resource, in commands and list filters. */
+/** Release 0.1's name for the type of a resource, in commands and list filters. */
 export type ResourceKindField = Readonly<{
   /** @deprecated Use `type`. */
   kind?: string;

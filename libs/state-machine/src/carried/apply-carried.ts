@@ -41,7 +41,7 @@ export function applyCarriedEntry(
   invariant(state.level >= CARRIED_ENTRY_FEATURE_LEVEL, 'a carried entry requires feature level 3');
   const entry = JSON.parse(body) as Omit<CarriedEntry, 'time'>;
   const { commandId, command, actor, reason, rejected, renewals = [] } = entry;
-  // A fence of the first release is a log index, and a new fence is a version. The version counter
+  // A fence of release 0.1 is a log index, and a new fence is a version. The version counter
   // must therefore reach the index, so that later owners get higher fences.
   state.version = Math.max(state.version, state.index);
   const changes = entry.changes.map((change) => applyChange(state, change));
@@ -50,7 +50,7 @@ export function applyCarriedEntry(
   return { commandId, command, actor, provedBy: null, reason, changes, prolonged, rejected };
 }
 
-/** Fills the state of an empty partition from a snapshot of the first release. */
+/** Fills the state of an empty partition from a snapshot of release 0.1. */
 export async function loadCarriedSnapshot(
   state: UserPartitionState,
   { index, term, time, records, commands = [], horizon = 0 }: CarriedSnapshot,

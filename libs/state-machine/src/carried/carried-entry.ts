@@ -6,7 +6,7 @@ import type { AcceptedCommandOutcome, RejectedCommandOutcome } from '../outcome.
 export const CARRIED_ENTRY_FEATURE_LEVEL = 3;
 
 /**
- * The result of one log entry of the first release, whose rules differ from today's. `metad migrate`
+ * The result of one log entry of release 0.1, whose rules differ from today's. `metad migrate`
  * writes it at the index of the original entry, and the state machine applies it without deciding
  * anything. Field names, keys and events have today's form. Times are milliseconds since the epoch.
  */
@@ -35,7 +35,7 @@ interface CarriedRecordName {
   readonly key: string;
 }
 
-/** A record of the first release, with its owner and leases separated from its value. */
+/** A record of release 0.1, with its owner and leases separated from its value. */
 export interface CarriedRecord extends CarriedRecordName {
   readonly version: number;
   readonly value: JsonRecordData;
@@ -91,7 +91,7 @@ export type CarriedOutcome = (
   | Pick<RejectedCommandOutcome, 'accepted' | 'rejection'>
 ) & { readonly record: CarriedRecord | null };
 
-/** The state of a partition of the first release whose log before `index` no longer exists. */
+/** The state of a partition of release 0.1 whose log before `index` no longer exists. */
 export interface CarriedSnapshot {
   readonly index: number;
   readonly term: number;
@@ -105,7 +105,7 @@ export interface CarriedSnapshot {
 }
 
 /**
- * A command in a snapshot of the first release. The snapshot has neither the namespace nor the
+ * A command in a snapshot of release 0.1. The snapshot has neither the namespace nor the
  * request, but only a hash of both. Retries are answered without the events and the record.
  */
 export interface CarriedSnapshotCommand extends Pick<

@@ -4,7 +4,7 @@ import { isObject } from '@metad/foundation';
 import { BATCH_COMMAND_NAME } from '@metad/kinds/rules';
 
 /**
- * Returns the hash by which the first release recognised the retry of a command. That release
+ * Returns the hash by which release 0.1 recognised the retry of a command. That release
  * ignored null fields, and a resource's field `type` was called `kind`.
  */
 export function firstReleaseContentOf(
@@ -32,7 +32,7 @@ const withOldFieldNames = (fields: CommandFields): CommandFields => ({
   expect: renameTypeToKind(fields.expect),
 });
 
-/** Renames `type` to `kind`. No command of the first release had a field called `type`. */
+/** Renames `type` to `kind`. No command of release 0.1 had a field called `type`. */
 function renameTypeToKind(fields: unknown): unknown {
   if (!isObject(fields) || fields['type'] === undefined) return fields;
   const { type, ...others } = fields;

@@ -54,7 +54,7 @@ export interface DeduplicationEntry {
    */
   readonly bytes: number;
   readonly outcome: CommandOutcome;
-  /** True if `high` and `low` were computed by the first release, which hashed differently. */
+  /** True if `high` and `low` were computed by release 0.1, which hashed differently. */
   readonly hasFirstReleaseHash?: true;
 }
 

@@ -9,7 +9,7 @@ const NAMESPACES_MAX = 4_096;
  */
 export const OVERFLOW_NAMESPACE_NUMBER = 0;
 /**
- * Namespace number of the commands from a snapshot of the first release, which does not record a
+ * Namespace number of the commands from a snapshot of release 0.1, which does not record a
  * command's namespace. Such a command is found in every namespace.
  */
 export const ANY_NAMESPACE_NUMBER = 0xffff;
@@ -23,7 +23,7 @@ const RANGES_MAX = 8;
  * milliseconds of an existing range extends that range.
  */
 const RANGE_GAP_MS = 60_000;
-/** The first release assumed that a client's clock is at most this far ahead of the log time. */
+/** Release 0.1 assumed that a client's clock is at most this far ahead of the log time. */
 const CLIENT_CLOCK_AHEAD_MS_MAX = 5_000;
 
 /** Time ranges as a flat list of start and end timestamps, in ascending order. */
@@ -42,7 +42,7 @@ export interface EvictedCommandIdsSnapshot {
   readonly runs: readonly (readonly number[])[];
   /**
    * In every namespace, a command id with a timestamp up to this time may have been evicted.
-   * Present only if the partition began at a snapshot of the first release.
+   * Present only if the partition began at a snapshot of release 0.1.
    */
   readonly allUntil?: number;
 }

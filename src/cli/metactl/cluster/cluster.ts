@@ -47,7 +47,7 @@ function summary(view: PartitionView): OutputTableRow {
   return { partition, leader, term, commit, lag: maxReplicaLag([view]), replicas: names, problems };
 }
 
-/** Returns the partitions to print. JSON and YAML also have the first release's fields. */
+/** Returns the partitions to print. JSON and YAML also have release 0.1's fields. */
 function partitionRows(
   { printer }: MetactlSession,
   { partitions }: ClusterOverview,
@@ -56,7 +56,7 @@ function partitionRows(
   return printer.format === 'table' ? rows : rows.map(withFirstReleasePartitionFields);
 }
 
-/** Returns the nodes to print. JSON and YAML also have the first release's fields. */
+/** Returns the nodes to print. JSON and YAML also have release 0.1's fields. */
 async function nodeRows(
   session: MetactlSession,
   { nodes, away }: ClusterOverview,

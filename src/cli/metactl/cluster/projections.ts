@@ -293,7 +293,7 @@ async function runJobOnEachNode(
     );
   }
   const { printer } = session;
-  // Except for a rebuild, the first release printed the jobs of all nodes as one JSON or YAML list.
+  // Except for a rebuild, release 0.1 printed the jobs of all nodes as one JSON or YAML list.
   const mayBeList = node === undefined && work.verb !== 'rebuild' && printer.format !== 'table';
   const list: OutputTableRow[] | null =
     mayBeList && (await isFlatForm(session)) === true ? [] : null;

@@ -15,8 +15,8 @@ import { buildQueryRequest, fetchQueryPages } from './query-request.js';
 import { flattenRecord, resolveListQuery } from './shape.js';
 
 /**
- * Returns the list queries with which the first release exported a kind, or none if that export
- * does not differ from the nested one. For the argument `services`, the first release exported one
+ * Returns the list queries with which release 0.1 exported a kind, or none if that export
+ * does not differ from the nested one. For the argument `services`, release 0.1 exported one
  * row per service instead of the instances.
  */
 export function flatExportQueries(
@@ -33,7 +33,7 @@ export function flatExportQueries(
 }
 
 /**
- * Returns true if an export must have the first release's form. If the cluster's form is unknown, the
+ * Returns true if an export must have release 0.1's form. If the cluster's form is unknown, the
  * first item of the list query `query` decides.
  */
 export async function isFlatExport(session: MetactlSession, query: string): Promise<boolean> {
@@ -44,7 +44,7 @@ export async function isFlatExport(session: MetactlSession, query: string): Prom
 }
 
 /**
- * Exports the results of a list query in the first release's format. Yields chunks of text, each
+ * Exports the results of a list query in release 0.1's format. Yields chunks of text, each
  * with the number of records that it contains.
  */
 export async function* exportFlatList(
@@ -67,7 +67,7 @@ export async function* exportFlatList(
   }
 }
 
-/** Formats a listed item as a CSV row with the first release's columns. */
+/** Formats a listed item as a CSV row with release 0.1's columns. */
 function formatFlatCsvRow(columns: readonly FirstReleaseColumn[], item: OutputTableRow): string {
   const row = flattenRecord(item);
   const cells = columns.map(({ field, type, absent }) => {

@@ -2,7 +2,7 @@ import { UsageError } from '../../errors.js';
 import type { MetactlSession } from './metactl-session.js';
 
 /**
- * Returns true if output must have the first release's form. METAD_FORM decides if it is set, and
+ * Returns true if output must have release 0.1's form. METAD_FORM decides if it is set, and
  * the cluster's form otherwise. Returns null if the partition map, which states the cluster's form,
  * cannot be read, for example because the user lacks the permission.
  */
