@@ -3,7 +3,7 @@ import type { INestApplication } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { getRepositoryToken } from '@nestjs/typeorm';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { MetadClient } from '@metad/client';
+import type { MetadClient } from '@metad/client';
 import { METADATA_CLIENT } from '@metad/client/nest';
 import type { Repository } from 'typeorm';
 import { eventually } from '../../test/fixtures/eventually.js';

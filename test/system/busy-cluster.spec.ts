@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { MetadClient } from '@metad/client';
+import type { MetadClient } from '@metad/client';
 import { parseLogPosition } from '@metad/contract';
 import { eventually } from '../fixtures/eventually.js';
 import { TestCluster } from '../fixtures/cluster/test-cluster.js';

@@ -1,5 +1,8 @@
 import { decodeUrlComponent } from './decode-url-component.js';
 
+// The Raft core imports this library, and is type-checked without the globals of any platform.
+declare const URL: { canParse(url: string): boolean };
+
 const SCHEMES = ['nats', 'tls', 'tcp'];
 const PARTS = /^(?:([a-z]+):\/\/)?(?:([^\s/]*)@)?([^\s/@]+)\/?$/;
 
