@@ -12,7 +12,8 @@ export default defineConfig(
   tseslint.configs.recommendedTypeChecked,
   {
     languageOptions: {
-      parserOptions: { projectService: true, tsconfigRootDir: import.meta.dirname },
+      // An example's own tsconfig.json needs the installed package; the root one uses the source.
+      parserOptions: { project: 'tsconfig.json', tsconfigRootDir: import.meta.dirname },
     },
     rules: {
       // Every promise is awaited, or marked with `void` where that is deliberately not done.
@@ -44,7 +45,7 @@ export default defineConfig(
     files: JAVASCRIPT,
     languageOptions: {
       globals: globals.nodeBuiltin,
-      parserOptions: { projectService: false, project: 'tsconfig.scripts.json' },
+      parserOptions: { project: 'tsconfig.scripts.json' },
     },
   },
   {
@@ -52,11 +53,11 @@ export default defineConfig(
     languageOptions: { sourceType: 'commonjs', globals: globals.node },
     rules: { '@typescript-eslint/no-require-imports': 'off' },
   },
-  {
-    // An example's own tsconfig.json needs the installed package; the root one uses the source.
-    files: ['examples/*/src/**/*.ts'],
-    languageOptions: { parserOptions: { projectService: false, project: 'tsconfig.json' } },
-  },
+  // This code runs in a browser, and has the types of the DOM.
+  ...['src/dashboard/page', 'test/system/browser'].map((folder) => ({
+    files: [`${folder}/**/*.{ts,tsx}`],
+    languageOptions: { parserOptions: { project: `${folder}/tsconfig.json` } },
+  })),
   {
     // Every replica must compute the same result, so this code may not depend on the clock,
     // randomness, promises or the locale.

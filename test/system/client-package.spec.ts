@@ -185,5 +185,11 @@ function compile(file: string): string {
   const flags = ['--noEmit', '--strict', '--target', 'es2022', '--module', 'nodenext'];
   const types = ['--typeRoots', join(repository, 'node_modules/@types'), '--types', 'node'];
   const compiler = join(repository, 'node_modules/typescript/bin/tsc');
-  return runIn(folder, process.execPath, [compiler, ...flags, ...types, file]);
+  return runIn(folder, process.execPath, [
+    compiler,
+    ...flags,
+    ...types,
+    '--skipDefaultLibCheck',
+    file,
+  ]);
 }

@@ -66,6 +66,7 @@ it('knows where a resource is', async () => {
 
 const common = {
   declaration: true,
+  skipDefaultLibCheck: true,
   emitDecoratorMetadata: true,
   experimentalDecorators: true,
   allowSyntheticDefaultImports: true,
