@@ -21,6 +21,18 @@ describe('the verdict of a run', () => {
     });
   });
 
+  it.each([
+    ['PASS', 10],
+    ['NO PASS', 500],
+  ])('is %s when a command never succeeded and was rejected %i times', (verdict, answered) => {
+    const counts = {
+      AssignResource: busy,
+      DropShardMap: { answered: 0, unknown: 0, failed: 4 },
+      'DropShardMap refused': { answered, unknown: 0, failed: 0 },
+    };
+    expect(judge({ ...clean, counts }).verdict).toBe(verdict);
+  });
+
   it('is NO PASS when few operations were answered, or most were not', () => {
     const few = { AssignResource: { answered: 20, unknown: 0, failed: 0 } };
     const mostly = { AssignResource: { answered: 300, unknown: 900, failed: 0 } };

@@ -21,6 +21,7 @@ export interface RunVerdict {
 /** Minimum number of answered operations for a run to count as a meaningful test. */
 export const answeredMin = 200;
 const answeredShareMin = 0.3;
+const rejectionsWithoutSuccessMax = 100;
 
 /**
  * Returns the verdict of a run. FAIL means that a guarantee was violated. NO PASS means that no
@@ -39,8 +40,13 @@ function tooLittle(counts: Findings['counts']): string[] {
     rows.reduce((total, [, count]) => total + pick(count), 0);
   const answered = sum((count) => count.answered);
   const all = answered + sum((count) => count.unknown) + sum((count) => count.failed);
+  // Whether a rare command succeeds depends on timing, so a few rejections count as answers.
+  const isRareAndRejected = (name: string): boolean => {
+    const rejections = counts[`${name} refused`]?.answered ?? 0;
+    return rejections > 0 && rejections <= rejectionsWithoutSuccessMax;
+  };
   const reasons = rows
-    .filter(([, count]) => count.answered === 0)
+    .filter(([name, count]) => count.answered === 0 && !isRareAndRejected(name))
     .map(([name]) => `${name} was never answered`);
   if (answered < answeredMin) reasons.push(`only ${answered} operations were answered`);
   if (answered < all * answeredShareMin) {
