@@ -13,6 +13,11 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
+async function transferToNewMember() {
+  const reply = await cluster.admin('n2', 'partition.transfer', { partition: 0, to: 'n4' });
+  return reply['leader'] === 'n4';
+}
+
 describe('a member that was down while another one joined', () => {
   it('accepts the new member, even as the leader of partition 0', async () => {
     await cluster.stop('n1');
@@ -21,14 +26,16 @@ describe('a member that was down while another one joined', () => {
     cluster.launch('n4', { env: { METAD_LEADERS: 'apart' } });
     await cluster.ready('n4');
     await cluster.admin('n2', 'partition.pin', { partition: 0, voters });
-    await eventually('n4 leads partition 0', async () => {
-      const reply = await cluster.admin('n2', 'partition.transfer', { partition: 0, to: 'n4' });
-      return reply['leader'] === 'n4';
-    });
+    await eventually('n4 leads partition 0', transferToNewMember);
     cluster.launch('n1');
     await cluster.ready('n1');
-    const { items } = await cluster.admin('n1', 'partition.describe', { partition: 0 });
-    expect(items).toMatchObject([{ leader: 'n4', voters }]);
+    // An election may have replaced n4 in the meantime.
+    await eventually('n1 follows n4', async () => {
+      await transferToNewMember();
+      const { items } = await cluster.admin('n1', 'partition.describe', { partition: 0 });
+      expect(items).toMatchObject([{ leader: 'n4', voters }]);
+      return true;
+    });
   });
 });
 
