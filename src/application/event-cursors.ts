@@ -42,16 +42,16 @@ export class EventCursors {
     return this.repository.findBy({ incarnation: this.incarnation });
   }
 
-  /**
-   * Takes the lease on a partition's cursor and returns its index, or null if another node holds
-   * the lease. A cursor that does not exist yet is created at `initialIndex`, unless that is null.
-   */
-  async acquire(partition: number, initialIndex: number | null): Promise<number | null> {
-    const index = await this.lease(partition);
-    if (index !== null || initialIndex === null) return index;
-    const cursor = { incarnation: this.incarnation, partition, index: initialIndex };
+  /** Returns a partition's cursor in every incarnation that has used this database. */
+  async indexesByIncarnation(partition: number): Promise<ReadonlyMap<string, number>> {
+    const cursors = await this.repository.findBy({ partition });
+    return new Map(cursors.map(({ incarnation, index }) => [incarnation, index]));
+  }
+
+  /** Creates a partition's cursor, unless it exists. */
+  async create(partition: number, index: number): Promise<void> {
+    const cursor = { incarnation: this.incarnation, partition, index };
     await this.repository.createQueryBuilder().insert().values(cursor).orIgnore().execute();
-    return this.lease(partition);
   }
 
   /**
@@ -70,7 +70,11 @@ export class EventCursors {
     await this.repository.update(held, { index, holder: null, heldUntil: null });
   }
 
-  private async lease(partition: number): Promise<number | null> {
+  /**
+   * Takes the lease on a partition's cursor and returns its index. Returns null if the cursor does
+   * not exist or another node holds the lease.
+   */
+  async acquire(partition: number): Promise<number | null> {
     const { incarnation, node } = this;
     const result = await this.repository
       .createQueryBuilder()

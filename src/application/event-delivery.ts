@@ -10,7 +10,7 @@
  * - Events of a partition are published in log order, each after its predecessor has been handled.
  * - An event is published only after the running projections have committed its rows.
  * - The cursor moves after the handlers have run. A crash may repeat events, but it skips none.
- *   Events whose entries retention has removed are skipped, and the skipped range is logged.
+ * - Entries that are skipped, because they were trimmed or no cursor exists, are logged and counted.
  */
 import { Inject, Injectable, type OnApplicationBootstrap } from '@nestjs/common';
 import { EventBus } from '@nestjs/cqrs';
@@ -32,6 +32,8 @@ import { ApplicationHandlers } from '../events/application-handlers.js';
 import { PositionCompacted } from '../events/event-source.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import { ProjectionService, type ConnectedReadModel } from '../projection/projection.service.js';
+import { MetricsRegistry } from '../telemetry/metrics-registry.js';
+import { eventDeliveryMetrics } from './event-delivery-metrics.js';
 import { EventCursors, eventDeliveryCursorLeaseMs } from './event-cursors.js';
 
 /** Interval between two polls of all partitions for new events to deliver. */
@@ -65,6 +67,7 @@ export class EventDelivery implements OnApplicationBootstrap {
   private readonly observed = new Map<PartitionId, number>();
   private observedAt = -Infinity;
   private failure: { reason: string; at: number; isDenied: boolean } | null = null;
+  private readonly skippedEntries = { trimmed: 0, no_cursor: 0 };
   private isStopped = false;
 
   constructor(
@@ -77,12 +80,14 @@ export class EventDelivery implements OnApplicationBootstrap {
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
+    private readonly metrics: MetricsRegistry,
   ) {
     const onError = (error: unknown): void => this.recordFailure(error);
     this.passes = new PeriodicTask(clock, pollMs, () => this.deliverAll(), onError);
   }
 
   onApplicationBootstrap(): void {
+    this.metrics.expose(eventDeliveryMetrics(this.skippedEntries));
     const { log } = this.raft;
     for (const { partition } of log.recovered()) {
       this.indexAtStart.set(partition, log.partition(partition).lastIndex());
@@ -150,7 +155,8 @@ export class EventDelivery implements OnApplicationBootstrap {
     const { clock } = this;
     const cursors = await this.cursorsOf(session);
     let leaseEndsAt = clock.monotonic() + eventDeliveryCursorLeaseMs;
-    const stored = await cursors.acquire(partition, this.initialIndex(partition));
+    const stored =
+      (await cursors.acquire(partition)) ?? (await this.acquireMissingCursor(session, partition));
     if (stored === null) return;
     // Prefer the in-memory cursor if it is ahead of the stored one, which happens only if
     // PostgreSQL has lost recent transactions.
@@ -213,6 +219,7 @@ export class EventDelivery implements OnApplicationBootstrap {
     } catch (error) {
       if (!(error instanceof PositionCompacted)) throw error;
       const lowest = await this.source.lowestCursor(partition);
+      this.skippedEntries.trimmed += Math.max(0, lowest - after);
       this.logger.error(
         { partition, from: after + 1, to: lowest },
         'log entries were deleted before their events were delivered, so the event handlers of ' +
@@ -225,24 +232,68 @@ export class EventDelivery implements OnApplicationBootstrap {
     }
   }
 
+  /** Creates and leases a partition's cursor. Returns null if that is another node's task. */
+  private async acquireMissingCursor(
+    session: ConnectedReadModel,
+    partition: PartitionId,
+  ): Promise<number | null> {
+    const cursors = await this.cursorsOf(session);
+    const stored = await cursors.indexesByIncarnation(partition);
+    if (stored.has(session.incarnation)) return null;
+    const index = this.initialIndex(partition, stored);
+    if (index === null) return null;
+    await cursors.create(partition, index);
+    return cursors.acquire(partition);
+  }
+
   /**
    * Returns the log index at which to create a partition's missing event delivery cursor, or null
    * if this node must not create the cursor.
    *
-   * - Event handlers that are added to an existing cluster do not receive past events.
    * - If the cursor was lost because the database schema was dropped, the node that was delivering
    *   the events recreates the cursor at its own position.
    * - Otherwise, the partition's leader recreates a lost cursor at the position that it last read
    *   from the database.
+   * - A restored cluster continues at the cursor of a former incarnation, as far as both share the
+   *   log. If its first start finds no such cursor, it delivers the whole retained log.
+   * - Event handlers that are added to an existing cluster do not receive past events. A lost
+   *   database looks the same, so the skipped entries are reported.
    */
-  private initialIndex(partition: PartitionId): number | null {
+  private initialIndex(partition: PartitionId, stored: ReadonlyMap<string, number>): number | null {
     const { node, disk } = this.raft;
     const delivered = this.delivered.get(partition);
     if (delivered !== undefined) return delivered;
     const observed = this.observed.get(partition);
     if (observed !== undefined) return node.leaderOf(partition) === node.self ? observed : null;
-    const isFounder = this.directory.cluster().began.disks[node.self] === disk.own;
-    return this.indexAtStart.get(partition) ?? (isFounder ? 0 : this.source.head(partition));
+
+    const { began, forks = [] } = this.directory.cluster();
+    const ends = forks.map(({ lastIndexes }) => lastIndexes[partition] ?? 0);
+    const inherited = forks.flatMap(({ incarnation }, at) => {
+      const index = stored.get(incarnation);
+      return index === undefined ? [] : [Math.min(index, ...ends.slice(at))];
+    });
+    if (inherited.length > 0) return Math.max(...inherited);
+
+    const isFounder = began.disks[node.self] === disk.own;
+    const index = this.indexAtStart.get(partition) ?? (isFounder ? 0 : this.source.head(partition));
+    // At the first start after a restore, the log ends with the one entry that the restore added.
+    if (ends.at(-1) === index - 1) {
+      this.logger.warn(
+        { partition },
+        'the database has no event cursor from before the restore, so the event handlers of the ' +
+          'application receive all retained events again',
+      );
+      return 0;
+    }
+    if (index > 0) {
+      this.skippedEntries.no_cursor += index;
+      this.logger.warn(
+        { partition, from: 1, to: index },
+        'the database has no event cursor, so the event handlers of the application start after ' +
+          'these log entries; unless the handlers are new, they may have missed events',
+      );
+    }
+    return index;
   }
 
   private async cursorsOf(session: ConnectedReadModel): Promise<EventCursors> {

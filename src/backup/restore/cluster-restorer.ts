@@ -104,7 +104,12 @@ export class ClusterRestorer {
     const clusterId = options.cluster ?? manifest.clusterId;
     const incarnation = createIncarnationId(manifest, state, clusterId, this.startedAt);
     const after = { incarnation, clusterId, disks, expected, kinds, rules: program.fingerprint };
-    const command = buildBeginIncarnationCommand(state, after);
+    const lastIndexes = [end.index, ...[...this.begun.values()].map(({ index }) => index - 1)];
+    // A lossless restore migrates release 0.1, which has no event delivery to continue.
+    const command = {
+      ...buildBeginIncarnationCommand(state, after),
+      ...(!options.isLossless && { lastIndexes }),
+    };
     await this.begin(system, SYSTEM, end, this.first.ofSystem(command));
     return system.state() ?? state;
   }

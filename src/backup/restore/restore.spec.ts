@@ -250,6 +250,18 @@ describe('a restore', () => {
     expect(readdirSync(options.directory)).toEqual(['metad.stamp']);
   });
 
+  it('records where the log left the former incarnation', async () => {
+    const cluster = new InMemoryBackupSource();
+    cluster.write(3);
+    const { system } = await restored(await backedUp(cluster));
+    expect(system.state()?.forks).toEqual([
+      {
+        incarnation: system.state()?.former?.[0],
+        lastIndexes: [expect.any(Number), cluster.log.entries.length],
+      },
+    ]);
+  });
+
   it('starts again after an interrupted restore, also on a mount point', async () => {
     const cluster = new InMemoryBackupSource();
     cluster.write(3);

@@ -43,6 +43,9 @@ export function beginClusterIncarnation(
   // copy therefore gets no earlier ids, which keeps it from taking over the original's tables.
   const isCopy = clusterId !== state.clusterId;
   const former = [...(state.former ?? []), from].slice(-formerMax);
+  const { lastIndexes } = command;
+  const forks =
+    lastIndexes && [...(state.forks ?? []), { incarnation: from, lastIndexes }].slice(-formerMax);
   // The restored nodes hold every partition, whatever the replication factor at bootstrap was.
   const { replicas: _replicas, zones: _zones, ...formerBegan } = state.began;
   const began = { ...formerBegan, disks };
@@ -52,6 +55,7 @@ export function beginClusterIncarnation(
     incarnation,
     featureLevel,
     ...(!isCopy && { former }),
+    ...(!isCopy && forks && { forks }),
     began,
     members: names.map((node): ClusterMember => ({ node, disk: disks[node] ?? null })),
     forgotten: forgottenBy(state, Object.values(disks)),

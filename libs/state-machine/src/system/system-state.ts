@@ -21,6 +21,14 @@ export interface SystemState {
    */
   readonly former?: readonly string[];
   /**
+   * Where the logs left each recent former incarnation, newest last. `lastIndexes` holds the last
+   * shared log index by partition number. Restores record this from feature level 4 on.
+   */
+  readonly forks?: readonly {
+    readonly incarnation: string;
+    readonly lastIndexes: readonly number[];
+  }[];
+  /**
    * The cluster's feature level, a version number that enables new behaviour and data formats. See
    * `feature-level.ts`.
    */
@@ -183,6 +191,8 @@ export type SystemCommand =
     }
   | {
       readonly type: 'BeginIncarnation';
+      /** The last restored log index by partition number. Written from feature level 4 on. */
+      readonly lastIndexes?: readonly number[];
       /** The cluster's incarnation id before the restore or forced recovery. */
       readonly from: string;
       readonly incarnation: string;

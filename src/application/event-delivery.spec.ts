@@ -1,0 +1,78 @@
+import { describe, expect, it, jest } from '@jest/globals';
+import { systemClock } from '@metad/client';
+import { PositionCompacted } from '../events/event-source.js';
+import { MetricsRegistry } from '../telemetry/metrics-registry.js';
+import { EventCursors } from './event-cursors.js';
+import { EventDelivery } from './event-delivery.js';
+
+const FORKS = [
+  { incarnation: 'first', lastIndexes: [0, 10] },
+  { incarnation: 'second', lastIndexes: [0, 30] },
+];
+
+/** Delivers a log of 40 entries. `stored` holds the database's cursors by incarnation. */
+async function deliver(stored, { forks = FORKS, atStart = 31, lowest = 0 } = {}) {
+  jest.spyOn(EventCursors, 'open').mockResolvedValue({
+    list: async () => [],
+    indexesByIncarnation: async () => new Map(Object.entries(stored)),
+    create: async (_partition, index) => (stored.now = index),
+    acquire: async () => stored.now ?? null,
+    release: async () => undefined,
+  } as never);
+  let first;
+  const source = {
+    head: () => 40,
+    keepAfter: () => undefined,
+    lowestCursor: async () => lowest,
+    read: async (partition, after, count) => {
+      if (after < lowest) throw new PositionCompacted(partition, after);
+      first ??= after + 1;
+      return Array.from({ length: count }, (_, at) => ({ index: after + 1 + at, changes: [] }));
+    },
+  };
+  const log = jest.fn();
+  const metrics = new MetricsRegistry({ node: 'n1', cluster: 'c' });
+  const delivery = Reflect.construct(EventDelivery, [
+    {},
+    {},
+    source,
+    { map: () => ({ partitions: () => [1] }), cluster: () => ({ forks, began: { disks: {} } }) },
+    {
+      node: { self: 'n1' },
+      disk: { own: 'd' },
+      log: { recovered: () => [{ partition: 1 }], partition: () => ({ lastIndex: () => atStart }) },
+    },
+    { add: () => undefined },
+    { session: { incarnation: 'now', writes: () => true, projectedIndex: () => 40 } },
+    systemClock,
+    { warn: log, error: log },
+    metrics,
+  ]);
+  delivery.onApplicationBootstrap();
+  await delivery.deliverAll();
+  await delivery.deliverAll();
+  const metric = await metrics.registry
+    .getSingleMetric('metad_handler_skipped_entries_total')
+    ?.get();
+  const skipped = metric?.values.reduce((sum, { value }) => sum + value, 0);
+  return { first, skipped, logged: log.mock.calls.length };
+}
+
+describe('event delivery', () => {
+  it.each([
+    ['a restore with the same database', { first: 35, second: 20 }, {}, 21, 0, 0],
+    ['a restore with an older database', { first: 35 }, {}, 11, 0, 0],
+    ['a restore to before the cursor', { second: 38 }, {}, 31, 0, 0],
+    ['a restore with an empty database', {}, {}, 1, 0, 1],
+    ['a restore beside an unrelated cursor', { other: 25 }, {}, 1, 0, 1],
+    ['a restore of a trimmed log', { second: 20 }, { lowest: 25 }, 26, 5, 1],
+    ['a return to an older database', { now: 5 }, { forks: [] }, 6, 0, 0],
+    ['the loss of the database', {}, { forks: [] }, 32, 31, 1],
+    ['handlers are added to a restored cluster', {}, { atStart: 35 }, 36, 35, 1],
+  ])(
+    'continues or reports the gap after %s',
+    async (_name, stored, options, first, skipped, logged) => {
+      expect(await deliver(stored, options)).toEqual({ first, skipped, logged });
+    },
+  );
+});
