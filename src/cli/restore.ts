@@ -55,6 +55,16 @@ export function parseRestoreArgs(args: readonly string[], process: NodeJS.Proces
   };
 }
 
+/** Explains how long clients of the old cluster may still act on their locks and leases. */
+function describeLeaseWait(longestMs: number): string[] {
+  return [
+    longestMs > 0
+      ? `wait ${Math.ceil(longestMs / 1_000)} s between stopping the old cluster and starting this one, or a lock or lease may have two holders; that is the longest time to live found`
+      : 'found no lock or lease to wait for',
+    'locks and leases acquired after the restore point are unknown and free at once: wait at least the longest time to live that your clients use, or stop those clients',
+  ];
+}
+
 /** Restores a backup and returns whether it succeeded, with the message to print. */
 export async function restoreBackup(
   wanted: RestoreArgs,
@@ -76,6 +86,7 @@ export async function restoreBackup(
     const lines = [
       `restored ${made.records} records of cluster ${made.cluster}, as of ${formatIsoTime(made.moment)}`,
       ...made.notes,
+      ...describeLeaseWait(made.longestLeaseMs),
       `start ${node} with the data directory ${directory}; the restored cluster has incarnation id ${made.incarnation}`,
     ];
     if (expected.length > 0)

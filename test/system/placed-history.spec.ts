@@ -208,11 +208,18 @@ describe('a cluster with a replication factor', () => {
     await metactl(`recover plan --node ${outsider} --dead ${first.join()}`, lost);
 
     launch(survivor);
+    await metactl(
+      `recover plan --node ${outsider} --dead ${dead.join()},n9`,
+      /n9 .* not among the members/,
+    );
     const [plan, rescue] = [join(cluster.folder, 'plan.json'), join(cluster.folder, 'rescue')];
     await eventually('the recovery has saved the data', async () => {
       await writeFile(plan, await metactl(`recover plan --node ${outsider} --dead ${dead.join()}`));
       const applying = `recover apply ${plan} ${rescue} --node ${outsider} --i-accept-loss`;
-      return /metad restore/.test(await metactl(applying, /^exit 0|has changed since the plan/));
+      await rm(rescue, { recursive: true, force: true });
+      return /metad restore/.test(
+        await metactl(applying, /^exit 0|has changed since the plan|already contains/),
+      );
     });
 
     await cluster.stop(outsider, survivor);

@@ -1,5 +1,5 @@
 import { asLogIndex, asPartitionId, type LogTime, type PartitionId } from '@metad/foundation';
-import { hasSameJsonContent } from '@metad/eventsourcing';
+import { hasSameJsonContent, type StoredRecord } from '@metad/eventsourcing';
 import { PartitionStateMachine, SystemStateMachine, type SystemState } from '@metad/state-machine';
 import type { KindRegistry } from '@metad/kinds/rules';
 import type { DiskIdsByNode, SnapshotMeta, StateMachine } from '@metad/raft';
@@ -62,6 +62,8 @@ export class ClusterRestorer {
   readonly begun = new Map<PartitionId, SnapshotMeta>();
   readonly moment: LogTime;
   records = 0;
+  /** The longest time to live of a lock or an owner's lease in the replayed entries and records. */
+  longestLeaseMs = 0;
   notes: readonly string[] = [];
   private readonly startedAt: number;
   private readonly first: RestoreMarkerEntryEncoder;
@@ -116,12 +118,22 @@ export class ClusterRestorer {
 
   private async restoreUsers(partition: PartitionId): Promise<PartitionStateMachine> {
     const { registry } = this.options.program;
-    const machine = new PartitionStateMachine({ partition, registry, sink: () => undefined });
+    const machine = new PartitionStateMachine({
+      partition,
+      registry,
+      sink: ({ changes }) => changes.forEach(({ before }) => this.recordLease(before)),
+    });
     const end = await this.replay(machine, partition);
     await this.copyBase(partition, machine.horizon().index);
     await this.begin(machine, partition, end, this.first.ofUsers(this.options.isLossless));
     this.records += machine.records.size;
+    for (const record of machine.records.records()) this.recordLease(record);
     return machine;
+  }
+
+  private recordLease(record: StoredRecord | null): void {
+    const ownerMs = record?.ownership?.lease?.ttlMs;
+    this.longestLeaseMs = Math.max(this.longestLeaseMs, ownerMs ?? 0);
   }
 
   /**

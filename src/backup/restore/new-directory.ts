@@ -16,6 +16,9 @@ const STAMP = 'metad.stamp';
  * lock files.
  */
 const isNothing = (name: string): boolean => /^(lost\+found|lock(\..*)?)$/.test(name);
+/** True for the names that a restore writes. It must delete nothing else. */
+const isNodeFile = (name: string): boolean =>
+  /^(log|archive|snapshots|(metad\.stamp|identity|marks|sessions)(\..*)?)$/.test(name);
 
 /**
  * Creates a data directory completely or not at all, after removing the remains of an interrupted
@@ -53,7 +56,12 @@ export async function checkRestoreTarget(directory: string): Promise<void> {
   const held = found.filter((name) => !isNothing(name));
   // A restore moves `metad.stamp` into place last. If that file is missing and the staging
   // directory exists, the files are leftovers of an interrupted restore.
-  if (held.length === 0 || (held.includes(WORK) && !held.includes(STAMP))) return;
+  if (held.length === 0) return;
+  if (held.includes(WORK) && !held.includes(STAMP)) {
+    const staged = await readdir(join(directory, WORK));
+    if ([...held, ...staged].every((name) => name === WORK || isNothing(name) || isNodeFile(name)))
+      return;
+  }
   const what = held.slice(0, 3).join(', ');
   throw new RestoreRefused(
     `${directory} is not empty (it contains ${what}): specify an empty directory`,

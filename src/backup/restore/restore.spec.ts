@@ -262,6 +262,34 @@ describe('a restore', () => {
     ]);
   });
 
+  it.each(['photos', 'restoring/photos'])('does not take %s for its own remains', async (name) => {
+    const options = await backedUp(new InMemoryBackupSource());
+    for (const part of ['restoring', name])
+      mkdirSync(join(options.directory, part), { recursive: true });
+    await expect(restored(options)).rejects.toThrow('is not empty');
+  });
+
+  it('recognizes all its files after an interruption before the last one', async () => {
+    const options = await backedUp(new InMemoryBackupSource());
+    await restored(options);
+    rmSync(join(options.directory, 'metad.stamp'));
+    mkdirSync(join(options.directory, 'restoring'));
+    expect((await restored(options)).result.records).toBe(0);
+  });
+
+  it('reports the longest time to live of an owner', async () => {
+    const cluster = new InMemoryBackupSource();
+    cluster.log.send('PlaceTenant', { tenantId: 't', cell: 'eu' });
+    cluster.log.send('AssignResource', { tenantId: 't', resourceId: 'r', node: 'n' });
+    cluster.log.send('ClaimOwnership', {
+      tenantId: 't',
+      resourceId: 'r',
+      owner: 'a',
+      ttlMs: 90_000,
+    });
+    expect((await restored(await backedUp(cluster))).result.longestLeaseMs).toBe(90_000);
+  });
+
   it('starts again after an interrupted restore, also on a mount point', async () => {
     const cluster = new InMemoryBackupSource();
     cluster.write(3);

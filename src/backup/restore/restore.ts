@@ -30,6 +30,8 @@ export interface RestoreResult {
   readonly incarnation: string;
   readonly records: number;
   readonly moment: LogTime;
+  /** See `ClusterRestorer.longestLeaseMs`. */
+  readonly longestLeaseMs: number;
   /** Messages for the operator about changes to kinds that the restore has cancelled. */
   readonly notes: readonly string[];
 }
@@ -82,12 +84,12 @@ export async function fillDataDirectory(
     const now = asLogTime(Math.floor(clock.now()));
     const restoration = new ClusterRestorer(manifest, { from, to }, disks, options, now);
     const { incarnation, former = [] } = await restoration.run();
-    const { begun, records, moment } = restoration;
+    const { begun, records, moment, longestLeaseMs } = restoration;
     await initializeRestoredLogs(log, begun);
     // A member list with an incarnation but no log position marks a restored directory that has
     // never been started. See `JoinHandshake.restored`.
     await identity.remember({ disks, asOf: 0, incarnation, former });
-    return { cluster, incarnation, records, moment, notes: restoration.notes };
+    return { cluster, incarnation, records, moment, longestLeaseMs, notes: restoration.notes };
   } finally {
     await log.close();
   }

@@ -4,6 +4,7 @@ import {
   describeMissingReplicas,
   NoRecovery,
   partitionsFromOutdatedReplicas,
+  partitionsWithoutMajority,
   partitionsWithoutReplica,
   planRecovery,
   recoveryPlanSchema,
@@ -44,6 +45,7 @@ async function describeCluster(session: MetactlSession, by = '_any') {
   const reply = await session.admin(by, 'backup', 'cluster', { unconfirmed: true });
   return {
     about: { cluster: String(reply['cluster']), incarnation: String(reply['incarnation']) },
+    members: reply['members'] as readonly string[],
     partitions: reply['partitions'] as readonly ClusterPartition[],
   };
 }
@@ -92,6 +94,10 @@ export const inspectSurvivors = subcommandWithRequestTimeout({ node }, async (se
     );
 });
 
+const STOP_WRITES =
+  'Stop all clients that write or renew leases, or restart the surviving nodes with a ' +
+  'METAD_SUBJECT_PREFIX that only metactl uses and with their HTTP ports closed to clients.';
+
 const PLANNING = {
   node,
   dead: stringFlag('<nodes>', 'nodes that are permanently lost, such as n2,n3'),
@@ -102,9 +108,26 @@ async function planFor(
   dead: readonly string[],
   by: string | undefined,
 ): Promise<RecoveryPlan> {
-  const { about, partitions } = await describeCluster(session, by);
+  const { about, members, partitions } = await describeCluster(session, by);
   try {
-    const plan = planRecovery(about, await survey(session, by), dead, partitions);
+    const reports = await survey(session, by);
+    const known = new Set([...members, ...reports.flatMap(({ voters }) => voters)]);
+    const unknown = dead.find((name) => !known.has(name));
+    if (unknown !== undefined) {
+      throw new NoRecovery(
+        `node ${unknown} is listed as dead but is not among the members ${[...known].join(', ')}`,
+      );
+    }
+    const plan = planRecovery(about, reports, dead, partitions);
+    const lost = partitionsWithoutMajority(reports, dead, partitions);
+    const writable = plan.partitions
+      .map(({ partition }) => partition)
+      .filter((id) => !lost.includes(id));
+    if (writable.length > 0) {
+      session.printer.note(
+        `Partitions ${writable.join(', ')} still accept commands, and those that arrive after recover apply will be lost. ${STOP_WRITES}`,
+      );
+    }
     const outdated = partitionsFromOutdatedReplicas(plan, partitions);
     if (outdated.length > 0) {
       session.printer.note(
@@ -155,12 +178,24 @@ export const applyRecoveryPlan = subcommandWithClusterConnection(
     const now = await planFor(session, wanted.dead, values.node);
     if (!hasSameJsonContent(now, wanted)) {
       throw new UsageError(
-        'the cluster has changed since the plan was created: run metactl recover plan again',
+        'the cluster has changed since the plan was created: stop all writes, then run metactl recover plan again',
       );
     }
     const { printer } = session;
     const survivors = new Map(now.partitions.map(({ partition, node }) => [partition, node]));
     const manifest = await backUpWithProgress(session, place, { ...values, survivors });
+    const outgrown = (await planFor(session, wanted.dead, values.node)).partitions
+      .filter(
+        ({ partition, commitIndex }) =>
+          commitIndex > findBackedUpLogRange(manifest, partition).last,
+      )
+      .map(({ partition }) => partition);
+    if (outgrown.length > 0) {
+      throw new UsageError(
+        `the cluster has changed since the plan was created, and ${place} lacks the latest commands of partitions ${outgrown.join(', ')}: ` +
+          'stop all writes, then run metactl recover plan again and apply the plan to an empty directory',
+      );
+    }
     const partial = [...survivors.keys()].filter(
       (partition) => findBackedUpLogRange(manifest, partition).after > 0,
     );
@@ -178,6 +213,7 @@ export const applyRecoveryPlan = subcommandWithClusterConnection(
       `Move the data directory of ${first} elsewhere and keep it. Then run on that machine:`,
     );
     printer.text(`  metad restore ${place} --node ${first} --members ${now.members.join()}`);
+    printer.text('That command prints how long to wait for the holders of locks and leases.');
   },
 );
 
