@@ -100,7 +100,7 @@ describe('a trimmed cluster', () => {
     await moveTo('cell-c');
     expect(await metactl('backup', 'create', backup)).toMatchObject({
       code: 0,
-      err: expect.stringContaining('no longer covers times before'),
+      err: expect.stringContaining('cannot restore the times between'),
     });
     expect(await backedUpRange()).toMatchObject({ after: horizon });
   });

@@ -239,6 +239,14 @@ export interface DecodedStateMachineEntry extends LogEntryHeaderFields {
   readonly body: string;
 }
 
+/**
+ * Reads the timestamp of an entry of any type and feature level. Later formats must keep it at this
+ * offset, because the backup tools of earlier releases read it.
+ */
+export function readEntryTime(data: Uint8Array): LogTime {
+  return new DataView(data.buffer, data.byteOffset, data.length).getFloat64(4, true) as LogTime;
+}
+
 /** Decodes a log entry. Throws `UnreadableEntry` if this binary is too old to read it. */
 export function decodeStateMachineEntry(
   data: Uint8Array,

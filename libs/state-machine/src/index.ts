@@ -16,6 +16,7 @@ export {
   encodeCommandLogEntry,
   encodeJsonLogEntry,
   decodeStateMachineEntry,
+  readEntryTime,
 } from './command-codec.js';
 export type {
   LogEntryHeaderFields,

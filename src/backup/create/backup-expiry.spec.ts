@@ -195,7 +195,21 @@ describe('a backup of a trimmed cluster', () => {
     const made = await make();
     expect(rangeOf(made)).toMatchObject({ after: 30, last: 50 });
     expect(earliestTime(made)).toBe(trimmedAt);
-    expect(warnings).toEqual([expect.stringContaining('no longer covers times before')]);
+    expect(warnings).toEqual([expect.stringContaining('cannot restore the times between')]);
+    await verify();
+  });
+
+  it('keeps the range before a gap until it expires', async () => {
+    cluster.write(10);
+    const files = Object.keys((await make()).files);
+    cluster.write(2);
+    await trimAndWrite();
+    await make({ keepMs });
+    await make();
+    expect(Object.keys((await verify()).files)).toEqual(expect.arrayContaining(files));
+    cluster.write(25);
+    expect((await make({ keepMs })).partitions[1]).not.toHaveProperty('earlier');
+    expect(storedFiles()).not.toEqual(expect.arrayContaining(files));
     await verify();
   });
 

@@ -43,6 +43,9 @@ export interface BackupFolderOptions {
  */
 const OWNER = 'cluster.json';
 
+/** Matches the names of archive and snapshot files, including unfinished ones. */
+const OWN_FILE_NAME = /^p\d+\.\d/;
+
 /**
  * A backup directory that is open for writing. The files in the previous manifest stay unchanged
  * until the next manifest is in place, so a failure never damages the previous backup.
@@ -90,8 +93,7 @@ export class BackupFolder {
       const sealed = textOf(fileSystem, `${directory}/${MANIFEST_FILE_NAME}`);
       const last = sealed === null ? null : verifyAndParseManifest(sealed, secret);
       const said = textOf(fileSystem, `${directory}/${OWNER}`);
-      const owner =
-        last ?? (said === null ? null : (JSON.parse(said) as ClusterIdentityAndVersion));
+      const owner = last ?? (said === null ? null : parseOwner(said, directory));
       if (owner !== null) mustBeOf(owner, cluster, remote?.address ?? directory);
       else {
         const { cluster: name, clusterId, incarnation } = cluster;
@@ -199,7 +201,8 @@ export class BackupFolder {
     for (const folder of BACKUP_FOLDERS) {
       for (const name of fileSystem.list(`${directory}/${folder}`)) {
         const isPart = Object.hasOwn(files, `${folder}/${name}`);
-        if (!isPart) fileSystem.remove(`${directory}/${folder}/${name}`);
+        if (!isPart && OWN_FILE_NAME.test(name))
+          fileSystem.remove(`${directory}/${folder}/${name}`);
       }
     }
     return whole;
@@ -214,9 +217,20 @@ export const backupSnapshotPath = (partition: PartitionId, index: number): strin
  * not list, so it could otherwise destroy other data, such as a node's data directory.
  */
 function mustBeFree(fileSystem: FileSystem, directory: string): void {
-  const names = fileSystem.list(directory).filter((name) => !name.startsWith('lock'));
+  const names = fileSystem.list(directory).filter((name) => !/^lock(?![a-z])/.test(name));
   if (names.length === 0 || names.includes(MANIFEST_FILE_NAME) || names.includes(OWNER)) return;
   const message = `${directory} contains ${names[0]} and is not a backup: specify an empty directory`;
+  throw new BackupFault(message, { code: 'BACKUP_FOREIGN' });
+}
+
+function parseOwner(text: string, directory: string): ClusterIdentityAndVersion {
+  try {
+    const owner = JSON.parse(text) as ClusterIdentityAndVersion;
+    if (typeof owner.clusterId === 'string') return owner;
+  } catch {
+    // Another program wrote the file.
+  }
+  const message = `${directory} contains an unrelated ${OWNER} and is not a backup: specify an empty directory`;
   throw new BackupFault(message, { code: 'BACKUP_FOREIGN' });
 }
 

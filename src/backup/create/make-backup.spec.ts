@@ -95,6 +95,28 @@ describe('a backup', () => {
     await verify();
   });
 
+  it('copies entries of a feature level that this release does not support', async () => {
+    cluster.write(3);
+    for (const { data } of cluster.log.entries) data[2] = 99;
+    cluster.facts = { ...cluster.facts, featureLevel: 99 };
+    expect((await make()).partitions[1]?.last).toBe(3);
+  });
+
+  it.each(['cluster.json', 'locksmith.txt'])(
+    'rejects a directory with a foreign %s',
+    async (name) => {
+      disk.open(`${directory}/${name}`, 'create').close();
+      await expect(make()).rejects.toMatchObject({ code: 'BACKUP_FOREIGN' });
+    },
+  );
+
+  it('leaves foreign files in its folders', async () => {
+    await make();
+    disk.open(`${directory}/archive/notes.txt`, 'create').close();
+    await make();
+    expect(disk.list(`${directory}/archive`)).toContain('notes.txt');
+  });
+
   it('fetches newer snapshots periodically', async () => {
     for (let round = 0; round < 30; round += 1) {
       cluster.write(10);

@@ -1,5 +1,5 @@
 import { delay, asLogIndex, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
-import { decodeStateMachineEntry } from '@metad/state-machine';
+import { readEntryTime } from '@metad/state-machine';
 import { SnapshotCorruption, type Entry, type StoredSnapshot } from '@metad/raft';
 import { BackupFault, type BackedUpPartition } from '../manifest.js';
 import type { BackupExpiry } from './backup-expiry.js';
@@ -298,7 +298,7 @@ export class PartitionCopier {
   private async firstStamp(partition: PartitionId, from: LogIndex): Promise<number | null> {
     for await (const run of this.folder.archive.read(partition, from)) {
       const stamped = run.find(({ kind }) => kind === 'command');
-      if (stamped !== undefined) return decodeStateMachineEntry(stamped.data, false).time;
+      if (stamped !== undefined) return readEntryTime(stamped.data);
     }
     return null;
   }

@@ -46,6 +46,26 @@ const restore = (cluster: InMemoryBackupSource, backup: string, moment: number) 
   });
 
 describe('a restore of a trimmed cluster', () => {
+  it('reaches the times before each gap, and rejects a time in a gap', async () => {
+    const cluster = new InMemoryBackupSource();
+    const { log, clock } = cluster;
+    log.level = 3;
+    const backup = mkdtempSync(join(folder, 'backup-'));
+    const counts = new Map<number, number>();
+    for (let round = 0; round < 3; round += 1) {
+      cluster.write(2);
+      counts.set(log.now - 1, log.machine.records.size - 1).set(log.now, log.machine.records.size);
+      await makeBackup({ directory: backup, source: cluster, clock });
+      cluster.write(2);
+      await trim(cluster);
+    }
+    for (const [moment, records] of counts) {
+      expect(await restore(cluster, backup, moment)).toMatchObject({ records });
+      rmSync(`${backup}-restored`, { recursive: true });
+    }
+    await expect(restore(cluster, backup, log.now - 5_000)).rejects.toThrow(/in a gap/);
+  });
+
   it('has the records and horizon of any time that the backup claims, and can be replayed', async () => {
     const steps = fc.array(fc.constantFrom('write', 'write', 'idle', 'trim', 'back up'), {
       minLength: 4,

@@ -13,6 +13,10 @@ const FLAGS = {
   dryRun: booleanFlag('with --raise: show what would change without changing it'),
 };
 
+const OLDER_TOOLS_NOTE =
+  'upgrade these tools before the level is raised: metactl 0.3 or older wherever it creates backups, ' +
+  'and every older program that runs "metactl backup verify --replay" or "metad restore"';
+
 const COLUMNS = [
   ...fieldColumns('node', 'version'),
   fieldColumn('knows up to', 'knownLevel'),
@@ -44,6 +48,7 @@ async function raiseLevel(
 ): Promise<void> {
   const { printer } = session;
   let reply = await session.admin('_any', 'cluster', 'raise', { dryRun: true });
+  if (reply.outcome === 'raised') printer.note(OLDER_TOOLS_NOTE);
   if (!dryRun && reply.outcome === 'raised') {
     await backUpBeforeChange(session, first);
     reply = await session.admin('_any', 'cluster', 'raise', { dryRun });
