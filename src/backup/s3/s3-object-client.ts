@@ -1,4 +1,5 @@
 /** The only module that imports the AWS SDK. It is loaded when a backup in S3 is first accessed. */
+import { createHash } from 'node:crypto';
 import { createReadStream, createWriteStream } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
@@ -149,7 +150,7 @@ function createClient(env: NodeJS.ProcessEnv): S3Client {
   const accessKeyId = env['AWS_ACCESS_KEY_ID'];
   const secretAccessKey = env['AWS_SECRET_ACCESS_KEY'];
   const sessionToken = env['AWS_SESSION_TOKEN'];
-  return new S3Client({
+  const client = new S3Client({
     region: env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || 'us-east-1',
     ...(endpoint && { endpoint, forcePathStyle: true }),
     // Keys in the environment take precedence. The SDK would prefer AWS_PROFILE to them.
@@ -160,10 +161,30 @@ function createClient(env: NodeJS.ProcessEnv): S3Client {
     ...(!env['AWS_MAX_ATTEMPTS'] && { maxAttempts: defaultAttemptsMax }),
     // Some stores reject the SDK's optional checksum headers. The signature of an upload covers its
     // body, and a download is compared with the checksum in the manifest.
-    requestChecksumCalculation: 'WHEN_REQUIRED',
-    responseChecksumValidation: 'WHEN_REQUIRED',
+    ...(!env['AWS_REQUEST_CHECKSUM_CALCULATION'] && {
+      requestChecksumCalculation: 'WHEN_REQUIRED',
+    }),
+    ...(!env['AWS_RESPONSE_CHECKSUM_VALIDATION'] && {
+      responseChecksumValidation: 'WHEN_REQUIRED',
+    }),
     requestHandler: { connectionTimeout: connectMsMax, socketTimeout: silenceMsMax },
   });
+  if (env['AWS_REQUEST_CHECKSUM_CALCULATION']?.toUpperCase() !== 'WHEN_SUPPORTED')
+    addContentMd5(client);
+  return client;
+}
+
+/** Adds Content-MD5 to every upload, because a bucket with Object Lock requires a checksum. */
+function addContentMd5(client: S3Client): void {
+  client.middlewareStack.add(
+    (next) => (args) => {
+      const { Body } = args.input as { Body?: unknown };
+      if (typeof Body !== 'string' && !(Body instanceof Uint8Array)) return next(args);
+      const ContentMD5 = createHash('md5').update(Body).digest('base64');
+      return next({ ...args, input: { ...args.input, ContentMD5 } });
+    },
+    { step: 'initialize' },
+  );
 }
 
 function nullIfMissing(error: unknown): null {
@@ -178,7 +199,8 @@ function isBrokenConnection(error: unknown): boolean {
 }
 
 function describeError(error: unknown): string {
-  if (error instanceof S3ServiceException) return `${error.$metadata.httpStatusCode} ${error.name}`;
+  if (error instanceof S3ServiceException)
+    return `${error.$metadata.httpStatusCode} ${error.name}: ${error.message}`;
   const { name, message, code = name } = error as NodeJS.ErrnoException;
   if (name !== 'CredentialsProviderError') return message || code;
   return `no credentials were found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or provide a profile or a role (${message})`;
