@@ -22,6 +22,13 @@ const partitionSchema = z.strictObject({
   from: time,
   /** The backup contains everything that was committed up to this time. */
   until: time,
+  /**
+   * Ranges that precede a gap in the log, oldest first; omitted if there are none. Releases up to
+   * 0.3 reject a manifest with this field, which keeps them from deleting the ranges' files.
+   */
+  earlier: z
+    .array(z.strictObject({ after: count, last: count, from: time, until: time }))
+    .optional(),
 });
 
 /** The folders of a backup that hold the files which the manifest lists. */
@@ -54,6 +61,8 @@ const manifestSchema = z.strictObject({
 
 export type BackupManifest = Readonly<z.infer<typeof manifestSchema>>;
 export type BackedUpPartition = BackupManifest['partitions'][number];
+export type EarlierRange = NonNullable<BackedUpPartition['earlier']>[number];
+type TimeRange = Pick<BackedUpPartition, 'from' | 'until'>;
 
 export type BackupErrorCode =
   /**
@@ -84,10 +93,27 @@ export class BackupFault extends Error {
   }
 }
 
-/** Returns the time range to which all partitions can be restored. */
+/** Returns every time range to which all partitions can be restored, oldest first. */
+export function allRestorableTimeRanges({
+  partitions,
+}: Pick<BackupManifest, 'partitions'>): TimeRange[] {
+  return partitions
+    .map((each) => [...(each.earlier ?? []), each].map(({ from, until }) => ({ from, until })))
+    .reduce((common, own) =>
+      common
+        .flatMap((a) => own.map((b) => intersect([a, b])))
+        .filter(({ from, until }) => from <= until),
+    );
+}
+
+/** Returns the latest time range to which all partitions can be restored. */
 export function restorableTimeRange({ partitions }: Pick<BackupManifest, 'partitions'>) {
-  const from = partitions.map((each) => each.from).reduce((a, b) => (a > b ? a : b));
-  const until = partitions.map((each) => each.until).reduce((a, b) => (a < b ? a : b));
+  return intersect(partitions);
+}
+
+function intersect(ranges: readonly TimeRange[]): TimeRange {
+  const from = ranges.map((each) => each.from).reduce((a, b) => (a > b ? a : b));
+  const until = ranges.map((each) => each.until).reduce((a, b) => (a < b ? a : b));
   return { from, until };
 }
 

@@ -48,6 +48,20 @@ export class BackupExpiry {
     return span;
   }
 
+  /** Returns true if a snapshot that follows a span is older than the retention period. */
+  async hasExpired(
+    partition: PartitionId,
+    { age }: PartitionBackupPosition,
+    { last }: ContiguousLogSpan,
+  ): Promise<boolean> {
+    const { folder } = this;
+    const next = folder.snapshotsOf(partition).find((index) => index > last);
+    if (age === undefined || next === undefined) return false;
+    if (age - (await folder.clockOfSnapshot(partition, next)).age < this.keepMs) return false;
+    await folder.verifySnapshot(partition, next);
+    return true;
+  }
+
   /** Returns the entries after a snapshot, and rewrites the file that also has earlier entries. */
   private async spanAfter(partition: PartitionId, index: number): Promise<ContiguousLogSpan> {
     const { folder } = this;

@@ -79,7 +79,7 @@ export async function makeBackup(options: MakeBackupOptions): Promise<BackupMani
     if (restarted.length > 0) {
       onWarning?.(
         `the cluster deleted log entries of partitions ${restarted.join(', ')} before they were backed up, ` +
-          `so the backup no longer covers times before ${restorableTimeRange(made).from}: back up more often`,
+          `so the backup cannot restore the times between its earlier ranges and ${restorableTimeRange(made).from}: back up more often`,
       );
     }
     if (expiry !== null && [...marks.values()].every(({ age }) => age === undefined)) {

@@ -1,13 +1,15 @@
 import { delay, asLogIndex, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
 import { readEntryTime } from '@metad/state-machine';
 import { SnapshotCorruption, type Entry, type StoredSnapshot } from '@metad/raft';
-import { BackupFault, type BackedUpPartition } from '../manifest.js';
+import { BackupFault, type BackedUpPartition, type EarlierRange } from '../manifest.js';
+import { findBackedUpLogRange } from '../read/history.js';
 import type { BackupExpiry } from './backup-expiry.js';
 import { backupSnapshotPath, type BackupFolder } from './backup-folder.js';
 import type { BackupSource, PartitionBackupPosition } from './backup-source.js';
 import { selectSnapshotsToKeep } from './kept-snapshots.js';
 import {
   archiveFileBytesMax,
+  findRestorableLogSpans,
   selectArchiveFilesToMerge,
   longestContiguousLogSpanAfter,
   type ContiguousLogSpan,
@@ -114,8 +116,13 @@ export class PartitionCopier {
         const copied = await this.reach(partition, usesBase ? mark : { ...mark, base: null });
         const kept = (await this.options.expiry?.unexpiredPart(partition, mark, copied)) ?? copied;
         const described = await this.describe(partition, mark, await this.join(partition, kept));
-        const previousLast = this.previous(partition)?.last ?? Infinity;
-        return { ...described, hasRestarted: copied.after > previousLast };
+        const { earlier, files } = await this.keepEarlierRanges(partition, mark, copied.after);
+        return {
+          ...described,
+          about: { ...described.about, ...(earlier.length > 0 && { earlier }) },
+          files: [...files, ...described.files],
+          hasRestarted: copied.after > (this.previousRanges(partition).at(-1)?.after ?? Infinity),
+        };
       } catch (fault) {
         rethrowUnlessDeleted(fault);
       }
@@ -173,6 +180,9 @@ export class PartitionCopier {
     const wantsWholeLog = previousLast === 0 && options.withHistory !== false && !isTrimmed;
     const hasFirstEntry = folder.entriesOf(partition).some(({ first }) => first === 1);
     if (wantsWholeLog || hasFirstEntry || points.size + offered.length === 0) points.add(0);
+    // A gap is never filled later, for the same reason.
+    const latestStart = this.previousRanges(partition).at(-1)?.after ?? 0;
+    for (const point of points) if (point < latestStart) points.delete(point);
     // An earlier snapshot of the node would bring expired entries back into the backup. It is the
     // last resort, for a backup that has lost files.
     return [...new Set([...[...points].sort((a, b) => a - b), ...offered])];
@@ -180,6 +190,76 @@ export class PartitionCopier {
 
   private previous(partition: PartitionId): BackedUpPartition | undefined {
     return this.folder.last?.partitions.find((known) => known.partition === partition);
+  }
+
+  /** Returns all ranges of a partition in the previous manifest, oldest first. */
+  private previousRanges(partition: PartitionId): readonly EarlierRange[] {
+    const previous = this.previous(partition);
+    if (previous === undefined || this.folder.last === null) return [];
+    const { after, last } = findBackedUpLogRange(this.folder.last, partition);
+    return [
+      ...(previous.earlier ?? []),
+      { after, last, from: previous.from, until: previous.until },
+    ];
+  }
+
+  /**
+   * Returns the unexpired ranges that end before the index `start`, and their files. If a range has
+   * lost files, the parts that can still be restored are kept.
+   */
+  private async keepEarlierRanges(
+    partition: PartitionId,
+    mark: PartitionBackupPosition,
+    start: number,
+  ): Promise<{ earlier: EarlierRange[]; files: string[] }> {
+    const { folder } = this;
+    const { expiry } = this.options;
+    const ranges = this.previousRanges(partition);
+    const snapshots = folder.snapshotsOf(partition);
+    const earlier: EarlierRange[] = [];
+    const files: string[] = [];
+    let covered = -1;
+    for (const whole of findRestorableLogSpans(folder.entriesOf(partition), snapshots)) {
+      const range = ranges.find(({ after, last }) => after <= whole.after && whole.after <= last);
+      if (range === undefined || whole.after <= covered || whole.after >= start) continue;
+      covered = whole.last;
+      if (await expiry?.hasExpired(partition, mark, whole)) continue;
+      const span = (await expiry?.unexpiredPart(partition, mark, whole)) ?? whole;
+      const { after, last } = span;
+      const from = await this.earliestRestorableTime(partition, span, range);
+      const until =
+        last >= range.last
+          ? Date.parse(range.until)
+          : await this.latestCompleteTime(partition, span);
+      if (from === null || until === null) continue;
+      earlier.push({
+        after,
+        last,
+        from: new Date(from).toISOString(),
+        until: new Date(until).toISOString(),
+      });
+      const held = snapshots.filter((index) => index >= after && index <= last);
+      files.push(
+        ...span.files.map(({ path }) => path),
+        ...held.map((index) => backupSnapshotPath(partition, index)),
+      );
+    }
+    return { earlier, files };
+  }
+
+  /** Returns the time just before a span's last command, whose timestamp a lost entry may share. */
+  private async latestCompleteTime(
+    partition: PartitionId,
+    { after, last }: ContiguousLogSpan,
+  ): Promise<number | null> {
+    if (after === last) return null;
+    let time: number | null = null;
+    for await (const run of this.folder.archive.read(partition, asLogIndex(after + 1))) {
+      const stamped = run.findLast(({ kind }) => kind === 'command');
+      if (stamped !== undefined) time = readEntryTime(stamped.data) - 1;
+      if (run.at(-1)?.index === last) break;
+    }
+    return time;
   }
 
   private async isWorthCopying(
@@ -262,7 +342,11 @@ export class PartitionCopier {
     span: ContiguousLogSpan,
   ): Promise<Omit<CopiedPartition, 'hasRestarted'>> {
     const { after, last, files } = span;
-    const began = await this.earliestRestorableTime(partition, span);
+    const began = await this.earliestRestorableTime(
+      partition,
+      span,
+      this.previousRanges(partition).findLast((range) => range.after <= after),
+    );
     const from = new Date(Math.min(began ?? time, time)).toISOString();
     const held = this.folder.snapshotsOf(partition);
     // Snapshots that expire are spaced by time, and each one is needed as a later starting point.
@@ -284,14 +368,15 @@ export class PartitionCopier {
   private async earliestRestorableTime(
     partition: PartitionId,
     { after, files }: ContiguousLogSpan,
+    previous: EarlierRange | undefined,
   ): Promise<number | null> {
     if (after === 0 || partition === 0) {
+      if (previous?.after === after) return Date.parse(previous.from);
       return files.length === 0 ? null : this.firstStamp(partition, asLogIndex(after + 1));
     }
     // A leader's clock may have been behind when the snapshot's last entry was written. The time
     // range must not grow backward for that reason.
     const { time } = await this.folder.clockOfSnapshot(partition, after);
-    const previous = this.previous(partition);
     return Math.max(time, previous === undefined ? 0 : Date.parse(previous.from));
   }
 

@@ -18,14 +18,42 @@ export interface BackedUpLogRange {
 }
 
 /**
- * Returns the range of log entries and the snapshots that a backup holds for a partition. Throws
- * `BackupFault` if the range has a gap.
+ * Returns the range of log entries and the snapshots that restore a partition to `moment`, or by
+ * default its latest range. Throws `BackupFault` if entries of the range are missing.
  */
 export function findBackedUpLogRange(
   manifest: BackupManifest,
   partition: number,
+  moment: number | null = null,
 ): BackedUpLogRange {
-  const last = manifest.partitions.find((each) => each.partition === partition)?.last ?? 0;
+  const ranges = listedRanges(manifest, partition);
+  const covering = ranges.findLast(
+    ({ from, until }) =>
+      moment !== null && Date.parse(from) <= moment && moment <= Date.parse(until),
+  );
+  return findRangeEndingAt(manifest, partition, (covering ?? ranges.at(-1))?.last ?? 0);
+}
+
+/** Returns all ranges of a partition, oldest first. Throws `BackupFault` if entries are missing. */
+export function findAllBackedUpLogRanges(
+  manifest: BackupManifest,
+  partition: number,
+): BackedUpLogRange[] {
+  return listedRanges(manifest, partition).map(({ last }) =>
+    findRangeEndingAt(manifest, partition, last),
+  );
+}
+
+const listedRanges = ({ partitions }: BackupManifest, partition: number) =>
+  partitions.flatMap((each) =>
+    each.partition === partition ? [...(each.earlier ?? []), each] : [],
+  );
+
+function findRangeEndingAt(
+  manifest: BackupManifest,
+  partition: number,
+  last: number,
+): BackedUpLogRange {
   const files: BackupArchiveFile[] = [];
   const snapshots: number[] = [];
   for (const [path, { bytes }] of Object.entries(manifest.files)) {
@@ -36,7 +64,7 @@ export function findBackedUpLogRange(
     if (snapshot?.partition === partition) snapshots.push(snapshot.index);
   }
   const span = findRestorableLogSpans(files, snapshots).find((each) => each.last >= last);
-  if (span === undefined)
+  if (span === undefined || span.after > last)
     throw new BackupFault(`log entries of partition ${partition} are missing from the backup`);
   const { after } = span;
   const from = snapshots.filter((index) => index >= after && index <= last);

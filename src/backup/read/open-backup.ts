@@ -1,7 +1,7 @@
 import { realFileSystem, type FileSystem } from '@metad/raft';
 import { hashFile, fileSizeOrNull, type FileSizeAndChecksum } from '../file-hash.js';
 import { BackupFault, verifyAndParseManifest, type BackupManifest } from '../manifest.js';
-import { findBackedUpLogRange } from './history.js';
+import { findAllBackedUpLogRanges } from './history.js';
 import { openBackupLocation, type BackupLocation } from './backup-location.js';
 
 export interface ReadBackupOptions {
@@ -81,7 +81,7 @@ async function readConsistently<Result>(
   for (let attempt = 1; ; attempt += 1) {
     const sealed = await origin.readManifestText();
     const manifest = verifyAndParseManifest(sealed, options.secret);
-    for (const { partition } of manifest.partitions) findBackedUpLogRange(manifest, partition);
+    for (const { partition } of manifest.partitions) findAllBackedUpLogRanges(manifest, partition);
     try {
       await origin.download(manifest);
       await checkFiles(directory, manifest, options, sound);

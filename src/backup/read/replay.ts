@@ -4,7 +4,7 @@ import { BUILT_IN_COMPILED_KINDS, type CompiledInKinds } from '@metad/kinds/cust
 import { loadKeyHashFunction } from '@metad/contract';
 import { replayLog, ReplayGap, type LogEntryArchive, type SnapshotStore } from '@metad/raft';
 import { BackupFault } from '../manifest.js';
-import { findBackedUpLogRange, type BackedUpLogRange } from './history.js';
+import { findAllBackedUpLogRanges, type BackedUpLogRange } from './history.js';
 import type { OpenedBackup, ReadBackupOptions } from './open-backup.js';
 import { openBackupStores } from './stores.js';
 
@@ -27,9 +27,10 @@ export async function replayBackup(
 ): Promise<void> {
   await loadKeyHashFunction();
   const { archive, snapshots } = openBackupStores({ directory, manifest }, clock, fileSystem);
-  const histories = manifest.partitions.map(
-    ({ partition }) =>
-      [asPartitionId(partition), findBackedUpLogRange(manifest, partition)] as const,
+  const histories = manifest.partitions.flatMap(({ partition }) =>
+    findAllBackedUpLogRanges(manifest, partition).map(
+      (range) => [asPartitionId(partition), range] as const,
+    ),
   );
   const total = histories.reduce((sum, [, { after, last }]) => sum + last - after, 0);
   let done = 0;

@@ -80,7 +80,9 @@ export class ClusterRestorer {
     this.startedAt = incarnationStartTime(manifest, now);
     this.first = new RestoreMarkerEntryEncoder(this.moment, now, this.startedAt);
     const ids = manifest.partitions.map(({ partition }) => asPartitionId(partition));
-    this.histories = new Map(ids.map((id) => [id, findBackedUpLogRange(manifest, id)]));
+    this.histories = new Map(
+      ids.map((id) => [id, findBackedUpLogRange(manifest, id, options.moment)]),
+    );
     this.stepsMax = [...this.histories.values()].reduce((sum, one) => sum + stepsOf(one), 0);
   }
 

@@ -3,7 +3,7 @@ import type { DynamicKindsDiff } from '@metad/kinds/rules';
 import { decodeStateMachineEntry, type SystemCommand } from '@metad/state-machine';
 import { formatIsoTime, parseIsoTime } from '@metad/eventsourcing';
 import type { Entry } from '@metad/raft';
-import { restorableTimeRange, type BackupManifest } from '../manifest.js';
+import { allRestorableTimeRanges, restorableTimeRange, type BackupManifest } from '../manifest.js';
 
 /**
  * Thrown when the requested restore is not possible with the given backup or target directory.
@@ -31,11 +31,17 @@ export const latestRestorableTime = (manifest: BackupManifest): LogTime =>
 
 /** Throws `RestoreRefused` if the backup does not cover the given time for every partition. */
 export function checkRestoreTime(manifest: BackupManifest, moment: LogTime): void {
-  const { from, until } = restorableTimeRange(manifest);
-  if (moment >= timeOf(from) && moment <= timeOf(until)) return;
-  const asked = formatIsoTime(moment);
+  const ranges = allRestorableTimeRanges(manifest);
+  const begun = ranges.filter(({ from }) => timeOf(from) <= moment);
+  if (begun.some(({ until }) => moment <= timeOf(until))) return;
+  const listed =
+    ranges.map(({ from, until }) => `${from} to ${until}`).join(', ') || 'only its latest state';
+  const gap =
+    begun.length > 0 && begun.length < ranges.length
+      ? '; it lies in a gap, for which the backup has no log entries'
+      : '';
   throw new RestoreRefused(
-    `${asked} is outside the time range of this backup: ${from} to ${until}`,
+    `${formatIsoTime(moment)} is outside the time range of this backup: ${listed}${gap}`,
   );
 }
 
@@ -65,6 +71,6 @@ export async function* entriesBeforeCutoff(
   for await (const run of runs) {
     const end = run.findIndex(isBeyond);
     if (end !== 0) yield end < 0 ? run : run.slice(0, end);
-    if (end >= 0) return;
+    if (end >= 0 || run.at(-1)?.index === last) return;
   }
 }

@@ -1,5 +1,6 @@
 import { AdminApiBackupSource } from '../../../backup/create/admin-api-backup-source.js';
 import {
+  allRestorableTimeRanges,
   BackupFault,
   restorableTimeRange,
   type BackupErrorCode,
@@ -181,12 +182,21 @@ function printManifest(
 ): void {
   const { files, partitions, ...facts } = made;
   const { from, until } = restorableTimeRange(made);
+  const ranges = allRestorableTimeRanges(made);
   if (printer.format !== 'table')
-    return printer.value({ place, ...facts, from, until, partitions });
+    return printer.value({ place, ...facts, from, until, ranges, partitions });
   const range =
     from <= until ? `from ${from} to ${until}` : `only to its latest state, of ${until}`;
   printer.text(`${place} can restore cluster ${facts.cluster} ${range}`);
-  if (isVerbose) printer.rows(partitions);
+  for (const earlier of ranges.filter((one) => one.from < from).reverse()) {
+    printer.text(`  and, before a gap, from ${earlier.from} to ${earlier.until}`);
+  }
+  if (!isVerbose) return;
+  printer.rows(
+    partitions.flatMap(({ partition, earlier = [], ...latest }) =>
+      [...earlier, latest].map(({ last, from, until }) => ({ partition, last, from, until })),
+    ),
+  );
 }
 
 /**
