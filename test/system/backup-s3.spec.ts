@@ -236,6 +236,20 @@ describeWith(missingS3Server(), 'a backup in S3', () => {
     expect(unfinished.Uploads ?? []).toEqual([]);
   });
 
+  it.each([
+    ['WHEN_REQUIRED', 'content-md5'],
+    ['WHEN_SUPPORTED', 'x-amz-checksum-crc32'],
+  ])('sends the checksum that Object Lock requires with %s', async (setting, header) => {
+    process.env['AWS_REQUEST_CHECKSUM_CALCULATION'] = setting;
+    answer(400, ({ method, headers }) => method === 'PUT' && !(header in headers));
+    expect(namesOf(await make())).toEqual(await storedNames());
+    const path = join(folder, 'parts');
+    const content = Buffer.alloc(9 * 1024 * 1024);
+    await writeFile(path, content);
+    await new S3ObjectClient(Bucket, prefix).upload('parts', path, content.length);
+    expect(await storedNames()).toContain('parts');
+  });
+
   it('uses the credentials of a role', async () => {
     const role = createServer((_, response) => {
       response.end(

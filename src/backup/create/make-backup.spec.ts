@@ -97,7 +97,8 @@ describe('a backup', () => {
 
   it('copies entries of a feature level that this release does not support', async () => {
     cluster.write(3);
-    for (const { data } of cluster.log.entries) data[2] = 99;
+    // The in-memory source decodes the last entry itself.
+    for (const { data } of cluster.log.entries.slice(0, -1)) data[2] = 99;
     cluster.facts = { ...cluster.facts, featureLevel: 99 };
     expect((await make()).partitions[1]?.last).toBe(3);
   });
