@@ -1,6 +1,7 @@
 import type { AuditEventKind, StoredAuditEvent } from './audit-event.js';
 import {
   hashAuditEvent,
+  parseAuditGapEvent,
   parseAuditLogTruncationEvent,
   type AuditChainLink,
 } from './audit-chain.js';
@@ -16,6 +17,8 @@ export interface AuditChainVerification {
   readonly hash: string;
   /** Describes the oldest row that was tampered with, or null if the chain is intact. */
   readonly fault: string | null;
+  /** The ranges of sequence numbers that the chain records as lost, oldest first, if any. */
+  readonly gaps?: readonly { readonly from: number; readonly to: number }[];
 }
 
 /**
@@ -25,6 +28,7 @@ export interface AuditChainVerification {
  */
 export class AuditChainVerifier {
   private rows = 0;
+  private readonly gaps: { from: number; to: number }[] = [];
   private newest: AuditChainLink | null = null;
   /**
    * The audit row that was checked most recently. Each row's hash covers the hash of the row before
@@ -86,16 +90,22 @@ export class AuditChainVerifier {
    * `before` is the previous stored row, or the newest row that retention deleted.
    */
   private compare(row: StoredAuditEvent & AuditChainLink, before: AuditChainLink): void {
-    const missing = row.place - before.place - 1;
+    const gap = parseAuditGapEvent(row);
+    const missing = (gap?.kept.place ?? row.place - 1) - before.place;
+    const meetsGap =
+      gap === null || (gap.kept.hash === before.hash && gap.lost.place === row.place - 1);
+    const hash = hashAuditEvent(this.node, row.place, (gap?.lost ?? before).hash, row);
     if (missing > 0) {
       this.fault = `${missing} row(s) removed before ${describeRow(row)}`;
-    } else if (missing < 0 || hashAuditEvent(this.node, row.place, before.hash, row) !== row.hash) {
+    } else if (missing < 0 || !meetsGap || hash !== row.hash) {
       this.fault = `${describeRow(row)} was changed or inserted`;
+    } else if (gap !== null) {
+      this.gaps.unshift({ from: gap.kept.place + 1, to: gap.lost.place });
     }
   }
 
   end(): AuditChainVerification {
-    const { kind, rows, above, gone } = this;
+    const { kind, rows, above, gone, gaps } = this;
     const { place, hash } = this.newest ?? { place: 0, hash: '' };
     if (above !== null) {
       const last = highest([...gone.keys()].filter((each) => each < above.place));
@@ -104,7 +114,12 @@ export class AuditChainVerifier {
     const knownLast = highest([...this.known.keys()]);
     if (knownLast > place)
       this.fault ??= `${knownLast - place} row(s) removed after place ${place}`;
-    return { kind, rows, place, hash, fault: this.fault };
+    // Anyone who can write the table can forge a gap, so a gap does not excuse a known row.
+    const lost = [...this.known.keys()].find((each) =>
+      gaps.some(({ from, to }) => from <= each && each <= to),
+    );
+    if (lost !== undefined) this.fault ??= `the known row at place ${lost} was lost in a gap`;
+    return { kind, rows, place, hash, fault: this.fault, ...(gaps.length > 0 && { gaps }) };
   }
 }
 

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { canonicalJson } from '@metad/foundation';
+import { canonicalJson, isObject } from '@metad/foundation';
 import type { AuditEvent, AuditEventKind, ChainedAuditEvent } from './audit-event.js';
 
 /** An audit row's sequence number in its hash chain, counted from 1 without gaps, and its hash. */
@@ -90,3 +90,37 @@ export function parseAuditLogTruncationEvent({
   if (action !== TRIMMED || outcome !== 'done') return null;
   return { place: Number(details['place']), hash: String(details['hash']) };
 }
+
+const GAP = 'audit.gap';
+
+/** The audit rows after `kept`, up to and including `lost`, that the database no longer has. */
+export interface AuditGap {
+  readonly kept: AuditChainLink;
+  readonly lost: AuditChainLink;
+}
+
+/**
+ * Creates the audit event that records missing rows. It follows the newest lost row in the chain,
+ * so no sequence number is used twice.
+ */
+export const createAuditGapEvent = (
+  kind: AuditEventKind,
+  gap: AuditGap,
+  cause: 'database-changed' | 'deleted',
+  at: number,
+): AuditEvent => ({
+  ...createAuditLogTruncationEvent(kind, gap.lost, at),
+  action: GAP,
+  details: { ...gap, cause },
+});
+
+/** Returns the gap that `event` records, if a change of the database explains that gap. */
+export function parseAuditGapEvent({ action, outcome, details }: AuditEvent): AuditGap | null {
+  if (action !== GAP || outcome !== 'done') return null;
+  const { kept, lost, cause } = details;
+  if (cause !== 'database-changed' || !isLink(kept) || !isLink(lost)) return null;
+  return kept.place < lost.place ? { kept, lost } : null;
+}
+
+const isLink = (value: unknown): value is AuditChainLink =>
+  isObject(value) && Number.isInteger(value['place']) && typeof value['hash'] === 'string';

@@ -1,12 +1,14 @@
 import { join } from 'node:path';
 import { Global, Module } from '@nestjs/common';
 import { AuditFeed } from './audit-feed.js';
+import { AuditHeadFile } from './audit-head-file.js';
 import { AuditLog } from './audit-log.js';
 import { FileAuditStore } from './file-audit-store.js';
 import { AUDIT_STORE, type AuditStore } from './audit-store.js';
 import { PgDatabase } from '@metad/projection';
 import type { Configuration } from '../config/configuration.js';
-import { NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
+import type { Logger } from '../common/logger.js';
+import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import { CommandModule } from '../command/command.module.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { AuditRecorder } from './audit-recorder.js';
@@ -28,7 +30,7 @@ const filesMax = 4;
   providers: [
     {
       provide: AUDIT_STORE,
-      inject: [NODE_CONFIGURATION_TOKEN, PartitionDirectory],
+      inject: [NODE_CONFIGURATION_TOKEN, PartitionDirectory, LOGGER],
       useFactory: storeOf,
     },
     AuditFeed,
@@ -43,6 +45,7 @@ export class AuditModule {}
 function storeOf(
   { node, database, dataDir, audit }: Configuration,
   directory: PartitionDirectory,
+  logger: Logger,
 ): AuditStore {
   if (database === null) {
     const file = join(dataDir, 'audit', 'audit.jsonl');
@@ -51,5 +54,8 @@ function storeOf(
   const connection = { connectionsMax: 1, statementTimeoutMs, applicationName: 'metad audit' };
   const incarnation = () => (directory.known ? directory.cluster().incarnation : null);
   const opened = new PgDatabase({ ...database, ...connection });
-  return new SqlAuditStore(opened, node, incarnation, audit.rowsMax);
+  const heads = new AuditHeadFile(join(dataDir, 'audit'), (err) =>
+    logger.warn({ stage: 'audit', err }, 'failed to read or write the heads of the audit chains'),
+  );
+  return new SqlAuditStore(opened, node, incarnation, audit.rowsMax, heads);
 }

@@ -1,12 +1,19 @@
+import { isDeepStrictEqual } from 'node:util';
 import { classifySqlError, typeOrmRepositoryForSession, sqlStateOf } from '@metad/projection';
 import type { SqlDatabase, SqlSession } from '@metad/projection';
 import { IsNull } from 'typeorm/find-options/operator/IsNull.js';
 import { LessThan } from 'typeorm/find-options/operator/LessThan.js';
 import { LessThanOrEqual } from 'typeorm/find-options/operator/LessThanOrEqual.js';
 import { Not } from 'typeorm/find-options/operator/Not.js';
-import { AuditChain, createAuditLogTruncationEvent, type AuditChainLink } from './audit-chain.js';
+import {
+  AuditChain,
+  createAuditGapEvent,
+  createAuditLogTruncationEvent,
+  type AuditChainLink,
+} from './audit-chain.js';
 import { AUDIT_EVENT_KINDS } from './audit-event.js';
 import type { AuditEvent, AuditEventKind, StoredAuditEvent } from './audit-event.js';
+import type { AuditHeadFile, AuditHeads } from './audit-head-file.js';
 import { Unstorable, type AuditQuery, type AuditStore } from './audit-store.js';
 import { AuditEntity } from './audit.entity.js';
 
@@ -27,6 +34,20 @@ WHERE EXISTS (SELECT FROM schema_owner WHERE incarnation = $3)
 RETURNING id::float8 AS id`;
 
 /**
+ * Identifies the run of the server and the table. A failover or a restore changes the result. Rows
+ * that vanish while the result stays the same were deleted, because their commits were durable.
+ */
+const ORIGIN = `
+SELECT concat_ws(' ', extract(epoch FROM pg_postmaster_start_time()), oid, 'audit'::regclass::oid)
+    AS origin, floor(extract(epoch FROM now()) * 1000)::float8 AS now
+FROM pg_database WHERE datname = current_database()`;
+
+const NOT_OWNED = 'cannot store audit events: the schema is not known to belong to this cluster';
+const CHAIN_START: AuditChainLink = { place: 0, hash: '' };
+
+type EventSource = (session: SqlSession) => Promise<readonly AuditEvent[]>;
+
+/**
  * The SQLSTATE that PostgreSQL raises when two processes with the same node name insert the same
  * audit sequence number. A retry succeeds, because it reloads the newest number first.
  */
@@ -42,11 +63,10 @@ export class SqlAuditStore implements AuditStore {
    * the first append triggers a deletion.
    */
   private untrimmed = Number.POSITIVE_INFINITY;
-  /**
-   * The cached newest hashes of the audit log. Null until they are loaded, and again after a failed
-   * write, which may or may not have committed.
-   */
-  private chain: AuditChain | null = null;
+  /** The newest rows that are known to have been committed. */
+  private heads: AuditHeads | null = null;
+  /** The latest write. Writes run one at a time, because each depends on `heads`. */
+  private writing: Promise<unknown> = Promise.resolve();
 
   constructor(
     private readonly database: SqlDatabase,
@@ -57,10 +77,11 @@ export class SqlAuditStore implements AuditStore {
      */
     private readonly incarnation: () => string | null,
     private readonly rowsMax: number,
+    private readonly auditHeadFile: AuditHeadFile,
   ) {}
 
   async append(events: readonly AuditEvent[]): Promise<readonly StoredAuditEvent[]> {
-    const stored = await this.write((session) => this.insert(session, events));
+    const stored = await this.write(async () => events);
     this.untrimmed += events.length;
     if (this.untrimmed < this.rowsMax / 10) return stored;
     try {
@@ -75,6 +96,9 @@ export class SqlAuditStore implements AuditStore {
   }
 
   async list({ before, limit, kind, actor }: AuditQuery): Promise<readonly StoredAuditEvent[]> {
+    // Record lost rows first, so that a verification sees them. A table that cannot be written
+    // must still be readable.
+    if (before === null) await this.write(async () => []).catch(() => undefined);
     const audit = await typeOrmRepositoryForSession(this.database, AuditEntity);
     const filter = {
       node: this.node,
@@ -95,44 +119,74 @@ export class SqlAuditStore implements AuditStore {
     return this.database.close();
   }
 
+  private write(source: EventSource): Promise<StoredAuditEvent[]> {
+    const written = this.writing.then(() => this.commit(source));
+    this.writing = written.catch(() => undefined);
+    return written;
+  }
+
   /**
-   * Runs `work` in a transaction whose commit is flushed to disk, because lost audit events cannot
+   * Stores events in a transaction whose commit is flushed to disk, because lost audit events cannot
    * be recomputed from the Raft log.
    */
-  private async write<T>(work: (session: SqlSession) => Promise<T>): Promise<T> {
+  private async commit(source: EventSource): Promise<StoredAuditEvent[]> {
+    const incarnation = this.incarnation();
+    if (incarnation === null) throw new Error(NOT_OWNED);
+    this.heads ??= await this.auditHeadFile.read();
+    const work = async (session: SqlSession) => {
+      const { heads, gaps } = await this.compareHeads(session, incarnation);
+      const rows = await this.insert(session, heads, [...gaps, ...(await source(session))]);
+      return { heads, rows };
+    };
     try {
-      return await this.database.transaction(work, { durable: true });
+      const { heads, rows } = await this.database.transaction(work, { durable: true });
+      if (!isDeepStrictEqual(heads, this.heads)) await this.auditHeadFile.write(heads);
+      this.heads = heads;
+      return rows;
     } catch (error) {
-      this.chain = null;
       if (classifySqlError(error) !== 'badData' || sqlStateOf(error) === UNIQUE_VIOLATION)
         throw error;
       throw new Unstorable((error as Error).message);
     }
   }
 
+  /** Inserts events after `heads`, and advances `heads` to the new rows. */
   private async insert(
     session: SqlSession,
+    { links, incarnation }: AuditHeads,
     events: readonly AuditEvent[],
   ): Promise<StoredAuditEvent[]> {
-    const chain = (this.chain ??= await this.loadChain(session));
+    if (events.length === 0) return [];
+    const ends = AUDIT_EVENT_KINDS.map((kind) => [kind, links[kind] ?? CHAIN_START] as const);
+    const chain = new AuditChain(this.node, ends);
     const chained = events.map((event) => chain.add(event));
-    const values = [JSON.stringify(chained), this.node, this.incarnation()];
+    const values = [JSON.stringify(chained), this.node, incarnation];
     const { rows } = await session.run<{ id: number }>({ text: INSERT, values });
-    if (rows.length < events.length) {
-      throw new Error(
-        'cannot store audit events: the schema is not known to belong to this cluster',
-      );
-    }
+    if (rows.length < events.length) throw new Error(NOT_OWNED);
+    for (const { kind, place, hash } of chained) links[kind] = { place, hash };
     return chained.map((event, at) => ({ id: rows[at]?.id ?? 0, ...event }));
   }
 
-  private async loadChain(session: SqlSession): Promise<AuditChain> {
-    const ends = new Map<AuditEventKind, AuditChainLink>();
+  /** Returns where each chain continues, and an event for each chain that has lost its newest rows. */
+  private async compareHeads(
+    session: SqlSession,
+    incarnation: string,
+  ): Promise<{ heads: AuditHeads; gaps: AuditEvent[] }> {
+    const { rows } = await session.run<{ origin: string; now: number }>({ text: ORIGIN });
+    const { origin = '', now = 0 } = rows[0] ?? {};
+    const known = this.heads?.incarnation === incarnation ? this.heads : null;
+    const cause = known?.origin === origin ? 'deleted' : 'database-changed';
+    const heads: AuditHeads = { version: 1, incarnation, origin, links: {} };
+    const gaps: AuditEvent[] = [];
     for (const kind of AUDIT_EVENT_KINDS) {
-      const link = await this.lastLink(session, kind);
-      if (link) ends.set(kind, link);
+      const kept = (await this.lastLink(session, kind)) ?? CHAIN_START;
+      const head = known?.links[kind] ?? CHAIN_START;
+      // The table is ahead after a commit whose reply was lost.
+      heads.links[kind] = kept.place > head.place ? kept : head;
+      if (kept.place < head.place)
+        gaps.push(createAuditGapEvent(kind, { kept, lost: head }, cause, now));
     }
-    return new AuditChain(this.node, ends);
+    return { heads, gaps };
   }
 
   /**
@@ -149,15 +203,15 @@ export class SqlAuditStore implements AuditStore {
       where: { node: this.node, kind, id: LessThanOrEqual(maxId), place: Not(IsNull()) },
       order: { place: 'DESC' },
     });
-    return row as AuditChainLink | null;
+    return row && { place: row.place ?? 0, hash: row.hash ?? '' };
   }
 
   /**
    * Deletes all but the newest `rowsMax` audit rows of each kind. For each kind with deletions,
-   * appends a marker row with the hash of the newest deleted row, so that the remaining hash chain
-   * can still be verified. Returns the marker rows.
+   * returns a marker event with the hash of the newest deleted row, so that the remaining hash chain
+   * can still be verified.
    */
-  private async trim(session: SqlSession, at: number): Promise<StoredAuditEvent[]> {
+  private async trim(session: SqlSession, at: number): Promise<AuditEvent[]> {
     const { node, rowsMax } = this;
     const audit = await typeOrmRepositoryForSession(session, AuditEntity);
     const markers: AuditEvent[] = [];
@@ -169,6 +223,6 @@ export class SqlAuditStore implements AuditStore {
       const { affected } = await audit.delete({ ...where, id: LessThanOrEqual(cut.id) });
       if (last && affected) markers.push(createAuditLogTruncationEvent(kind, last, at));
     }
-    return markers.length === 0 ? [] : this.insert(session, markers);
+    return markers;
   }
 }

@@ -1,5 +1,10 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { PgDatabase } from '@metad/projection';
+import { AuditChainVerifier } from '../../src/audit/audit-chain-verifier.js';
+import { AuditHeadFile } from '../../src/audit/audit-head-file.js';
 import { SqlAuditStore } from '../../src/audit/sql-audit-store.js';
 import {
   act,
@@ -20,6 +25,8 @@ beforeAll(async () => {
   server = await openTestDatabase();
 });
 afterAll(() => server.close());
+const folder = mkdtempSync(join(tmpdir(), 'metad-audit-'));
+afterAll(() => rmSync(folder, { recursive: true }));
 
 async function begin() {
   const { queries, database, schema } = await openTestReadModel(server.url);
@@ -27,11 +34,21 @@ async function begin() {
   const owner = `INSERT INTO schema_owner (cluster, incarnation) VALUES ('test', 'abc')`;
   await database.run({ text: owner });
   await database.close();
-  return (node = 'n1', incarnation: string | null = 'abc', rowsMax = 100) => {
-    const limits = { connectionsMax: 1, statementTimeoutMs: patienceMs };
-    const opened = { url: server.url, schema, applicationName: 'metad test', ...limits };
-    return new SqlAuditStore(new PgDatabase(opened), node, () => incarnation, rowsMax);
+  const limits = { connectionsMax: 1, statementTimeoutMs: patienceMs };
+  const connect = () =>
+    new PgDatabase({ url: server.url, schema, applicationName: 'metad test', ...limits });
+  const open = (node = 'n1', incarnation: string | null = 'abc', rowsMax = 100) => {
+    const file = new AuditHeadFile(join(folder, schema, node), (error) => {
+      throw error;
+    });
+    return new SqlAuditStore(connect(), node, () => incarnation, rowsMax, file);
   };
+  const sql = async (...statements: string[]) => {
+    const session = connect();
+    for (const text of statements) await session.run({ text });
+    await session.close();
+  };
+  return Object.assign(open, { sql });
 }
 
 describeAuditStore('table', begin);
@@ -78,4 +95,45 @@ it('an audit table returns timestamps with the exact millisecond that was hashed
   await store.append(times.map((at) => event('a', { at })));
   expect((await store.list(ALL)).map(({ at }) => at).reverse()).toEqual(times);
   await store.close();
+});
+
+async function verify(store: SqlAuditStore, known?: Map<number, string>) {
+  const verifier = new AuditChainVerifier('n1', 'command', known);
+  for (const row of await store.list(ALL)) verifier.take(row);
+  return verifier.end();
+}
+
+it.each([false, true])('rows lost with an older copy are a gap (restart: %s)', async (restarts) => {
+  const open = await begin();
+  let store = open();
+  const rows = await store.append(['a', 'b', 'c', 'd'].map((name) => event(name)));
+  await open.sql(
+    'ALTER TABLE audit RENAME TO newer',
+    'CREATE TABLE audit (LIKE newer INCLUDING ALL)',
+    'INSERT INTO audit OVERRIDING SYSTEM VALUE SELECT * FROM newer WHERE place <= 2',
+    `SELECT setval(pg_get_serial_sequence('audit', 'id'), 2)`,
+  );
+  if (restarts) {
+    await store.close();
+    store = open();
+  }
+  await store.append([event('e')]);
+  expect(await verify(store)).toMatchObject({ fault: null, place: 6, gaps: [{ from: 3, to: 4 }] });
+  const known = new Map([[4, rows[3]?.hash ?? '']]);
+  expect((await verify(store, known)).fault).toBe('the known row at place 4 was lost in a gap');
+  await open.sql(`UPDATE audit SET actor = 'other' WHERE place = 6`);
+  expect((await verify(store, known)).fault).toContain('(place 6) was changed');
+  await open.sql('DELETE FROM audit WHERE place = 2');
+  expect((await verify(store)).fault).toMatch(/^1 row.s. removed/);
+  await store.close();
+});
+
+it('newest rows lost by deletion are a fault, even after a restart', async () => {
+  const open = await begin();
+  const [first, second] = [open(), open()];
+  await first.append([event('a'), event('b')]);
+  await first.close();
+  await open.sql('DELETE FROM audit WHERE place = 2');
+  expect((await verify(second)).fault).toMatch(/^1 row.s. removed/);
+  await second.close();
 });

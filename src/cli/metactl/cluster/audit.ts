@@ -96,13 +96,23 @@ export const verifyAuditLog = subcommandWithRequestTimeout(
       markColumnToTruncateFirst(fieldColumn('hash')),
       fieldColumn('fault'),
     ]);
+    const gaps = verdicts.flatMap(describeGaps);
+    for (const gap of gaps) session.printer.note(gap);
     if (verdicts.some(isFaulty))
       throw new CheckFailedError(
         'audit verification failed: the audit log was modified or could not be read',
       );
-    session.printer.note('the audit hash chains are intact');
+    session.printer.note(
+      `the audit hash chains are intact${gaps.length > 0 ? ', apart from these gaps' : ''}`,
+    );
   },
 );
+
+const describeGaps = ({ node, kind, gaps }: OutputTableRow): string[] =>
+  ((gaps as AuditChainVerification['gaps']) ?? []).map(
+    ({ from, to }) =>
+      `gap: the ${String(kind)} chain of ${String(node)} lacks places ${from} to ${to}, which were missing after a failover, restart or restore of the database`,
+  );
 
 const isFaulty = ({ fault }: OutputTableRow): boolean => fault !== null;
 
