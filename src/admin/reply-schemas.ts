@@ -131,7 +131,7 @@ export const ADMIN_REPLY_SCHEMAS: {
   'projection.verify': started,
   'projection.pause': paused,
   'projection.resume': paused,
-  'job.list': itemsOf(job),
+  'job.list': itemsOf(job).extend({ erasureBlockers: z.array(text).optional() }),
   'job.show': job,
   'job.pause': job,
   'job.resume': job,

@@ -245,3 +245,38 @@ describe('a rebuild that failed', () => {
     expect(node.status('resource')).toMatchObject({ version: 2, state: 'live' });
   });
 });
+
+it('a job whose node was lost ends according to the state of its tables', async () => {
+  const { jobs } = node.projections;
+  const abandon = ({ jobId }: Job, owner: string) =>
+    node.sql(`UPDATE projection_job SET state = 'running', node = '${owner}',
+      updated_at = now() - interval '1 minute' WHERE job_id = '${jobId}'`);
+  const build = async (activate: boolean) =>
+    node.finished(await jobs.rebuild('resource', { ...fromLog, activate }));
+  const unswitched = await build(false);
+  expect(await jobs.erasureBlockers()).toEqual([]);
+  await node.sql(`INSERT INTO erasure__log (incarnation, partition, index)
+    SELECT incarnation, 1, 1000000 FROM projection_checkpoint LIMIT 1`);
+  expect(await jobs.erasureBlockers()).toEqual([expect.stringContaining(unswitched.jobId)]);
+  await node.sql('DELETE FROM erasure__log');
+  await abandon(unswitched, 'removed');
+  expect(await jobs.cancel(unswitched.jobId)).toMatchObject({
+    state: expect.stringMatching(/cancelled|failed/),
+  });
+  expect(await tables()).toEqual(['resource_v1']);
+
+  // An older copy of the database can bring back a job of this node, too.
+  for (const owner of ['removed', unswitched.node]) {
+    const job = await build(false);
+    await abandon(job, owner);
+    await jobs.failAbandoned();
+    expect(await jobs.show(job.jobId)).toMatchObject({ state: 'failed' });
+    expect(await tables()).toEqual(['resource_v1']);
+  }
+
+  const switched = await build(true);
+  await abandon(switched, 'removed');
+  await jobs.failAbandoned();
+  expect(await jobs.show(switched.jobId)).toMatchObject({ state: 'done' });
+  expect(await tables()).toEqual(['resource_v1', 'resource_v2']);
+});

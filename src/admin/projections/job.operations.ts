@@ -40,18 +40,24 @@ export class JobOperations {
 
   @ReadOnlyAdminOperation('job.list', EMPTY_BODY_SCHEMA)
   async list(): Promise<AdminReply<'job.list'>> {
-    const jobs = await requireProjectionService(this.projections).jobs.list();
-    return { items: jobs.map((job) => this.describe(job)) };
+    const { jobs } = requireProjectionService(this.projections);
+    const items = (await jobs.list()).map((job) => this.describe(job));
+    const erasureBlockers = await jobs.erasureBlockers();
+    return { items, ...(erasureBlockers.length > 0 && { erasureBlockers }) };
   }
 
   /**
    * Pauses, resumes or cancels a job on this node, or forwards the request to the node that runs
-   * the job.
+   * the job. If that node cannot cancel the job, this node tries to.
    */
   private async control(jobId: string, action: 'pause' | 'resume' | 'cancel'): Promise<JobReply> {
     const { jobs } = requireProjectionService(this.projections);
     const owner = await jobs.elsewhere(jobId);
-    if (owner !== null) return (await owner.ask(action)) as JobReply;
+    try {
+      if (owner !== null) return (await owner.ask(action)) as JobReply;
+    } catch (error) {
+      if (action !== 'cancel') throw error;
+    }
     return this.describe(await jobs[action](jobId));
   }
 

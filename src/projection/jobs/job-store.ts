@@ -5,6 +5,7 @@ import {
   sleepBeforeRetry,
   currentDatabaseTimeSql,
   ProjectionJobEntity,
+  ProjectionVersionEntity,
   typeOrmRepositoryForSession,
 } from '@metad/projection';
 import type {
@@ -29,6 +30,7 @@ const FINAL: readonly ProjectionJobState[] = ['done', 'failed', 'cancelled'];
  * node that ran it is assumed to be dead.
  */
 const ABANDONED_AFTER = "interval '15 seconds'";
+const longAgo = () => Raw((time) => `${time} < clock_timestamp() - ${ABANDONED_AFTER}`);
 
 export interface JobStoreDependencies {
   readonly database: SqlDatabase;
@@ -130,9 +132,45 @@ export async function loadJobs(database: SqlDatabase, limit: number): Promise<re
   return jobs.find({ order: { createdAt: 'DESC' }, take: limit });
 }
 
+/** Returns all running and paused jobs, however old they are. */
+export async function loadUnfinishedJobs(session: SqlSession): Promise<readonly Job[]> {
+  const jobs = await typeOrmRepositoryForSession(session, ProjectionJobEntity);
+  return jobs.find({ where: { state: In(UNFINISHED) }, order: { createdAt: 'DESC' } });
+}
+
+/**
+ * Ends a job if its node has stopped saving progress, and returns the job as it is then stored. A
+ * job that has already switched the tables ends as `done`. Must be called in a transaction.
+ */
+export async function endAbandonedJob(
+  session: SqlSession,
+  { jobId, kind, projection, version }: Job,
+  state: 'failed' | 'cancelled',
+): Promise<Job | null> {
+  const jobs = await typeOrmRepositoryForSession(session, ProjectionJobEntity);
+  const versions = await typeOrmRepositoryForSession(session, ProjectionVersionEntity);
+  // The lock waits for a switch that is about to commit.
+  const tables =
+    kind === 'verify' || version === null
+      ? null
+      : await versions.findOne({
+          where: { projection, version },
+          lock: { mode: 'pessimistic_write' },
+        });
+  await jobs.update(
+    { jobId, state: In(UNFINISHED), updatedAt: longAgo() },
+    {
+      state: tables?.state === 'live' ? 'done' : state,
+      reason: 'the node that ran this job stopped responding',
+      finishedAt: currentDatabaseTimeSql,
+    },
+  );
+  return jobs.findOneBy({ jobId });
+}
+
 /**
  * Ensures that only one of the nodes that share a PostgreSQL schema builds a projection's tables.
- * First marks a job as failed if its node has stopped saving progress. Then throws RULE_VIOLATED if
+ * First ends a job if its node has stopped saving progress. Then throws RULE_VIOLATED if
  * another node is still building the tables. No other node can start a build until the transaction
  * ends.
  */
@@ -149,14 +187,7 @@ export async function acquireProjectionBuildLock(
     kind: Not<ProjectionJobKind>('verify'),
     state: In(UNFINISHED),
   };
-  await jobs.update(
-    { ...others, updatedAt: Raw((time) => `${time} < clock_timestamp() - ${ABANDONED_AFTER}`) },
-    {
-      state: 'failed',
-      reason: 'the node that ran this job stopped responding',
-      finishedAt: currentDatabaseTimeSql,
-    },
-  );
+  for (const job of await jobs.findBy(others)) await endAbandonedJob(session, job, 'failed');
   const other = await jobs.findOneBy(others);
   if (!other) return;
   const message = `job ${other.jobId} of ${projection} is in progress on node ${other.node}`;

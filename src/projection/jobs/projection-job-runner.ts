@@ -17,13 +17,16 @@ import {
   VerificationFailed,
 } from '@metad/projection';
 import { VersionCleaner } from './version-cleaner.js';
+import { findErasureBlockers } from './erasure-blockers.js';
 import { findInheritedHistory, keepLiveHistory } from './inherited-history.js';
 import { RunningProjectionJob } from './running-projection-job.js';
 import {
   acquireProjectionBuildLock,
+  endAbandonedJob,
   insertJob,
   isJobUnfinished,
   loadJobs,
+  loadUnfinishedJobs,
   newJob,
   saveJob,
   saveJobOutcome,
@@ -42,8 +45,8 @@ type JobOutcome = Pick<Job, 'state' | 'reason' | 'report'>;
 
 const historyMax = 200;
 const measureMs = 1_000;
-/** Interval at which the metrics pick up the verifications that other nodes have run. */
-const verificationRefreshMs = 15_000;
+/** Interval at which a node looks for abandoned jobs and for the verifications of other nodes. */
+const refreshMs = 15_000;
 const COPIED_DAMAGE =
   'the new table does not match the checkpoint of the old one; rows older than the log were copied, and may be wrong';
 const fromLog = { source: 'log', throttle: null, compareWithLive: true } as const;
@@ -72,9 +75,11 @@ export class ProjectionJobRunner {
   constructor(private readonly ports: ProjectionJobDependencies) {
     this.versions = new VersionCleaner(ports);
     this.saving = new PeriodicTask(ports.clock, measureMs, () => this.saveAll());
-    this.refreshing = new PeriodicTask(ports.clock, verificationRefreshMs, () =>
-      this.refreshVerifications(),
-    );
+    this.refreshing = new PeriodicTask(ports.clock, refreshMs, async () => {
+      // If the database is unreachable, the next round tries again.
+      await this.failAbandoned().catch(() => undefined);
+      await this.refreshVerifications();
+    });
   }
 
   /** Resumes the jobs that a restart interrupted, and starts saving progress periodically. */
@@ -82,8 +87,8 @@ export class ProjectionJobRunner {
     const known = new Set(this.ports.definitions().map(({ name }) => name));
     await this.refreshVerifications();
     const versions = await listProjectionVersions(this.ports.database);
-    for (const job of await loadJobs(this.ports.database, historyMax)) {
-      if (!isJobUnfinished(job) || job.node !== this.ports.node) continue;
+    for (const job of await loadUnfinishedJobs(this.ports.database)) {
+      if (job.node !== this.ports.node) continue;
       if (!known.has(job.projection)) {
         const reason = "the job's projection did not exist when the node restarted";
         await saveJob(this.ports.database, { ...job, state: 'failed', reason });
@@ -142,9 +147,43 @@ export class ProjectionJobRunner {
     return { ask: (verb) => peers.ask(job.node, 'job', verb, { jobId }) };
   }
 
-  /** Returns the most recent jobs, newest first. */
+  /**
+   * Fails the jobs that no node will resume: those of nodes that are no longer members, and those
+   * of this node that an older copy of the database has brought back.
+   */
+  async failAbandoned(): Promise<void> {
+    const { database, node, peers } = this.ports;
+    for (const job of await loadUnfinishedJobs(database)) {
+      const hasOwner =
+        job.node === node
+          ? this.runs.has(job.jobId) || this.rollOuts.has(job.jobId)
+          : (peers?.names() ?? this.ports.sharing()).includes(job.node);
+      if (!hasOwner && !this.stopped) await this.endAbandoned(job, 'failed');
+    }
+  }
+
+  /** Ends a job and drops its unfinished tables, unless its node still saves its progress. */
+  private async endAbandoned(job: Job, state: 'failed' | 'cancelled'): Promise<Job> {
+    const end = (session: SqlSession) => endAbandonedJob(session, job, state);
+    const stored = (await this.ports.database.transaction(end, { durable: true })) ?? job;
+    if (stored.state !== 'failed' && stored.state !== 'cancelled') return stored;
+    const name = `${job.kind} of ${job.projection}`;
+    this.ports.onTrouble(`${name} has ended, because node ${job.node} no longer runs it`, null);
+    if (job.kind === 'rebuild')
+      await this.versions
+        .dropFailed(job)
+        .catch((error: unknown) =>
+          this.ports.onTrouble(`failed to drop the tables of the ${name}`, error),
+        );
+    return stored;
+  }
+
+  /** Returns the most recent jobs and all unfinished ones, newest first. */
   async list(): Promise<readonly Job[]> {
-    const kept = await loadJobs(this.ports.database, historyMax);
+    const recent = await loadJobs(this.ports.database, historyMax);
+    const unfinished =
+      recent.length < historyMax ? [] : await loadUnfinishedJobs(this.ports.database);
+    const kept = [...new Map([...recent, ...unfinished].map((job) => [job.jobId, job])).values()];
     return kept.map(
       (job) => this.runs.get(job.jobId)?.job ?? this.rollOuts.get(job.jobId)?.job ?? job,
     );
@@ -161,6 +200,10 @@ export class ProjectionJobRunner {
   /** Updates `lastVerifications`. If the database is unreachable, the previous value remains. */
   private async refreshVerifications(): Promise<void> {
     await this.verifications().catch(() => undefined);
+  }
+
+  erasureBlockers(): Promise<readonly string[]> {
+    return findErasureBlockers(this.ports);
   }
 
   isBusy(projection: string): boolean {
@@ -296,7 +339,14 @@ export class ProjectionJobRunner {
       return run.job;
     }
     const job = await this.show(jobId);
-    if (isJobUnfinished(job)) this.mustRun(jobId);
+    if (isJobUnfinished(job)) {
+      const stored = await this.endAbandoned(job, 'cancelled');
+      if (!isJobUnfinished(stored)) return stored;
+      throw new MetadError(
+        'NOT_FOUND',
+        `job ${jobId} is not running on this node, and node ${job.node} has just saved its progress; if that node is down, try again in 15 seconds`,
+      );
+    }
     if (job.state === 'failed' && job.kind === 'rebuild') await this.versions.dropFailed(job);
     if (job.state !== 'ready') return job;
     await this.versions.drop(job);
@@ -563,6 +613,10 @@ export class ProjectionJobRunner {
       const isAtWork = await saveJobProgress(this.ports.database, run.job).catch(() => true);
       if (!isAtWork)
         run.pace.end(new RunSuspended('another node or process has marked this job as ended'));
+    }
+    for (const rollOut of this.rollOuts.values()) {
+      const isAtWork = await saveJobProgress(this.ports.database, rollOut.job).catch(() => true);
+      if (!isAtWork) rollOut.suspend();
     }
   }
 

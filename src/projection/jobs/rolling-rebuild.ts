@@ -40,8 +40,8 @@ const pollIntervalMs = 500;
 /**
  * Rebuilds a projection on every node, one node at a time, while the other nodes keep serving from
  * their own tables. Stops at the first node whose rebuild fails. If a node does not respond, its
- * name is written to the job's `reason`, and the rebuild waits until the node responds or the job
- * is cancelled.
+ * name is written to the job's `reason`, and the rebuild waits until the node responds or is
+ * removed, or the job is cancelled.
  */
 export class RollingRebuild {
   private isSuspended = false;
@@ -114,7 +114,8 @@ export class RollingRebuild {
       await saveJob(this.ports.database, this.job);
     } catch (error) {
       this.job.reason = `${step.node}: ${describeFailure(error)}`;
-      if (isPermanentError(error)) step.state = 'failed';
+      if (isPermanentError(error) || !this.ports.peers.names().includes(step.node))
+        step.state = 'failed';
     }
     if (isPendingState(step.state)) await delay(this.ports.clock, pollIntervalMs);
   }

@@ -151,7 +151,10 @@ export interface AdminOperations {
  */
 interface DetailedReplies {
   'cluster.raise': FeatureLevelRaiseResult;
-  'job.list': Items<DetailedJobReply>;
+  'job.list': Items<DetailedJobReply> & {
+    /** Describes the jobs and projections that block an erasure, if there are any. */
+    readonly erasureBlockers?: readonly string[] | undefined;
+  };
   'job.show': DetailedJobReply;
   'kind.apply': KindOutcome;
   'kind.list': KindList;

@@ -1,7 +1,17 @@
 import { describe, expect, it } from '@jest/globals';
-import { findHealthProblems } from './check.js';
+import { findHealthProblems, findJobProblems } from './check.js';
 
 describe('metactl check health', () => {
+  it('reports each stuck job and blocked erasure once', () => {
+    const job = { jobId: 'a', projection: 'lock', node: 'n3', state: 'running' } as const;
+    const items = [job, { ...job, node: 'n1' }, { ...job, jobId: 'b', state: 'done' }] as const;
+    const list = { items, erasureBlockers: ['job c is paused'] };
+    expect(findJobProblems([list, list, {}], ['n1', 'n2'])).toEqual([
+      'job a of lock is stuck: start n3 or cancel the job',
+      'an erasure is blocked: job c is paused',
+    ]);
+  });
+
   it('reports nodes that are unreachable or still starting', () => {
     const nodes = [
       { node: 'n1', state: 'up' },

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { HistoryCopies } from '@metad/contract';
+import type { HistoryCopies, JobReply } from '@metad/contract';
 import { type PartitionView, maxReplicaLag } from '@metad/contract/status';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { CheckFailedError } from '../../errors.js';
@@ -48,15 +48,43 @@ export function findHealthProblems({
   return faults;
 }
 
+interface JobList {
+  readonly items?: readonly Pick<JobReply, 'jobId' | 'node' | 'projection' | 'state'>[];
+  readonly erasureBlockers?: readonly string[] | undefined;
+}
+
+/** Lists the unfinished jobs whose node is not among `reachable`, and the blocked erasures. */
+export function findJobProblems(lists: readonly JobList[], reachable: readonly string[]): string[] {
+  const problems = lists.flatMap(({ items = [], erasureBlockers = [] }) => [
+    ...items
+      .filter(
+        ({ node, state }) => ['running', 'paused'].includes(state) && !reachable.includes(node),
+      )
+      .map(
+        ({ jobId, projection, node }) =>
+          `job ${jobId} of ${projection} is stuck: start ${node} or cancel the job`,
+      ),
+    ...erasureBlockers.map((blocker) => `an erasure is blocked: ${blocker}`),
+  ]);
+  // Nodes that share their tables report the same jobs.
+  return [...new Set(problems)];
+}
+
 export const checkHealth = subcommandWithRequestTimeout({}, async (session) => {
   const overview = await fetchClusterOverview(session);
   const nodes = overview.reports.map(({ node }) => node);
   // The health check ignores failed requests for table status, which `check tables` reports. The
   // cluster serves commands without its database, and older releases do not report verifications.
-  const tables = await fetchTableReports(session, nodes);
+  const listJobs = (node: string): Promise<JobList> =>
+    session.admin(node, 'job', 'list').catch(() => ({}));
+  const [tables, jobs] = await Promise.all([
+    fetchTableReports(session, nodes),
+    Promise.all(nodes.map(listJobs)),
+  ]);
   printCheckResult(session, 'health', [
     ...findHealthProblems(overview),
     ...findProjectionFailures(tables),
+    ...findJobProblems(jobs, nodes),
   ]);
 });
 
