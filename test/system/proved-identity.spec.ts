@@ -106,12 +106,12 @@ describe('the audit of nodes that share a table', () => {
     );
     expect(await verify('--node', 'n2')).toMatchObject({ code: 0 });
 
-    // Until the next row is written, only an external copy reveals that the newest are missing.
+    // The node remembers the head of its chain, so it notices that the newest rows are missing.
     await cluster.rows('n2', `DELETE FROM audit WHERE node = 'n2' AND kind = 'command'`);
-    expect(await verify('--node', 'n2')).toMatchObject({ code: 0 });
+    expect(await verify('--node', 'n2')).toMatchObject({ code: 7 });
     expect(await verify('--node', 'n2', '--against', kept)).toMatchObject({
       code: 7,
-      out: expect.stringMatching(/2 row\(s\) removed after place 0/),
+      out: expect.stringMatching(/2 row\(s\) removed before row/),
     });
     await refuse('n2');
     expect((await verify('--node', 'n2')).out).toMatch(
