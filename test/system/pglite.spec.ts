@@ -1,10 +1,11 @@
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Client } from 'pg';
 import { PgDatabase } from '@metad/projection';
 import { copyRowsStatement } from '../../libs/projection/src/table/statements.js';
 import { encodeCopyRow } from '../../libs/projection/src/table/table-shape.js';
-import { patienceMs } from '../fixtures/eventually.js';
+import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { OwnPglite } from '../fixtures/own-pglite.js';
 import { execute } from '../fixtures/test-database.js';
 
@@ -74,6 +75,8 @@ it('disconnects a client that stays idle in a transaction while others wait', as
 it('rejects COPY FROM STDIN and keeps running', async () => {
   const client = await connect();
   await expect(client.query('COPY  kept (n) FROM STDIN')).rejects.toMatchObject({ code: '0A000' });
+  const prepared = { name: 'copy', text: '/* load */ COPY kept FROM STDIN' };
+  await expect(client.query(prepared)).rejects.toMatchObject({ code: '0A000' });
   expect((await client.query('SELECT n FROM kept')).rows).toEqual([]);
   await client.end();
 });
@@ -108,4 +111,64 @@ it('stores appended rows unchanged, and leaves no setting in the shared session'
     strings.map((t, n) => ({ n: String(n), t, j: { t }, b: n > 0, partition: 7 })),
   );
   expect(await execute(pglite.url, 'SHOW search_path')).toEqual([{ search_path: 'metad,public' }]);
+});
+
+it('keeps settings, roles, temporary tables and named statements to their connection', async () => {
+  const [user, other] = [await connect(), await connect()];
+  const state = {
+    name: 'state',
+    text: `SELECT current_user AS role, count(*)::int,
+    current_setting('transaction_read_only') AS frozen FROM kept`,
+  };
+  await user.query(`CREATE TEMP TABLE kept AS SELECT 1 AS n; SET ROLE pg_read_all_data;
+    SET search_path = nowhere; SET default_transaction_read_only = on`);
+  for (let round = 0; round < 2; round += 1) {
+    expect((await user.query(state)).rows).toEqual([
+      { role: 'pg_read_all_data', count: 1, frozen: 'on' },
+    ]);
+    expect((await other.query(state)).rows).toEqual([
+      { role: 'postgres', count: 0, frozen: 'off' },
+    ]);
+  }
+  await Promise.all([user.end(), other.end()]);
+  expect(await rowsOfKept()).toEqual([]);
+});
+
+it('lets other clients write while wait_for waits', async () => {
+  const migration = readFileSync('migrations/1790000000001-bookkeeping.ts', 'utf8');
+  const definition = /const WAIT_FOR = `([^`]*)`/.exec(migration)?.[1]?.replaceAll('\\\\', '\\');
+  await execute(
+    pglite.url,
+    `CREATE TABLE checkpoint AS SELECT 'resource' AS projection,
+    'a' AS incarnation, 1 AS partition, 0 AS index; ${definition}`,
+  );
+  const [simple, extended] = [await connect(), await connect()];
+  const waits = [
+    simple.query(`SELECT wait_for('m1.a.1.1', '1 hour')`),
+    extended.query({
+      name: 'wait',
+      text: `SELECT wait_for($1, '1 hour', 'resource')`,
+      values: ['m1.a.1.1'],
+    }),
+  ];
+  expect(await execute(pglite.url, `SELECT wait_for('m1.a.1.1', '200 ms')`)).toEqual([
+    { wait_for: false },
+  ]);
+  await execute(pglite.url, 'UPDATE checkpoint SET index = 1');
+  for (const { rows } of await Promise.all(waits)) expect(rows).toEqual([{ wait_for: true }]);
+  await simple.query('BEGIN');
+  await expect(simple.query(`SELECT wait_for('m1.a.1.2', '1 hour')`)).rejects.toThrow(
+    'before BEGIN',
+  );
+  await Promise.all([simple.end(), extended.end()]);
+});
+
+it('removes old WAL files', async () => {
+  for (let file = 0; file < 10; file += 1) {
+    await execute(pglite.url, `SELECT pg_logical_emit_message(true, 'a', 'b'), pg_switch_wal()`);
+  }
+  await eventually(
+    'at most six WAL files remain',
+    async () => (await execute(pglite.url, 'SELECT name FROM pg_ls_waldir()')).length <= 6,
+  );
 });

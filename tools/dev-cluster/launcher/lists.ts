@@ -23,6 +23,12 @@ const noticeIntervalMs = 10_000;
  */
 const SERVING: ReadonlySet<ProjectionStatus['state']> = new Set(['live', 'paused', 'halted']);
 
+/** Matches the reasons for an unopened database that waiting does not remove. */
+const PERMANENT_REASON =
+  /has the encoding|authentication failed|password must be|pg_hba\.conf|permission denied|must be owner|not permitted to log in|(database|role) ".*" does not exist|syntax error|unrecognized configuration parameter|does not support SSL/;
+
+class PermanentDatabaseError extends Error {}
+
 interface ListsOptions {
   /** The prefix of the cluster's NATS subjects. */
   readonly prefix: string;
@@ -37,6 +43,7 @@ interface ListsOptions {
 /**
  * Waits until every node can serve list queries, or until the cluster stops. There is no timeout,
  * because the nodes serve commands in the meantime and the database may recover at any time.
+ * Throws if a node reports that the database cannot work as it is configured.
  */
 export async function waitForListQueries(
   requester: JsonRequestClient,
@@ -51,6 +58,7 @@ export async function waitForListQueries(
       await checkLists((reply as { items: ProjectionStatus[] }).items, http);
       return null;
     } catch (error) {
+      if (error instanceof PermanentDatabaseError) throw error;
       return (error as Error).message;
     }
   };
@@ -82,6 +90,9 @@ async function checkLists(
 ): Promise<void> {
   const late = projections.find(({ state }) => !SERVING.has(state));
   const cause = late?.reason ? ` (${late.reason})` : '';
+  if (late?.state === 'connecting' && PERMANENT_REASON.test(cause)) {
+    throw new PermanentDatabaseError(`cannot use the database: ${late.reason}`);
+  }
   if (late?.state === 'connecting') throw new Error(`the database is not open yet${cause}`);
   if (late) throw new Error(`the projection ${late.name} is ${late.state}${cause}`);
   if (!http?.startsWith('http:')) return;

@@ -35,7 +35,8 @@ async function open(): Promise<PGlite> {
   if (!existsSync(cluster)) await writeFile(incomplete, '');
   // Set the search path for the whole server. PGlite ignores per-connection options, so psql users
   // could not set it with PGOPTIONS.
-  const startParams = [...PGlite.defaultStartParams, '-c', 'search_path=metad,public'];
+  const settings = ['search_path=metad,public', 'min_wal_size=32MB', 'max_wal_size=64MB'];
+  const startParams = [...PGlite.defaultStartParams, ...settings.flatMap((one) => ['-c', one])];
   const database = await PGlite.create(cluster, { startParams }).catch((error: unknown) => {
     throw new Error(
       `cannot open ${cluster}: ${messageOf(error)}\nIf it is damaged or was written by another ` +

@@ -1,21 +1,39 @@
 import type { Socket } from 'node:net';
 import { protocol, type PGlite } from '@electric-sql/pglite';
 import { PGLiteSocketHandler, type PGLiteSocketHandlerOptions } from '@electric-sql/pglite-socket';
+import { execute } from './execute.js';
+import { UserSession } from './user-session.js';
+import { shouldRepeat, WAITED_SETTING } from './wait-for.js';
 
 type QueryQueue = PGLiteSocketHandlerOptions['queryQueue'];
 
-/** A PostgreSQL protocol message that is queued for execution. */
+/** A queued request: the protocol messages up to one that asks for a response. */
 interface Pending {
   readonly client: number;
-  readonly message: Uint8Array;
+  readonly messages: Uint8Array[];
+  /** The time at which `wait_for` first interrupted the request. */
+  waitingSince?: number;
   answer(response: Uint8Array): void;
 }
 
 const connectionsMax = 200;
+/** A longer request is executed in parts. */
+const requestMessagesMax = 100;
+const repeatMs = 50;
+const walCheckMs = 1_000;
+/** PGlite has no checkpointer process, and only a checkpoint removes WAL files. */
+const CHECKPOINT_IF_DUE = `DO $$ BEGIN
+  IF pg_current_wal_insert_lsn() - (pg_control_checkpoint()).redo_lsn > pg_size_bytes('32 MB')
+  THEN CHECKPOINT; END IF; END $$`;
+/** Identifies the startup message of a node. Nodes keep no state between transactions. */
+const NODE_APPLICATION = '\0application_name\0metad ';
 
 /** First bytes of protocol messages. The startup message has no type and begins with its length. */
 const STARTUP = 0;
 const QUERY = 'Q'.charCodeAt(0);
+const PARSE = 'P'.charCodeAt(0);
+/** Parse, Bind, Describe, Execute and Close need no response before the next Sync or Flush. */
+const DEFERRED = new Set(Buffer.from('PBDEC'));
 const TERMINATE = 'X'.charCodeAt(0);
 const READY_FOR_QUERY = 'Z'.charCodeAt(0);
 /** The status in ReadyForQuery when no transaction is open. */
@@ -26,11 +44,10 @@ const NOTHING = new Uint8Array();
  * Matches `COPY … FROM STDIN`, which psql's `\copy` sends. The pooler rejects such statements,
  * because PGlite exits when a statement waits for data from the client.
  */
-const COPY_IN = /(?:^|;)\s*COPY\s[^;]*\sFROM\s+STDIN\b/i;
-const REJECT_COPY_IN = protocol.serialize.query(
-  `DO $$ BEGIN RAISE feature_not_supported
-    USING MESSAGE = 'PGlite does not support COPY FROM STDIN; use INSERT'; END $$`,
-);
+const COPY_IN = /(?:^|;)\s*COPY\b[^;]*\bFROM\s+STD(?:IN|OUT)\b/i;
+const REJECT_COPY_IN = `DO $$ BEGIN RAISE feature_not_supported
+  USING MESSAGE = 'PGlite does not support COPY FROM STDIN; use INSERT'; END $$`;
+const COMMENT_OR_QUOTED = /--.*|\/\*[^]*?\*\/|\bE'(?:[^'\\]|\\[^])*'|'[^']*'|"[^"]*"/gi;
 
 /**
  * Shares PGlite's single session among many connections, as PgBouncer does in transaction mode. A
@@ -45,6 +62,11 @@ const REJECT_COPY_IN = protocol.serialize.query(
  */
 export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
   private readonly sockets = new Map<number, Socket>();
+  private readonly userSessions = new Map<number, UserSession>();
+  /** The user session whose state PGlite currently has. */
+  private resumed: UserSession | undefined;
+  private readonly deferred = new Map<number, Uint8Array[]>();
+  private walCheckedAt = 0;
   private pending: Pending[] = [];
   private owner: number | null = null;
   private ownerActiveAt = 0;
@@ -101,10 +123,21 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
       };
       // Answer startup and termination messages immediately, so that a client can connect or
       // disconnect while another client's transaction is open.
-      if (message[0] === STARTUP) answer(this.greeting);
-      else if (message[0] === TERMINATE || !this.sockets.has(client)) answer(NOTHING);
+      if (message[0] === STARTUP) {
+        if (!Buffer.from(message).includes(NODE_APPLICATION) && !this.userSessions.has(client)) {
+          this.userSessions.set(client, new UserSession(this.database));
+        }
+        answer(this.greeting);
+      } else if (message[0] === TERMINATE || !this.sockets.has(client)) answer(NOTHING);
       else {
-        this.pending.push({ client, message, answer });
+        const messages = [...(this.deferred.get(client) ?? []), withoutCopyIn(message)];
+        if (DEFERRED.has(message[0] ?? 0) && messages.length < requestMessagesMax) {
+          this.deferred.set(client, messages);
+          resolve(0);
+          return;
+        }
+        this.deferred.delete(client);
+        this.pending.push({ client, messages, answer });
         void this.drain();
       }
     });
@@ -120,6 +153,7 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
    */
   clearQueueForHandler(client: number): void {
     this.sockets.delete(client);
+    this.deferred.delete(client);
     this.pending = this.pending.filter((one) => one.client !== client);
   }
 
@@ -139,15 +173,79 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
   private async executePending(): Promise<void> {
     for (;;) {
       if (this.owner !== null && !this.sockets.has(this.owner)) await this.rollBack();
+      if (this.owner === null) await this.endClosedSessions();
       const at = this.pending.findIndex(({ client }) => client === (this.owner ?? client));
       const [next] = at < 0 ? [] : this.pending.splice(at, 1);
       if (next === undefined) return;
-      const message = isCopyIn(next.message) ? REJECT_COPY_IN : next.message;
-      const response = await execute(this.database, message);
-      this.owner = endsIdle(response) ? null : next.client;
-      this.ownerActiveAt = performance.now();
-      next.answer(response);
+      await this.executeRequest(next);
     }
+  }
+
+  private async executeRequest(request: Pending): Promise<void> {
+    const { client, messages, waitingSince } = request;
+    const beginsTransaction = this.owner === null;
+    if (beginsTransaction) {
+      await this.limitWal();
+      await this.switchTo(this.userSessions.get(client));
+    }
+    if (waitingSince !== undefined) {
+      await this.run(
+        `SET ${WAITED_SETTING} = '${Math.floor(performance.now() - waitingSince)} ms'`,
+      );
+    }
+    const response = await execute(this.database, ...messages);
+    this.owner = endsIdle(response) ? null : client;
+    this.ownerActiveAt = performance.now();
+    if (beginsTransaction && shouldRepeat(messages.map(sqlOf).join(';'), response)) {
+      await this.repeatLater(request);
+    } else request.answer(response);
+    if (waitingSince !== undefined && this.owner === null)
+      await this.run(`RESET ${WAITED_SETTING}`);
+  }
+
+  private async repeatLater(request: Pending): Promise<void> {
+    await this.rollBack();
+    // A rollback keeps prepared statements, and the request will prepare its own again.
+    for (const message of request.messages.filter(([type]) => type === PARSE)) {
+      const close = protocol.serialize.close({ type: 'S', name: stringsOf(message)[0] ?? '' });
+      await execute(this.database, close, protocol.serialize.sync());
+    }
+    request.waitingSince ??= performance.now();
+    setTimeout(() => {
+      if (!this.sockets.has(request.client)) return;
+      this.pending.unshift(request);
+      void this.drain();
+    }, repeatMs);
+  }
+
+  /** Gives PGlite the state of a user's session, or the default state that the nodes expect. */
+  private async switchTo(session: UserSession | undefined): Promise<void> {
+    if (session === this.resumed) return;
+    await this.resumed?.suspend();
+    await session?.resume();
+    this.resumed = session;
+  }
+
+  private async endClosedSessions(): Promise<void> {
+    for (const [client, session] of this.userSessions) {
+      if (this.sockets.has(client)) continue;
+      await this.switchTo(undefined);
+      await session.end();
+      this.userSessions.delete(client);
+      // Users share the remaining state, such as advisory locks and held cursors.
+      if (this.userSessions.size === 0) await this.run('DISCARD ALL');
+    }
+  }
+
+  private async limitWal(): Promise<void> {
+    if (performance.now() - this.walCheckedAt < walCheckMs) return;
+    await this.switchTo(undefined);
+    await this.run(CHECKPOINT_IF_DUE);
+    this.walCheckedAt = performance.now();
+  }
+
+  private async run(sql: string): Promise<void> {
+    await execute(this.database, protocol.serialize.query(sql));
   }
 
   private async rollBack(): Promise<void> {
@@ -173,17 +271,20 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
   }
 }
 
-async function execute(database: PGlite, message: Uint8Array): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  // Each chunk is copied because it is a view of memory that PGlite reuses.
-  await database.execProtocolRawStream(message, {
-    onRawData: (chunk) => chunks.push(Buffer.from(chunk)),
-  });
-  return Buffer.concat(chunks);
+const stringsOf = (message: Uint8Array): string[] =>
+  Buffer.from(message).toString('utf8', 5).split('\0', 2);
+
+/** Returns the SQL of a Query or Parse message, without comments and quoted text. */
+function sqlOf(message: Uint8Array): string {
+  if (message[0] !== QUERY && message[0] !== PARSE) return '';
+  return (stringsOf(message)[message[0] === QUERY ? 0 : 1] ?? '').replace(COMMENT_OR_QUOTED, ' ');
 }
 
-function isCopyIn(message: Uint8Array): boolean {
-  return message[0] === QUERY && COPY_IN.test(Buffer.from(message).toString('utf8', 5));
+function withoutCopyIn(message: Uint8Array): Uint8Array {
+  if (!COPY_IN.test(sqlOf(message))) return message;
+  return message[0] === QUERY
+    ? protocol.serialize.query(REJECT_COPY_IN)
+    : protocol.serialize.parse({ name: stringsOf(message)[0] ?? '', text: REJECT_COPY_IN });
 }
 
 /**
