@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { Client } from 'pg';
 import { MetadClient } from '@metad/client';
 import { connectTo } from '../fixtures/broker/test-broker.js';
 import { GuideFolder } from '../fixtures/cli/guide-folder.js';
@@ -15,9 +16,11 @@ const data = join(folder.path, 'data');
 const NODES = ['n1', 'n2', 'n3'];
 let assigned = 0;
 
-function sql(text: string) {
+const sql = (text: string) => execute(databaseUrl(), text);
+
+function databaseUrl() {
   const settings = readFileSync(join(data, 'n1.env'), 'utf8');
-  return execute(/^DATABASE_URL="(.*)"$/m.exec(settings)?.[1] ?? '', text);
+  return /^DATABASE_URL="(.*)"$/m.exec(settings)?.[1] ?? '';
 }
 
 async function metactl(command: string): Promise<string> {
@@ -25,17 +28,19 @@ async function metactl(command: string): Promise<string> {
   return shell.type(`metactl ${command}`).finally(() => shell.close());
 }
 
-/** Assigns one new resource after another until `isDone` returns true. */
-async function assignUntil(isDone: () => boolean): Promise<void> {
+/** Assigns one new resource after another until `isDone` returns true. Returns the last position. */
+async function assignUntil(isDone: () => boolean) {
   const nats = await connectTo(folder.nats);
   const client = await MetadClient.over(nats, { namespace: 'prod', timeoutMs: patienceMs });
+  let reply;
   do {
     const resource = { tenantId: `t-${assigned % 9}`, resourceId: `r-${assigned}`, node: 'a' };
-    await client.command('AssignResource', resource);
+    reply = await client.command('AssignResource', resource);
     assigned += 1;
   } while (!isDone());
   await client.close();
   await nats.close();
+  return reply.position;
 }
 
 async function expectCompleteTables(): Promise<void> {
@@ -64,6 +69,18 @@ it('rebuilds projections while commands arrive, and audits the rebuilds', async 
   await expectCompleteTables();
   expect(await metactl('audit list --node n2')).toContain('projection.rebuild');
   expect(await metactl('audit verify --node n2')).toContain('the audit hash chains are intact');
+});
+
+it('serves wait_for to a session whose state would break the nodes', async () => {
+  const user = new Client({ connectionString: databaseUrl() });
+  await user.connect();
+  await user.query(`CREATE TEMP TABLE projection_checkpoint ();
+    SET ROLE pg_read_all_data; SET default_transaction_read_only = on`);
+  const position = await assignUntil(() => true);
+  const waited = await user.query('SELECT wait_for($1, $2)', [position, patienceMs]);
+  const counted = await user.query('SELECT count(*)::int FROM resource');
+  await user.end();
+  expect([...waited.rows, ...counted.rows]).toEqual([{ wait_for: true }, { count: assigned }]);
 });
 
 it('loses no row when the nodes are killed in the middle of a transaction', async () => {

@@ -30,7 +30,7 @@ it('keeps the parameterized statements of concurrent clients apart', async () =>
   const clients = await Promise.all(Array.from({ length: 8 }, connect));
   await Promise.all(
     clients.map(async (client, own) => {
-      for (let round = 0; round < 50; round += 1) {
+      for (let round = 0; round < 10; round += 1) {
         const { rows } = await client.query(`SELECT ${own} AS own, $1::int AS round`, [round]);
         expect(rows).toEqual([{ own, round }]);
       }

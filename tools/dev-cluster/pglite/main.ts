@@ -36,6 +36,8 @@ async function open(): Promise<PGlite> {
   // Set the search path for the whole server. PGlite ignores per-connection options, so psql users
   // could not set it with PGOPTIONS.
   const settings = ['search_path=metad,public', 'min_wal_size=32MB', 'max_wal_size=64MB'];
+  // The command line overrides what a user has stored with ALTER SYSTEM or ALTER DATABASE.
+  settings.push('default_transaction_read_only=off');
   const startParams = [...PGlite.defaultStartParams, ...settings.flatMap((one) => ['-c', one])];
   const database = await PGlite.create(cluster, { startParams }).catch((error: unknown) => {
     throw new Error(

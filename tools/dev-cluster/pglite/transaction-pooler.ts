@@ -66,6 +66,7 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
   /** The user session whose state PGlite currently has. */
   private resumed: UserSession | undefined;
   private readonly deferred = new Map<number, Uint8Array[]>();
+  private isWaitedSet = false;
   private walCheckedAt = 0;
   private pending: Pending[] = [];
   private owner: number | null = null;
@@ -185,6 +186,8 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
     const { client, messages, waitingSince } = request;
     const beginsTransaction = this.owner === null;
     if (beginsTransaction) {
+      if (this.isWaitedSet) await this.run(`RESET ${WAITED_SETTING}`);
+      this.isWaitedSet = waitingSince !== undefined;
       await this.limitWal();
       await this.switchTo(this.userSessions.get(client));
     }
@@ -199,8 +202,6 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
     if (beginsTransaction && shouldRepeat(messages.map(sqlOf).join(';'), response)) {
       await this.repeatLater(request);
     } else request.answer(response);
-    if (waitingSince !== undefined && this.owner === null)
-      await this.run(`RESET ${WAITED_SETTING}`);
   }
 
   private async repeatLater(request: Pending): Promise<void> {
