@@ -1,7 +1,8 @@
-import { destination, pino, type Logger as PinoLogger, type LoggerOptions } from 'pino';
+import { pino, type Logger as PinoLogger, type LoggerOptions } from 'pino';
 import type { Configuration } from '../config/configuration.js';
 import { SECRET_MASK, maskedUrl } from '../config/masked-url.js';
 import { escapeControlCharactersInLines, formatLogLine } from '@metad/foundation';
+import { LogOutput } from './log-output.js';
 
 /**
  * The node's logger. Pass structured fields first, then the message. Never log secrets or record
@@ -12,6 +13,17 @@ export type Logger = PinoLogger;
 /** A terminal that receives human-readable log lines. */
 interface LogTerminal {
   write(text: string): boolean;
+}
+
+/** All loggers of a process share standard output, and therefore its buffer. */
+let standardOutput: LogOutput | undefined;
+
+export const droppedLogLines = (): number => standardOutput?.droppedLines ?? 0;
+
+function openStandardOutput(): LogOutput {
+  // Standard error is often the same pipe, and must not end the process either when it is closed.
+  process.stderr.on('error', () => undefined);
+  return new LogOutput(process.stdout);
 }
 
 const ownTerminal = (): LogTerminal | null => (process.stdout.isTTY ? process.stdout : null);
@@ -37,9 +49,12 @@ export function createLogger(
     formatters: { level: (label) => ({ level: label }) },
     hooks: { streamWrite: (line) => escapeControlCharactersInLines(withoutSecrets(line, escaped)) },
   };
-  // Lines are written synchronously. With buffered lines, pino retries forever at exit if the reader
-  // of standard output has gone, and the process then keeps its data directory locked.
-  return pino(options, terminal === null ? destination({ sync: true }) : humanReadable(terminal));
+  if (terminal !== null) return pino(options, humanReadable(terminal));
+  standardOutput ??= openStandardOutput();
+  const logger = pino(options, standardOutput);
+  standardOutput.onResumed = (lines) =>
+    logger.warn({ lines }, 'log lines were dropped because standard output did not accept them');
+  return logger;
 }
 
 function humanReadable(terminal: LogTerminal): LogTerminal {

@@ -1,3 +1,4 @@
+import { tlsVerificationWarning } from '@metad/projection';
 import {
   environmentSchema,
   parseEnvironmentVariables,
@@ -17,6 +18,8 @@ export function configurationWarnings(environment: NodeJS.ProcessEnv): Configura
     const variable: EnvironmentVariable = 'METAD_NODE_SECRET';
     warnings.push({ variable, reason: `${weakness}; generate one with openssl rand -base64 32` });
   }
+  const reason = tlsVerificationWarning(environment['DATABASE_URL'] ?? '', environment);
+  if (reason !== null) warnings.push({ variable: 'DATABASE_URL', reason });
   return warnings;
 }
 

@@ -39,7 +39,7 @@ const commandBus = {
   },
 };
 const watches = {
-  open: (namespace: string, filter: object, from: string, sink: WatchSink) => {
+  open: async (namespace: string, filter: object, from: string, sink: WatchSink) => {
     if (from.startsWith('m1.zz')) throw new MetadError('INCARNATION_CHANGED', 'another history');
     return node.watchOn(from, filter, namespace, sink);
   },
@@ -208,6 +208,13 @@ describe('a watch by HTTP', () => {
     expect(next).toMatch(/^id: m1\.aa\.1\.3\nevent: change\n.*"id":"c"/);
   });
 
+  it('ignores an unrelated parameter beside `filter`, but applies a field', async () => {
+    log.append(1, { key: 'd', value: { node: 'n2' } });
+    const [first] = await events('/api/v1/watch/prod?from=snapshot&filter={}&node=n2&_=17', 1);
+    expect(first).toContain('"id":"d"');
+    expect(first).not.toContain('"id":"a"');
+  });
+
   it('is refused with an error body', async () => {
     const response = await fetch(`${url}/api/v1/watch/prod?from=m1.zz.1.1`);
     expect(response.status).toBe(410);
@@ -219,7 +226,9 @@ describe('a watch by HTTP', () => {
     'selector=a&selector=b',
     'filter={"node":"a"}&node=b',
     'filter={"node":"a","node":"b"}',
-    'filter={}&nod=a',
+    'nod=a',
+    'filter={"nod":"a"}&_=1',
+    'filter={}&selector=a in b&_=1',
   ])('is rejected instead of ignoring a condition of %s', async (query) => {
     const response = await fetch(`${url}/api/v1/watch/prod?${query}`);
     expect(await errorOf(response)).toMatchObject({ code: 'INVALID_ARGUMENT' });

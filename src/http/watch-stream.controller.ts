@@ -1,8 +1,10 @@
 import { Controller, Get, Optional, Param, Query, Req, Res } from '@nestjs/common';
 import type { Request, Response } from 'express';
-import { invalidFieldError } from '@metad/contract';
+import { invalidFieldError, MetadError } from '@metad/contract';
 import { isObject } from '@metad/foundation';
+import { isWatchFilterName } from '@metad/kinds/queries';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
 import { rejectRepeatedJsonNames } from '../files/json-file.js';
 import { WatchService } from '../watch/index.js';
 import { EventStream } from './event-stream.js';
@@ -13,13 +15,14 @@ import { EventStream } from './event-stream.js';
  *     GET /api/v1/watch/<namespace>?kind=resource&node=n1&from=now
  *
  * `from` is `now`, `snapshot` or a log position. `filter` holds a filter as JSON, and every other
- * parameter adds one condition to it. A reconnecting `EventSource` sends `Last-Event-ID` and
- * resumes without missing events.
+ * parameter that names a field adds one condition to it. A reconnecting `EventSource` sends
+ * `Last-Event-ID` and resumes without missing events.
  */
 @Controller('api/v1/watch')
 export class WatchStreamController {
   constructor(
     private readonly watches: WatchService,
+    private readonly knownKinds: KnownKinds,
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
   ) {}
 
@@ -35,7 +38,27 @@ export class WatchStreamController {
     const from = request.header('last-event-id') ?? start;
     if (typeof from !== 'string') throw twice('from');
     const wanted = parseFilter(filter, fields);
-    const watcher = await this.watches.open(namespace, wanted, from, stream);
+    const watcher = await this.watches
+      .open(namespace, wanted, from, stream)
+      .catch((error: unknown) => {
+        // Beside `filter`, unrelated parameters such as a cache buster are ignored. They are identified
+        // only now, because the rejected attempt has refreshed this node's kinds.
+        const isInvalid = error instanceof MetadError && error.code === 'INVALID_ARGUMENT';
+        if (!isInvalid || filter === undefined || !isObject(wanted)) throw error;
+        const kinds = this.knownKinds.now.declarationsWithLocks.filter(
+          ({ kind }) => kind === (wanted['kind'] ?? kind),
+        );
+        const conditions = Object.entries(fields).filter(
+          ([name]) => name === 'kind' || kinds.some((kind) => isWatchFilterName(kind, name)),
+        );
+        if (conditions.length === Object.keys(fields).length) throw error;
+        return this.watches.open(
+          namespace,
+          parseFilter(filter, Object.fromEntries(conditions)),
+          from,
+          stream,
+        );
+      });
     response.on('close', () => this.watches.close(watcher));
     // The client may have disconnected while the watch was being opened, before the `close`
     // listener was attached.

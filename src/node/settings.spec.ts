@@ -260,3 +260,22 @@ describe('a secret', () => {
     expect(maskedUrl(environment.NATS_URL)).toBe('nats://user:***@a,nats://***@b');
   });
 });
+
+it.each([
+  ['sslmode=require', {}, 1],
+  ['sslmode=prefer', {}, 1],
+  ['', { PGSSLMODE: 'require' }, 1],
+  [`sslmode=verify-ca&sslrootcert=${process.cwd()}/package.json`, {}, 1],
+  ['sslmode=verify-full', { PGSSLMODE: 'require' }, 0],
+  ['sslmode=require&sslrootcert=system', {}, 0],
+  ['sslmode=require&uselibpqcompat=true', {}, 0],
+  ['sslmode=no-verify', {}, 0],
+  ['sslmode=unknown', {}, 0],
+  ['', {}, 0],
+])('the database parameters "%s" with %j give %d warnings', (query, environment, count) => {
+  const warnings = configurationWarnings({
+    ...environment,
+    DATABASE_URL: `postgres://a,b/d?${query}`,
+  });
+  expect(warnings.filter(({ reason }) => reason.includes('verify-full'))).toHaveLength(count);
+});

@@ -108,6 +108,7 @@ const requirement = fc
       name,
       `!${name}`,
       `${name}=${one}`,
+      `${name}==${one}`,
       `${name}!=${one}`,
       `${name} in (${one},${two})`,
       `${name} notin (${one},${two})`,
@@ -229,7 +230,7 @@ describe('a list', () => {
     [{ tag: { gt: 'x' } }, /params.tag is a list/],
     [{ note: { gt: 'x' } }, /params.note cannot take a range/],
     [{ selector: 'a in b' }, /params.selector has the invalid requirement "a in b"/],
-    [{ label: 'a!=b c' }, /params.label has the invalid requirement/],
+    [{ label: '==b' }, /params.label must be "name=value"/],
     [{ sort: 'note' }, /params.sort must be one of group, text/],
   ])('rejects %j', async (params, message) => {
     await expect(node.query('ListSamples', { params })).rejects.toThrow(message);

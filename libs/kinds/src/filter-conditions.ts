@@ -22,7 +22,12 @@ export type ComparisonOperator = (typeof COMPARISON_OPERATORS)[number];
 /** One test of the field at `path`. A record matches a filter if it passes all of the tests. */
 export type FilterCondition = { readonly path: string } & (
   | { readonly operator: 'eq' | 'contains' | ComparisonOperator; readonly value: unknown }
-  | { readonly operator: 'label'; readonly requirement: LabelRequirement }
+  | {
+      readonly operator: 'label';
+      readonly requirement: LabelRequirement;
+      /** The literal reading of a label filter that is also a selector. Either reading may match. */
+      readonly literal?: LabelRequirement;
+    }
 );
 
 /**
@@ -82,7 +87,9 @@ function conditionsOf(kind: KindDeclaration, name: string, wanted: unknown): Fil
   const path = fieldOfFilter(kind, name);
   const field = fieldAtPath(kind, path);
   if (field?.type === 'labels') {
-    return labelConditions(path, ([wanted].flat() as (string | Data)[]).flatMap(labelRequirements));
+    return ([wanted].flat() as (string | Data)[]).flatMap((one) =>
+      labelFilterConditions(path, one),
+    );
   }
   if (field?.type === 'list') {
     const values = [wanted].flat().map((value) => toStoredValue(itemDeclaration(field), value));
@@ -112,11 +119,29 @@ function toStoredValue(field: FieldDeclaration | undefined, value: unknown): unk
 /** Matches a label filter whose first operator exists only in selectors, as in `tier!=web`. */
 const SELECTOR_SYNTAX = /^(!|[^=]*(!=|==|\s(in|notin)\s*\())/;
 
-/** Returns true if a label filter must be parsed as a selector instead of as `name=value`. */
-export const hasSelectorSyntax = (wanted: string): boolean => SELECTOR_SYNTAX.test(wanted);
+/** Returns true if a label filter is a valid selector whose meaning differs from `name=value`. */
+export function hasSelectorSyntax(wanted: string): boolean {
+  try {
+    return SELECTOR_SYNTAX.test(wanted) && parseLabelSelector(wanted).length > 0;
+  } catch {
+    return false;
+  }
+}
 
-function labelRequirements(wanted: string | Data): readonly LabelRequirement[] {
-  if (typeof wanted === 'string' && hasSelectorSyntax(wanted)) return parseLabelSelector(wanted);
+function labelFilterConditions(path: string, wanted: string | Data): FilterCondition[] {
+  const literals = literalRequirements(wanted);
+  if (typeof wanted !== 'string' || !hasSelectorSyntax(wanted))
+    return labelConditions(path, literals);
+  const literal = literals[0] as LabelRequirement;
+  return parseLabelSelector(wanted).map((requirement) => ({
+    path,
+    operator: 'label',
+    requirement,
+    literal,
+  }));
+}
+
+function literalRequirements(wanted: string | Data): readonly LabelRequirement[] {
   return Object.entries(parseLabelFilter(wanted)).map(([name, value]) => ({
     name,
     values: value === null ? null : [value as string],

@@ -52,8 +52,14 @@ export function buildFieldReader(
 
 function satisfies(value: unknown, condition: FilterCondition): boolean {
   switch (condition.operator) {
-    case 'label':
-      return labelsSatisfy((value ?? {}) as Data, condition.requirement);
+    case 'label': {
+      const { requirement, literal } = condition;
+      const labels = (value ?? {}) as Data;
+      return (
+        labelsSatisfy(labels, requirement) ||
+        (literal !== undefined && labelsSatisfy(labels, literal))
+      );
+    }
     case 'contains':
       return Array.isArray(value) && value.includes(condition.value);
     case 'eq':

@@ -62,7 +62,7 @@ export async function readPage(
   const hash = hashQueryForPageCursor(query.name, request.namespace, request.params);
   const { cursor } = request;
   const order = resolveListOrder(query, request.params);
-  let last = cursor === undefined ? null : decodeCursor(cursor, hash, order);
+  let last = cursor === undefined ? null : decodeCursor(cursor, hash, order, query.upgradeCursor);
   let after = last;
   let horizon = cursor === undefined ? 0 : cursorHorizon(cursor);
   const items: QueryResultItem[] = [];

@@ -20,6 +20,7 @@ export { dynamicKindTableDefinition, tableDefinitionForKind } from './table.js';
 export { HISTORY_START_EVENT_TYPE, requireKindWithHistory } from './search/history-queries.js';
 export {
   changeMatchesFilter,
+  isWatchFilterName,
   parseWatchFilter,
   partitionsForFilter,
   changeMatchesFields,

@@ -1,7 +1,15 @@
 import { ALL_NAMESPACES, invalidFieldError } from '@metad/contract';
 import type { RecordChange, StoredRecord } from '@metad/eventsourcing';
 import { isObject, type PartitionId } from '@metad/foundation';
-import { buildRecordPredicate, isLockKind, type RecordPredicate } from '../index.js';
+import {
+  buildRecordPredicate,
+  fieldAtPath,
+  fieldOfFilter,
+  isLockKind,
+  isSelectorParameter,
+  type KindDeclaration,
+  type RecordPredicate,
+} from '../index.js';
 import type { ActiveKinds } from '../rules/index.js';
 import {
   findMatchingKinds,
@@ -100,6 +108,12 @@ export class WatchFilter {
     this.keys = this.keys && keys && [...new Set([...this.keys, ...keys])];
   }
 }
+
+/** Returns true if `name` refers to a property of the kind's records, or is its selector. */
+export const isWatchFilterName = (kind: KindDeclaration, name: string): boolean =>
+  ['id', 'owner', 'ttlMs', ...kind.key].includes(name) ||
+  isSelectorParameter(kind, name) ||
+  fieldAtPath(kind, fieldOfFilter(kind, name)) !== undefined;
 
 /** Parses a watch filter. Throws INVALID_ARGUMENT if the filter is invalid or can never match. */
 export function parseWatchFilter(

@@ -52,7 +52,7 @@ export function parseConnectionTargets(
 ): readonly ConnectionTarget[] {
   const [, prefix, authority = '', path = '', query = ''] = URL_PARTS.exec(url) ?? [];
   if (prefix === undefined) throw invalidUrl('it must begin with postgres:// or postgresql://');
-  const parameters = new Map([...new URLSearchParams(query)].filter(([, value]) => value !== ''));
+  const parameters = parametersOf(query);
   const attrs = parameters.get('target_session_attrs') ?? 'any';
   if (!WRITABLE_SESSION_ATTRS.includes(attrs)) {
     throw invalidUrl(
@@ -79,6 +79,31 @@ export function parseConnectionTargets(
     }));
   });
 }
+
+/**
+ * Returns a warning if the URL asks for TLS with an `sslmode` that verifies less here, as in libpq,
+ * than in node-postgres. Returns null for an invalid URL, which is reported when it is used.
+ */
+export function tlsVerificationWarning(url: string, environment: NodeJS.ProcessEnv): string | null {
+  const parameters = parametersOf(URL_PARTS.exec(url)?.[4] ?? '');
+  const mode = sslModeOf(parameters, environment);
+  const isDefault = mode === 'allow' && !parameters.has('sslmode');
+  if (isDefault || mode === 'no-verify' || parameters.get('uselibpqcompat') === 'true') return null;
+  try {
+    const tls = parseConnectionTargets(url, environment).find(({ config }) => config.ssl)?.config
+      .ssl;
+    if (!tls || (tls.rejectUnauthorized !== false && !tls.checkServerIdentity)) return null;
+    const unverified = tls.checkServerIdentity ? 'host name' : 'certificate';
+    const setting = parameters.has('sslmode') ? 'sslmode' : 'PGSSLMODE';
+    return `is used with ${setting}=${mode}, which does not verify the server's ${unverified}; set sslmode=verify-full, or add uselibpqcompat=true to accept this`;
+  } catch (error) {
+    if (error instanceof DatabaseUnusableError) return null;
+    throw error;
+  }
+}
+
+const parametersOf = (query: string): ReadonlyMap<string, string> =>
+  new Map([...new URLSearchParams(query)].filter(([, value]) => value !== ''));
 
 /** Returns the URL's hosts with their ports. An empty string stands for the driver's default. */
 function hostsOf(

@@ -114,7 +114,8 @@ export class MemoryQueryHandler {
     if (query.historyScope) requireKindWithHistory(query.historyScope(params as never));
     const hash = hashQueryForPageCursor(query.name, namespace, params);
     const order = resolveListOrder(query, params);
-    const after = cursor === undefined ? null : decodeCursor(cursor, hash, order);
+    const after =
+      cursor === undefined ? null : decodeCursor(cursor, hash, order, query.upgradeCursor);
     const spanned = namespace === ALL_NAMESPACES ? null : namespace;
     const key = query.partitionKey?.(spanned, params as never) ?? null;
     const partitions = key === null ? state.partitions() : [state.partitionOf(key)];

@@ -55,8 +55,8 @@ const oneOf = (schemas: readonly z.ZodType[], pick: (value: unknown) => number |
 
 const labelForm = 'must be "name=value", "name" or an object of valid label names and values';
 const labelTextSchema = nonEmptyTextSchema.superRefine((wanted, context) => {
-  if (hasSelectorSyntax(wanted)) checkSelector(wanted, context);
-  else if (!labelsPatchSchema.safeParse(parseLabelFilter(wanted)).success) {
+  if (hasSelectorSyntax(wanted)) return;
+  if (!labelsPatchSchema.safeParse(parseLabelFilter(wanted)).success) {
     context.addIssue({ code: 'custom', message: labelForm });
   }
 });

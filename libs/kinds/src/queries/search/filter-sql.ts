@@ -26,7 +26,10 @@ export function createFilterSqlBuilder(kind: KindDeclaration) {
   const toSql = (condition: FilterCondition, bind: BindSqlParameter): string => {
     const name = columnNameForField(condition.path);
     const column = `"${name}"`;
-    if (condition.operator === 'label') return labelSql(column, condition.requirement, bind);
+    if (condition.operator === 'label') {
+      const sql = labelSql(column, condition.requirement, bind);
+      return condition.literal ? `(${sql} OR ${labelSql(column, condition.literal, bind)})` : sql;
+    }
     const { operator, value } = condition;
     if (operator !== 'contains') return `${column} ${SQL_OPERATORS[operator]} ${bind(value)}`;
     return textArrays.has(name)
