@@ -153,6 +153,30 @@ describe('an erase entry', () => {
     await node.proven();
   });
 
+  it('keeps erased rows out of the tables of a rollback that is cancelled', async () => {
+    begin();
+    await write(placed('acme', 'cell'));
+    await rebuild('history');
+    // The rollback needs several transactions to get from the record to its erasure.
+    const others = Array.from({ length: 2_100 }, (_, at) => placed('acme', `cell${at}`));
+    await write(marked(), deletion, ...others);
+    await obstaclesAre(erase(), []);
+    await node.sql(`ALTER TABLE history_v1 ADD CONSTRAINT stop CHECK (valid_from_index < 2050)`);
+    const { jobs } = node.projections;
+    const job = await jobs.rollback('history');
+    await eventually(
+      'the rollback has written rows',
+      async () => (await node.sql('SELECT FROM history_v1 LIMIT 2')).length === 2,
+    );
+    await jobs.cancel(job.jobId);
+    expect(await holders()).toEqual([]);
+    await node.sql('ALTER TABLE history_v1 DROP CONSTRAINT stop');
+    expect(await node.finished(await jobs.rollback('history'))).toMatchObject({
+      state: 'done',
+      report: { equalsLive: true },
+    });
+  });
+
   it('is not reported as complete while a paused projection or a job is behind it', async () => {
     begin();
     await write(marked());

@@ -81,6 +81,8 @@ export class ProjectionBatch {
    * write before it collects the next batch.
    */
   erasure: ErasureStep | null = null;
+  /** Selects the rows of append-only tables that are neither written nor added to the digest. */
+  omitsRow: ((row: Row) => boolean) | null = null;
 
   constructor(
     private readonly eventBus: ProjectionEventBus,
@@ -307,6 +309,7 @@ class BatchSink implements RowSink {
   }
 
   append(shape: ProjectionTableDefinition, row: Row): void {
+    if (this.batch.omitsRow?.(row) === true) return;
     const [table, cursor] = this.target(shape);
     const text = encodeCopyRow(row);
     cursor.digest.addText(table.seed, text);

@@ -8,6 +8,7 @@ import {
 } from '../checkpoint/checkpoint.js';
 import type { HistoryHorizon } from '../checkpoint/history-horizon.js';
 import { loadDeadLetterBlockedRecords } from '../dead-letter/parked.js';
+import { UpcomingErasures } from '../erasure/upcoming-erasures.js';
 import type { ProjectionBatch } from '../processor/projection-batch.js';
 import { prepareRowBatchForWrite, writeBatch } from '../processor/batch-writer.js';
 import {
@@ -191,6 +192,8 @@ export class ProjectionRebuilder {
   private readonly reader = { readerType: 'rebuild', replayOwner: null } as const;
   /** The partitions whose load has begun and has not been completed. */
   private readonly incompleteLoads = new Set<PartitionId>();
+  /** Null for record tables, which are dropped if a job leaves them behind an erasure. */
+  private readonly upcomingErasures: UpcomingErasures | null;
   private rows = 0;
   private waitReason: string | null = null;
   private fencedRetries = 0;
@@ -202,7 +205,16 @@ export class ProjectionRebuilder {
     readonly version: ProjectionVersion,
     private readonly throttle: ProjectionJobThrottle,
     private readonly options: RebuildOptions,
-  ) {}
+  ) {
+    const read: EntryReader['read'] = async (...args) => {
+      await throttle.turn();
+      return ports.source.read(...args);
+    };
+    this.upcomingErasures =
+      version.name === 'history'
+        ? new UpcomingErasures(ports.database, ports.incarnation, { read })
+        : null;
+  }
 
   progress(): RebuildProgress {
     const partitions = this.ports.partitions();
@@ -258,9 +270,12 @@ export class ProjectionRebuilder {
     await loadPartitionRows(this.ports.database, this.version, partition, {
       changesMax: this.options.changesMax ?? 2_000,
       findStart: async () => {
-        const start = await findStart();
-        if (!isRepeated || start === null || 'rows' in start) return start;
-        return { ...start, records: await receiveRecords(start.records) };
+        let start = await findStart();
+        if (start === null) return null;
+        if (isRepeated && !('rows' in start))
+          start = { ...start, records: await receiveRecords(start.records) };
+        await this.upcomingErasures?.load(partition, start.index, this.targetIndex(partition));
+        return start;
       },
       horizon: () => this.ports.source.horizon(partition),
       timeAfter: async (index) => {
@@ -270,7 +285,7 @@ export class ProjectionRebuilder {
         present.close?.();
         return present.time;
       },
-      createBatch: () => this.ports.processor.createBatch(),
+      createBatch: () => this.createBatch(partition),
       write: (batch) => this.write(batch),
       turn: () => this.throttle.turn(),
     });
@@ -603,7 +618,11 @@ export class ProjectionRebuilder {
     }
     try {
       for (;;) {
-        if (!isSwitching) await this.throttle.turn();
+        if (!isSwitching) {
+          await this.throttle.turn();
+          const after = this.version.cursors.get(partition)?.index ?? 0;
+          await this.upcomingErasures?.load(partition, after, this.targetIndex(partition));
+        }
         const batch = await this.readBatch(partition, writing);
         await writing;
         if (batch.isEmpty) return;
@@ -615,6 +634,12 @@ export class ProjectionRebuilder {
     } finally {
       await writing;
     }
+  }
+
+  private createBatch(partition: PartitionId): ProjectionBatch {
+    const batch = this.ports.processor.createBatch();
+    batch.omitsRow = (row) => this.upcomingErasures?.covers(partition, row) === true;
+    return batch;
   }
 
   private async refreshHead(partition: PartitionId): Promise<void> {
@@ -652,7 +677,7 @@ export class ProjectionRebuilder {
       keepAfter: (...args) => ports.source.keepAfter?.(...args),
     };
     for (;;) {
-      const batch = this.ports.processor.createBatch();
+      const batch = this.createBatch(partition);
       try {
         const limits = { changesMax, readEntriesMax: 512, limit };
         while (!batch.erasure && batch.changes < changesMax && batch.entries < changesMax * 4) {
