@@ -32,6 +32,7 @@ import { VerificationMetricsProvider } from './projections/verification-metrics.
 import { QuotaOperations } from './quota.operations.js';
 import { RecordOperations } from './record.operations.js';
 import { ReplicaOperations } from './replica.operations.js';
+import { ErasureTargetSearch } from './retention/erasure-target-search.js';
 import { ErasureService } from './retention/erasure.service.js';
 import { HistoryInspector } from './retention/history-inspector.js';
 import { HistoryRowCounter } from './retention/history-row-counter.js';
@@ -83,6 +84,7 @@ import { SystemLeaderRouter } from './system-leader-router.js';
     HistoryRowCounter,
     HistoryTrimService,
     ErasureService,
+    ErasureTargetSearch,
   ],
   exports: [AdminRequestHandler, PlacementStatusService],
 })

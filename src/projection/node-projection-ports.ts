@@ -9,6 +9,7 @@ import {
   type LogIndex,
   type PartitionId,
 } from '@metad/foundation';
+import { REMEMBERED_ERASURES_FEATURE_LEVEL, type RememberedErasure } from '@metad/state-machine';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { z } from 'zod';
 import type { Logger } from '../common/logger.js';
@@ -24,6 +25,9 @@ import { PARTITIONS_MAX, type Configuration } from '../config/configuration.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
 import { PeerAdminClient } from '../consensus/membership/peer-admin-client.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
+import { requireLocalMachine } from '../consensus/placement/local-machine.js';
+import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import type { CommandTracer } from '../telemetry/tracing/command-tracer.js';
 import { BestEffortBroadcaster } from '../transport/nats/best-effort-broadcaster.js';
@@ -53,6 +57,8 @@ export class NodeProjectionPorts {
     private readonly consensus: ConsensusService,
     private readonly directory: PartitionDirectory,
     private readonly peerAdmin: PeerAdminClient,
+    private readonly replicaLocator: ReplicaLocator,
+    private readonly partitionStateMachines: PartitionStateMachines,
     @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Configuration,
     @Inject(NATS_CONNECTION) private readonly connection: NatsConnection,
     @Inject(NATS_SUBJECTS_TOKEN) private readonly subjects: NatsSubjectBuilders,
@@ -86,6 +92,7 @@ export class NodeProjectionPorts {
       ),
       hold: (partition, index) => consensus.node.holdLog(partition, LOG_HOLDER, asLogIndex(index)),
       trimPoint: (partition) => this.trimPoint(partition),
+      erasures: (partition) => this.readErasures(partition),
       peers: {
         names: () => directory.members(),
         ask: (peer, noun, verb, body) => this.peerAdmin.ask(peer, noun, verb, body),
@@ -95,6 +102,16 @@ export class NodeProjectionPorts {
       }),
       onTrouble: (reason, err) => this.logger.warn({ stage: 'projection', err }, reason),
     };
+  }
+
+  private async readErasures(partition: PartitionId): Promise<readonly RememberedErasure[]> {
+    if (this.directory.cluster().featureLevel < REMEMBERED_ERASURES_FEATURE_LEVEL) return [];
+    const { items } = await this.replicaLocator.runOnReplica(
+      partition,
+      ['retention', 'erasures', { partition }],
+      () => ({ items: requireLocalMachine(this.partitionStateMachines, partition).erasures() }),
+    );
+    return items;
   }
 
   /** Asks a partition's leader for the commit index. Returns null if no leader answers. */

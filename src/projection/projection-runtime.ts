@@ -9,7 +9,9 @@ import {
   ProjectionProcessor,
   RemoteLagMonitor,
   type ProjectionVersion,
+  type ProjectionJobThrottle,
 } from '@metad/projection';
+import { applyMissedErasures } from './erasure/missed-erasures.js';
 import { PositionCompacted } from '../events/event-source.js';
 import { HistoryRetention } from './history/history-retention.js';
 import { KindTableSynchronizer } from './kind-table-synchronizer.js';
@@ -161,7 +163,14 @@ export class ProjectionRuntime {
       versions,
     );
     const { peers, publicName } = ports;
-    const built = { ...shared, processor, definitions, sharing: () => membership.nodes };
+    const built = {
+      ...shared,
+      processor,
+      definitions,
+      sharing: () => membership.nodes,
+      applyMissedErasures: (throttle: ProjectionJobThrottle) =>
+        applyMissedErasures({ ...ports, ...shared, processor }, throttle),
+    };
     const jobs = new ProjectionJobRunner({
       ...built,
       former,

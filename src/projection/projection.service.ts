@@ -1,5 +1,6 @@
 import { MetadError } from '@metad/contract';
 import { delay, type LogIndex, type PartitionId } from '@metad/foundation';
+import type { ErasureScope } from '@metad/eventsourcing';
 import {
   sleepBeforeRetry,
   type DeadLetterManager,
@@ -211,6 +212,12 @@ export class ProjectionService {
   async erasureObstacles(partition: PartitionId, index: number): Promise<readonly string[]> {
     if (this.erasures === null) throw this.unreachable();
     return this.erasures.obstacles(partition, index);
+  }
+
+  /** Returns true if a dead letter or a copy of the history holds a record in the scope. */
+  async hasCopiesOf(scope: ErasureScope): Promise<boolean> {
+    if (this.erasures === null) throw this.unreachable();
+    return this.erasures.hasCopiesOf(scope);
   }
 
   /** Returns true if `erasureObstacles` finds no obstacle. */

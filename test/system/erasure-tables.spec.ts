@@ -1,5 +1,6 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
+import { hashErasureScope } from '@metad/state-machine';
 import { eventually } from '../fixtures/eventually.js';
 import { tablesHolding } from '../fixtures/marked-value.js';
 import { assigned, placed, released } from '../fixtures/projection/applied-log.js';
@@ -205,6 +206,27 @@ describe('an erase entry', () => {
     const job = await rebuild('history', { compareWithLive: false });
     expect(job).toMatchObject({ state: 'done', report: { lostHistoryRows: 0 } });
     await eventually('no table holds the record', async () => (await holders()).length === 0);
+  });
+
+  it.each([
+    ['is restored', { incarnation: 'new', former: ['abc'] }, record],
+    ['continues', {}, { namespace: 'prod' }],
+  ])('holds when the cluster %s beside an older database', async (_, options, scope) => {
+    begin({ partitions: 1 });
+    await write(marked(), deletion, { ...placed('acme', 'cell'), namespace: 'other' });
+    await node.stop();
+    const { log, schema } = node;
+    const { index } = log.erase(one, scope);
+    for (let count = 0; count < 3; count += 1) log.append(one);
+    const override = () => ({ erasures: async () => [{ hash: hashErasureScope(scope), index }] });
+    begin({ log, schema, held: 1, override, ...options });
+    node.replayed.snapshotsAt.push(index + 1);
+    node.replayed.first = index + 2;
+    await node.becomes('history', { version: 2 });
+    expect(await node.sql('SELECT record_id FROM history')).toEqual([{ record_id: 'acme' }]);
+    await node.proven();
+    await obstaclesAre(index, []);
+    expect(await holders()).toEqual([]);
   });
 
   it('keeps erased rows out of the differences that a verification reports', async () => {

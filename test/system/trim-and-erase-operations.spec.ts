@@ -82,6 +82,23 @@ describe('the operations for retention and erasure', () => {
     expect(await changes('shop')).toEqual([]);
   });
 
+  it.each([
+    { namespace: 'shpo' },
+    { namespace: 'shpo', now: true },
+    { namespace: 'shop', kind: 'tenant', id: 'z', now: true },
+    { namespace: 'shop', kind: 'tennant', id: 'a' },
+  ])('reject the erasure of %j, which never existed', async (body) => {
+    expect((await errorOf('record.erase', body))?.code).toBe('NOT_FOUND');
+    const { items } = await admin<RetentionReply>('retention.show');
+    expect(items.filter(({ horizon }) => horizon > 0)).toEqual([]);
+  });
+
+  it('erase a record that only the log shows, and repeat a finished erasure', async () => {
+    await admin('record.erase', { namespace: 'shop', kind: 'tenant', id: 'a' });
+    await completed(await admin<EraseReply>('record.erase', { namespace: 'shop', now: true }));
+    await admin('record.erase', { namespace: 'shop', now: true, dryRun: true });
+  });
+
   it('erase a record of a removed kind, but not by a misspelled kind', async () => {
     await admin('kind.apply', {
       written: {

@@ -88,6 +88,7 @@ export {
 } from './rebuild/version-catalog.js';
 export { isHistoryTable } from './erasure/history-rows.js';
 export type { Erasure, ErasureTarget } from './erasure/history-rows.js';
+export { logErasure } from './erasure/erasure-step.js';
 export { eraseFromStoppedHistory } from './erasure/stopped-history.js';
 export { DeadLetterManager } from './dead-letter/dead-letter-manager.js';
 export type { StoredDeadLetter } from './dead-letter/dead-letter-manager.js';

@@ -98,7 +98,12 @@ export type {
   SystemCommandResult,
   SystemState,
 } from './system/system-state.js';
-export { countRecordsInScope } from './retention/erasure.js';
+export type { RememberedErasure } from './retention/partition-retention.js';
+export {
+  countRecordsInScope,
+  hashErasureScope,
+  REMEMBERED_ERASURES_FEATURE_LEVEL,
+} from './retention/erasure.js';
 export type { EraseEntryPayload, RetentionEntryResult } from './retention/erasure.js';
 export { NO_HORIZON } from './retention/partition-retention.js';
 export type { Horizon, RetainEntryPayload } from './retention/partition-retention.js';

@@ -68,6 +68,8 @@ import { unparsedRecordToJson } from './record-text.js';
 import { DeduplicationTable } from './deduplication/deduplication-table.js';
 import {
   countRecordsInScope,
+  REMEMBERED_ERASURES_FEATURE_LEVEL,
+  rememberErasure,
   type EraseEntryPayload,
   type RetentionEntryResult,
 } from './retention/erasure.js';
@@ -77,6 +79,7 @@ import {
   isRetainDue,
   NO_HORIZON,
   type Horizon,
+  type RememberedErasure,
   type RetainEntryPayload,
 } from './retention/partition-retention.js';
 import {
@@ -188,6 +191,10 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   fullHorizon(): Horizon {
     const { index, latestTime, clock } = this.state;
     return { index, at: Math.max(latestTime, clock.time) };
+  }
+
+  erasures(): readonly RememberedErasure[] {
+    return this.state.retention?.erasures ?? [];
   }
 
   /** Returns the revision of the newest retention policy in the partition's log. */
@@ -451,6 +458,10 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       this.dispatch(NOTHING_DONE);
     } else {
       remembered.shortenOutcomesOf(scope.namespace);
+      if (this.state.level >= REMEMBERED_ERASURES_FEATURE_LEVEL) {
+        const retention = this.state.retention ?? initialRetention(index);
+        this.state.retention = rememberErasure(retention, scope, index);
+      }
       if (now) this.retain({ through: 'now' });
       const { partition, sink } = this.options;
       sink({ partition, index, term, time: clock.time, ...NOTHING_DONE, erased: scope });

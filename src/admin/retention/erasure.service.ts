@@ -6,6 +6,7 @@ import { keyFieldsOf, partitionKeyOf, type KindDeclaration } from '@metad/kinds'
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { mapInGroups } from '../map-in-groups.js';
+import { ErasureTargetSearch } from './erasure-target-search.js';
 import { HistoryInspector, type ErasurePlan } from './history-inspector.js';
 import {
   HistoryRowCounter,
@@ -32,6 +33,7 @@ export class ErasureService {
     private readonly kinds: KnownKinds,
     private readonly counter: HistoryRowCounter,
     private readonly sender: RetentionEntrySender,
+    private readonly erasureTargetSearch: ErasureTargetSearch,
   ) {}
 
   async erase(request: EraseBody): Promise<EraseReply> {
@@ -49,6 +51,7 @@ export class ErasureService {
     requireNoRecords(scope, existing, []);
     const rows = await this.counter.inScope(scope, appliedIndexes(checked));
     const partitions = this.choosePartitions(request, declaration, owner, rows);
+    if (rows === null || rows.size === 0) await this.requireKnownTarget(scope, checked, now);
     const trims = await this.plan(now ? partitions : [], scope);
     const trimmedRows = now ? await this.counter.upTo(appliedIndexes(trims)) : null;
     const results = await this.sender.sendAll(
@@ -78,6 +81,30 @@ export class ErasureService {
           ...(now && { horizon: index }),
         })),
     };
+  }
+
+  /**
+   * Throws NOT_FOUND if a target without history rows appears nowhere else either. An incomplete
+   * search rejects only `now`, which removes the history of other records, because it must remain
+   * possible to erase the target.
+   */
+  private async requireKnownTarget(
+    scope: ErasureScope,
+    plans: readonly PartitionPlan[],
+    now: boolean,
+  ): Promise<void> {
+    if (plans.some(({ wasErased }) => wasErased === true)) return;
+    const result = await this.erasureTargetSearch.find(scope, appliedIndexes(plans));
+    if (result === 'found' || (result === 'unknown' && !now)) return;
+    const record = scope.kind === undefined ? '' : `${scope.kind} ${scope.key} in `;
+    const advice =
+      result === 'absent'
+        ? 'check the spelling'
+        : 'not all history could be searched; if the spelling is right, erase without now and then trim the history';
+    throw new MetadError(
+      'NOT_FOUND',
+      `no history of ${record}namespace ${scope.namespace} was found, so nothing was erased; ${advice}`,
+    );
   }
 
   private plan(partitions: readonly PartitionId[], scope: ErasureScope): Promise<PartitionPlan[]> {

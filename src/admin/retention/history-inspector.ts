@@ -3,7 +3,9 @@ import type { ErasureScope } from '@metad/eventsourcing';
 import { asLogIndex, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
 import {
   countRecordsInScope,
+  hashErasureScope,
   type Horizon,
+  type RememberedErasure,
   type RetentionEntryResult,
   type PartitionStateMachine,
 } from '@metad/state-machine';
@@ -40,6 +42,8 @@ export interface TrimPlan extends HorizonMove {
 export interface ErasurePlan extends HorizonMove {
   readonly applied: LogIndex;
   readonly existingRecords: number;
+  /** True if the partition remembers an erasure of the same scope. Release 0.3 omits the field. */
+  readonly wasErased?: boolean;
 }
 
 /** Reads the horizon of a partition and plans trims and erasures, on any replica of the partition. */
@@ -87,6 +91,12 @@ export class HistoryInspector {
     return requireLocalMachine(this.machines, partition).horizon();
   }
 
+  @PeerOperation('retention.erasures', horizonBody)
+  erasuresForPeer({ partition }: HorizonBody): { items: readonly RememberedErasure[] } {
+    this.locator.requireStarted();
+    return { items: requireLocalMachine(this.machines, partition).erasures() };
+  }
+
   @PeerOperation('retention.plan-trim', planTrimBody)
   async localTrimPlan({ partition, before, limit, searchMs }: PlanTrimBody): Promise<TrimPlan> {
     const machine = await this.currentMachine(partition);
@@ -105,7 +115,9 @@ export class HistoryInspector {
   @PeerOperation('retention.plan-erasure', planErasureBody)
   async localErasurePlan({ partition, scope }: PlanErasureBody): Promise<ErasurePlan> {
     const machine = await this.currentMachine(partition);
+    const hash = hashErasureScope(scope);
     return {
+      wasErased: machine.erasures().some((erasure) => erasure.hash === hash),
       applied: machine.appliedIndex(),
       existingRecords: countRecordsInScope(machine.records, scope),
       horizonBefore: machine.horizon(),

@@ -15,6 +15,7 @@ import { eraseFromJobResults, mayJobResultsQuoteRecords } from './job-reports.js
 import { findRunningBuild, listVersionsBehind, type VersionBehind } from './stored-versions.js';
 import {
   eraseFromCopy,
+  findHistoryTables,
   findRetainedHistory,
   hasRowsBefore,
   type UnversionedCopy,
@@ -121,6 +122,25 @@ export class ErasureCleaner {
       (table) =>
         `${table} may still hold erased values, because a rebuild from a snapshot skipped the erasure; run the erasure again`,
     );
+  }
+
+  /** Returns true if a dead letter or a copy of the history holds a record of the target. */
+  async hasCopiesOf({ namespace, kind, key }: Erasure['target']): Promise<boolean> {
+    const { database } = this.ports;
+    const letters = { table: 'projection_dead_letter', kind: 'kind', key: 'record_key' };
+    for (const copy of [
+      letters,
+      ...(await findHistoryTables(database)),
+      ...(await this.findCopies()),
+    ]) {
+      const { rows } = await database.run({
+        text: `SELECT FROM ${copy.table} WHERE namespace = $1
+          AND ($2::text IS NULL OR (${copy.kind} = $2 AND ${copy.key} = $3)) LIMIT 1`,
+        values: [namespace, kind ?? null, key ?? null],
+      });
+      if (rows.length > 0) return true;
+    }
+    return false;
   }
 
   private describe({ projection, version, state, job }: VersionBehind): string {

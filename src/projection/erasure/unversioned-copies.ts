@@ -45,18 +45,13 @@ export async function eraseFromCopy(
   turn: () => void,
 ): Promise<void> {
   const { namespace, kind = null, key = null } = erasure.target;
-  const { rows } = await database.run<{ readonly pages: number }>({
-    text: `SELECT (pg_relation_size($1::regclass) / current_setting('block_size')::integer)::float8
-      AS pages`,
-    values: [copy.table],
-  });
-  for (let page = 0; page < (rows[0]?.pages ?? 0); page += pagesPerStatement) {
+  for await (const range of pageRangesOf(database, copy)) {
     turn();
     await database.run({
       text: `DELETE FROM ${copy.table} WHERE ctid >= $1::tid AND ctid < $2::tid AND namespace = $3
         AND ($4::text IS NULL OR ${copy.kind} = $4) AND ($5::text IS NULL OR ${copy.key} = $5)
         AND ${copy.precedes?.(erasure) ?? 'true'}`,
-      values: [`(${page},0)`, `(${page + pagesPerStatement},0)`, namespace, kind, key],
+      values: [...range, namespace, kind, key],
     });
   }
 }
@@ -69,4 +64,31 @@ export async function hasRowsBefore(
 ): Promise<boolean> {
   const text = `SELECT FROM ${copy.table} WHERE ${copy.precedes?.(position) ?? 'true'} LIMIT 1`;
   return (await database.run({ text })).rows.length > 0;
+}
+
+/** Yields pairs of tuple ids that together cover a table. The second id of a pair is exclusive. */
+export async function* pageRangesOf(
+  database: SqlDatabase,
+  copy: UnversionedCopy,
+): AsyncGenerator<readonly [string, string]> {
+  const { rows } = await database.run<{ readonly pages: number }>({
+    text: `SELECT (pg_relation_size($1::regclass) / current_setting('block_size')::integer)::float8
+      AS pages`,
+    values: [copy.table],
+  });
+  for (let page = 0; page < (rows[0]?.pages ?? 0); page += pagesPerStatement) {
+    yield [`(${page},0)`, `(${page + pagesPerStatement},0)`];
+  }
+}
+
+/** Describes all versions of the history table, for searches only: a deletion must move a digest. */
+export async function findHistoryTables(
+  database: SqlDatabase,
+): Promise<readonly UnversionedCopy[]> {
+  const { rows } = await database.run<{ readonly name: string }>({
+    text: `SELECT attrelid::regclass::text AS name FROM projection_version JOIN pg_attribute
+      ON attrelid = to_regclass('history_v' || version) AND attname = 'record_id'
+      WHERE projection = 'history'`,
+  });
+  return rows.map(({ name }) => ({ table: name, kind: 'kind', key: 'record_id' }));
 }

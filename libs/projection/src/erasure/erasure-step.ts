@@ -70,20 +70,8 @@ interface StepPorts {
  */
 export async function runErasureStep(ports: StepPorts, step: ErasureStep): Promise<() => void> {
   const { session, incarnation } = ports;
-  const { partition, index, target, cursors } = step;
-  if (cursors.length > 0) {
-    await session.run({
-      text: 'INSERT INTO erasure__log VALUES ($1, $2, $3, $4, $5, $6) ON CONFLICT DO NOTHING',
-      values: [
-        incarnation,
-        partition,
-        index,
-        target.kind ?? null,
-        target.namespace,
-        target.key ?? null,
-      ],
-    });
-  }
+  const { index, cursors } = step;
+  if (cursors.length > 0) await logErasure(session, incarnation, step);
   const updates: (() => void)[] = [];
   for (const [version, cursor] of cursors) {
     const from = cursor.checkpoint();
@@ -160,4 +148,23 @@ async function deleteDeadLetters(
   for (const { shown } of rows) if (shown) batch.unload(version, cursor, shown);
   for (const buffer of batch.tables()) await ports.writeRows(buffer);
   return rows.map(recordKey);
+}
+
+/** Adds an erasure to `erasure__log` as pending, unless it is already listed. */
+export async function logErasure(
+  session: SqlSession,
+  incarnation: string,
+  { partition, index, target }: Erasure,
+): Promise<void> {
+  await session.run({
+    text: 'INSERT INTO erasure__log VALUES ($1, $2, $3, $4, $5, $6) ON CONFLICT DO NOTHING',
+    values: [
+      incarnation,
+      partition,
+      index,
+      target.kind ?? null,
+      target.namespace,
+      target.key ?? null,
+    ],
+  });
 }

@@ -66,6 +66,8 @@ interface RebuildPorts {
   isUnreachable?(error: unknown): boolean;
   /** Returns true if a read failed because the log entries have been compacted. */
   isCompacted?(error: unknown): boolean;
+  /** Removes erased rows from the existing history tables, before a rebuild can copy them. */
+  applyMissedErasures?(throttle: ProjectionJobThrottle): Promise<void>;
 }
 
 export interface RebuildRecordSource extends StateMachineRecordSource {
@@ -232,6 +234,7 @@ export class ProjectionRebuilder {
     await this.withRetry(async () => {
       await this.loadCheckpoints();
       await this.ports.source.refresh?.(this.ports.partitions());
+      if (this.version.name === 'history') await this.ports.applyMissedErasures?.(this.throttle);
       await this.loadAllPartitions();
       await analyzeTables(this.ports.database, this.version.tables);
     });

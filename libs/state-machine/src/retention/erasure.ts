@@ -1,7 +1,8 @@
+import { createHash } from 'node:crypto';
 import type { ErasureScope } from '@metad/eventsourcing';
 import type { LogIndex } from '@metad/foundation';
 import type { RecordStore } from '../records/record-store.js';
-import type { Horizon } from './partition-retention.js';
+import type { Horizon, PartitionRetention } from './partition-retention.js';
 
 /** Payload of an `erase` entry. */
 export interface EraseEntryPayload {
@@ -27,4 +28,25 @@ export function countRecordsInScope(
 ): number {
   if (kind === undefined || key === undefined) return records.shareOf(namespace).records;
   return records.getUnparsed(kind, namespace, key) === null ? 0 : 1;
+}
+
+/** First feature level at which a partition remembers its erasures. */
+export const REMEMBERED_ERASURES_FEATURE_LEVEL = 4;
+
+/** Maximum number of erasures that a partition remembers. The oldest is forgotten first. */
+export const REMEMBERED_ERASURES_MAX = 1_000;
+
+/** Identifies the scope of an erasure without storing the erased id. */
+export const hashErasureScope = ({ namespace, kind = '', key = '' }: ErasureScope): string =>
+  createHash('sha256').update(`${namespace} ${kind} ${key}`).digest('hex').slice(0, 24);
+
+/** Returns the retention state after the accepted `erase` entry at `index`. */
+export function rememberErasure(
+  retention: PartitionRetention,
+  scope: ErasureScope,
+  index: LogIndex,
+): PartitionRetention {
+  const hash = hashErasureScope(scope);
+  const others = (retention.erasures ?? []).filter((erasure) => erasure.hash !== hash);
+  return { ...retention, erasures: [...others, { hash, index }].slice(-REMEMBERED_ERASURES_MAX) };
 }

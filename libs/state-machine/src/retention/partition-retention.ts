@@ -21,6 +21,12 @@ export interface RetentionMark extends Horizon {
   readonly age: number;
 }
 
+/** The latest erasure of one scope, which outlives its log entry. See `hashErasureScope`. */
+export interface RememberedErasure {
+  readonly hash: string;
+  readonly index: LogIndex;
+}
+
 /** The replicated retention state of a user partition. */
 export interface PartitionRetention {
   readonly horizon: Horizon;
@@ -30,6 +36,8 @@ export interface PartitionRetention {
   readonly revision: number;
   /** The index of the last entry that is worth removing: any but a no-op, `digest` or `retain`. */
   lastWrite: number;
+  /** The latest erasures, oldest first. Absent until the first one at feature level 4. */
+  readonly erasures?: readonly RememberedErasure[];
 }
 
 /** Payload of a `retain` entry, which applies the policy or moves the horizon once. */

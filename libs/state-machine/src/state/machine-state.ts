@@ -29,7 +29,7 @@ export interface UserPartitionState {
    * exceeds `clock.time` after a leader's wall clock has moved backward.
    */
   latestTime: number;
-  /** Null until the first entry that applies a retention policy or moves the horizon. */
+  /** Null until the first entry that applies a retention policy, moves the horizon or erases. */
   retention: PartitionRetention | null;
 }
 
