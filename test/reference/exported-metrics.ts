@@ -1,6 +1,7 @@
 import { memoryMetrics } from '../../src/limits/memory/memory-metrics.js';
 import { verificationMetrics } from '../../src/projection/jobs/verification-metrics.js';
 import { retentionMetrics } from '../../src/admin/disk-usage/retention-metrics.js';
+import { eventDeliveryMetrics } from '../../src/application/event-delivery-metrics.js';
 import { auditMetrics } from '../../src/audit/audit-metrics.js';
 import {
   droppedConnectionMetrics,
@@ -51,6 +52,7 @@ export function exportedMetrics(): ExportedMetric[] {
   metrics.expose(watchMetrics(unread, new Map()));
   metrics.expose(replayMetrics(new Map()));
   metrics.expose(projectionMetrics(unread));
+  metrics.expose(eventDeliveryMetrics({}));
   metrics.expose(auditMetrics({} as never, {} as never));
   metrics.expose(verificationMetrics(unread));
   metrics.expose(rejectedRequestMetrics(new Map()));

@@ -10,6 +10,7 @@ import {
   maxRecordBytesPerCommand,
   RETENTION_MINIMUMS,
 } from '@metad/state-machine';
+import { logBufferBytesMax } from '../../src/common/log-output.js';
 import { parseEnvironmentVariables } from '../../src/config/configuration.js';
 import { FILE_BYTES_MAX } from '../../src/files/text-file.js';
 import { HTTP_LIMITS } from '../../src/http/connection-limiting-express-adapter.js';
@@ -399,6 +400,11 @@ function nodeRows(): Row[] {
   const freeBytes = sourceConstant('libs/raft/src/storage/wal/open-node-log.ts', 'FREE_BYTES_MIN');
   return [
     [
+      'Log lines that wait for standard output',
+      bytes(logBufferBytesMax),
+      'Further lines are dropped and counted',
+    ],
+    [
       'Commands in flight per partition (`METAD_PARTITION_IN_FLIGHT_MAX`)',
       count(DEFAULT_API_LIMITS.inFlightPerPartitionMax),
       error('OVERLOADED'),
@@ -506,6 +512,18 @@ function clusterRows(): Row[] {
       'History rows that one transaction of an erasure examines',
       count(sourceConstant('libs/projection/src/erasure/history-rows.ts', 'examinedRowsMax')),
       'Further transactions follow',
+    ],
+    [
+      'Search of the logs for the target of an erasure',
+      seconds(sourceConstant('src/admin/retention/erasure-target-search.ts', 'searchMs')),
+      `${error('NOT_FOUND')} with \`--now\``,
+    ],
+    [
+      'Erasures that a partition remembers',
+      count(
+        sourceConstant('libs/state-machine/src/retention/erasure.ts', 'REMEMBERED_ERASURES_MAX'),
+      ),
+      'The oldest is forgotten',
     ],
     [
       "Offset of a node's clock from the median",
