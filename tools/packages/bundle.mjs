@@ -3,6 +3,8 @@
  * half the time of the original two thousand and use less memory. `dist/src/main.js` starts the
  * bundle. Applications import `dist/src/index.js`, which is not bundled, because they must share
  * one copy of NestJS with metad.
+ *
+ * `bundle.mjs <program> <folder>` bundles a test's own server into `<folder>/main.js` instead.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
@@ -11,7 +13,8 @@ import { collectLicences } from './licences.mjs';
 import { repository } from './package.mjs';
 
 const built = join(repository, 'dist/src');
-const target = join(built, 'bundled');
+const [program, folder = built] = process.argv.slice(2);
+const target = join(folder, 'bundled');
 
 /** Entry point of the bundle, equivalent to `src/main.ts`. */
 const MAIN = `import { enableSourceMappedTraces } from '${join(repository, 'tools/packages/traces.mjs')}';
@@ -86,7 +89,9 @@ function skipNamingOfClosures({ outputs }) {
 
 rmSync(target, { recursive: true, force: true });
 const { metafile } = await build({
-  stdin: { contents: MAIN, resolveDir: built },
+  stdin: program
+    ? { contents: readFileSync(program), resolveDir: dirname(program) }
+    : { contents: MAIN, resolveDir: built },
   outdir: target,
   entryNames: 'main',
   bundle: true,
@@ -108,4 +113,4 @@ const { metafile } = await build({
 });
 skipNamingOfClosures(metafile);
 writeFileSync(join(target, 'THIRD-PARTY.txt'), collectLicences(metafile));
-writeFileSync(join(built, 'main.js'), `import 'reflect-metadata';\nimport './bundled/main.js';\n`);
+writeFileSync(join(folder, 'main.js'), `import 'reflect-metadata';\nimport './bundled/main.js';\n`);

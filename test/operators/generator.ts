@@ -1,0 +1,66 @@
+import { seededRandom, type Random } from '@metad/foundation';
+import { KEYS } from './model.js';
+import { STEPS } from './steps/index.js';
+
+/** The seeds that CI runs. Together they contain every step and every scenario. */
+export const CI_SEEDS = [584, 585, 586];
+
+/**
+ * Steps that make features meet, in an order that independent choices would rarely produce. KEY
+ * stands for one record throughout a scenario.
+ */
+export const SCENARIOS = [
+  // The horizon overtakes a backup.
+  'write:KEY back-up erase-now:KEY back-up',
+  // The handler is behind at a backup.
+  'hold-handler write:KEY write:KEY write:KEY back-up restore:newest',
+  // A rollback replays an erased value, and never reaches the erasure.
+  'check rebuild:history write:KEY erase:KEY hold-rollback:history cancel-jobs',
+  // The database has a value whose erasure has expired from the backup.
+  'write:KEY check copy-database erase:KEY back-up-and-expire revert-database restore:newest',
+  // A job loses its node.
+  'write:KEY write:KEY hold-rebuild:history remove-member erase:KEY',
+  // A recovery collects the partitions from several nodes.
+  'grow-to:4 set-factor:3 write:KEY recover',
+  // The horizon overtakes the handler.
+  'hold-handler write:KEY write:KEY erase-now:KEY kill-node:oldest',
+  // A replaced table has to catch up.
+  'check rebuild:note write:KEY roll-back:note',
+];
+
+const rounds = 3;
+const randomStepsPerRound = 6;
+/** The probability that a random step is inserted before a step of a scenario. */
+const insertionRate = 0.1;
+/** The probability that a random step overlaps the following steps. */
+const overlapRate = 0.4;
+
+/**
+ * Generates rounds of random steps and a scenario. Each round ends with a check, because a later
+ * trim or restore could hide the damage.
+ */
+export function generateSequence(seed: number): string {
+  const random = seededRandom(seed);
+  const words: string[] = [];
+  for (let round = 0; round < rounds; round += 1) {
+    words.push(...Array.from({ length: randomStepsPerRound }, () => randomStep(random)));
+    // The scenarios rotate, so that a few consecutive seeds contain all of them.
+    const scenario = SCENARIOS[(seed + round * CI_SEEDS.length) % SCENARIOS.length];
+    for (const word of scenario.replaceAll('KEY', pick(random, KEYS)).split(' ')) {
+      if (random.fraction() < insertionRate) words.push(randomStep(random));
+      words.push(word);
+    }
+    words.push('check');
+  }
+  return words.join(' ');
+}
+
+const WEIGHTED_STEPS = STEPS.flatMap((step) => Array.from({ length: step.weight }, () => step));
+
+function randomStep(random: Random): string {
+  const { name, choices, lane } = pick(random, WEIGHTED_STEPS);
+  const argument = choices ? `:${pick(random, choices)}` : '';
+  return `${name}${argument}${lane !== 'all' && random.fraction() < overlapRate ? '&' : ''}`;
+}
+
+const pick = <T>(random: Random, items: readonly T[]): T => items[random.below(items.length)];

@@ -1,0 +1,119 @@
+import assert from 'node:assert/strict';
+import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { HistoryCopies } from '@metad/contract';
+import { restorableTimeRange } from '../../../src/backup/manifest.js';
+import { findBackedUpLogRange } from '../../../src/backup/read/history.js';
+import { readManifest } from '../../../src/backup/read/open-backup.js';
+import { pause } from '../../fixtures/eventually.js';
+import type { State } from '../model.js';
+import { restoreInto } from '../restore-into.js';
+import type { Step, World } from '../step.js';
+import { endJobs } from './jobs.js';
+import { growTo, untilReplicasArePlaced } from './members.js';
+
+export const BACKUP_STEPS: readonly Step[] = [
+  { name: 'back-up', lane: 'backup', weight: 5, run: (world) => backUp(world) },
+  {
+    name: 'back-up-and-expire',
+    lane: 'backup',
+    weight: 1,
+    async run(world) {
+      // The first run takes snapshots, and the second deletes what precedes them.
+      const keepMs = 500;
+      await backUp(world, keepMs);
+      await pause(keepMs);
+      await backUp(world, keepMs);
+    },
+  },
+  {
+    name: 'restore',
+    lane: 'all',
+    weight: 2,
+    choices: ['newest', 'middle', 'oldest'],
+    async run(world, which) {
+      if (world.model.restorePoints.length === 0) await backUp(world);
+      const points = world.model.restorePoints;
+      const point = points.at({ newest: -1, middle: points.length >> 1 }[which] ?? 0);
+      assert(point, 'a backup of an idle cluster must be able to restore some moment');
+      await replaceCluster(world, point);
+    },
+  },
+  { name: 'recover', lane: 'all', weight: 1, run: recover },
+];
+
+/** Updates this incarnation's backup, and adds the moments of its newest range to the model. */
+async function backUp({ deployment, model }: World, keepMs?: number): Promise<void> {
+  const location = join(deployment.folder, `backup-${model.incarnation}`);
+  const flags = keepMs === undefined ? [] : ['--keep', `${keepMs}ms`];
+  await deployment.until('the backup succeeds', () =>
+    deployment.metactl('backup', 'create', location, ...flags),
+  );
+  deployment.changedBackups.add(location);
+  const expiredBefore = Date.now() - (keepMs ?? Infinity);
+  model.restorePoints = model.restorePoints.filter(
+    (point) => point.location !== location || point.moment >= expiredBefore,
+  );
+
+  const manifest = await readManifest(location);
+  const { from, until } = restorableTimeRange(manifest);
+  for (const { moment, state } of model.statesBetween(Date.parse(from), Date.parse(until))) {
+    if (model.restorePoints.some((point) => point.moment === moment)) continue;
+    model.restorePoints.push({ location, moment, state });
+  }
+  for (const point of model.restorePoints) {
+    if (point.location !== location) continue;
+    if (keepMs === undefined && point.moment < Date.parse(from)) continue;
+    for (const change of point.state.changes) {
+      const isCopied = change.index > findBackedUpLogRange(manifest, change.partition).after;
+      if (!isCopied && change.history === 'kept') change.history = 'optional';
+    }
+  }
+}
+
+/** Loses the quorum of a partition, and recovers the cluster from the remaining nodes. */
+async function recover(world: World): Promise<void> {
+  const { deployment, model } = world;
+  const { cluster, folder } = deployment;
+  await growTo(world, 2);
+  // A recovery may lose what only the lost nodes had. After these waits, it must lose nothing.
+  await untilReplicasArePlaced(world);
+  await deployment.until('the jobs have ended', () => endJobs(world));
+  await deployment.until('the nodes have settled', () => cluster.settled());
+  await deployment.until('every replica has the history', async () => {
+    const { items } = await deployment.admin<HistoryCopies>('log.copies');
+    const isCopied = items.every(({ incomplete }) => incomplete.length === 0);
+    assert(isCopied, JSON.stringify(items));
+  });
+
+  const { voters } = await deployment.admin<{ voters: string[] }>('partition.replicas', {
+    partition: 1,
+  });
+  const dead = voters.slice(0, Math.ceil(voters.length / 2));
+  await cluster.kill(...dead);
+  deployment.members = deployment.members.filter((name) => !dead.includes(name));
+
+  const location = join(folder, deployment.newName('rescue-'));
+  const plan = `${location}.json`;
+  const metactl = (...args: string[]) =>
+    deployment.metactl('recover', ...args, '--node', deployment.oldestMember);
+  await deployment.until('the surviving data is saved', async () => {
+    await rm(location, { recursive: true, force: true });
+    await writeFile(plan, await metactl('plan', '--dead', dead.join()));
+    await metactl('apply', plan, location, '--i-accept-loss');
+  });
+  await replaceCluster(world, { location, state: model.state });
+}
+
+/** Loses all nodes, and restores a backup on one node beside the existing database. */
+async function replaceCluster(
+  { deployment, model }: World,
+  source: { location: string; moment?: number; state: State },
+): Promise<void> {
+  const { cluster, members, oldestMember } = deployment;
+  await cluster.kill(...members);
+  for (const name of members) await rm(cluster.disk(name), { recursive: true });
+  await restoreInto(cluster.disk(oldestMember), oldestMember, source);
+  await deployment.startFounder(oldestMember);
+  model.beginIncarnation(source.state);
+}

@@ -1,0 +1,18 @@
+import { checkInvariants } from '../invariants.js';
+import type { Step } from '../step.js';
+import { BACKUP_STEPS } from './backups.js';
+import { JOB_STEPS } from './jobs.js';
+import { MEMBER_STEPS } from './members.js';
+import { OUTAGE_STEPS } from './outages.js';
+import { RECORD_STEPS } from './records.js';
+import { RETENTION_STEPS } from './retention.js';
+
+export const STEPS: readonly Step[] = [
+  ...RECORD_STEPS,
+  ...RETENTION_STEPS,
+  ...BACKUP_STEPS,
+  ...JOB_STEPS,
+  ...MEMBER_STEPS,
+  ...OUTAGE_STEPS,
+  { name: 'check', lane: 'all', weight: 1, run: checkInvariants },
+];
