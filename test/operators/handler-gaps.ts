@@ -9,6 +9,6 @@ export function loggedGaps(node: TestNode): { partition: number; from: number; t
 /** Returns the sum of a running node's counters of such gaps. */
 export async function countedGaps(node: TestNode): Promise<number> {
   const metrics = await (await fetch(`${node.http}/metrics`)).text();
-  const samples = metrics.matchAll(/^METRIC\S* (\d+)$/gm);
+  const samples = metrics.matchAll(/^metad_handler_skipped_entries_total\S* (\d+)$/gm);
   return [...samples].reduce((sum, [, value]) => sum + Number(value), 0);
 }
