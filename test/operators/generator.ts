@@ -14,8 +14,9 @@ export const SCENARIOS = [
   'write:KEY back-up erase-now:KEY back-up',
   // The handler is behind at a backup.
   'hold-handler write:KEY write:KEY write:KEY back-up restore:newest',
-  // A rollback replays an erased value, and never reaches the erasure.
-  'check rebuild:history write:KEY erase:KEY hold-rollback:history cancel-jobs',
+  // A rollback replays an erased value, and never reaches the erasure. Its first transaction ends
+  // at the erasure of prod/d, which is in the same partition.
+  'rebuild:history write:prod/c erase:prod/d erase:prod/c hold-rollback:history cancel-jobs',
   // The database has a value whose erasure has expired from the backup.
   'write:KEY check copy-database erase:KEY back-up-and-expire revert-database restore:newest',
   // A job loses its node.
