@@ -5,6 +5,7 @@ import { NatsServer } from '../cluster/process/nats-server.js';
 import { PostgresServer } from '../cluster/process/postgres-server.js';
 import { DEFAULT_NAMES } from '../fixtures/broker/test-broker.js';
 import { runMetactl } from '../fixtures/cli/metactl.js';
+import { Progress } from '../fixtures/cluster/progress.js';
 import { answerMs } from '../fixtures/cluster/replies.js';
 import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 import type { TestNode } from '../fixtures/cluster/test-node.js';
@@ -139,6 +140,16 @@ export class Deployment {
       await pause(Math.min(attempts * 100, 1_000));
     }
     throw new Error('the sequence has ended');
+  }
+
+  /** Like `TestCluster.settled`, but a step that hangs here reports what is behind. */
+  settled(): Promise<void> {
+    const progress = new Progress();
+    return this.until('the nodes have settled', async () => {
+      const reports = await Promise.all(this.members.map((name) => this.cluster.reportOf(name)));
+      const lag = progress.findLag(reports);
+      if (lag.length > 0) throw new Error(lag.join('; '));
+    });
   }
 
   /** Sends an admin request until its outcome is known. Throws `Rejection`. */

@@ -16,7 +16,7 @@ export const SCENARIOS = [
   'hold-handler write:KEY write:KEY write:KEY back-up restore:newest',
   // A rollback replays an erased value, and never reaches the erasure. Its first transaction ends
   // at the erasure of prod/d, which is in the same partition.
-  'rebuild:history write:prod/c erase:prod/d erase:prod/c hold-rollback:history cancel-jobs',
+  'check rebuild:history write:prod/c erase:prod/d erase:prod/c hold-rollback:history cancel-jobs',
   // The database has a value whose erasure has expired from the backup.
   'write:KEY check copy-database erase:KEY back-up-and-expire revert-database restore:newest',
   // A job loses its node.

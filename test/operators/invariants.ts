@@ -27,7 +27,7 @@ const INVARIANTS: readonly Invariant[] = [
   { name: 'every job has ended or can be cancelled', check: endJobs },
   {
     name: 'every node has applied and projected the log',
-    check: ({ deployment }) => deployment.cluster.settled(),
+    check: ({ deployment }) => deployment.settled(),
   },
   {
     name: "the records equal the model's",

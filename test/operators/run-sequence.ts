@@ -44,7 +44,7 @@ export async function runSequence(sequence: string, options: RunOptions): Promis
     await perform('the setup', async () => {
       await deployment.startFounder(deployment.newName('n'));
       await applyKind(world, []);
-      await deployment.cluster.settled();
+      await deployment.settled();
     });
     await schedule(calls, ({ word, step, argument }, at) =>
       perform(`step ${at + 1} (${word})`, () => step.run(world, argument)),

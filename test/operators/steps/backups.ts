@@ -79,7 +79,7 @@ async function recover(world: World): Promise<void> {
   // A recovery may lose what only the lost nodes had. After these waits, it must lose nothing.
   await untilReplicasArePlaced(world);
   await deployment.until('the jobs have ended', () => endJobs(world));
-  await deployment.until('the nodes have settled', () => cluster.settled());
+  await deployment.settled();
   await deployment.until('every replica has the history', async () => {
     const { items } = await deployment.admin<HistoryCopies>('log.copies');
     const isCopied = items.every(({ incomplete }) => incomplete.length === 0);

@@ -33,8 +33,9 @@ export const RETENTION_STEPS: readonly Step[] = [
   },
 ];
 
-function trim({ deployment, model }: World, extent: string): Promise<void> {
-  return model.update(async ({ changes }) => {
+async function trim(world: World, extent: string): Promise<void> {
+  const { deployment, model } = world;
+  const { targets } = await model.update(async ({ changes }) => {
     const kept = changes.filter(({ history }) => history === 'kept');
     const spared = extent === 'half' ? kept.slice(Math.ceil(kept.length / 2)) : [];
     const before = spared[0] ? new Date(spared[0].sentAt - 2).toISOString() : 'now';
@@ -51,7 +52,9 @@ function trim({ deployment, model }: World, extent: string): Promise<void> {
     }
     const lost = spared.filter(({ history }) => history !== 'kept');
     assert(lost.length === 0, `the trim before ${before} removed ${JSON.stringify(lost)}`);
+    return reply;
   });
+  await untilRemoved(world, targets);
 }
 
 /** Deletes and erases a record or a namespace, and waits until the erasure is complete. */
@@ -76,8 +79,11 @@ async function erase(world: World, target: string, { now }: { now: boolean }): P
     if (now) markTrimmed(changes.filter(({ partition }) => partitions.includes(partition)));
     return reply;
   });
+  await untilRemoved(world, targets);
+}
 
-  await deployment.until('the erasure is complete, or a held job delays it', async () => {
+function untilRemoved({ deployment }: World, targets: TrimReply['targets']): Promise<void> {
+  return deployment.until('the removal is complete, or a held job delays it', async () => {
     const check = await deployment.admin<RetentionCheckReply>('retention.check', { targets });
     if (check.done) return;
     const jobs = await deployment.unfinishedJobs();
