@@ -1,7 +1,13 @@
 import { pathToFileURL } from 'node:url';
 import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import type * as ClientModule from '@metad/client';
-import { isRetryableFailure, type MetactlRun } from '../../fixtures/cli/metactl.js';
+import {
+  isRetryableFailure,
+  MetactlHost,
+  metactlModuleOf,
+  type MetactlRun,
+} from '../../fixtures/cli/metactl.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import type { Build } from '../../fixtures/releases.js';
 import { startOwnBroker } from '../../fixtures/broker/test-broker.js';
@@ -18,6 +24,8 @@ export const snapshotEntries = 50;
 /** Runs the nodes, the client and the executables of any build on the data of one `TestCluster`. */
 export class Cluster {
   private readonly clients: ClientModule.MetadClient[] = [];
+  /** The metactl process of each build, by the build's root folder. */
+  private readonly metactlHosts = new Map<string, MetactlHost>();
 
   private constructor(readonly nodes: TestCluster) {}
 
@@ -51,7 +59,7 @@ export class Cluster {
 
   /** Runs an executable of a build once. */
   run(program: string, args: readonly string[]): Promise<MetactlRun> {
-    const env = { PATH: process.env['PATH'], NATS_URL: this.nodes.broker.url };
+    const { env } = this;
     const options = { env, cwd: this.nodes.folder, timeout: patienceMs, maxBuffer: 64 << 20 };
     return new Promise((resolve) => {
       const child = execFile(process.execPath, [program, ...args], options, (_error, out, err) =>
@@ -62,11 +70,12 @@ export class Cluster {
 
   /**
    * Runs a command line whose arguments contain no spaces, and repeats it after a retryable error.
-   * File names are relative to the folder of the nodes.
+   * File names are relative to the folder of the nodes. The commands of a build may share a process,
+   * so a command that waits delays the next one.
    */
   tryMetactl(build: Build, line: string): Promise<MetactlRun> {
     return eventually(`a final answer to metactl ${line}`, async () => {
-      const run = await this.run(build.metactl, line.split(' '));
+      const run = await this.runMetactl(build, line.split(' '));
       if (isRetryableFailure(run)) throw new Error(run.err);
       return run;
     });
@@ -85,6 +94,19 @@ export class Cluster {
 
   async close(): Promise<void> {
     for (const client of this.clients) await client.close();
+    for (const host of this.metactlHosts.values()) host.end();
     await this.nodes.close();
+  }
+
+  private get env(): NodeJS.ProcessEnv {
+    const { PATH, NODE_COMPILE_CACHE } = process.env;
+    return { PATH, NODE_COMPILE_CACHE, NATS_URL: this.nodes.broker.url };
+  }
+
+  private runMetactl({ root, metactl }: Build, args: readonly string[]): Promise<MetactlRun> {
+    if (!existsSync(metactlModuleOf(root))) return this.run(metactl, args);
+    const host = this.metactlHosts.get(root) ?? new MetactlHost(root, this.nodes.folder);
+    this.metactlHosts.set(root, host);
+    return host.run(args, this.env);
   }
 }
