@@ -1,7 +1,9 @@
+import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, it } from '@jest/globals';
 import { GuideFolder } from '../fixtures/cli/guide-folder.js';
 import { expectGuideOutput } from '../fixtures/cli/typed-guide.js';
 import { eventually } from '../fixtures/eventually.js';
+import { installTimeoutMs, runIn, tarballOf } from '../fixtures/packages.js';
 
 // Runs the commands of the guides on a cluster of `npm start`, and compares their output with the
 // output that the guides show.
@@ -22,6 +24,11 @@ const GUIDES = [
 
 const folder = new GuideFolder();
 
+// The published metactl is bundled, so it starts faster than that of the checkout.
+beforeAll(async () => {
+  runIn(folder.path, 'tar', ['-xzf', await tarballOf('metactl'), '-C', 'bin']);
+  folder.putOnPath('metactl', join(folder.path, 'bin/package/metactl.mjs'));
+}, installTimeoutMs);
 beforeAll(() => folder.start());
 afterAll(() => folder.close());
 
