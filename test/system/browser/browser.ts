@@ -1,8 +1,6 @@
 import { existsSync } from 'node:fs';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { chromium, type BrowserContext, type Page } from 'playwright-core';
+import { afterAll } from '@jest/globals';
+import { chromium, type Browser, type BrowserContext, type Page } from 'playwright-core';
 import { patienceMs } from '../../fixtures/eventually.js';
 import { tokens } from './tokens.js';
 
@@ -22,6 +20,10 @@ const flags = [
 ];
 const desktop = { width: 1360, height: 900 };
 
+/** The pages of a suite share one browser, because its start takes seconds of CPU time. */
+let browser: Promise<Browser> | undefined;
+afterAll(async () => (await browser)?.close());
+
 export interface PageOptions {
   readonly scheme?: 'light' | 'dark';
   /** Initial token of the page. Defaults to the operator's token; '' means no token. */
@@ -29,28 +31,26 @@ export interface PageOptions {
   readonly size?: { readonly width: number; readonly height: number };
 }
 
-/** A page in its own browser, with a list of the errors that occurred in the page. */
+/** A page in its own browser context, with a list of the errors that occurred in the page. */
 export class WatchedPage {
   private constructor(
     readonly page: Page,
     readonly context: BrowserContext,
-    private readonly folder: string,
     private readonly base: string,
     readonly faults: string[],
   ) {}
 
   static async open(base: string, { scheme, size, token }: PageOptions = {}): Promise<WatchedPage> {
-    const folder = await mkdtemp(join(tmpdir(), 'metad-browser-'));
-    const context = await chromium.launchPersistentContext(folder, {
-      executablePath,
-      args: flags,
+    browser ??= chromium.launch({ executablePath, args: flags, timeout: patienceMs });
+    const context = await (
+      await browser
+    ).newContext({
       viewport: size ?? desktop,
       colorScheme: scheme ?? 'light',
       reducedMotion: 'reduce',
-      timeout: patienceMs,
     });
     context.setDefaultTimeout(patienceMs);
-    const page = context.pages()[0] ?? (await context.newPage());
+    const page = await context.newPage();
     const faults: string[] = [];
     page.on('console', (message) => {
       const { url } = message.location();
@@ -69,7 +69,7 @@ export class WatchedPage {
       // A reload must not overwrite a token that the page has stored since.
       if (held !== '' && sessionStorage.length === 0) sessionStorage.setItem('metad-token', held);
     }, token ?? tokens.operator);
-    return new WatchedPage(page, context, folder, base, faults);
+    return new WatchedPage(page, context, base, faults);
   }
 
   /** Opens a view and waits until the dashboard's event stream is live. */
@@ -84,6 +84,5 @@ export class WatchedPage {
 
   async close(): Promise<void> {
     await this.context.close();
-    await rm(this.folder, { recursive: true, force: true });
   }
 }

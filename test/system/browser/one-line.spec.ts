@@ -27,20 +27,22 @@ let natsPort: number;
 let httpPort: number;
 let cluster: ProcessUnderTest;
 
-/** Runs `npm start` in a copy of this project, with `text` as the declaration of tenants. */
-async function startWith(text: string): Promise<void> {
-  writeFileSync(join(house, declaration), text);
+/** The metactl of the running cluster's build. */
+let metactlProgram: string;
+
+/** Runs the launcher `program` of this project or of its copy, always on the same data. */
+async function start(project: string, program: string): Promise<void> {
+  metactlProgram = join(project, 'src/cli/bin/metactl.mjs');
   const ports = ['--http-port', String(httpPort), '--nats-port', String(natsPort)];
   const args = ['--nodes', '1', '--partitions', '2', '--data', join(house, 'data'), ...ports];
   const env = { ...process.env, NATS_URL: undefined, DATABASE_URL: postgres.url };
-  cluster = new ProcessUnderTest(join(house, 'src/cli/bin/start.mjs'), args, env);
+  cluster = new ProcessUnderTest(join(project, program), args, env);
   await cluster.says(/^metad ready/m);
 }
 
 function metactl(...args: string[]): string {
   const env = { ...process.env, NATS_URL: `nats://127.0.0.1:${natsPort}` };
-  const program = join(house, 'src/cli/bin/metactl.mjs');
-  const all = [program, ...args, '-n', 'prod', '--timeout', String(patienceMs)];
+  const all = [metactlProgram, ...args, '-n', 'prod', '--timeout', String(patienceMs)];
   return execFileSync(process.execPath, all, { env, encoding: 'utf8', stdio: 'pipe' });
 }
 
@@ -70,7 +72,8 @@ afterAll(async () => {
 
 describe('a field that is declared in one line', () => {
   it('appears in commands, lookups, lists, an indexed SQL column and the client types', async () => {
-    await startWith(original.replace(/^ {2}fields: \{$/m, `$&\n${line}`));
+    writeFileSync(join(house, declaration), original.replace(/^ {2}fields: \{$/m, `$&\n${line}`));
+    await start(house, 'src/cli/bin/start.mjs');
     metactl('cmd', 'PlaceTenant', '--set', 'tenantId=acme', 'cell=eu-1', 'region=eu');
     metactl('cmd', 'PlaceTenant', '--set', 'tenantId=bolt', 'cell=us-1', 'region=us');
     expect(metactl('get', 'tenant', 'acme')).toMatch(/region +eu/);
@@ -114,7 +117,8 @@ describe('a field that is declared in one line', () => {
 
   it('disappears when the line is removed, and the records are kept', async () => {
     await cluster.stop();
-    await startWith(original);
+    // Without the line, the copy equals this project, which is already built.
+    await start(root, 'dist/tools/dev-cluster/launcher/main.js');
     expect(metactl('list', 'tenants', '--where', 'cell=eu-1')).toMatch(/acme/);
     metactl('cmd', 'PlaceTenant', '--set', 'tenantId=acme', 'cell=eu-1', 'tier=gold');
     expect(metactl('get', 'tenant', 'acme')).not.toMatch(/region/);
