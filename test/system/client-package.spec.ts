@@ -170,7 +170,8 @@ describe('the package @metad/client', () => {
       ];
     `;
     writeFileSync(join(folder, 'applied.ts'), typed);
-    expect(compile('applied.ts')).toBe('');
+    // The previous test has checked the declarations of the libraries.
+    expect(compile('--skipLibCheck', 'applied.ts')).toBe('');
   });
 });
 
@@ -181,7 +182,7 @@ guideSnippetsChapter(
 );
 
 /** What the compiler says of a strict program. */
-function compile(file: string): string {
+function compile(...args: string[]): string {
   const flags = ['--noEmit', '--strict', '--target', 'es2022', '--module', 'nodenext'];
   const types = ['--typeRoots', join(repository, 'node_modules/@types'), '--types', 'node'];
   const compiler = join(repository, 'node_modules/typescript/bin/tsc');
@@ -190,6 +191,6 @@ function compile(file: string): string {
     ...flags,
     ...types,
     '--skipDefaultLibCheck',
-    file,
+    ...args,
   ]);
 }

@@ -39,7 +39,10 @@ export function compile({ entries, rootDir, outDir, typesOnly = false, isCommonJ
   };
   const sources = entries.map((entry) => join(rootDir, entry));
   const wanted = { ...options, ...emitted, ...(isCommonJs && COMMON_JS), paths, rootDir, outDir };
-  const program = ts.createProgram(sources, wanted);
+  const host = ts.createCompilerHost(wanted);
+  // Like tsc, do not parse documentation comments. They are still copied to the output.
+  host.jsDocParsingMode = ts.JSDocParsingMode.ParseForTypeErrors;
+  const program = ts.createProgram(sources, wanted, host);
   const diagnostics = [];
   /** Cache of the compiler's output files, keyed by source path. */
   const outputsByPath = new Map();
@@ -70,10 +73,5 @@ export function compile({ entries, rootDir, outDir, typesOnly = false, isCommonJ
     }
   }
   if (diagnostics.length === 0) return;
-  const host = {
-    getCanonicalFileName: (name) => name,
-    getCurrentDirectory: () => repository,
-    getNewLine: () => '\n',
-  };
   throw new Error(ts.formatDiagnostics(diagnostics, host));
 }

@@ -1,6 +1,6 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { describe, expect, it } from '@jest/globals';
+import { dirname, join } from 'node:path';
+import { beforeAll, describe, expect, it } from '@jest/globals';
 import { parse } from 'yaml';
 import { parseKindDeclaration } from '@metad/kinds/rules';
 import { generateTypeScript } from '../../../src/cli/metactl/kinds/typescript.js';
@@ -43,40 +43,48 @@ export function build(
   const sources = { ...files, 'metad-kinds.ts': generatedKinds() };
   writeFileSync(join(folder, 'package.json'), JSON.stringify({ type }));
   writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
-  mkdirSync(join(folder, 'src'));
-  for (const [name, code] of Object.entries(sources))
-    writeFileSync(join(folder, 'src', name), code);
+  for (const [name, code] of Object.entries(sources)) {
+    const path = join(folder, 'src', name);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, code);
+  }
   runIn(folder, process.execPath, [join(repository, 'node_modules/typescript/bin/tsc')]);
 }
 
+const PAGES = [
+  'docs/guides/node-client.md',
+  'libs/client/README.md',
+  'docs/guides/locks-and-elections.md',
+  'docs/guides/discovery.md',
+];
+
 export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => string): void {
-  const runMain = (folder: string) =>
-    runIn(folder, process.execPath, ['dist/main.js'], { NATS_URL: natsUrl() });
-
-  /** Every `console.log` of a page is followed by a comment with its output. */
-  function expectOutputAsShown(page: string): string {
-    const folder = packed().newFolder('@types/node');
-    const files = filesOf(page);
-    build(folder, 'module', files);
-    const shown = [...(files['main.ts'] ?? '').matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)];
-    expect(runMain(folder).trimEnd().split('\n')).toEqual(shown.map(([, output]) => output));
-    return folder;
-  }
-
   describe('the TypeScript snippets', () => {
-    it('of the Node client guide compile and print what the guide shows', () => {
-      const folder = expectOutputAsShown('docs/guides/node-client.md');
-      const report = runIn(folder, process.execPath, ['--test', 'dist/lease.test.js']);
+    let folder: string;
+
+    // The pages are folders of one project, so that the compiler loads the libraries once.
+    beforeAll(() => {
+      folder = packed().newFolder('@types/node');
+      const files: Record<string, string> = {};
+      for (const [at, page] of PAGES.entries()) {
+        for (const [name, code] of Object.entries(filesOf(page))) files[`${at}/${name}`] = code;
+        files[`${at}/metad-kinds.ts`] = `export * from '../metad-kinds.js';`;
+      }
+      build(folder, 'module', files);
+    });
+
+    // Every `console.log` of a page is followed by a comment with its output.
+    it.each(PAGES)('of %s compile and print what the page shows', (page) => {
+      const main = filesOf(page)['main.ts'] ?? '';
+      const shown = [...main.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)];
+      const program = `dist/${PAGES.indexOf(page)}/main.js`;
+      const printed = runIn(folder, process.execPath, [program], { NATS_URL: natsUrl() });
+      expect(printed.trimEnd().split('\n')).toEqual(shown.map(([, output]) => output));
+    });
+
+    it('of the Node client guide include a test that passes', () => {
+      const report = runIn(folder, process.execPath, ['--test', 'dist/0/lease.test.js']);
       expect(report).toMatch(/^. pass 1$/m);
     });
-
-    it("of the package's README compile and print what it shows", () => {
-      expectOutputAsShown('libs/client/README.md');
-    });
-
-    it.each(['locks-and-elections', 'discovery'])(
-      'of the guide %s compile and print what the guide shows',
-      (name) => void expectOutputAsShown(`docs/guides/${name}.md`),
-    );
   });
 }
