@@ -3,6 +3,7 @@ import { MetadClient, type ChangeMessage, type Watch, type WatchFilter } from '@
 import { formatMultiPartitionPosition } from '@metad/contract';
 import { seededRandom } from '@metad/foundation';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
+import { LoadPace } from '../fixtures/load-pace.js';
 import { testSeed } from '../fixtures/share.js';
 import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
@@ -12,6 +13,7 @@ const partitions = 4;
 const tenants = ['acme', 'bolt', 'core', 'dune', 'echo'];
 const nodes = ['node-a', 'node-b', 'node-c'];
 
+const pace = new LoadPace();
 let cluster: TestCluster;
 let readers: MetadClient[];
 
@@ -91,6 +93,7 @@ async function write(acknowledged: string[], isOver: () => boolean, seed: number
     const reply = await cluster.client.command('AssignResource', data);
     if (reply.outcome === 'applied') acknowledged.push(reply.position);
     await pause(5);
+    await pace.next();
   }
 }
 
@@ -124,7 +127,9 @@ describe('watchers of a cluster whose nodes are killed in turn', () => {
     for (let kill = 0; kill < kills; kill += 1) {
       const victim = cluster.nodes[kill % 3] ?? '';
       await cluster.kill(victim);
-      await Promise.all([goesOn(), cluster.start(victim)]);
+      cluster.launch(victim);
+      await goesOn();
+      await pace.slowlyDuring(cluster.ready(victim));
     }
     isOver = true;
     await Promise.all(writing);

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadClient, type WireConnection } from '@metad/client';
 import { leaderSearchTimeoutMs } from '../../src/command/leader-wait-queue.js';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
+import { LoadPace } from '../fixtures/load-pace.js';
 import { whileStopped } from '../fixtures/process-under-test.js';
 import type { Reply } from '../fixtures/cluster/replies.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
@@ -14,6 +15,7 @@ import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluste
 const callers = 8;
 const partitions = 4;
 
+const pace = new LoadPace();
 let cluster: TestCluster;
 beforeAll(async () => {
   cluster = await TestCluster.start({
@@ -71,6 +73,7 @@ async function ask(answers: Answers, at: number, isOver: () => boolean): Promise
     } catch {
       answers.counts.set('no answer', (answers.counts.get('no answer') ?? 0) + 1);
     }
+    await pace.next();
   }
 }
 
@@ -88,6 +91,7 @@ async function askByHttp(answers: Answers, http: string, isOver: () => boolean):
       body: JSON.stringify({ commandId: randomUUID(), data }),
     });
     answers.add((await response.json()) as Reply);
+    await pace.next();
   }
 }
 
@@ -134,7 +138,7 @@ describe('while leaders change constantly, a raw request', () => {
       for (const victim of ['n2', 'n3', 'n2']) {
         await cluster.kill(victim);
         const before = answers.done;
-        await cluster.start(victim);
+        await pace.slowlyDuring(cluster.start(victim));
         await eventually('requests are answered again', () => answers.done > before + callers);
         for (let turn = 0; turn < 6; turn += 1) await move(answers, turn);
         await pause(100);
@@ -228,6 +232,7 @@ describe('requests that share messages', () => {
       commandIds.push(commandId);
       expect([version > last, item.version, item.data.node]).toEqual([true, version, data.node]);
       last = version;
+      await pace.next();
     }
     return commandIds;
   }
@@ -245,7 +250,7 @@ describe('requests that share messages', () => {
       for (const victim of ['n1', 'n3']) {
         for (let turn = 0; turn < 12; turn += 1) await move(new Answers(), turn);
         await cluster.kill(victim);
-        await cluster.start(victim);
+        await pace.slowlyDuring(cluster.start(victim));
       }
       over = true;
       const written = await writing;

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadError, parseLogPosition, type CommandReply, type RecordBody } from '@metad/contract';
 import { asPartitionId, seededRandom } from '@metad/foundation';
 import { eventually, patienceFor, pause } from '../fixtures/eventually.js';
+import { LoadPace } from '../fixtures/load-pace.js';
 import { OwnPostgres } from '../fixtures/own-postgres.js';
 import { testSeed } from '../fixtures/share.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
@@ -22,6 +23,7 @@ const resources = 80;
 const commandsBetween = 25;
 
 let postgres: OwnPostgres;
+const pace = new LoadPace();
 let cluster: TestCluster;
 
 /** An acknowledged command, with its log position and its effect. */
@@ -73,6 +75,7 @@ class Writers {
     for (let at = 0; !this.isOver; at += 1) {
       const resource = `r${random.below(resources)}`;
       const node = random.below(5) === 0 ? null : `node-${writer}-${at}`;
+      await pace.next();
       while (this.isSilent) await pause(20);
       this.atWork += 1;
       const reply = await send(resource, node);
@@ -236,7 +239,8 @@ describe.each(['own', 'shared'])(`${title}, tables: %s`, (tables) => {
         }
         if (isSilent) await holds(load.acknowledged);
         load.speak();
-        await cluster.ready(...cluster.nodes);
+        await load.more(commandsBetween);
+        await pace.slowlyDuring(cluster.ready(...cluster.nodes));
       }
       await load.more(commandsBetween);
       const answers = await readers.stop();

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { MetadClient, type Watch } from '@metad/client';
 import type { NatsConnection } from '@nats-io/transport-node';
-import { eventually, patienceMs } from '../fixtures/eventually.js';
+import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../fixtures/needs.js';
 import { TestNode } from '../fixtures/cluster/test-node.js';
 import { TenantBroker } from '../fixtures/secured/tenant-broker.js';
@@ -71,6 +71,7 @@ class Service {
       this.done.push(position);
       const { item } = await this.client.query('GetTenant', { tenantId: 'a' });
       expect(item.data.cell).toBe(cell);
+      await pause(20);
     }
   }
 

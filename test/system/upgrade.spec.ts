@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import type { MetactlRun } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
+import { LoadPace } from '../fixtures/load-pace.js';
 import { describeWith } from '../fixtures/needs.js';
 import {
   buildRelease,
@@ -19,8 +20,9 @@ import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 const members = ['n1', 'n2', 'n3'];
 /** The pause between commands limits how many records are read back at the end. */
 const pauseMs = 20;
+/** Concurrent reads share messages and Raft round trips, so they cost less CPU time. */
+const readers = 32;
 const planter = new URL('../../dist/test/cluster/plants/mutate.js', import.meta.url).href;
-const unbundledNode = join(import.meta.dirname, '../fixtures/unbundled-node.mjs');
 const laterRelease = {
   NODE_OPTIONS: `--import ${planter}`,
   METAD_PLANT: 'next-level',
@@ -28,19 +30,19 @@ const laterRelease = {
 
 type Release = 'earlier' | 'later';
 
+const pace = new LoadPace();
 let cluster: TestCluster;
 let earlier: string;
 const launch = (name: string, release: Release) =>
   release === 'earlier'
     ? cluster.launch(name, { program: earlier })
-    : cluster.launch(name, { env: laterRelease, program: unbundledNode });
+    : cluster.launch(name, { env: laterRelease });
 
 /** Restarts the nodes one at a time, as an operator does. */
 async function roll(release: Release, ...names: string[]): Promise<void> {
   for (const name of names) {
     await cluster.stop(name);
-    launch(name, release);
-    await cluster.ready(name);
+    await pace.slowlyDuring(launch(name, release).ready());
   }
 }
 
@@ -62,6 +64,7 @@ function testUpgradeFrom(commit: string): void {
       for (; !isOver; written += 1) {
         await cluster.client.command('PlaceTenant', { tenantId: `t-${written}`, cell: 'eu-1' });
         await sleep(pauseMs);
+        await pace.next();
       }
     })();
 
@@ -79,18 +82,20 @@ function testUpgradeFrom(commit: string): void {
 
     await cluster.stop('n3');
     const older = launch('n3', 'earlier');
-    expect(await older.exited()).toBe(1);
+    expect(await pace.slowlyDuring(older.exited())).toBe(1);
     expect(older.text).toMatch(/cannot read feature level \d .*: upgrade this node to/);
-    launch('n3', 'later');
-    await cluster.ready('n3');
+    await pace.slowlyDuring(launch('n3', 'later').ready());
 
     isOver = true;
     await writing;
     const strictly = { consistency: 'linearizable' } as const;
-    for (let at = 0; at < written; at += 1) {
-      const { item } = await cluster.client.query('GetTenant', { tenantId: `t-${at}` }, strictly);
-      expect(item.data.cell).toBe('eu-1');
-    }
+    const readBack = async (first: number): Promise<void> => {
+      for (let at = first; at < written; at += readers) {
+        const { item } = await cluster.client.query('GetTenant', { tenantId: `t-${at}` }, strictly);
+        expect(item.data.cell).toBe('eu-1');
+      }
+    };
+    await Promise.all(Array.from({ length: readers }, (_, at) => readBack(at)));
     await eventually('all replicas are equal', async () => {
       return (await metactl('check', 'digest')).code === 0;
     });

@@ -1,4 +1,6 @@
-import { MUTATIONS } from './mutations.js';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { BUNDLE, MUTATIONS } from './mutations.js';
 import type { Mutation, PlantName } from './mutations.js';
 
 /** Node module hooks (`module.register`) that rewrite individual modules as they load. */
@@ -11,7 +13,20 @@ type NextLoad = (url: string, context: object) => Promise<Loaded>;
 let mutations: readonly Mutation[] = [];
 
 export function initialize({ plant }: { readonly plant: PlantName }): void {
-  mutations = MUTATIONS[plant];
+  mutations = MUTATIONS[plant].map((mutation) =>
+    mutation.module === BUNDLE ? { ...mutation, module: findInBundle(mutation.find) } : mutation,
+  );
+}
+
+/** The names of the bundle's files contain hashes, so a file is found by its content. */
+function findInBundle(text: string): string {
+  const folder = join(import.meta.dirname, '../../..', BUNDLE);
+  const file = readdirSync(folder).find(
+    (name) => name.endsWith('.js') && readFileSync(join(folder, name)).includes(text),
+  );
+  if (file === undefined)
+    throw new Error(`cannot apply the mutation; ${BUNDLE} no longer contains: ${text}`);
+  return `${BUNDLE}/${file}`;
 }
 
 export async function load(url: string, context: object, nextLoad: NextLoad): Promise<Loaded> {

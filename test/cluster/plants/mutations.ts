@@ -3,11 +3,16 @@
  * detects the bug. If the `find` string is no longer in the module, the run fails.
  */
 export interface Mutation {
-  /** Suffix of the URL of the module to rewrite. */
+  /**
+   * Suffix of the URL of the module to rewrite, or `BUNDLE` for the file of the bundled program that
+   * contains `find`.
+   */
   readonly module: string;
   readonly find: string;
   readonly replace: string;
 }
+
+export const BUNDLE = 'src/bundled';
 
 export type PlantName = 'double-apply' | 'early-preconditions' | 'next-level';
 
@@ -17,9 +22,9 @@ export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
   /** Simulates a future release with one more feature level. This mutation is not a bug. */
   'next-level': [
     {
-      module: 'libs/state-machine/src/feature-level.js',
-      find: 'export const FEATURE_LEVELS = [',
-      replace: `export const FEATURE_LEVELS = ['what comes next',`,
+      module: BUNDLE,
+      find: 'var FEATURE_LEVELS=[',
+      replace: `var FEATURE_LEVELS=['what comes next',`,
     },
   ],
   /** Disables deduplication by command id, so that a retried command is applied twice. */
