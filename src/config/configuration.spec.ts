@@ -33,6 +33,7 @@ describe('the configuration', () => {
       http: { host: '127.0.0.1', port: 8080 },
       subjectPrefix: 'metad.v1',
       archive: 'keep',
+      segmentBytes: 67_108_864,
       snapshotEntries: 10_000,
       replayEntries: 50_000,
     });

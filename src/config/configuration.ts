@@ -118,6 +118,7 @@ export const environmentSchema = z.object({
   METAD_HEARTBEAT_MS: integer(10, 60_000).default(100),
   METAD_ELECTION_MS: integer(50, 600_000).default(1000),
   METAD_SNAPSHOT_ENTRIES: integer(1, 100_000_000).default(10_000),
+  METAD_SEGMENT_BYTES: integer(4 * 1024 ** 2, 64 * 1024 ** 2).default(64 * 1024 ** 2),
   METAD_REPLAY_ENTRIES: integer(0, 100_000_000).default(50_000),
   METAD_ARCHIVE: archive.default('keep'),
   METAD_LEVEL: z.enum(['manual', 'auto'], { error: 'must be manual or auto' }).default('manual'),
@@ -356,6 +357,7 @@ function toConfiguration(env: Environment) {
     leaders: env.METAD_LEADERS,
     heartbeatMs: env.METAD_HEARTBEAT_MS,
     electionMs: env.METAD_ELECTION_MS,
+    segmentBytes: env.METAD_SEGMENT_BYTES,
     snapshotEntries: env.METAD_SNAPSHOT_ENTRIES,
     /**
      * If at least this many log entries must be replayed at startup, a worker thread shares the

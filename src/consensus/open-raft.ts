@@ -85,6 +85,7 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
     clock,
     cluster,
     node: self,
+    segmentBytes: configuration.segmentBytes,
     // Expired files are normally removed once a base snapshot covers them, but a node with a full
     // disk needs their space in order to start.
     freeSpace: async () => {

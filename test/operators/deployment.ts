@@ -8,7 +8,7 @@ import { runMetactl } from '../fixtures/cli/metactl.js';
 import { Progress } from '../fixtures/cluster/progress.js';
 import { answerMs } from '../fixtures/cluster/replies.js';
 import { TestCluster } from '../fixtures/cluster/test-cluster.js';
-import type { TestNode } from '../fixtures/cluster/test-node.js';
+import { SMALL_SEGMENTS, type TestNode } from '../fixtures/cluster/test-node.js';
 import { pause } from '../fixtures/eventually.js';
 import { testPort } from '../fixtures/ports.js';
 
@@ -72,7 +72,11 @@ export class Deployment {
       program,
       broker: { url: nats.url, ...DEFAULT_NAMES, close: () => nats.stop() },
       database: { url: postgres.url, close: () => postgres.stop() },
-      env: { HANDLER_EVENTS: join(folder, 'events'), HANDLER_HOLD: join(folder, 'hold') },
+      env: {
+        ...SMALL_SEGMENTS,
+        HANDLER_EVENTS: join(folder, 'events'),
+        HANDLER_HOLD: join(folder, 'hold'),
+      },
     });
     return new Deployment(folder, cluster, nats, postgres);
   }

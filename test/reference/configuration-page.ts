@@ -143,6 +143,10 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
     meaning:
       'Minimum number of applied entries between two snapshots of a partition. A large partition waits for about one entry per eight records.',
   },
+  METAD_SEGMENT_BYTES: {
+    meaning:
+      'Size of new files of the write-ahead log, from 4 to 64 MiB. A node in a test starts faster with small files. Keep the default in production, where it leaves a reserve on a full disk.',
+  },
   METAD_REPLAY_ENTRIES: {
     meaning:
       'If a starting node has at least this many entries to replay, a second thread replays half of them. 0 disables the second thread.',
