@@ -120,6 +120,7 @@ interface Verbs<K extends KindDeclaration> {
   patch: PatchDataOf<K>;
   put: PutCommandDataOf<K>;
   delete: RecordKeyFieldsOf<K>;
+  finalize: RecordKeyFieldsOf<K> & { readonly finalizer: string };
   claim: RecordKeyFieldsOf<K> & { readonly owner: string } & OptionalTtl;
   transfer: RecordKeyFieldsOf<K> & { readonly from: string; readonly to: string } & OptionalTtl;
   release: RecordKeyFieldsOf<K> & { readonly owner: string };

@@ -22,6 +22,8 @@ interface FieldOptions {
   readonly default?: unknown;
   /** True if the field cannot be changed or removed once it has a value. */
   readonly immutable?: true;
+  /** True if metad writes the field. This follows from other options, and is never submitted. */
+  readonly managed?: true;
 }
 
 /**
@@ -83,6 +85,10 @@ interface NumericField {
   readonly type: 'integer' | 'number';
   readonly min?: number;
   readonly max?: number;
+  /** Names a capacity field. This field holds that capacity minus what the children consume. */
+  readonly remainderOf?: string;
+  /** Names the parent's remainder from which this field's value is subtracted. */
+  readonly consumes?: string;
 }
 
 interface EnumField {
@@ -110,11 +116,12 @@ export interface IntegerKeyField {
  *   7396).
  * - `patch` does the same for an existing record, and requires only the key.
  * - `put` replaces the whole record, and `delete` removes it.
+ * - `finalize` removes one finalizer from a record that is being deleted.
  * - `claim`, `transfer` and `release` change the record's owner.
  * - `rule` is implemented in code, which also defines the schema of the command's data.
  */
 export type CommandVerb =
-  'merge' | 'patch' | 'put' | 'delete' | 'claim' | 'transfer' | 'release' | 'rule';
+  'merge' | 'patch' | 'put' | 'delete' | 'finalize' | 'claim' | 'transfer' | 'release' | 'rule';
 
 /**
  * The effect of an event on a record. `put` carries all of the record's data. `delete` and `expire`
@@ -178,6 +185,10 @@ export interface KindDeclaration {
   readonly unique?: readonly (readonly string[])[];
   /** False if changes to records of this kind are left out of the SQL history. */
   readonly history?: false;
+  /** True if records have the managed fields `generation` and `observedGeneration`. */
+  readonly reconciled?: true;
+  /** The cleanups that must finish before a deleted record disappears. Never empty. */
+  readonly finalizers?: readonly string[];
   /** Names of single-record lookup queries that are implemented in code, such as `ResolveShard`. */
   readonly lookUps?: readonly string[];
 }

@@ -48,6 +48,16 @@ export type {
   ObjectField,
   TextField,
 } from './declaration.js';
+export {
+  awaitsReconciliation,
+  DELETION_FIELDS,
+  desiredStateOf,
+  GENERATION_FIELDS,
+  isBeingDeleted,
+  MANAGED_FIELDS_FEATURE_LEVEL,
+  managedFieldNames,
+  withoutManagedFields,
+} from './managed-fields.js';
 export { MAX_TTL_MS, MIN_TTL_MS } from './ttl-limits.js';
 export { fieldAtPath, fieldPaths, valueAtPath } from './field-paths.js';
 export type {

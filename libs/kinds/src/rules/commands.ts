@@ -73,6 +73,8 @@ function takenBy(
     }
     case 'delete':
       return {};
+    case 'finalize':
+      return { finalizer: name };
     case 'claim':
       return { owner: name, ...mayEnd };
     case 'transfer':
@@ -83,7 +85,7 @@ function takenBy(
 }
 
 const WRITES: readonly CommandVerb[] = ['put', 'merge', 'patch'];
-const REMOVALS: readonly CommandVerb[] = ['delete', 'release'];
+const REMOVALS: readonly CommandVerb[] = ['delete', 'finalize', 'release'];
 
 /** Returns the functions that find the partition key and the record key of a kind's commands. */
 export const commandRoutingForKind = (kind: KindDeclaration) => ({

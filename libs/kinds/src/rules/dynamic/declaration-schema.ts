@@ -1,5 +1,6 @@
 import { isObject } from '@metad/foundation';
 import { z } from 'zod';
+import { DELETION_FIELDS } from '../../managed-fields.js';
 import { DECLARATION_LIMITS } from './declaration-limits.js';
 
 // The schema of the kind declarations that applications submit.
@@ -74,7 +75,14 @@ const leafFieldSchemas = [
     maxLength: count(1, textLengthMax).optional(),
     ...options,
   }),
-  z.strictObject({ type: z.literal('integer'), min: whole, max: whole, ...options }),
+  z.strictObject({
+    type: z.literal('integer'),
+    min: whole,
+    max: whole,
+    remainderOf: fieldNameSchema.optional(),
+    consumes: fieldNameSchema.optional(),
+    ...options,
+  }),
   z.strictObject({ type: z.literal('number'), min: number, max: number, ...options }),
   z.strictObject({
     type: z.literal('enum'),
@@ -177,6 +185,12 @@ export const kindDeclarationSchema = z.strictObject({
     .default([]),
   owner: z.boolean().default(false),
   ttl: z.enum(['optional', 'required'], 'must be optional or required').optional(),
+  reconciled: z.boolean().optional(),
+  finalizers: z
+    .array(kindName)
+    .min(1, 'must name a finalizer')
+    .max(DELETION_FIELDS.finalizers.max)
+    .optional(),
   history: z.boolean().optional(),
   parent: z
     .strictObject({ kind: z.string(), by: fieldNames, required: z.boolean().default(false) })

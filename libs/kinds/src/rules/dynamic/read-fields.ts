@@ -70,6 +70,7 @@ export function parseFields(
     const parsed: Record<string, unknown> = { ...field };
     if (field.optional !== true) delete parsed['optional'];
     if (field.immutable !== true) delete parsed['immutable'];
+    if (parsed['remainderOf'] !== undefined) parsed['managed'] = true;
     if (field.type === 'object') {
       const { isRepeated = false } = at;
       parsed['fields'] = parseNamed(field.fields, { path: `${at.path}.fields`, depth, isRepeated });

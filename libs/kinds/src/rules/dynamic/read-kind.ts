@@ -9,6 +9,7 @@ import {
   type IntegerKeyField,
 } from '../../declaration.js';
 import { fieldAtPath } from '../../field-paths.js';
+import { DELETION_FIELDS, GENERATION_FIELDS } from '../../managed-fields.js';
 import { filterNameOf, toPascalCase, queryNames } from '../../names.js';
 import { columnNameErrors } from './column-names.js';
 import { kindDeclarationSchema, type ValidatedKindProperties } from './declaration-schema.js';
@@ -72,7 +73,14 @@ export function parseKindDeclaration(
   const whole = parseWithSchema(kindDeclarationSchema, written);
   const isOfKey = ([name]: [string, unknown]): boolean => whole.key.includes(name);
   const fields = Object.entries(parseFields(whole.fields, 'fields'));
-  const form = { ...whole, fields: Object.fromEntries(fields.filter((one) => !isOfKey(one))) };
+  const form = {
+    ...whole,
+    fields: {
+      ...Object.fromEntries(fields.filter((one) => !isOfKey(one))),
+      ...(whole.reconciled && GENERATION_FIELDS),
+      ...(whole.finalizers && DELETION_FIELDS),
+    },
+  };
   const ofKey = fields.filter(isOfKey);
   const faults = [...nameErrors(form, others), ...fieldErrors(form), ...indexErrors(form)];
   const parent = others.find(({ kind }) => kind === form.parent?.kind);
@@ -188,6 +196,8 @@ function completed(
     ...(together.length > 0 && { indexes: together }),
     ...(unique.length > 0 && { unique }),
     ...(form.history === false && { history: false }),
+    ...(form.reconciled && { reconciled: true }),
+    ...(form.finalizers && { finalizers: form.finalizers }),
   };
 }
 
@@ -216,14 +226,19 @@ const parentOf = ({ kind, by, required }: NonNullable<ParsedKindDeclaration['par
 function commandsOf({
   kind,
   owner,
-}: Pick<ParsedKindDeclaration, 'kind' | 'owner'>): [string, CommandVerb][] {
+  finalizers,
+}: Pick<ParsedKindDeclaration, 'kind' | 'owner' | 'finalizers'>): [string, CommandVerb][] {
   const name = toPascalCase(kind);
   const stated = [`Put${name}`, 'put'] as const;
   const rest = [[`Patch${name}`, 'patch'] as const, [`Delete${name}`, 'delete'] as const];
   const owned = (['claim', 'transfer', 'release'] as const).map(
     (verb) => [`${toPascalCase(verb)}${name}`, verb] as const,
   );
-  return [stated, ...rest, ...(owner ? owned : [])].map(([command, verb]) => [command, verb]);
+  const finalizing = finalizers ? [[`Finalize${name}`, 'finalize'] as const] : [];
+  return [stated, ...rest, ...finalizing, ...(owner ? owned : [])].map(([command, verb]) => [
+    command,
+    verb,
+  ]);
 }
 
 function eventsOf({ kind, owner, ttl }: ParsedKindDeclaration): [string, EventEffectOnRecord][] {
