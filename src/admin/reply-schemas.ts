@@ -12,6 +12,10 @@ const projectionStatus = z
     version: count,
     state: text.describe('`live` while the tables are being updated'),
     reason: text.optional(),
+    isMisconfigured: z
+      .boolean()
+      .optional()
+      .describe('True if the node cannot open the database until an operator removes `reason`'),
     lagEntries: z.int(),
     lagMs: z.int(),
     checkpoints: z.array(

@@ -62,6 +62,8 @@ export interface ProjectionStatus {
   /** Milliseconds since the processor's loop was last active. */
   readonly heartbeatAgeMs: number;
   readonly reason?: string;
+  /** True if the node cannot open the database until an operator removes `reason`. */
+  readonly isMisconfigured?: boolean;
   readonly failure: ProjectionFailure | null;
 }
 

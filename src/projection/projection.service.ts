@@ -77,6 +77,8 @@ export class ProjectionService {
   private readonly stopping = new Promise<void>((resolve) => (this.stopRequested = resolve));
   private stopped = false;
   private reason = 'starting';
+  /** The last `reason` that was a misconfiguration of the database. */
+  private misconfiguration: string | null = null;
 
   constructor(
     private readonly projected: () => ProjectionSet,
@@ -173,15 +175,16 @@ export class ProjectionService {
   list(): readonly ProjectionStatus[] {
     const { running, reason, ports } = this;
     const { definitions } = this.projected();
-    return definitions.map(({ name }) =>
-      getProjectionStatus(
+    return definitions.map(({ name }) => ({
+      ...getProjectionStatus(
         name,
         running,
         ports,
         running ? running.whyWaiting(name) : reason,
         running?.buildFailure(name) ?? null,
       ),
-    );
+      ...(reason === this.misconfiguration && { isMisconfigured: true }),
+    }));
   }
 
   /** Returns the name under which admin replies and metrics show a projection. */
@@ -320,8 +323,9 @@ export class ProjectionService {
         this.settings,
         this.ports,
         () => this.stopped,
-        (reason) => {
+        (reason, isMisconfigured) => {
           this.reason = reason;
+          if (isMisconfigured) this.misconfiguration = reason;
           this.tables.close(reason);
         },
       );

@@ -1,4 +1,9 @@
-import { sleepBeforeRetry, describeFailure, PgDatabase } from '@metad/projection';
+import {
+  sleepBeforeRetry,
+  describeFailure,
+  isMisconfiguration,
+  PgDatabase,
+} from '@metad/projection';
 import type { ProjectionEngineDependencies, ProjectionSettings } from './projection-ports.js';
 import { migrateReadModel, SchemaTooNew } from './schema/read-model-schema.js';
 
@@ -27,14 +32,14 @@ export async function connectReadModel(
   settings: ProjectionSettings,
   ports: Pick<ProjectionEngineDependencies, 'clock' | 'onTrouble'>,
   isStopped: () => boolean,
-  onWaiting: (reason: string) => void,
+  onWaiting: (reason: string, isMisconfigured: boolean) => void,
 ): Promise<ReadModelPools | null> {
   for (let attempt = 0; !isStopped(); attempt += 1) {
     try {
       return await open(settings);
     } catch (error) {
       if (error instanceof SchemaTooNew) throw error;
-      onWaiting(describeFailure(error));
+      onWaiting(describeFailure(error), isMisconfiguration(error));
       if (attempt % 20 === 0) ports.onTrouble(describeFailure(error), error);
       await sleepBeforeRetry(ports.clock, attempt);
     }

@@ -156,6 +156,10 @@ for (const isPooled of [false, true]) {
       const node = startNode(await createDatabase([], "ENCODING 'LATIN1' TEMPLATE template0"));
       node.work(1, 10);
       await expectCauseReported(node, /encoding LATIN1/);
+      await eventually(
+        'the cause counts as permanent',
+        () => node.status('resource')?.isMisconfigured === true,
+      );
       expect(await execute(direct, `SELECT FROM pg_namespace WHERE nspname ~ '^metad'`)).toEqual(
         [],
       );

@@ -50,7 +50,7 @@ export { NO_HORIZON, raiseTableHorizon, readTableHorizon } from './checkpoint/hi
 export type { HistoryHorizon, TableHorizon } from './checkpoint/history-horizon.js';
 export { HistoryTrimmer } from './trim/history-trimmer.js';
 export { classifyTableError } from './processor/batch-writer.js';
-export { classifySqlError, sqlStateOf } from './postgres/sql-database.js';
+export { classifySqlError, isMisconfiguration, sqlStateOf } from './postgres/sql-database.js';
 export type { SqlDatabase, SqlSession, SqlResult, SqlStatement } from './postgres/sql-database.js';
 export { typeOrmRepositoryForSession } from './postgres/repository.js';
 export {

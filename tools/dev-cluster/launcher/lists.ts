@@ -23,10 +23,6 @@ const noticeIntervalMs = 10_000;
  */
 const SERVING: ReadonlySet<ProjectionStatus['state']> = new Set(['live', 'paused', 'halted']);
 
-/** Matches the reasons for an unopened database that waiting does not remove. */
-const PERMANENT_REASON =
-  /has the encoding|authentication failed|password must be|pg_hba\.conf|permission denied|must be owner|not permitted to log in|(database|role) ".*" does not exist|syntax error|unrecognized configuration parameter|does not support SSL/;
-
 class PermanentDatabaseError extends Error {}
 
 interface ListsOptions {
@@ -90,7 +86,7 @@ async function checkLists(
 ): Promise<void> {
   const late = projections.find(({ state }) => !SERVING.has(state));
   const cause = late?.reason ? ` (${late.reason})` : '';
-  if (late?.state === 'connecting' && PERMANENT_REASON.test(cause)) {
+  if (late?.isMisconfigured) {
     throw new PermanentDatabaseError(`cannot use the database: ${late.reason}`);
   }
   if (late?.state === 'connecting') throw new Error(`the database is not open yet${cause}`);

@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs';
 import type { ConnectionOptions } from 'node:tls';
-import { DatabaseUnusableError } from './sql-database.js';
+import { DatabaseMisconfiguredError } from './sql-database.js';
 
 /** One way to connect: one host of the URL, with or without TLS. */
 export interface ConnectionTarget {
@@ -43,7 +43,7 @@ const URL_PARTS = /^([a-z]+:\/\/(?:[^/?#]*@)?)([^/?#]*)([^?#]*)(?:\?([^#]*))?/;
 const INTERPRETED_PARAMETER = /^(host|port|ssl|sslmode|sslcert|sslkey|sslrootcert|uselibpqcompat)=/;
 
 /**
- * Returns the connection attempts that a URL describes, in order. Throws `DatabaseUnusableError` if
+ * Returns the connection attempts that a URL describes, in order. Throws `DatabaseMisconfiguredError` if
  * the URL is invalid or a certificate file cannot be read.
  */
 export function parseConnectionTargets(
@@ -97,7 +97,7 @@ export function tlsVerificationWarning(url: string, environment: NodeJS.ProcessE
     const setting = parameters.has('sslmode') ? 'sslmode' : 'PGSSLMODE';
     return `is used with ${setting}=${mode}, which does not verify the server's ${unverified}; set sslmode=verify-full, or add uselibpqcompat=true to accept this`;
   } catch (error) {
-    if (error instanceof DatabaseUnusableError) return null;
+    if (error instanceof DatabaseMisconfiguredError) return null;
     throw error;
   }
 }
@@ -186,5 +186,5 @@ function tlsOptionsOf(
   return mode === 'verify-ca' ? options : { ...options, rejectUnauthorized: false };
 }
 
-const invalidUrl = (reason: string): DatabaseUnusableError =>
-  new DatabaseUnusableError(`the database URL cannot be used: ${reason}`);
+const invalidUrl = (reason: string): DatabaseMisconfiguredError =>
+  new DatabaseMisconfiguredError(`the database URL cannot be used: ${reason}`);

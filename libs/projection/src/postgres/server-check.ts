@@ -1,6 +1,6 @@
 import type { ClientBase } from 'pg';
 import type { ServerDescription } from './server-description.js';
-import { DatabaseUnusableError } from './sql-database.js';
+import { DatabaseMisconfiguredError, DatabaseUnusableError } from './sql-database.js';
 
 /**
  * The settings that affect how values are parsed and printed, or which rows a statement returns. An
@@ -60,7 +60,7 @@ export async function checkServer(client: ClientBase): Promise<ServerDescription
     );
   }
   if (!USABLE_ENCODINGS.includes(facts.encoding)) {
-    throw new DatabaseUnusableError(
+    throw new DatabaseMisconfiguredError(
       `the database has the encoding ${facts.encoding}, which cannot store every string: create it with ENCODING 'UTF8'`,
     );
   }

@@ -2,7 +2,13 @@ import { Client, type ClientConfig } from 'pg';
 import { parseConnectionTargets, type ConnectionTarget } from './connection-url.js';
 import { checkServer } from './server-check.js';
 import type { ServerDescription, UsableServer } from './server-description.js';
-import { classifySqlError, DatabaseUnusableError, sqlStateOf } from './sql-database.js';
+import {
+  classifySqlError,
+  DatabaseMisconfiguredError,
+  DatabaseUnusableError,
+  isMisconfiguration,
+  sqlStateOf,
+} from './sql-database.js';
 
 /**
  * Chooses among the hosts and TLS modes of a database URL. New connections go to the selected
@@ -79,6 +85,12 @@ const mayDependOnTls = (error: unknown): boolean =>
 const lacksTls = (error: unknown): boolean =>
   describeConnectionError(error) === 'The server does not support SSL connections';
 
+/** The driver's own errors, for a missing TLS offer or password, have no code. */
+const isPermanent = (error: unknown): boolean =>
+  isMisconfiguration(error) ||
+  lacksTls(error) ||
+  /^SASL: .*password must be/.test(describeConnectionError(error));
+
 function describeConnectionError(error: unknown): string {
   const { code, message } = error as { readonly code?: string; readonly message?: string };
   return [code, message].filter(Boolean).join(': ');
@@ -107,9 +119,15 @@ function combineFailures(
       !lacksTls(error) || !attempts.some((one) => one.address === address && one.error !== error),
   );
   const [first] = causes;
-  if (first !== undefined && causes.length === 1) return toConnectionFailure(first.error);
+  const isMisconfigured = causes.every(({ error }) => isPermanent(error));
+  if (first !== undefined && causes.length === 1) {
+    return isMisconfigured
+      ? new DatabaseMisconfiguredError(describeConnectionError(first.error), { cause: first.error })
+      : toConnectionFailure(first.error);
+  }
   const reasons = causes.map(
     ({ address, error }) => `${address}: ${describeConnectionError(error)}`,
   );
-  return new DatabaseUnusableError(`no database server is usable: ${reasons.join('; ')}`);
+  const Failure = isMisconfigured ? DatabaseMisconfiguredError : DatabaseUnusableError;
+  return new Failure(`no database server is usable: ${reasons.join('; ')}`);
 }

@@ -72,6 +72,19 @@ export class DatabaseUnusableError extends Error {
   override readonly name = 'DatabaseUnusableError';
 }
 
+/** Thrown when the database cannot be used until an operator changes it or its URL. */
+export class DatabaseMisconfiguredError extends DatabaseUnusableError {}
+
+/**
+ * True if waiting cannot remove a failure to open the database. The SQLSTATE codes stand for a
+ * rejected login, a missing database, a missing privilege, and SQL or settings that the server lacks.
+ */
+export function isMisconfiguration(error: unknown): boolean {
+  if (error instanceof DatabaseMisconfiguredError) return true;
+  if (error instanceof DatabaseUnusableError) return isMisconfiguration(error.cause);
+  return /^(28|3D000|42501|42601|42704)/.test(sqlStateOf(error) ?? '');
+}
+
 /** The classes of SQL failure, which determine whether the writer retries. */
 type SqlFailure =
   /** The database is unreachable, overloaded, full, read-only or restarting. Wait and retry. */
