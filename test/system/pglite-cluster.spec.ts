@@ -5,7 +5,8 @@ import { Client } from 'pg';
 import { MetadClient } from '@metad/client';
 import { connectTo } from '../fixtures/broker/test-broker.js';
 import { GuideFolder } from '../fixtures/cli/guide-folder.js';
-import { eventually, patienceMs } from '../fixtures/eventually.js';
+import { runMetactl } from '../fixtures/cli/metactl.js';
+import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { describeWith, missingPostgres } from '../fixtures/needs.js';
 import { execute } from '../fixtures/test-database.js';
 
@@ -24,8 +25,8 @@ function databaseUrl() {
 }
 
 async function metactl(command: string): Promise<string> {
-  const shell = folder.shell();
-  return shell.type(`metactl ${command}`).finally(() => shell.close());
+  const { out, err } = await runMetactl(folder.nats, command.split(' '));
+  return out + err;
 }
 
 /** Assigns one new resource after another until `isDone` returns true. Returns the last position. */
@@ -37,6 +38,8 @@ async function assignUntil(isDone: () => boolean) {
     const resource = { tenantId: `t-${assigned % 9}`, resourceId: `r-${assigned}`, node: 'a' };
     reply = await client.command('AssignResource', resource);
     assigned += 1;
+    // The pause keeps the number of rows small on a slow machine.
+    await pause(20);
   } while (!isDone());
   await client.close();
   await nats.close();
@@ -53,7 +56,17 @@ async function expectCompleteTables(): Promise<void> {
   }
 }
 
-beforeAll(() => folder.start('--broker', 'embedded', '--database', 'pglite'));
+/** Starts the launcher again, and checks that the database has every row when it is ready. */
+async function restartOn(database: string): Promise<void> {
+  await folder.start('--database', database);
+  const [row] = await sql('SELECT count(*)::int, version() FROM metad.resource');
+  expect(row?.['count']).toBe(assigned);
+  expect(String(row?.['version']).includes('PGlite')).toBe(database === 'pglite');
+  await assignUntil(() => assigned % 20 === 0);
+  await expectCompleteTables();
+}
+
+beforeAll(() => folder.start('--broker', 'embedded', '--database', 'pglite', '--partitions', '2'));
 afterAll(() => folder.close());
 
 it('rebuilds projections while commands arrive, and audits the rebuilds', async () => {
@@ -103,7 +116,7 @@ it('loses no row when the nodes are killed in the middle of a transaction', asyn
   await expectCompleteTables();
 });
 
-it('keeps PGlite and its audit rows after the launcher was killed', async () => {
+it('ends the nodes when the launcher is killed', async () => {
   folder.launcher.signal('SIGKILL');
   await folder.launcher.exited();
   // The nodes drain by themselves and hold their data directories until then.
@@ -111,27 +124,19 @@ it('keeps PGlite and its audit rows after the launcher was killed', async () => 
     const pid = Number(readFileSync(join(data, node, 'pid'), 'utf8'));
     await eventually(`${node} has ended`, () => !existsSync(`/proc/${pid}`));
   }
-  await folder.start();
-  expect(folder.launcher.text).toContain('metad: PGlite in');
-  await expectCompleteTables();
-  expect(await metactl('audit list --node n2')).toContain('projection.rebuild');
 });
 
 describeWith(await missingPostgres(), 'a data folder that changes its database', () => {
-  it.each([
-    ['postgres', 'pglite'],
-    ['pglite', 'postgres'],
-  ])(
-    'has every row in %s when it is ready, and reports that %s is unused',
-    async (database, other) => {
-      await folder.launcher.stop();
-      await folder.start('--database', database);
-      expect(folder.launcher.text).toContain(`${join(data, other)} is not used`);
-      const [row] = await sql('SELECT count(*)::int, version() FROM metad.resource');
-      expect(row?.['count']).toBe(assigned);
-      expect(String(row?.['version']).includes('PGlite')).toBe(database === 'pglite');
-      await assignUntil(() => assigned % 20 === 0);
-      await expectCompleteTables();
-    },
-  );
+  it('has every row in PostgreSQL, and reports that PGlite is unused', async () => {
+    await restartOn('postgres');
+    expect(folder.launcher.text).toContain(`${join(data, 'pglite')} is not used`);
+    await folder.launcher.stop();
+  });
+});
+
+it('reopens the killed PGlite with its audit rows, and adds the rows that it missed', async () => {
+  await restartOn('pglite');
+  const other = join(data, 'postgres');
+  expect(folder.launcher.text.includes(`${other} is not used`)).toBe(existsSync(other));
+  expect(await metactl('audit list --node n2')).toContain('projection.rebuild');
 });
