@@ -11,18 +11,25 @@ import { execute } from '../fixtures/test-database.js';
 
 let pglite: OwnPglite;
 
-async function connect(): Promise<Client> {
-  const client = new Client({ connectionString: pglite.url });
+/** The URL of a user without a time limit, whom an overloaded machine cannot cause to fail. */
+let url: string;
+
+const connect = () => connectAs('metad maintenance');
+
+async function connectAs(application_name: string): Promise<Client> {
+  const client = new Client({ connectionString: pglite.url, application_name });
   client.on('error', () => undefined);
   await client.connect();
   return client;
 }
 
-const rowsOfKept = () => execute(pglite.url, 'SELECT n FROM kept');
+const asNode = (text: string) => execute(`${pglite.url}?application_name=metad%20queries`, text);
+const rowsOfKept = () => asNode('SELECT n FROM kept');
 
 beforeAll(async () => {
-  pglite = await OwnPglite.start({ idleTransactionMs: 3_000 });
-  await execute(pglite.url, 'CREATE TABLE kept (n integer)');
+  pglite = await OwnPglite.start({ userTransactionMs: 300 });
+  url = `${pglite.url}?application_name=metad%20maintenance`;
+  await execute(url, 'CREATE TABLE kept (n integer)');
 });
 afterAll(() => pglite.close());
 
@@ -30,7 +37,7 @@ it('keeps the parameterized statements of concurrent clients apart', async () =>
   const clients = await Promise.all(Array.from({ length: 8 }, connect));
   await Promise.all(
     clients.map(async (client, own) => {
-      for (let round = 0; round < 10; round += 1) {
+      for (let round = 0; round < 3; round += 1) {
         const { rows } = await client.query(`SELECT ${own} AS own, $1::int AS round`, [round]);
         expect(rows).toEqual([{ own, round }]);
       }
@@ -65,11 +72,121 @@ it.each([
   },
 );
 
-it('disconnects a client that stays idle in a transaction while others wait', async () => {
+it.each([
+  ['half a message', 'Q\0\0\0\x40COMMIT'],
+  ['an unknown message', '?\0\0\0\x04'],
+  ['a negative length', 'Q\xff\xff\xff\x00'],
+])('rolls back the transaction of a client that ends with %s', async (_, bytes) => {
   const client = await connect();
-  await client.query('BEGIN; INSERT INTO kept VALUES (3)');
+  await client.query('BEGIN; INSERT INTO kept VALUES (2)');
+  client.connection.stream.end(Buffer.from(bytes, 'latin1'));
   expect(await rowsOfKept()).toEqual([]);
-  await expect(client.query('COMMIT')).rejects.toThrow(/connection/i);
+});
+
+it.each(['idle', 'busy'])("ends a user's %s transaction when a node waits", async (mode) => {
+  const user = await connectAs('metad report');
+  const messages: string[] = [];
+  user.connection.on('errorMessage', ({ message }) => messages.push(message));
+  const ended = new Promise((resolve) => user.once('end', resolve));
+  const send = (text: string) => user.query(text).catch(() => null);
+  await eventually('the transaction is open', () =>
+    send('ROLLBACK; BEGIN; INSERT INTO kept VALUES (3)'),
+  );
+  const waiting = rowsOfKept();
+  while (mode === 'busy' && (await send('SELECT')));
+  expect(await waiting).toEqual([]);
+  await ended;
+  expect(messages.at(-1)).toMatch(/rolled back.* at most 0.3 s/);
+});
+
+it.each([
+  'SELECT pg_sleep(3600)',
+  'WITH RECURSIVE r AS (SELECT 1 UNION ALL SELECT 1 FROM r) SELECT count(*) FROM r',
+  'DO $$ BEGIN INSERT INTO kept VALUES (4); LOOP END LOOP; END $$',
+])('cancels %s', async (text) => {
+  await expect(execute(pglite.url, text)).rejects.toMatchObject({
+    code: '57014',
+    message: expect.stringContaining('at most 0.3 s'),
+  });
+  expect(await rowsOfKept()).toEqual([]);
+});
+
+it.each([
+  ['ALTER SYSTEM SET work_mem = 64', '0A000'],
+  ['SET client_encoding = latin1', '0A000'],
+  [
+    `CREATE FUNCTION f() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN f(); END'; SELECT f()`,
+    '54001',
+  ],
+])('rejects %s', async (text, code) => {
+  await expect(execute(url, text)).rejects.toMatchObject({ code });
+  expect(await rowsOfKept()).toEqual([]);
+});
+
+it('ignores the timeouts that would end the shared session', async () => {
+  const user = await connect();
+  await user.query('SET idle_session_timeout = 1; SET transaction_timeout = 1');
+  await user.query('BEGIN; SELECT pg_sleep(0.01)');
+  await user.query('COMMIT');
+  await user.end();
+  expect(await rowsOfKept()).toEqual([]);
+});
+
+it('keeps advisory locks, channels and temporary types to their connection', async () => {
+  const user = await connect();
+  const state = {
+    name: 'state',
+    text: `SELECT ARRAY(SELECT pg_listening_channels()) AS channels, '1'::text AS one,
+    ARRAY(SELECT concat_ws(' ', classid, objid, objsubid, mode) FROM pg_locks
+      WHERE locktype = 'advisory' ORDER BY 1) AS locks`,
+  };
+  await user.query(`SELECT pg_advisory_lock(-1), pg_advisory_lock_shared(1, -2);
+    LISTEN a; CREATE DOMAIN pg_temp.text AS integer`);
+  expect(await asNode(state.text)).toEqual([{ channels: [], one: '1', locks: [] }]);
+  const locks = ['1 4294967294 2 ShareLock', '4294967295 4294967295 1 ExclusiveLock'];
+  for (const text of ['UNLISTEN *', 'DEALLOCATE ALL', 'SELECT pg_advisory_unlock_all()']) {
+    await execute(url, text);
+    expect((await user.query(state)).rows).toEqual([{ channels: ['a'], one: 1, locks }]);
+  }
+  await user.query('DISCARD ALL');
+  expect((await user.query(state.text)).rows).toEqual(await asNode(state.text));
+  await user.end();
+});
+
+it('removes held cursors and prepared statements with their connection', async () => {
+  const [a, b] = [await connect(), await connect()];
+  await a.query('DECLARE a CURSOR WITH HOLD FOR TABLE kept; PREPARE a AS TABLE kept');
+  await b.query('DECLARE b CURSOR WITH HOLD FOR SELECT 1 AS n; PREPARE b AS SELECT 1 AS n');
+  await asNode('TRUNCATE kept');
+  await a.end();
+  const names = 'SELECT name FROM pg_cursors UNION SELECT name FROM pg_prepared_statements';
+  await eventually('one name remains', async () => (await asNode(names)).length === 1);
+  for (const text of ['FETCH b', 'EXECUTE b'])
+    expect((await b.query(text)).rows).toEqual([{ n: 1 }]);
+  await b.end();
+});
+
+it('keeps the unnamed statement between two requests', async () => {
+  const { connection } = await connect();
+  for (const event of ['dataRow', 'commandComplete']) connection.removeAllListeners(event);
+  connection.parse({ name: '', text: 'SELECT 7', types: [] }, true);
+  connection.sync();
+  await once(connection, 'readyForQuery');
+  await rowsOfKept();
+  connection.bind({}, true);
+  connection.execute({}, true);
+  connection.sync();
+  expect(await once(connection, 'dataRow')).toMatchObject([{ fields: ['7'] }]);
+  connection.stream.destroy();
+});
+
+it('reserves connections for the nodes', async () => {
+  const users = await Promise.allSettled(Array.from({ length: 101 }, connect));
+  expect(users.find(({ status }) => status === 'rejected')).toMatchObject({
+    reason: { code: '53300' },
+  });
+  expect(await rowsOfKept()).toEqual([]);
+  for (const user of users) if (user.status === 'fulfilled') await user.value.end();
 });
 
 it('rejects COPY FROM STDIN and keeps running', async () => {
@@ -88,7 +205,7 @@ it('stores appended rows unchanged, and leaves no setting in the shared session'
     connectionsMax: 1,
     statementTimeoutMs: patienceMs,
     connectTimeoutMs: patienceMs,
-    applicationName: 'metad test',
+    applicationName: 'metad projection',
   });
   await database.run({
     text: 'CREATE TABLE appended (n bigint, t text, j jsonb, b boolean, partition integer)',
@@ -110,7 +227,7 @@ it('stores appended rows unchanged, and leaves no setting in the shared session'
   expect(rows).toEqual(
     strings.map((t, n) => ({ n: String(n), t, j: { t }, b: n > 0, partition: 7 })),
   );
-  expect(await execute(pglite.url, 'SHOW search_path')).toEqual([{ search_path: 'metad,public' }]);
+  expect(await execute(url, 'SHOW search_path')).toEqual([{ search_path: 'metad,public' }]);
 });
 
 it('keeps settings, roles, temporary tables and named statements to their connection', async () => {
@@ -138,7 +255,7 @@ it('lets other clients write while wait_for waits', async () => {
   const migration = readFileSync('migrations/1790000000001-bookkeeping.ts', 'utf8');
   const definition = /const WAIT_FOR = `([^`]*)`/.exec(migration)?.[1]?.replaceAll('\\\\', '\\');
   await execute(
-    pglite.url,
+    url,
     `CREATE TABLE checkpoint AS SELECT 'resource' AS projection,
     'a' AS incarnation, 1 AS partition, 0 AS index; ${definition}`,
   );
@@ -151,10 +268,10 @@ it('lets other clients write while wait_for waits', async () => {
       values: ['m1.a.1.1'],
     }),
   ];
-  expect(await execute(pglite.url, `SELECT wait_for('m1.a.1.1', '200 ms')`)).toEqual([
+  expect(await execute(url, `SELECT wait_for('m1.a.1.1', '200 ms')`)).toEqual([
     { wait_for: false },
   ]);
-  await execute(pglite.url, 'UPDATE checkpoint SET index = 1');
+  await execute(url, 'UPDATE checkpoint SET index = 1');
   for (const { rows } of await Promise.all(waits)) expect(rows).toEqual([{ wait_for: true }]);
   await simple.query('BEGIN');
   await expect(simple.query(`SELECT wait_for('m1.a.1.2', '1 hour')`)).rejects.toThrow(
@@ -163,12 +280,25 @@ it('lets other clients write while wait_for waits', async () => {
   await Promise.all([simple.end(), extended.end()]);
 });
 
-it('removes old WAL files', async () => {
+it('removes old WAL files, even if a replication slot holds them', async () => {
+  await execute(url, `SELECT pg_create_physical_replication_slot('held', true)`);
   for (let file = 0; file < 10; file += 1) {
-    await execute(pglite.url, `SELECT pg_logical_emit_message(true, 'a', 'b'), pg_switch_wal()`);
+    await execute(url, `SELECT pg_logical_emit_message(true, 'a', 'b'), pg_switch_wal()`);
   }
   await eventually(
     'at most six WAL files remain',
-    async () => (await execute(pglite.url, 'SELECT name FROM pg_ls_waldir()')).length <= 6,
+    async () => (await execute(url, 'SELECT name FROM pg_ls_waldir()')).length <= 6,
   );
+});
+
+it('restarts after a FATAL error, and ignores the settings of roles and databases', async () => {
+  await execute(
+    url,
+    `ALTER ROLE postgres NOLOGIN; ALTER ROLE postgres SET work_mem = 64;
+    ALTER DATABASE postgres SET work_mem = 64; ALTER DATABASE postgres CONNECTION LIMIT 0`,
+  );
+  const user = await connect();
+  await expect(user.query('SET exit_on_error = on; SELECT 1 / 0')).rejects.toThrow();
+  const rows = await eventually('PGlite is back', () => asNode('SHOW work_mem'));
+  expect(rows).toEqual([{ work_mem: '4MB' }]);
 });

@@ -14,10 +14,10 @@ export interface PgliteOptions extends Pick<ServerProcessOptions, 'onNotice'> {
   /** Port to listen on. Defaults to a free port. */
   readonly port?: number;
   /**
-   * How long a client may be idle in a transaction while other clients wait, before it is
-   * disconnected. Defaults to one minute.
+   * How long a user's transaction may block the nodes. The default of 3 s is below their shortest
+   * timeout, which is the 5 s wait for a free connection.
    */
-  readonly idleTransactionMs?: number;
+  readonly userTransactionMs?: number;
   /**
    * Path of the compiled PGlite server script (`main.js`). Needed only when the caller runs from
    * the TypeScript sources.
@@ -35,7 +35,7 @@ export const PGLITE_READY_MESSAGE = 'PGlite accepts connections';
 export async function startPglite({
   dataDir,
   port,
-  idleTransactionMs = 60_000,
+  userTransactionMs = 3_000,
   program = fileURLToPath(new URL('./main.js', import.meta.url)),
   onNotice,
 }: PgliteOptions): Promise<RunningServer> {
@@ -44,7 +44,7 @@ export async function startPglite({
   const server = await ServerProcess.start({
     name: 'PGlite',
     program: process.execPath,
-    args: [program, dataDir, String(port), String(idleTransactionMs)],
+    args: [program, dataDir, String(port), String(userTransactionMs)],
     logFile: join(dataDir, 'pglite.log'),
     readyText: PGLITE_READY_MESSAGE,
     onNotice,

@@ -1,22 +1,59 @@
 import type { Socket } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { protocol, type PGlite } from '@electric-sql/pglite';
 import { PGLiteSocketHandler, type PGLiteSocketHandlerOptions } from '@electric-sql/pglite-socket';
+import { setCancelPending } from './backend.js';
 import { execute } from './execute.js';
+import {
+  applicationNameOf,
+  endsIdle,
+  errorResponse,
+  isCancelRequest,
+  isWellFormed,
+  needsResponse,
+  PARSE,
+  STARTUP,
+  statementNameOf,
+  TERMINATE,
+  typeOf,
+  withCancelReason,
+  withoutCopyIn,
+} from './messages.js';
 import { UserSession } from './user-session.js';
-import { shouldRepeat, WAITED_SETTING } from './wait-for.js';
+import { shouldRepeat } from './wait-for.js';
+import { Watchdog } from './watchdog.js';
 
 type QueryQueue = PGLiteSocketHandlerOptions['queryQueue'];
 
-/** A queued request: the protocol messages up to one that asks for a response. */
-interface Pending {
-  readonly client: number;
+interface Client {
+  readonly socket: Socket;
+  /** Undefined until the startup message. A maintainer is a user who has no time limit. */
+  role?: 'node' | 'user' | 'maintainer';
+  /** Undefined for a node, because nodes keep no state between transactions. */
+  session?: UserSession;
+  /** The messages of a request that is not complete yet. */
+  readonly messages: Uint8Array[];
+  /** True between two attempts of a request that `wait_for` interrupted. */
+  isSleeping?: boolean;
+  isClosed?: boolean;
+}
+
+/** The protocol messages of one client, up to one that asks for a response. */
+interface Request {
+  readonly client: Client;
   readonly messages: Uint8Array[];
   /** The time at which `wait_for` first interrupted the request. */
   waitingSince?: number;
   answer(response: Uint8Array): void;
 }
 
-const connectionsMax = 200;
+const connectionsMax = 300;
+/** The remaining connections are reserved for the nodes. */
+const userConnectionsMax = 100;
+const nodeIdleMsMax = 60_000;
+/** If a statement ignores its cancellation for this long, the process exits and is restarted. */
+const cancelMsMax = 10_000;
+const ownerCheckMs = 100;
 /** A longer request is executed in parts. */
 const requestMessagesMax = 100;
 const repeatMs = 50;
@@ -25,29 +62,8 @@ const walCheckMs = 1_000;
 const CHECKPOINT_IF_DUE = `DO $$ BEGIN
   IF pg_current_wal_insert_lsn() - (pg_control_checkpoint()).redo_lsn > pg_size_bytes('32 MB')
   THEN CHECKPOINT; END IF; END $$`;
-/** Identifies the startup message of a node. Nodes keep no state between transactions. */
-const NODE_APPLICATION = '\0application_name\0metad ';
-
-/** First bytes of protocol messages. The startup message has no type and begins with its length. */
-const STARTUP = 0;
-const QUERY = 'Q'.charCodeAt(0);
-const PARSE = 'P'.charCodeAt(0);
-/** Parse, Bind, Describe, Execute and Close need no response before the next Sync or Flush. */
-const DEFERRED = new Set(Buffer.from('PBDEC'));
-const TERMINATE = 'X'.charCodeAt(0);
-const READY_FOR_QUERY = 'Z'.charCodeAt(0);
-/** The status in ReadyForQuery when no transaction is open. */
-const IDLE = 'I'.charCodeAt(0);
-const NOTHING = new Uint8Array();
-
-/**
- * Matches `COPY … FROM STDIN`, which psql's `\copy` sends. The pooler rejects such statements,
- * because PGlite exits when a statement waits for data from the client.
- */
-const COPY_IN = /(?:^|;)\s*COPY\b[^;]*\bFROM\s+STD(?:IN|OUT)\b/i;
-const REJECT_COPY_IN = `DO $$ BEGIN RAISE feature_not_supported
-  USING MESSAGE = 'PGlite does not support COPY FROM STDIN; use INSERT'; END $$`;
-const COMMENT_OR_QUOTED = /--.*|\/\*[^]*?\*\/|\bE'(?:[^'\\]|\\[^])*'|'[^']*'|"[^"]*"/gi;
+const NODE_APPLICATION = /^metad (projection|queries|schema|audit)$/;
+const MAINTAINER_APPLICATION = 'metad maintenance';
 
 /**
  * Shares PGlite's single session among many connections, as PgBouncer does in transaction mode. A
@@ -61,41 +77,38 @@ const COMMENT_OR_QUOTED = /--.*|\/\*[^]*?\*\/|\bE'(?:[^'\\]|\\[^])*'|'[^']*'|"[^
  * all other clients.
  */
 export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
-  private readonly sockets = new Map<number, Socket>();
-  private readonly userSessions = new Map<number, UserSession>();
-  /** The user session whose state PGlite currently has. */
-  private resumed: UserSession | undefined;
-  private readonly deferred = new Map<number, Uint8Array[]>();
-  private isWaitedSet = false;
+  private readonly clients = new Map<number, Client>();
+  private readonly watchdog = new Watchdog((overdueMs) => this.cancelStatement(overdueMs));
+  private pending: Request[] = [];
+  /** The client whose transaction is open. */
+  private owner: Client | null = null;
+  private isExecuting = false;
   private walCheckedAt = 0;
-  private pending: Pending[] = [];
-  private owner: number | null = null;
-  private ownerActiveAt = 0;
   private draining: Promise<void> = Promise.resolve();
 
   private constructor(
     private readonly database: PGlite,
     /** The response to a startup message, which is the same for every client. */
     private readonly greeting: Uint8Array,
-    private readonly idleTransactionMs: number,
+    private readonly userTransactionMs: number,
     private readonly onFailure: (error: unknown) => void,
   ) {
-    setInterval(() => this.disconnectIdleOwner(), idleTransactionMs / 10).unref();
+    setInterval(() => void this.drain(), ownerCheckMs).unref();
   }
 
   /** `onFailure` is called when PGlite itself has failed and can no longer be used. */
   static async over(
     database: PGlite,
-    idleTransactionMs: number,
+    userTransactionMs: number,
     onFailure: (error: unknown) => void,
   ): Promise<TransactionPooler> {
     const startup = protocol.serialize.startup({ user: 'postgres', database: 'postgres' });
     const greeting = await execute(database, startup);
-    return new TransactionPooler(database, greeting, idleTransactionMs, onFailure);
+    return new TransactionPooler(database, greeting, userTransactionMs, onFailure);
   }
 
   accept(socket: Socket): void {
-    if (this.sockets.size >= connectionsMax) {
+    if (this.clients.size >= connectionsMax) {
       socket.destroy();
       return;
     }
@@ -103,45 +116,44 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
     // does not export.
     const queryQueue = this as unknown as QueryQueue;
     const handler = new PGLiteSocketHandler({ queryQueue, closeOnDetach: true });
-    this.sockets.set(handler.handlerId, socket);
+    const client: Client = { socket, messages: [] };
+    this.clients.set(handler.handlerId, client);
+    // pglite-socket ignores a cancel request, but psql waits until its connection is closed.
+    socket.on('data', (data: Buffer) => {
+      if (!client.role && isCancelRequest(data)) socket.end();
+    });
     void handler.attach(socket);
   }
 
   /** Disconnects all clients and rolls back the open transaction. */
   async close(): Promise<void> {
-    for (const [client, socket] of this.sockets) {
-      socket.destroy();
-      this.clearQueueForHandler(client);
-    }
+    for (const client of this.clients.values())
+      this.disconnect(client, '57P01', 'PGlite is shutting down');
     await this.drain();
   }
 
-  enqueue(client: number, message: Uint8Array, send: (data: Uint8Array) => void): Promise<number> {
-    return new Promise((resolve) => {
-      const answer = (response: Uint8Array): void => {
-        send(response);
-        resolve(response.length);
-      };
-      // Answer startup and termination messages immediately, so that a client can connect or
-      // disconnect while another client's transaction is open.
-      if (message[0] === STARTUP) {
-        if (!Buffer.from(message).includes(NODE_APPLICATION) && !this.userSessions.has(client)) {
-          this.userSessions.set(client, new UserSession(this.database));
-        }
-        answer(this.greeting);
-      } else if (message[0] === TERMINATE || !this.sockets.has(client)) answer(NOTHING);
-      else {
-        const messages = [...(this.deferred.get(client) ?? []), withoutCopyIn(message)];
-        if (DEFERRED.has(message[0] ?? 0) && messages.length < requestMessagesMax) {
-          this.deferred.set(client, messages);
-          resolve(0);
-          return;
-        }
-        this.deferred.delete(client);
-        this.pending.push({ client, messages, answer });
+  async enqueue(
+    id: number,
+    message: Uint8Array,
+    send: (data: Uint8Array) => void,
+  ): Promise<number> {
+    const client = this.clients.get(id);
+    if (!client || client.isClosed) throw new Error('the connection is closed');
+    if (!client.role && typeOf(message) === STARTUP) this.greet(client, applicationNameOf(message));
+    else if (!client.role || !isWellFormed(message))
+      this.disconnect(client, '08P01', 'invalid protocol message');
+    else if (typeOf(message) === TERMINATE) client.socket.end();
+    else {
+      client.messages.push(withoutCopyIn(message));
+      if (!needsResponse(message) && client.messages.length < requestMessagesMax) return 0;
+      const response = await new Promise<Uint8Array>((answer) => {
+        this.pending.push({ client, messages: client.messages.splice(0), answer });
         void this.drain();
-      }
-    });
+      });
+      send(response);
+      return response.length;
+    }
+    return 0;
   }
 
   getQueueLength(): number {
@@ -152,14 +164,42 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
    * Discards the queued messages of a client that has disconnected. pglite-socket calls this method
    * and then `clearTransactionIfNeeded`.
    */
-  clearQueueForHandler(client: number): void {
-    this.sockets.delete(client);
-    this.deferred.delete(client);
-    this.pending = this.pending.filter((one) => one.client !== client);
+  clearQueueForHandler(id: number): void {
+    const client = this.clients.get(id);
+    if (client) this.markClosed(client);
   }
 
   clearTransactionIfNeeded(): Promise<void> {
     return this.drain();
+  }
+
+  /** Answers a startup message at once, even if another client's transaction is open. */
+  private greet(client: Client, application: string): void {
+    const users = [...this.clients.values()].filter((one) => one.session && !one.isClosed);
+    if (NODE_APPLICATION.test(application)) client.role = 'node';
+    else if (users.length < userConnectionsMax) {
+      client.role = application === MAINTAINER_APPLICATION ? 'maintainer' : 'user';
+      client.session = new UserSession(this.database);
+    } else {
+      this.disconnect(
+        client,
+        '53300',
+        `PGlite accepts at most ${userConnectionsMax} connections of users`,
+      );
+      return;
+    }
+    client.socket.write(this.greeting);
+  }
+
+  private disconnect(client: Client, sqlState: string, reason: string): void {
+    if (client.socket.writable) client.socket.write(errorResponse('FATAL', sqlState, reason));
+    client.socket.destroySoon();
+    this.markClosed(client);
+  }
+
+  private markClosed(client: Client): void {
+    client.isClosed = true;
+    this.pending = this.pending.filter((one) => one.client !== client);
   }
 
   /**
@@ -173,74 +213,117 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
 
   private async executePending(): Promise<void> {
     for (;;) {
-      if (this.owner !== null && !this.sockets.has(this.owner)) await this.rollBack();
-      if (this.owner === null) await this.endClosedSessions();
-      const at = this.pending.findIndex(({ client }) => client === (this.owner ?? client));
+      this.disconnectOverdueOwner();
+      if (this.owner?.isClosed) {
+        await this.rollBack();
+        await this.release(this.owner);
+      }
+      if (this.owner === null) await this.cleanUp();
+      const at = this.pending.findIndex(({ client }) =>
+        this.owner ? client === this.owner : !client.isSleeping,
+      );
       const [next] = at < 0 ? [] : this.pending.splice(at, 1);
       if (next === undefined) return;
       await this.executeRequest(next);
     }
   }
 
-  private async executeRequest(request: Pending): Promise<void> {
+  private async executeRequest(request: Request): Promise<void> {
     const { client, messages, waitingSince } = request;
     const beginsTransaction = this.owner === null;
     if (beginsTransaction) {
-      if (this.isWaitedSet) await this.run(`RESET ${WAITED_SETTING}`);
-      this.isWaitedSet = waitingSince !== undefined;
-      await this.limitWal();
-      await this.switchTo(this.userSessions.get(client));
+      this.owner = client;
+      await client.session?.resume(waitingSince ? performance.now() - waitingSince : 0);
+      if (client.role === 'user') this.watchdog.start(this.userTransactionMs);
     }
-    if (waitingSince !== undefined) {
-      await this.run(
-        `SET ${WAITED_SETTING} = '${Math.floor(performance.now() - waitingSince)} ms'`,
-      );
-    }
-    const response = await execute(this.database, ...messages);
-    this.owner = endsIdle(response) ? null : client;
-    this.ownerActiveAt = performance.now();
-    if (beginsTransaction && shouldRepeat(messages.map(sqlOf).join(';'), response)) {
+    const response = await this.executeCancellably(messages);
+    if (client.role === 'node') this.watchdog.start(nodeIdleMsMax);
+    if (beginsTransaction && shouldRepeat(messages, response)) {
       await this.repeatLater(request);
-    } else request.answer(response);
+      await this.release(client);
+      return;
+    }
+    client.session?.recordExecuted(messages);
+    request.answer(response);
+    if (endsIdle(response)) await this.release(client);
   }
 
-  private async repeatLater(request: Pending): Promise<void> {
+  private async executeCancellably(messages: Uint8Array[]): Promise<Buffer> {
+    // A transaction outlasts its limit only if nobody waits, and its next statement may then run.
+    if (this.watchdog.isExpired) this.watchdog.start(this.userTransactionMs);
+    this.isExecuting = true;
+    const response = await execute(this.database, ...messages);
+    this.isExecuting = false;
+    if (!this.watchdog.isExpired) return response;
+    // A cancellation that came too late must not hit the next statement.
+    setCancelPending(this.database, false);
+    return withCancelReason(response, `the statement was cancelled: ${this.describeUserLimit()}`);
+  }
+
+  private cancelStatement(overdueMs: number): void {
+    if (!this.isExecuting || this.owner?.role !== 'user') return;
+    if (overdueMs < cancelMsMax) setCancelPending(this.database, true);
+    else this.onFailure(new Error("a user's statement could not be cancelled"));
+  }
+
+  private disconnectOverdueOwner(): void {
+    const { owner } = this;
+    if (!owner || !this.watchdog.isExpired) return;
+    if (this.pending.every(({ client }) => client === owner)) return;
+    const cause =
+      owner.role === 'user' ? this.describeUserLimit() : 'it was idle while other clients waited';
+    this.disconnect(owner, '25P04', `the transaction was rolled back: ${cause}`);
+  }
+
+  private describeUserLimit(): string {
+    return `on PGlite, a transaction blocks the nodes and may last at most ${this.userTransactionMs / 1000} s`;
+  }
+
+  /** Frees the session after the owner's transaction has ended. */
+  private async release({ session }: Client): Promise<void> {
+    this.watchdog.stop();
+    this.owner = null;
+    if (!session) return;
+    await session.suspend();
+    // Serve the nodes next, so that the delays of several users do not add up. Their requests need
+    // two turns of the event loop to get from the sockets into the queue.
+    await nextTurn();
+    await nextTurn();
+    const rank = ({ client }: Request): number => (client.role === 'node' ? 0 : 1);
+    this.pending.sort((a, b) => rank(a) - rank(b));
+  }
+
+  private async repeatLater(request: Request): Promise<void> {
+    const { client, messages } = request;
     await this.rollBack();
     // A rollback keeps prepared statements, and the request will prepare its own again.
-    for (const message of request.messages.filter(([type]) => type === PARSE)) {
-      const close = protocol.serialize.close({ type: 'S', name: stringsOf(message)[0] ?? '' });
+    for (const message of messages.filter((one) => typeOf(one) === PARSE)) {
+      const close = protocol.serialize.close({ type: 'S', name: statementNameOf(message) });
       await execute(this.database, close, protocol.serialize.sync());
     }
+    if (client.isClosed) return;
     request.waitingSince ??= performance.now();
+    // The request goes behind those of other clients, and stays ahead of its own client's.
+    const others = this.pending.filter((one) => one.client !== client);
+    this.pending = [...others, request, ...this.pending.filter((one) => one.client === client)];
+    client.isSleeping = true;
     setTimeout(() => {
-      if (!this.sockets.has(request.client)) return;
-      this.pending.unshift(request);
+      client.isSleeping = false;
       void this.drain();
     }, repeatMs);
   }
 
-  /** Gives PGlite the state of a user's session, or the default state that the nodes expect. */
-  private async switchTo(session: UserSession | undefined): Promise<void> {
-    if (session === this.resumed) return;
-    await this.resumed?.suspend();
-    await session?.resume();
-    this.resumed = session;
-  }
-
-  private async endClosedSessions(): Promise<void> {
-    for (const [client, session] of this.userSessions) {
-      if (this.sockets.has(client)) continue;
-      await this.switchTo(undefined);
-      await session.end();
-      this.userSessions.delete(client);
-      // Users share the remaining state, such as advisory locks and held cursors.
-      if (this.userSessions.size === 0) await this.run('DISCARD ALL');
+  /** Removes closed sessions and old WAL files. No transaction may be open. */
+  private async cleanUp(): Promise<void> {
+    for (const [id, { isClosed, session }] of this.clients) {
+      if (!isClosed) continue;
+      this.clients.delete(id);
+      await session?.end();
+      // Users share the remaining state, such as custom settings and temporary functions.
+      if (session && ![...this.clients.values()].some((one) => one.session))
+        await this.run('DISCARD ALL');
     }
-  }
-
-  private async limitWal(): Promise<void> {
     if (performance.now() - this.walCheckedAt < walCheckMs) return;
-    await this.switchTo(undefined);
     await this.run(CHECKPOINT_IF_DUE);
     this.walCheckedAt = performance.now();
   }
@@ -254,50 +337,6 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
     // would otherwise commit. After an error, PostgreSQL ignores all messages until the next Sync,
     // so the second ROLLBACK covers that case.
     const rollback = protocol.serialize.query('ROLLBACK');
-    for (const message of [rollback, protocol.serialize.sync(), rollback]) {
-      await execute(this.database, message);
-    }
-    this.owner = null;
+    await execute(this.database, rollback, protocol.serialize.sync(), rollback);
   }
-
-  /**
-   * Disconnects a client that has been idle in a transaction for too long while other clients wait.
-   * This replaces `idle_in_transaction_session_timeout`, which has no effect in PGlite.
-   */
-  private disconnectIdleOwner(): void {
-    if (this.owner === null || this.pending.length === 0) return;
-    if (performance.now() - this.ownerActiveAt < this.idleTransactionMs) return;
-    process.stdout.write('disconnecting a client that is idle in a transaction\n');
-    this.sockets.get(this.owner)?.destroy();
-  }
-}
-
-const stringsOf = (message: Uint8Array): string[] =>
-  Buffer.from(message).toString('utf8', 5).split('\0', 2);
-
-/** Returns the SQL of a Query or Parse message, without comments and quoted text. */
-function sqlOf(message: Uint8Array): string {
-  if (message[0] !== QUERY && message[0] !== PARSE) return '';
-  return (stringsOf(message)[message[0] === QUERY ? 0 : 1] ?? '').replace(COMMENT_OR_QUOTED, ' ');
-}
-
-function withoutCopyIn(message: Uint8Array): Uint8Array {
-  if (!COPY_IN.test(sqlOf(message))) return message;
-  return message[0] === QUERY
-    ? protocol.serialize.query(REJECT_COPY_IN)
-    : protocol.serialize.parse({ name: stringsOf(message)[0] ?? '', text: REJECT_COPY_IN });
-}
-
-/**
- * True if a PostgreSQL response ends with a ReadyForQuery message whose status says that no
- * transaction is open.
- */
-function endsIdle(response: Buffer): boolean {
-  const at = response.length - 6;
-  return (
-    at >= 0 &&
-    response[at] === READY_FOR_QUERY &&
-    response.readInt32BE(at + 1) === 5 &&
-    response[at + 5] === IDLE
-  );
 }

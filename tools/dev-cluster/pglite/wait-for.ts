@@ -3,10 +3,13 @@
  * only session. On PGlite it therefore raises an error in place of sleeping. The pooler rolls the
  * request back, serves other clients and repeats the request, with the elapsed time in a setting.
  */
+import { sqlOf } from './messages.js';
+
 export const WAITED_SETTING = 'metad.waited';
 
 /** A client receives this message only if its request cannot be repeated. */
-const MESSAGE = 'on PGlite, wait_for cannot wait inside a transaction: call it before BEGIN';
+const MESSAGE =
+  'on PGlite, wait_for cannot wait inside a transaction, DO or CALL: call it before BEGIN';
 
 /** Adapts every `wait_for` that still sleeps. The replaced text is from a released migration. */
 export const ADAPT_WAIT_FOR = `DO $do$ DECLARE definition text; BEGIN
@@ -22,10 +25,10 @@ export const ADAPT_WAIT_FOR = `DO $do$ DECLARE definition text; BEGIN
 END $do$`;
 
 /** True if `wait_for` interrupted a request of which no part can have been committed. */
-export function shouldRepeat(sql: string, response: Buffer): boolean {
+export function shouldRepeat(messages: Uint8Array[], response: Buffer): boolean {
   return (
     response.includes(`\0M${MESSAGE}\0`) &&
     !response.includes('COMMIT\0') &&
-    !/(?:^|;)\s*(?:COMMIT|CALL)\b/i.test(sql)
+    !/(?:^|;)\s*(?:DO|CALL)\b/i.test(messages.map(sqlOf).join(';'))
   );
 }
