@@ -12,13 +12,12 @@ import {
 import { NODE_NAME, NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
+import { ANY_NODE } from '../consensus/membership/peer-admin-client.js';
 import { ADDRESSEE_FIELD, addresseeSchema } from '../consensus/placement/replica-requests.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 import { AdminRouter, type AdminCaller } from './admin-router.js';
 
 const timeoutMs = 30_000;
-/** Wildcard that an admin request uses in place of a node name, so that any node may answer. */
-const ANY = '_any';
 /** The header in which a caller states its name for the audit log. The name is not verified. */
 const ACTOR_HEADER = 'Metad-Actor';
 
@@ -45,7 +44,8 @@ export class AdminRequestHandler {
     if (actor !== null && hasReservedIdentityPrefix(actor))
       throw invalidFieldError(ACTOR_HEADER, RESERVED_IDENTITY_PREFIX_MESSAGE);
     const caller = { via, actor, provedBy: request.provedBy };
-    if (node !== ANY && node !== this.node) return this.forward(node, noun, verb, body, caller);
+    if (node !== ANY_NODE && node !== this.node)
+      return this.forward(node, noun, verb, body, caller);
     return this.kinds.withRefresh(() =>
       this.router.execute(noun, verb, via === 'node' ? this.checkAddressee(value) : value, caller),
     );

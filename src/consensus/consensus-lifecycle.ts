@@ -61,6 +61,7 @@ export class ConsensusLifecycle {
       hello: handshake.hello(),
       identity: raft.disk,
       ask: (peer) => handshake.greet(peer),
+      findServingNode: () => handshake.findServingNode(),
       clock: this.clock,
       onWaiting: (reason) => this.logger.warn({ reason }, 'waiting to join the cluster'),
     });

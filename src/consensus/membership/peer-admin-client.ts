@@ -4,6 +4,9 @@ import { MetadError, type ErrorBody } from '@metad/contract';
 import { NatsRequester } from '@metad/client';
 import { NATS_SUBJECTS_TOKEN } from '../../common/tokens.js';
 
+/** Stands in an admin request for any node that is ready. */
+export const ANY_NODE = '_any';
+
 /**
  * Sends admin requests to other nodes. If the peer replies with an error, the call throws that
  * error. If the peer does not reply, the call throws NO_LEADER.
@@ -22,7 +25,7 @@ export class PeerAdminClient {
     body: object,
     timeoutMs = 2_000,
   ): Promise<Reply> {
-    const subject = this.subjects.peer(node, noun, action);
+    const subject = this.subjects[node === ANY_NODE ? 'admin' : 'peer'](node, noun, action);
     const outcome = await this.requester.request(subject, JSON.stringify(body), timeoutMs);
     if (outcome.kind !== 'reply') {
       throw new MetadError('NO_LEADER', `node ${node} does not answer`, {

@@ -21,7 +21,7 @@ import { BestEffortBroadcaster } from '../../transport/nats/best-effort-broadcas
 import { RaftNodeResources } from '../raft-node-resources.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
-import { PeerAdminClient } from './peer-admin-client.js';
+import { ANY_NODE, PeerAdminClient } from './peer-admin-client.js';
 
 const helloTimeoutMs = 1_000;
 /** Maximum number of former incarnations that a peer accepts in a handshake. */
@@ -136,6 +136,13 @@ export class PeerHandshake {
   /** Records on this node's disk that a newer incarnation of the cluster exists. */
   markSuperseded(reason: string): Promise<void> {
     return this.raft.disk.markSuperseded(reason);
+  }
+
+  /** Returns the name of any node of this cluster that is ready, or null if none answers. */
+  async findServingNode(): Promise<NodeName | null> {
+    type Description = Pick<JoinHandshake, 'node' | 'cluster'>;
+    const reply = await this.peers.askOrNull<Description>(ANY_NODE, 'node', 'describe', {});
+    return reply?.cluster === this.configuration.cluster ? asNodeName(reply.node) : null;
   }
 
   /**

@@ -1,6 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import type { DiskIdsByNode } from '../../storage/identity-port.js';
-import { decideClusterMembershipToJoin, NotAdmitted, type JoinHandshake } from './join.js';
+import {
+  decideClusterMembershipToJoin,
+  joinCluster,
+  NotAdmitted,
+  type JoinHandshake,
+} from './join.js';
 
 const hello = (node: string, fields: Partial<JoinHandshake> = {}): JoinHandshake => ({
   node,
@@ -21,6 +26,21 @@ const began = { disks, partitions: 8 };
 const goingOn = (now: DiskIdsByNode, asOf = 9) => ({ hasLog: true, disks: now, began, asOf });
 
 describe('a node with an empty disk', () => {
+  it.each(['n3', 'n1'])('joins as %s although no initial member is left', async (node) => {
+    const current = { n2: disks.n2, [node]: 'new-disk' };
+    const joined = await joinCluster({
+      hello: hello(node, { members: ['n1'], identity: 'new-disk' }),
+      identity: { superseded: null, members: null, remember: async () => undefined },
+      ask: async (peer) => (peer === 'n2' ? hello('n2', goingOn(current)) : null),
+      findServingNode: async () => 'n2',
+      clock: { after: (_ms, action) => setImmediate(action) },
+      onWaiting(reason) {
+        throw new Error(reason);
+      },
+    });
+    expect(joined).toMatchObject({ members: { disks: current }, began });
+  });
+
   it('bootstraps the cluster when all initial members are empty and it is first by name', () => {
     expect(decideClusterMembershipToJoin(hello('n1'), [hello('n3'), hello('n2')])).toMatchObject({
       members: { disks },

@@ -67,6 +67,8 @@ interface JoinOptions {
   readonly identity: DiskIdentity;
   /** Requests one peer's status. Resolves with null if the peer does not answer. */
   readonly ask: (peer: NodeName) => Promise<JoinHandshake | null>;
+  /** Returns the name of any node that serves the cluster, or null if none answers. */
+  readonly findServingNode?: () => Promise<NodeName | null>;
   readonly clock: Clock;
   /**
    * Called with a message that explains why the node cannot join yet. To avoid reporting transient
@@ -132,6 +134,14 @@ async function askUntilAdmitted(options: JoinOptions): Promise<Joined> {
   for (;;) {
     const answers = await Promise.all(peers.map(ask));
     const heard = answers.filter((answer): answer is JoinHandshake => answer !== null);
+    if (!hello.hasLog && identity.members === null && selectNewestMemberList(heard) === null) {
+      // The cluster may exist although it has replaced all initial members.
+      const serving = await options.findServingNode?.();
+      if (serving && serving !== hello.node && !peers.includes(serving)) {
+        peers.push(serving);
+        continue;
+      }
+    }
     const joined = decideClusterMembershipToJoin(hello, heard, identity.members?.disks);
     if (joined !== null) {
       if (identity.members === null && joined.began === null) {
