@@ -2,6 +2,7 @@ import { readdirSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { parseLogPosition } from '@metad/contract';
 import { runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
@@ -16,6 +17,8 @@ interface Replica {
   readonly partition: number;
   readonly firstIndex: number;
   readonly appliedIndex: number;
+  readonly voters: string[];
+  readonly learners: string[];
 }
 
 let cluster: TestCluster;
@@ -23,6 +26,8 @@ let written = 0;
 /** The horizon of partition 1 after its history has been trimmed. */
 let horizon = 0;
 let backup: string;
+/** The subject prefix of metactl and of the nodes that are launched next. */
+let prefix: string;
 
 const othersThan = (...names: string[]) => members.filter((name) => !names.includes(name));
 
@@ -31,6 +36,7 @@ const launch = (name: string) =>
     env: {
       METAD_PARTITIONS: '2',
       METAD_REPLICAS: '3',
+      METAD_SUBJECT_PREFIX: prefix,
       METAD_SNAPSHOT_ENTRIES: '40',
     },
   });
@@ -43,7 +49,7 @@ async function start(...names: string[]): Promise<void> {
 /** Repeats a command until it ends as expected, because leaders and peers can be slow. */
 const metactl = (line: string, expected = /^exit 0/) =>
   eventually(`metactl ${line} prints ${String(expected)}`, async () => {
-    const env = { METAD_SUBJECT_PREFIX: cluster.broker.prefix };
+    const env = { METAD_SUBJECT_PREFIX: prefix };
     const { code, out, err } = await runMetactl(cluster.broker.url, line.split(' '), env);
     const text = `exit ${code}: ${out}${err}`;
     if (!expected.test(text)) throw new Error(text);
@@ -111,6 +117,7 @@ async function expectAllRecords(): Promise<void> {
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ nodes: members });
+  prefix = cluster.broker.prefix;
   backup = join(cluster.folder, 'backup');
   await start(...members);
 });
@@ -120,6 +127,16 @@ describe('a cluster with a replication factor', () => {
   let first: string[];
   let outsider: string;
   let leaver: string;
+  let survivor: string;
+  let dead: string[];
+  /** A tenant in partition 2, which keeps its majority. */
+  let tenantId: string;
+
+  const rescue = () => join(cluster.folder, 'rescue');
+  const planFile = () => join(cluster.folder, 'plan.json');
+  const planning = () => `recover plan --node ${outsider} --dead ${dead.join()}`;
+  const applying = () =>
+    `recover apply ${planFile()} ${rescue()} --node ${outsider} --i-accept-loss`;
 
   it('is backed up and read through a node that lacks a partition', async () => {
     first = await holdersOf(1);
@@ -189,42 +206,70 @@ describe('a cluster with a replication factor', () => {
     });
   });
 
-  it('is recovered only if every partition has a surviving replica', async () => {
+  it('is not recovered while a client writes to a partition that has a majority', async () => {
     // The moves of partition 1 can cause moves of partition 2 that even out the replicas.
     const second = await eventually('partition 2 has stopped moving', async () => {
       const { settled } = await cluster.admin(outsider, 'cluster.replicas');
       const holders = await holdersOf(2);
       return settled === true && holders.length === 3 && holders.includes(outsider) && holders;
     });
-    const survivor = othersThan(...second)[0]!;
-    const dead = othersThan(outsider, survivor);
-    await cluster.admin(survivor, 'backup.mark', { partition: 1 });
-    await cluster.admin(outsider, 'backup.mark', { partition: 2 });
-    await Promise.all(first.map((name) => cluster.kill(name)));
+    survivor = second.find((name) => name !== outsider)!;
+    dead = othersThan(outsider, survivor);
+    await cluster.admin(outsider, 'partition.pin', { partition: 0, voters: second });
+    await eventually('the same nodes vote in partition 0', async () => {
+      const replicas = await Promise.all(second.map((node) => replicaOn(node, 0)));
+      return replicas.every(
+        ({ voters, learners }) =>
+          [...voters].sort().join() === second.join() && learners.length === 1,
+      );
+    });
+    let candidates = 0;
+    await eventually('a tenant belongs to partition 2', async () => {
+      tenantId = `writer${(candidates += 1)}`;
+      const { position } = await cluster.client.command('PlaceTenant', { tenantId, cell: 'c' });
+      return parseLogPosition(position).indexes.has(2);
+    });
+    await cluster.settled();
+    await cluster.kill(...dead);
+
+    await metactl(planning(), /Partitions 0, 2 still accept commands/);
+    await writeFile(planFile(), await metactl(planning()));
+    await cluster.client.command('PlaceTenant', { tenantId, cell: 'after-the-plan' });
+    await metactl(
+      applying(),
+      /clients have written to partitions 2\. Stop .* METAD_SUBJECT_PREFIX/,
+    );
+    await cluster.client.command('PlaceTenant', { tenantId, cell: 'last' });
+  });
+
+  it('is recovered only if every partition has a surviving replica', async () => {
+    await cluster.kill(survivor);
     const lost = new RegExp(
       `no surviving node has a replica of partition 1 \\(placed on ${first.join(', ')}\\)`,
     );
     await metactl(`recover inspect --node ${outsider}`, lost);
     await metactl(`recover plan --node ${outsider} --dead ${first.join()}`, lost);
+  });
 
-    launch(survivor);
-    await metactl(
-      `recover plan --node ${outsider} --dead ${dead.join()},n9`,
-      /n9 .* not among the members/,
-    );
-    const [plan, rescue] = [join(cluster.folder, 'plan.json'), join(cluster.folder, 'rescue')];
+  it('is recovered with all acknowledged writes under another subject prefix', async () => {
+    await cluster.kill(outsider);
+    prefix = `rescue-${cluster.broker.prefix}`;
+    [outsider, survivor].forEach(launch);
+    await metactl(`${planning()},n9`, /n9 .* not among the members/);
+    await writeFile(planFile(), await metactl(planning()));
+    // Elections add entries to the log, but do not invalidate the plan.
+    for (const name of [outsider, survivor])
+      await metactl(`partition transfer 2 ${name} --node ${outsider}`);
     await eventually('the recovery has saved the data', async () => {
-      await writeFile(plan, await metactl(`recover plan --node ${outsider} --dead ${dead.join()}`));
-      const applying = `recover apply ${plan} ${rescue} --node ${outsider} --i-accept-loss`;
-      await rm(rescue, { recursive: true, force: true });
-      return /metad restore/.test(
-        await metactl(applying, /^exit 0|has changed since the plan|already contains/),
-      );
+      await rm(rescue(), { recursive: true, force: true });
+      expect(await metactl(applying(), /^exit/)).toContain('metad restore');
+      return true;
     });
 
     await cluster.stop(outsider, survivor);
+    prefix = cluster.broker.prefix;
     for (const name of members) await rm(cluster.disk(name), { recursive: true });
-    const restoring = new ProcessUnderTest(currentBuild.node, ['restore', rescue], {
+    const restoring = new ProcessUnderTest(currentBuild.node, ['restore', rescue()], {
       METAD_NODE: 'n1',
       METAD_MEMBERS: members.join(','),
       METAD_CLUSTER: cluster.broker.cluster,
@@ -233,6 +278,7 @@ describe('a cluster with a replication factor', () => {
     expect([await restoring.exited(), restoring.text]).toEqual([0, expect.any(String)]);
     await start('n1');
     await expectAllRecords();
+    expect((await cluster.client.query('GetTenant', { tenantId })).item.data.cell).toBe('last');
   });
 
   it('spreads its replicas and their history again after a restore', async () => {

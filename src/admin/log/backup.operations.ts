@@ -198,9 +198,11 @@ export class BackupOperations {
 
   /** Returns consecutive chunks of a snapshot, as many as fit into one reply. */
   @ReadOnlyAdminOperation('backup.chunks', chunksBody, { isPrivate: true })
-  chunks(body: z.infer<typeof chunksBody>): Promise<ChunksReply> {
-    if (this.router.answersLocally(body.partition)) return this.chunksHere(body);
+  async chunks(body: z.infer<typeof chunksBody>): Promise<ChunksReply> {
     const hasChunks = ({ chunks }: ChunksReply): boolean => chunks.length > 0;
+    // A replica that has restarted without a majority serves no reads, but a recovery needs its snapshots.
+    const local = await this.chunksHere(body);
+    if (hasChunks(local) || this.router.answersLocally(body.partition)) return local;
     return this.router.forward(['backup', 'chunks-here'], body, hasChunks);
   }
 

@@ -68,7 +68,11 @@ export class LogOperations {
   @ReadOnlyAdminOperation('log.read', readBody)
   async read(body: z.infer<typeof readBody>): Promise<object> {
     const partition = asPartitionId(body.partition);
-    if (this.router.answersLocally(partition)) return this.readHere(body);
+    // A recovery also reads from replicas that serve no reads because they lack a majority.
+    const status = this.raft.node.status(partition);
+    const hasEntry =
+      status !== null && status.firstIndex <= body.from && body.from <= status.applied;
+    if (hasEntry || this.router.answersLocally(partition)) return this.readHere(body);
     return this.router.forward(['log', 'read-here'], { ...body, partition });
   }
 

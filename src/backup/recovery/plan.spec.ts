@@ -14,6 +14,8 @@ const report = (node: string, partition: number, last: [term: number, index: num
   partition,
   voters,
   state: 'quiet',
+  firstIndex: 1,
+  appliedIndex: 5,
   commitIndex: 5,
   lastTerm: last[0],
   lastIndex: last[1],

@@ -4,9 +4,12 @@ import { z } from 'zod';
 export interface SurvivingReplicaStatus {
   readonly node: string;
   readonly partition: number;
+  /** Index of the first entry that log compaction has not removed. */
+  readonly firstIndex: number;
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly commitIndex: number;
+  readonly appliedIndex: number;
   /** Voters of the partition, according to this node. */
   readonly voters: readonly string[];
   /**
@@ -175,13 +178,15 @@ export function planRecovery(
   return { ...about, dead: [...dead], members, partitions };
 }
 
+type LogEnd = Pick<SurvivingReplicaStatus, 'lastTerm' | 'lastIndex'>;
+
+/** Compares two logs by Raft's election rule. */
+export const isLogNewer = (log: LogEnd, other: LogEnd): boolean =>
+  log.lastTerm > other.lastTerm ||
+  (log.lastTerm === other.lastTerm && log.lastIndex > other.lastIndex);
+
 const newestOf = (reports: readonly SurvivingReplicaStatus[]): SurvivingReplicaStatus =>
-  reports.reduce((best, one) => {
-    const isNewer =
-      one.lastTerm > best.lastTerm ||
-      (one.lastTerm === best.lastTerm && one.lastIndex > best.lastIndex);
-    return isNewer ? one : best;
-  });
+  reports.reduce((best, one) => (isLogNewer(one, best) ? one : best));
 
 const rescued = ({
   partition,

@@ -13,11 +13,16 @@ import {
   type RecoveryPlan,
   type SurvivingReplicaStatus,
 } from '../../../backup/recovery/plan.js';
+import {
+  coversPlan,
+  findWrittenPartitions,
+  type LogEntrySummary,
+  type ReadEntrySummaries,
+} from '../../../backup/recovery/plan-checks.js';
 import { findBackedUpLogRange } from '../../../backup/read/history.js';
 import { readManifest } from '../../../backup/read/open-backup.js';
 import { readJsonFile } from '../../../files/json-file.js';
 import { FILE_BYTES_MAX } from '../../../files/text-file.js';
-import { hasSameJsonContent } from '@metad/eventsourcing';
 import { UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout, subcommandWithClusterConnection } from '../action.js';
 import { stringFlag, booleanFlag } from '../flags.js';
@@ -107,7 +112,7 @@ async function planFor(
   session: MetactlSession,
   dead: readonly string[],
   by: string | undefined,
-): Promise<RecoveryPlan> {
+): Promise<{ plan: RecoveryPlan; reports: readonly SurvivingReplicaStatus[] }> {
   const { about, members, partitions } = await describeCluster(session, by);
   try {
     const reports = await survey(session, by);
@@ -135,7 +140,7 @@ async function planFor(
           'Those replicas lack all commands since the move, so a backup may be more recent.',
       );
     }
-    return plan;
+    return { plan, reports };
   } catch (error) {
     if (error instanceof NoRecovery) throw new UsageError(error.message);
     throw error;
@@ -147,14 +152,23 @@ export const printRecoveryPlan = subcommandWithRequestTimeout(
   PLANNING,
   async (session, { dead = '', ...values }) => {
     const names = dead.split(',').filter((name) => name !== '');
-    const made = await planFor(session, names, values.node);
-    session.printer.value(made);
+    const { plan } = await planFor(session, names, values.node);
+    session.printer.value(plan);
     session.printer.note(
       'Acknowledged commands that only the lost nodes had stored will be lost. The plan shows the last ' +
         'surviving entry of each partition. To proceed, run: metactl recover apply <plan> <folder> --i-accept-loss',
     );
   },
 );
+
+const CLUSTER_CHANGED = 'the cluster has changed since the plan was created';
+
+function createSummaryReader(session: MetactlSession): ReadEntrySummaries {
+  return async ({ node, partition }, from) => {
+    const reply = await session.admin(node, 'log', 'read', { partition, from });
+    return reply['items'] as readonly LogEntrySummary[];
+  };
+}
 
 const APPLYING = {
   node,
@@ -175,25 +189,29 @@ export const applyRecoveryPlan = subcommandWithClusterConnection(
       );
     }
     await mustBeNew(place);
-    const now = await planFor(session, wanted.dead, values.node);
-    if (!hasSameJsonContent(now, wanted)) {
+    const { plan: now, reports } = await planFor(session, wanted.dead, values.node);
+    if (!coversPlan(now, wanted))
+      throw new UsageError(`${CLUSTER_CHANGED}: run metactl recover plan again`);
+    const read = createSummaryReader(session);
+    const written = await findWrittenPartitions(wanted, reports, read);
+    if (written.length > 0) {
       throw new UsageError(
-        'the cluster has changed since the plan was created: stop all writes, then run metactl recover plan again',
+        `${CLUSTER_CHANGED}: clients have written to partitions ${written.join(', ')}. ${STOP_WRITES} Then run metactl recover plan again.`,
       );
     }
     const { printer } = session;
     const survivors = new Map(now.partitions.map(({ partition, node }) => [partition, node]));
     const manifest = await backUpWithProgress(session, place, { ...values, survivors });
-    const outgrown = (await planFor(session, wanted.dead, values.node)).partitions
-      .filter(
-        ({ partition, commitIndex }) =>
-          commitIndex > findBackedUpLogRange(manifest, partition).last,
-      )
-      .map(({ partition }) => partition);
-    if (outgrown.length > 0) {
+    const writtenDuringCopy = await findWrittenPartitions(
+      now,
+      await survey(session, values.node),
+      read,
+      (partition) => findBackedUpLogRange(manifest, partition).last,
+    );
+    if (writtenDuringCopy.length > 0) {
       throw new UsageError(
-        `the cluster has changed since the plan was created, and ${place} lacks the latest commands of partitions ${outgrown.join(', ')}: ` +
-          'stop all writes, then run metactl recover plan again and apply the plan to an empty directory',
+        `${CLUSTER_CHANGED}: ${place} may lack the latest commands of partitions ${writtenDuringCopy.join(', ')}. ` +
+          `${STOP_WRITES} Then run metactl recover plan again, and apply the plan to an empty directory.`,
       );
     }
     const partial = [...survivors.keys()].filter(
