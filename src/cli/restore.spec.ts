@@ -3,6 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/custom';
+import { makeBackup } from '../backup/create/make-backup.js';
+import { InMemoryBackupSource } from '../backup/testing/in-memory-backup-source.js';
 import { restoreBackup, parseRestoreArgs } from './restore.js';
 
 const backup = '/backups/prod';
@@ -41,6 +43,26 @@ describe('metad restore', () => {
     [[backup, '--node', 'n1', '--since', '1h'], /unknown flag --since/],
   ])('rejects %j', (flags, reason) => {
     expect(() => parseRestoreArgs(flags, {})).toThrow(reason);
+  });
+
+  it.each([
+    [[], 'found no lock or lease'],
+    [['acquire'], 'wait 91 s between stopping the old cluster and starting this one'],
+    [['acquire', 'snapshot'], 'wait 91 s'],
+    [['acquire', 'release'], 'wait 91 s'],
+  ])('prints how long to wait for a lock after %j', async (steps, expected) => {
+    const source = new InMemoryBackupSource(3);
+    const lock = { group: 'nightly', name: 'lock', owner: 'one' };
+    if (steps.includes('acquire')) source.log.send('_AcquireLock', { ...lock, ttlMs: 90_500 });
+    if (steps.includes('release')) source.log.send('_ReleaseLock', lock);
+    if (steps.includes('snapshot')) await source.snapshot();
+    const folder = mkdtempSync(join(tmpdir(), 'metad-restore-'));
+    await makeBackup({ directory: folder, source, clock: source.clock });
+    const wanted = parseRestoreArgs([folder, '--node', 'n1', '--data-dir', join(folder, 'n1')], {});
+    const { text } = await restoreBackup(wanted, BUILT_IN_COMPILED_KINDS);
+    rmSync(folder, { recursive: true });
+    expect(text).toContain(expected);
+    expect(text).toContain('acquired after the restore point are unknown');
   });
 
   it('explains in one line why nothing was restored', async () => {

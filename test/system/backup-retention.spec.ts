@@ -103,6 +103,13 @@ describe('a trimmed cluster', () => {
       err: expect.stringContaining('cannot restore the times between'),
     });
     expect(await backedUpRange()).toMatchObject({ after: horizon });
+    const { ranges } = JSON.parse((await metactl('backup', 'status', backup, '-o', 'json')).out);
+    const [earliest, latest] = [ranges[0], ranges.at(-1)];
+    expect(earliest.until < latest.from).toBe(true);
+    const { out } = await metactl('backup', 'status', backup, '--verbose');
+    expect(out.split('\n')[0]).toContain(`from ${latest.from} to ${latest.until}`);
+    expect(out).toContain(`before a gap, from ${earliest.from} to ${earliest.until}`);
+    expect(out.match(/^ *1 /gm)).toHaveLength(2);
   });
 
   it('is restored to a retained time with its policy, horizon and history', async () => {

@@ -8,11 +8,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import {
+  CreateBucketCommand,
   DeleteObjectCommand,
   GetObjectCommand,
   ListMultipartUploadsCommand,
   ListObjectsV2Command,
   PutObjectCommand,
+  PutObjectLockConfigurationCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { makeBackup } from '../../src/backup/create/make-backup.js';
@@ -30,10 +32,10 @@ import {
   type S3Server,
 } from '../fixtures/s3-server.js';
 
-const Bucket = 'backups';
 const secret = 'only operators know it';
 const original = { ...process.env };
 let store: S3Server;
+let Bucket: string;
 let folder: string;
 let cluster: InMemoryBackupSource;
 let tests = 0;
@@ -79,11 +81,12 @@ function answer(status: number, matches: (request: IncomingMessage) => boolean) 
 describeWith(missingS3Server(), 'a backup in S3', () => {
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'metad-s3-'));
-    store = await startS3Server(folder, Bucket);
+    store = await startS3Server(folder, 'backups');
   });
   beforeEach(() => {
     const others = Object.entries(original).filter(([name]) => !name.startsWith('AWS_'));
     process.env = { ...Object.fromEntries(others), ...store.env };
+    Bucket = 'backups';
     prefix = `R&D <${(tests += 1)}>/a+b/`;
     cluster = new InMemoryBackupSource();
     cluster.write(10);
@@ -237,12 +240,33 @@ describeWith(missingS3Server(), 'a backup in S3', () => {
   });
 
   it.each([
-    ['WHEN_REQUIRED', 'content-md5'],
+    [undefined, 'content-md5'],
     ['WHEN_SUPPORTED', 'x-amz-checksum-crc32'],
-  ])('sends the checksum that Object Lock requires with %s', async (setting, header) => {
-    process.env['AWS_REQUEST_CHECKSUM_CALCULATION'] = setting;
+  ])('works under Object Lock with the checksum setting %s', async (setting, header) => {
+    Bucket = `locked-${tests}`;
+    await store.client.send(new CreateBucketCommand({ Bucket, ObjectLockEnabledForBucket: true }));
+    await store.client.send(
+      new PutObjectLockConfigurationCommand({
+        Bucket,
+        ObjectLockConfiguration: {
+          ObjectLockEnabled: 'Enabled',
+          Rule: { DefaultRetention: { Mode: 'COMPLIANCE', Days: 1 } },
+        },
+      }),
+    );
+    if (setting) process.env['AWS_REQUEST_CHECKSUM_CALCULATION'] = setting;
+    // Unlike Amazon S3, MinIO accepts an upload without a checksum under a default retention.
     answer(400, ({ method, headers }) => method === 'PUT' && !(header in headers));
-    expect(namesOf(await make())).toEqual(await storedNames());
+    const first = await make('one', 20_000);
+    const stored = await store.client.send(new GetObjectCommand(keyOf(archiveOf(first))));
+    await stored.Body?.transformToByteArray();
+    expect(stored.ObjectLockMode).toBe('COMPLIANCE');
+    cluster.write(25);
+    const second = await make('two', 20_000);
+    expect(await storedNames()).toEqual(namesOf(second));
+    expect(namesOf(second)).not.toContain(archiveOf(first));
+    await expect(verify()).resolves.toEqual(second);
+
     const path = join(folder, 'parts');
     const content = Buffer.alloc(9 * 1024 * 1024);
     await writeFile(path, content);
@@ -292,7 +316,9 @@ describeWith(missingS3Server(), 'a backup in S3', () => {
     await expect(readManifest('s3://backups/other')).rejects.toMatchObject({ code: 'NO_BACKUP' });
     prefix = '';
     process.env['AWS_SECRET_ACCESS_KEY'] = 'wrong';
-    await expect(readManifest(place())).rejects.toThrow(/403 SignatureDoesNotMatch/);
+    await expect(readManifest(place())).rejects.toThrow(
+      /403 SignatureDoesNotMatch: The request signature/,
+    );
     delete process.env['AWS_SECRET_ACCESS_KEY'];
     await expect(readManifest(place())).rejects.toThrow(/no credentials .*AWS_SECRET_ACCESS_KEY/);
     await expect(readManifest('s3://')).rejects.toThrow(

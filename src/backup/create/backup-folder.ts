@@ -118,6 +118,11 @@ export class BackupFolder {
     }
   }
 
+  /** Returns the files of the previous backup that were missing or had the wrong size. */
+  lostFiles(): readonly string[] {
+    return Object.keys(this.last?.files ?? {}).filter((path) => !this.known.has(path));
+  }
+
   private bytesOf(path: string): number | null {
     return fileSizeOrNull(this.fileSystem, `${this.directory}/${path}`);
   }

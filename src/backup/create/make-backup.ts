@@ -75,6 +75,13 @@ export async function makeBackup(options: MakeBackupOptions): Promise<BackupMani
     const made = await folder.publish({ format: 1, ...facts, madeAt, partitions }, files);
     await remote?.send(options.directory);
     await source.note(Date.parse(restorableTimeRange(made).until));
+    const lost = folder.lostFiles();
+    if (lost.length > 0) {
+      onWarning?.(
+        `${lost.length} of the backup's files were missing or damaged, such as ${lost[0]}; ` +
+          'times whose log entries the cluster no longer has cannot be restored any more',
+      );
+    }
     const restarted = pulled.filter((one) => one.hasRestarted).map(({ about }) => about.partition);
     if (restarted.length > 0) {
       onWarning?.(

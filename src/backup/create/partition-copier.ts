@@ -367,12 +367,12 @@ export class PartitionCopier {
   /** Returns the earliest time to which a span can be restored, or null if it has no timestamp. */
   private async earliestRestorableTime(
     partition: PartitionId,
-    { after, files }: ContiguousLogSpan,
+    { after, last }: ContiguousLogSpan,
     previous: EarlierRange | undefined,
   ): Promise<number | null> {
     if (after === 0 || partition === 0) {
       if (previous?.after === after) return Date.parse(previous.from);
-      return files.length === 0 ? null : this.firstStamp(partition, asLogIndex(after + 1));
+      return after === last ? null : this.firstStamp(partition, asLogIndex(after + 1), last);
     }
     // A leader's clock may have been behind when the snapshot's last entry was written. The time
     // range must not grow backward for that reason.
@@ -380,10 +380,15 @@ export class PartitionCopier {
     return Math.max(time, previous === undefined ? 0 : Date.parse(previous.from));
   }
 
-  private async firstStamp(partition: PartitionId, from: LogIndex): Promise<number | null> {
+  private async firstStamp(
+    partition: PartitionId,
+    from: LogIndex,
+    last: number,
+  ): Promise<number | null> {
     for await (const run of this.folder.archive.read(partition, from)) {
       const stamped = run.find(({ kind }) => kind === 'command');
       if (stamped !== undefined) return readEntryTime(stamped.data);
+      if (run.at(-1)?.index === last) break;
     }
     return null;
   }

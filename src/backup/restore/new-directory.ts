@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, rename, rm } from 'node:fs/promises';
+import { lstat, mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { realFileSystem } from '@metad/raft';
 import { RestoreRefused } from './restore-time.js';
@@ -16,9 +16,13 @@ const STAMP = 'metad.stamp';
  * lock files.
  */
 const isNothing = (name: string): boolean => /^(lost\+found|lock(\..*)?)$/.test(name);
-/** True for the names that a restore writes. It must delete nothing else. */
+/** True for the files of a data directory that a restore writes, including unfinished ones. */
 const isNodeFile = (name: string): boolean =>
-  /^(log|archive|snapshots|(metad\.stamp|identity|marks|sessions)(\..*)?)$/.test(name);
+  /^(log|archive|snapshots|(metad\.stamp(\.copy)?|identity(\.as-of)?|marks|sessions)(\.tmp)?)$/.test(
+    name,
+  );
+/** Name of the folder in the staging directory in which a migration keeps its converted backup. */
+export const CONVERTED_BACKUP_FOLDER = 'converted';
 
 /**
  * Creates a data directory completely or not at all, after removing the remains of an interrupted
@@ -54,25 +58,34 @@ export async function createDataDirectory<Result>(
 export async function checkRestoreTarget(directory: string): Promise<void> {
   const found = existsSync(directory) ? await readdir(directory) : [];
   const held = found.filter((name) => !isNothing(name));
-  // A restore moves `metad.stamp` into place last. If that file is missing and the staging
-  // directory exists, the files are leftovers of an interrupted restore.
-  if (held.length === 0) return;
-  if (held.includes(WORK) && !held.includes(STAMP)) {
-    const staged = await readdir(join(directory, WORK));
-    if ([...held, ...staged].every((name) => name === WORK || isNothing(name) || isNodeFile(name)))
-      return;
-  }
+  if (held.length === 0 || (await isInterruptedRestore(directory, held))) return;
   const what = held.slice(0, 3).join(', ');
   throw new RestoreRefused(
     `${directory} is not empty (it contains ${what}): specify an empty directory`,
   );
 }
 
+/**
+ * Returns true if a directory holds only the remains of a restore or migration. Both create the
+ * staging directory first, and move `metad.stamp` into place last.
+ */
+async function isInterruptedRestore(directory: string, names: readonly string[]): Promise<boolean> {
+  const work = join(directory, WORK);
+  if (!names.includes(WORK) || names.includes(STAMP) || !(await lstat(work)).isDirectory())
+    return false;
+  const staged = await readdir(work);
+  return (
+    names.every((name) => name === WORK || isNodeFile(name)) &&
+    staged.every((name) => name === CONVERTED_BACKUP_FOLDER || isNothing(name) || isNodeFile(name))
+  );
+}
+
 async function clear(directory: string): Promise<void> {
   await checkRestoreTarget(directory);
-  for (const name of await readdir(directory)) {
-    if (!isNothing(name)) await rm(join(directory, name), { recursive: true });
-  }
+  const moved = (await readdir(directory)).filter(isNodeFile);
+  // The staging directory is deleted last, because it marks the other files as remains.
+  for (const name of [...moved, WORK])
+    await rm(join(directory, name), { recursive: true, force: true });
 }
 
 /**

@@ -8,7 +8,8 @@ import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { openSnapshotStore } from '@metad/raft';
 import { encodeJsonLogEntry } from '@metad/state-machine';
 import { makeBackup } from '../create/make-backup.js';
-import { restorableTimeRange } from '../manifest.js';
+import { allRestorableTimeRanges, restorableTimeRange } from '../manifest.js';
+import { verifyBackup } from '../read/verify-backup.js';
 import { InMemoryBackupSource } from '../testing/in-memory-backup-source.js';
 import { loadRestoredNode } from '../testing/restored-node.js';
 import { restoreDataDirectoryFromBackup } from './restore.js';
@@ -44,6 +45,84 @@ const restore = (cluster: InMemoryBackupSource, backup: string, moment: number) 
     onChecked: () => undefined,
     onReplayed: () => undefined,
   });
+
+describe('a backup with a gap', () => {
+  function prepare() {
+    const cluster = new InMemoryBackupSource(3);
+    const { log, clock } = cluster;
+    const start = log.now;
+    const backup = mkdtempSync(join(folder, 'backup-'));
+    const warnings: string[] = [];
+    const onWarning = (message: string) => warnings.push(message);
+    const backUp = () => makeBackup({ directory: backup, source: cluster, clock, onWarning });
+    /** Restores both ends of every range, and returns them in seconds. Each second has one write. */
+    async function restoreRanges() {
+      const manifest = await verifyBackup(backup, { clock, withReplay: true });
+      const ends = allRestorableTimeRanges(manifest).flatMap(({ from, until }) => [from, until]);
+      const seconds = ends.map((time) => (Date.parse(time) - start) / 1_000);
+      for (const [at, time] of ends.entries()) {
+        const { records } = await restore(cluster, backup, Date.parse(time));
+        expect(records).toBe(Math.floor(seconds[at]));
+        rmSync(`${backup}-restored`, { recursive: true });
+      }
+      return seconds;
+    }
+    return { cluster, backup, warnings, backUp, restoreRanges };
+  }
+
+  it('restores both sides of a gap in partition 0', async () => {
+    const { cluster, backUp, restoreRanges } = prepare();
+    cluster.write(2);
+    await backUp();
+    cluster.write(1);
+    cluster.writeSystem({ type: 'ExpectMember', node: 'n2' });
+    await cluster.snapshot();
+    cluster.firstHeld.set(0, 3);
+    for (let run = 0; run < 2; run += 1) {
+      cluster.write(1);
+      await backUp();
+    }
+    expect(await restoreRanges()).toEqual([0, 2, 4, 5]);
+  });
+
+  it('continues if a lost file leaves a part of partition 0 without a command', async () => {
+    const { cluster, backup, backUp, restoreRanges } = prepare();
+    await cluster.snapshot();
+    const first = Object.keys((await backUp()).files).find((path) => path.startsWith('archive/p0'));
+    cluster.writeSystem(null);
+    await backUp();
+    cluster.write(1);
+    cluster.writeSystem(null);
+    await cluster.snapshot();
+    cluster.firstHeld.set(0, 4);
+    cluster.writeSystem(null);
+    rmSync(join(backup, first));
+    await backUp();
+    expect(await restoreRanges()).toEqual([1, 1]);
+  });
+
+  it.each([
+    ['first', 0, [4, 6, 8, 8]],
+    ['middle', 1, [0, 1.999, 4, 6, 8, 8]],
+    ['last', 2, [0, 3.999, 8, 8]],
+  ])('keeps the rest of a range that lost its %s file', async (_name, position, expected) => {
+    const { cluster, backup, warnings, backUp, restoreRanges } = prepare();
+    for (let run = 0; run < 3; run += 1) {
+      cluster.write(2);
+      if (run === 1) await cluster.snapshot();
+      await backUp();
+    }
+    cluster.write(2);
+    await trim(cluster);
+    const { files } = await backUp();
+    const lost = Object.keys(files).filter((path) => path.startsWith('archive/p1'))[position];
+    rmSync(join(backup, lost));
+    await backUp();
+    await backUp();
+    expect(warnings.slice(1)).toEqual([expect.stringContaining(lost)]);
+    expect(await restoreRanges()).toEqual(expected);
+  });
+});
 
 describe('a restore of a trimmed cluster', () => {
   it('reaches the times before each gap, and rejects a time in a gap', async () => {

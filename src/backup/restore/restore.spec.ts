@@ -250,24 +250,28 @@ describe('a restore', () => {
     expect(readdirSync(options.directory)).toEqual(['metad.stamp']);
   });
 
-  it('records where the log left the former incarnation', async () => {
-    const cluster = new InMemoryBackupSource();
+  it.each([1, 2, 3, 4])('records where it forked a log of feature level %i', async (level) => {
+    const cluster = new InMemoryBackupSource(level);
     cluster.write(3);
     const { system } = await restored(await backedUp(cluster));
+    expect(system.state()?.featureLevel).toBeGreaterThanOrEqual(4);
     expect(system.state()?.forks).toEqual([
       {
         incarnation: system.state()?.former?.[0],
-        lastIndexes: [expect.any(Number), cluster.log.entries.length],
+        lastIndexes: [1, 3],
       },
     ]);
   });
 
-  it.each(['photos', 'restoring/photos'])('does not take %s for its own remains', async (name) => {
-    const options = await backedUp(new InMemoryBackupSource());
-    for (const part of ['restoring', name])
-      mkdirSync(join(options.directory, part), { recursive: true });
-    await expect(restored(options)).rejects.toThrow('is not empty');
-  });
+  it.each(['photos', 'identity.pem', 'restoring/photos'])(
+    'does not take %s for its own remains',
+    async (name) => {
+      const options = await backedUp(new InMemoryBackupSource());
+      for (const part of ['restoring', name])
+        mkdirSync(join(options.directory, part), { recursive: true });
+      await expect(restored(options)).rejects.toThrow('is not empty');
+    },
+  );
 
   it('recognizes all its files after an interruption before the last one', async () => {
     const options = await backedUp(new InMemoryBackupSource());
@@ -275,6 +279,16 @@ describe('a restore', () => {
     rmSync(join(options.directory, 'metad.stamp'));
     mkdirSync(join(options.directory, 'restoring'));
     expect((await restored(options)).result.records).toBe(0);
+  });
+
+  it('removes unfinished files and the converted backup of a migration', async () => {
+    const options = await backedUp(new InMemoryBackupSource());
+    const staging = join(options.directory, 'restoring');
+    mkdirSync(join(staging, 'converted'), { recursive: true });
+    for (const name of ['lock', 'identity.tmp', 'metad.stamp.copy.tmp'])
+      writeFileSync(join(staging, name), '');
+    await restored(options);
+    expect(readdirSync(options.directory)).not.toContain('restoring');
   });
 
   it('reports the longest time to live of an owner', async () => {

@@ -10,6 +10,7 @@ import {
   decodeStateMachineEntry,
   encodeJsonLogEntry,
   SystemStateMachine,
+  type SystemCommand,
 } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
@@ -41,7 +42,7 @@ export class InMemoryBackupSource implements BackupSource {
   };
   readonly log = new StateMachineHarness(BUILT_IN_KINDS);
   readonly snapshots = new MemorySnapshotStore();
-  private readonly system: readonly Entry[];
+  private readonly system: Entry[] = [];
   private readonly systemMachine = new SystemStateMachine(() => undefined);
   /** Index of the first entry that has not been compacted, per partition. */
   readonly firstHeld = new Map<number, number>();
@@ -63,22 +64,33 @@ export class InMemoryBackupSource implements BackupSource {
   noted = 0;
   private sent = 0;
 
-  constructor() {
-    const began = { partitions: 1, disks: { n1: 'd1' } };
-    const data = encodeJsonLogEntry('system', this.log.stamp(), {
+  constructor(featureLevel?: number) {
+    if (featureLevel !== undefined) {
+      this.log.level = featureLevel;
+      this.facts = { ...this.facts, featureLevel };
+    }
+    this.writeSystem({
       type: 'InitCluster',
       clusterId: 'c1',
       incarnation: 'i1',
-      began,
+      began: { partitions: 1, disks: { n1: 'd1' } },
+      ...(featureLevel !== undefined && { featureLevel }),
     });
-    const entry = {
-      index: asLogIndex(1),
+  }
+
+  /** Appends a command to partition 0, or a no-op entry for null. */
+  writeSystem(command: SystemCommand | null): void {
+    const entry: Entry = {
+      index: asLogIndex(this.system.length + 1),
       term: asRaftTerm(1),
-      kind: 'command',
-      data,
+      kind: command === null ? 'noop' : 'command',
+      data:
+        command === null
+          ? new Uint8Array()
+          : encodeJsonLogEntry('system', this.log.stamp(), command),
       change: null,
-    } as const;
-    this.system = [entry];
+    };
+    this.system.push(entry);
     this.systemMachine.apply(entry, undefined);
   }
 

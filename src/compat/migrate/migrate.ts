@@ -5,7 +5,10 @@ import { hasSameJsonContent } from '@metad/eventsourcing';
 import type { Clock } from '@metad/foundation';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import { openArchive, openSnapshotStore } from '@metad/raft';
-import { createDataDirectory } from '../../backup/restore/new-directory.js';
+import {
+  CONVERTED_BACKUP_FOLDER,
+  createDataDirectory,
+} from '../../backup/restore/new-directory.js';
 import { fillDataDirectory, type RestoreResult } from '../../backup/restore/restore.js';
 import { PartitionComparison, type ComparedPartition } from './partition-comparison.js';
 import { writeConvertedBackup } from './converted-backup.js';
@@ -85,7 +88,7 @@ async function convertAndRestore(
   staging: string,
   options: MigrationOptions,
 ): Promise<RestoreResult> {
-  const directory = join(staging, 'converted');
+  const directory = join(staging, CONVERTED_BACKUP_FOLDER);
   const onEntries = entryCounter(source, 'converted', options);
   const manifest = await writeConvertedBackup(source, directory, { ...options, onEntries });
   const restored = await fillDataDirectory(

@@ -137,7 +137,7 @@ export const runContinuousBackup = subcommandWithClusterConnection(
   },
 );
 
-/** `metactl backup status /backups/prod` prints the time range that a backup can restore. */
+/** `metactl backup status /backups/prod` prints the time ranges that a backup can restore. */
 export const showBackupStatus = offlineSubcommand(
   { verbose: booleanFlag('show details for each partition') },
   async (printer, values, place) =>
