@@ -222,6 +222,7 @@ describe('an erase entry', () => {
     begin({ log, schema, held: 1, override, ...options });
     node.replayed.snapshotsAt.push(index + 1);
     node.replayed.first = index + 2;
+    if (node.incarnation === 'abc') node.replayed.horizons.set(one, { index: index + 1, at: 1 });
     await node.becomes('history', { version: 2 });
     expect(await node.sql('SELECT record_id FROM history')).toEqual([{ record_id: 'acme' }]);
     await node.proven();
