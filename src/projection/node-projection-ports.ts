@@ -9,7 +9,11 @@ import {
   type LogIndex,
   type PartitionId,
 } from '@metad/foundation';
-import { REMEMBERED_ERASURES_FEATURE_LEVEL, type RememberedErasure } from '@metad/state-machine';
+import {
+  NO_ERASURES,
+  REMEMBERED_ERASURES_FEATURE_LEVEL,
+  type RememberedErasures,
+} from '@metad/state-machine';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { z } from 'zod';
 import type { Logger } from '../common/logger.js';
@@ -104,14 +108,14 @@ export class NodeProjectionPorts {
     };
   }
 
-  private async readErasures(partition: PartitionId): Promise<readonly RememberedErasure[]> {
-    if (this.directory.cluster().featureLevel < REMEMBERED_ERASURES_FEATURE_LEVEL) return [];
-    const { items } = await this.replicaLocator.runOnReplica(
+  private async readErasures(partition: PartitionId): Promise<RememberedErasures> {
+    if (this.directory.cluster().featureLevel < REMEMBERED_ERASURES_FEATURE_LEVEL)
+      return NO_ERASURES;
+    return this.replicaLocator.runOnReplica(
       partition,
       ['retention', 'erasures', { partition }],
-      () => ({ items: requireLocalMachine(this.partitionStateMachines, partition).erasures() }),
+      () => requireLocalMachine(this.partitionStateMachines, partition).erasures(),
     );
-    return items;
   }
 
   /** Asks a partition's leader for the commit index. Returns null if no leader answers. */

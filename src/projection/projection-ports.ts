@@ -1,6 +1,6 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
-import type { RememberedErasure } from '@metad/state-machine';
+import type { RememberedErasures } from '@metad/state-machine';
 import type {
   ProjectionLogEntrySource,
   PgDatabaseOptions,
@@ -74,7 +74,7 @@ export interface ProjectionEngineDependencies {
    */
   readonly trimPoint?: (partition: PartitionId) => LogIndex;
   /** Returns the erasures that a partition remembers. Defaults to none. */
-  readonly erasures?: (partition: PartitionId) => Promise<readonly RememberedErasure[]>;
+  readonly erasures?: (partition: PartitionId) => Promise<RememberedErasures>;
   /** The bus through which committed events reach the projections. */
   readonly eventBus: ProjectionEventBus;
   /** Sends admin requests to any node, including this one, for jobs that run on all nodes. */

@@ -132,6 +132,7 @@ export class ProjectionRuntime {
       node: ports.node,
       leaderOf,
       ...(ports.hints && { hints: ports.hints }),
+      ...(ports.erasures && { erasures: ports.erasures }),
       writes: (partition: PartitionId) => membership.writes(partition),
       partitions: () => ports.partitions(),
       committed: (partition: PartitionId) => ports.committed(partition),
@@ -169,7 +170,7 @@ export class ProjectionRuntime {
       definitions,
       sharing: () => membership.nodes,
       applyMissedErasures: (throttle: ProjectionJobThrottle) =>
-        applyMissedErasures({ ...ports, ...shared, processor }, throttle),
+        applyMissedErasures({ ...shared, processor }, throttle),
     };
     const jobs = new ProjectionJobRunner({
       ...built,

@@ -214,6 +214,12 @@ export class ProjectionService {
     return this.erasures.obstacles(partition, index);
   }
 
+  /** Returns the obstacles of all erasures, except those that only take time. Throws RESTORING. */
+  async erasureBlockers(): Promise<readonly string[]> {
+    if (this.erasures === null) throw this.unreachable();
+    return this.erasures.blockers();
+  }
+
   /** Returns true if a dead letter or a copy of the history holds a record in the scope. */
   async hasCopiesOf(scope: ErasureScope): Promise<boolean> {
     if (this.erasures === null) throw this.unreachable();
@@ -356,6 +362,7 @@ export class ProjectionService {
       clock: ports.clock,
       writtenPartitions: () => ports.partitions().filter((one) => running.membership.writes(one)),
       definitions: () => projected().definitions,
+      publicName: (projection) => this.publicName(projection),
       liveVersions: () => running.processor.versions,
       findOtherCopies: async () => this.settings.adapter?.findCopies?.(open.database, schema) ?? [],
       onTrouble: (reason, error) => ports.onTrouble(reason, error),

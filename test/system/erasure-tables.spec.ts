@@ -48,6 +48,30 @@ const obstaclesAre = (index: number, expected: unknown[], partition = one) =>
 const holders = async () =>
   (await tablesHolding(database.url, node.schema, MARK)).map((name) => name.split('.')[1]);
 
+/** Returns the option with which the first partition remembers one erasure. */
+const remembering = (scope, index: number, forgottenThrough = 0) => ({
+  override: () => ({
+    erasures: async () => ({ items: [{ hash: hashErasureScope(scope), index }], forgottenThrough }),
+  }),
+});
+
+/** Restarts the node with a log that starts after an erasure which the tables have missed. */
+async function missErasure(scope, optionsFor: (index: number) => object): Promise<number> {
+  begin({ partitions: 1 });
+  await write(marked(), deletion, { ...placed('acme', 'cell'), namespace: 'other' });
+  await node.stop();
+  const { log, schema } = node;
+  const { index } = log.erase(one, scope);
+  for (let count = 0; count < 3; count += 1) log.append(one);
+  begin({ log, schema, held: 1, ...optionsFor(index) });
+  node.replayed.snapshotsAt.push(index + 1);
+  node.replayed.first = index + 2;
+  if (node.incarnation === 'abc') node.replayed.horizons.set(one, { index: index + 1, at: 1 });
+  await node.becomes('history', { version: 2 });
+  return index;
+}
+const restored = { incarnation: 'new', former: ['abc'] };
+
 async function rebuild(projection: string, options = {}) {
   await eventually('the previous job ends', () => !node.projections.jobs.isBusy(projection));
   return node.finished(await node.projections.jobs.rebuild(projection, { ...fromLog, ...options }));
@@ -190,6 +214,9 @@ describe('an erase entry', () => {
       'projection resource has not reached the erasure, because it is stopped (paused)',
       expect.stringContaining(`job ${ready.jobId} is ready; complete or cancel the job`),
     ]);
+    expect(await node.projections.erasureBlockers()).toEqual(
+      await node.projections.erasureObstacles(one, index),
+    );
     expect(await holders()).toEqual(['resource_v1', 'resource_v2']);
     for (const name of ['history', 'resource', 'tenant']) await node.projections.resume(name);
     await node.projections.jobs.cancel(ready.jobId);
@@ -208,23 +235,65 @@ describe('an erase entry', () => {
     await eventually('no table holds the record', async () => (await holders()).length === 0);
   });
 
+  it('is blocked by an SQL error, and completes in the table of an abandoned rollback', async () => {
+    begin();
+    await write(marked(), deletion);
+    await rebuild('history');
+    await node.sql(`INSERT INTO projection_job (job_id, node, kind, projection, version, state, updated_at)
+      VALUES ('j', 'gone', 'rollback', 'history', 1, 'running', now() + interval '1 hour')`);
+    const index = erase();
+    await obstaclesAre(index, [
+      expect.stringContaining('its job j is running'),
+      expect.stringContaining('job j is still rebuilding'),
+    ]);
+    expect(await node.projections.erasureBlockers()).toEqual([]);
+    await node.sql('ALTER TABLE erasure__log ADD CONSTRAINT broken CHECK (namespace IS NOT NULL)');
+    await node.sql(`UPDATE projection_job SET updated_at = now() - interval '1 hour'`);
+    await node.projections.jobs.cancel('j');
+    await eventually('the error is reported', async () =>
+      (await node.projections.erasureBlockers()).join().includes('broken'),
+    );
+    await node.sql('ALTER TABLE erasure__log DROP CONSTRAINT broken');
+    await obstaclesAre(index, []);
+    expect(await node.projections.erasureBlockers()).toEqual([]);
+    expect(await holders()).toEqual([]);
+    const job = await node.finished(await node.projections.jobs.rollback('history'));
+    expect(job).toMatchObject({ state: 'done', version: 1 });
+  });
+
   it.each([
-    ['is restored', { incarnation: 'new', former: ['abc'] }, record],
-    ['continues', {}, { namespace: 'prod' }],
-  ])('holds when the cluster %s beside an older database', async (_, options, scope) => {
-    begin({ partitions: 1 });
-    await write(marked(), deletion, { ...placed('acme', 'cell'), namespace: 'other' });
-    await node.stop();
-    const { log, schema } = node;
-    const { index } = log.erase(one, scope);
-    for (let count = 0; count < 3; count += 1) log.append(one);
-    const override = () => ({ erasures: async () => [{ hash: hashErasureScope(scope), index }] });
-    begin({ log, schema, held: 1, override, ...options });
-    node.replayed.snapshotsAt.push(index + 1);
-    node.replayed.first = index + 2;
-    if (node.incarnation === 'abc') node.replayed.horizons.set(one, { index: index + 1, at: 1 });
-    await node.becomes('history', { version: 2 });
-    expect(await node.sql('SELECT record_id FROM history')).toEqual([{ record_id: 'acme' }]);
+    ['rows before it', 2, false],
+    ['only a record that was created after it', 1, true],
+    ['rows, but has yet to reach it', 9, true],
+  ])('is verified in a history that holds %s', async (_, index, equal) => {
+    begin({ partitions: 1, ...remembering(record, index) });
+    await write(placed('acme', 'cell'), marked(), deletion);
+    const verified = await node.finished(await node.projections.jobs.verify('history'));
+    expect(verified.reason).toBe(equal ? null : 'the table holds erased rows');
+    for (const job of [verified, await rebuild('history')]) {
+      expect(job.report).toMatchObject({ verification: { equal } });
+      expect(JSON.stringify(job)).not.toContain(MARK);
+    }
+  });
+
+  it('keeps the rows of an older database out of the history once it is forgotten', async () => {
+    const later = { namespace: 'later' };
+    await missErasure(record, (index) => ({
+      ...restored,
+      ...remembering(later, index + 1, index),
+    }));
+    expect(await node.sql('SELECT type FROM history')).toEqual([{ type: 'HistoryBegins' }]);
+    expect(node.troubles.join()).toContain('erasures that partition 1 no longer remembers');
+  });
+
+  it.each([
+    ['is restored', restored, record, 'TenantPlaced'],
+    ['continues', {}, { namespace: 'prod' }, 'HistoryBegins'],
+  ])('holds when the cluster %s beside an older database', async (_, options, scope, type) => {
+    const index = await missErasure(scope, (at) => ({ ...options, ...remembering(scope, at) }));
+    expect(await node.sql('SELECT record_id, type FROM history')).toEqual([
+      { record_id: 'acme', type },
+    ]);
     await node.proven();
     await obstaclesAre(index, []);
     expect(await holders()).toEqual([]);

@@ -254,11 +254,6 @@ it('a job whose node was lost ends according to the state of its tables', async 
   const build = async (activate: boolean) =>
     node.finished(await jobs.rebuild('resource', { ...fromLog, activate }));
   const unswitched = await build(false);
-  expect(await jobs.erasureBlockers()).toEqual([]);
-  await node.sql(`INSERT INTO erasure__log (incarnation, partition, index)
-    SELECT incarnation, 1, 1000000 FROM projection_checkpoint LIMIT 1`);
-  expect(await jobs.erasureBlockers()).toEqual([expect.stringContaining(unswitched.jobId)]);
-  await node.sql('DELETE FROM erasure__log');
   await abandon(unswitched, 'removed');
   expect(await jobs.cancel(unswitched.jobId)).toMatchObject({
     state: expect.stringMatching(/cancelled|failed/),

@@ -43,6 +43,38 @@ const changes = async (namespace: string) => {
   return (await cluster.rows('n1', sql)).map((row) => row['record_id']);
 };
 
+/** Repeats a dry run until it has the expected result, because a search can reach its time limit. */
+const previews = (body: object, expected: Record<string, unknown>) =>
+  eventually(`the erasure of ${JSON.stringify(body)} has the expected result`, async () => {
+    const reply = await cluster.admin('n1', 'record.erase', { ...body, dryRun: true });
+    expect(reply).toMatchObject(expected);
+    return true;
+  });
+
+async function eraseWithoutHistoryRows(history: boolean) {
+  const written = { kind: 'load', about: 'A report', key: ['host'], fields: {}, history };
+  await admin('kind.apply', { written });
+  const record = { namespace: 'hosts', kind: 'load', id: 'a' };
+  const misspelled = { ...record, id: 'z' };
+  const rejected = { error: { code: 'NOT_FOUND' } };
+  for (const name of ['PutLoad', 'DeleteLoad']) await command('hosts', name, { host: 'a' });
+  await previews({ ...record, now: true }, { found: true });
+  await previews({ namespace: 'hosts', now: true }, { found: true });
+  await previews({ ...record, kind: 'laod' }, { found: false, unknownKind: true });
+  await previews({ ...record, namespace: 'hotss' }, rejected);
+  await previews({ namespace: 'hotss' }, rejected);
+  await command('hosts', 'PutLoad', { host: 'b' });
+  await completed(await admin<TrimReply>('retention.trim', { before: 'now' }));
+  await previews(record, { found: false });
+  expect(await cluster.metactl('erase load a -n hosts --yes --wait'.split(' '))).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/(No history of load hosts\/a|Nothing) was found/),
+  });
+  // An erasure that found nothing is no evidence for the next one.
+  await admin('record.erase', misspelled);
+  await previews({ ...misspelled, now: true }, rejected);
+}
+
 describe('the operations for retention and erasure', () => {
   it.each([
     ['retention.set', { keepMs: 7_999 }],
@@ -83,21 +115,20 @@ describe('the operations for retention and erasure', () => {
   });
 
   it.each([
-    { namespace: 'shpo' },
     { namespace: 'shpo', now: true },
     { namespace: 'shop', kind: 'tenant', id: 'z', now: true },
-    { namespace: 'shop', kind: 'tennant', id: 'a' },
   ])('reject the erasure of %j, which never existed', async (body) => {
     expect((await errorOf('record.erase', body))?.code).toBe('NOT_FOUND');
     const { items } = await admin<RetentionReply>('retention.show');
     expect(items.filter(({ horizon }) => horizon > 0)).toEqual([]);
   });
 
-  it('erase a record that only the log shows, and repeat a finished erasure', async () => {
-    await admin('record.erase', { namespace: 'shop', kind: 'tenant', id: 'a' });
+  it('erase a namespace that only the log shows, and repeat a finished erasure', async () => {
     await completed(await admin<EraseReply>('record.erase', { namespace: 'shop', now: true }));
     await admin('record.erase', { namespace: 'shop', now: true, dryRun: true });
   });
+
+  it('erase records of a kind without history', () => eraseWithoutHistoryRows(false));
 
   it('erase a record of a removed kind, but not by a misspelled kind', async () => {
     await admin('kind.apply', {
@@ -176,4 +207,69 @@ describe('the operations for retention and erasure', () => {
       process.kill(pid, 'SIGCONT');
     }
   });
+});
+
+describe('a running rebuild', () => {
+  const unfinishedTables = () =>
+    cluster.rows('n1', "SELECT FROM projection_version WHERE state = 'building'");
+  /** Saves the wait until the job of a stopped node counts as abandoned. */
+  const age = (jobId: unknown) =>
+    cluster.rows(
+      'n1',
+      `UPDATE projection_job SET updated_at = now() - interval '1 minute' WHERE job_id = '${jobId}'`,
+    );
+
+  async function startSlowRebuild() {
+    await cluster.settled();
+    await cluster.admin('n3', 'projection.rebuild', { name: 'tenant', throttle: 1 });
+    const [job] = await cluster.rows(
+      'n1',
+      `SELECT job_id FROM projection_job WHERE projection = 'tenant' AND state = 'running'`,
+    );
+    expect(await unfinishedTables()).toHaveLength(1);
+    return job['job_id'];
+  }
+
+  beforeAll(async () => {
+    await admin('retention.set', { keepMs: null, maxEntries: null });
+    const place = (_: unknown, at: number) =>
+      command('prod', 'PlaceTenant', { tenantId: `t${at}`, cell: 'x' });
+    await Promise.all(Array.from({ length: 300 }, place));
+  });
+
+  it('is reported, and can be cancelled, while its node is down', async () => {
+    const jobId = await startSlowRebuild();
+    await cluster.kill('n3');
+    await eventually('the health check names the job', async () =>
+      (await cluster.metactl(['check', 'health'])).out.includes(`job ${jobId} of tenant is stuck`),
+    );
+    await age(jobId);
+    expect(await admin('job.cancel', { jobId })).toMatchObject({ state: 'cancelled' });
+    expect(await unfinishedTables()).toEqual([]);
+    await cluster.start('n3');
+  });
+
+  it('fails when its node is removed', async () => {
+    const jobId = await startSlowRebuild();
+    await eventually('n3 is removed', async () => {
+      const error = await errorOf('member.remove', { node: 'n3' });
+      if (error && error.code !== 'NOT_FOUND') throw new Error(JSON.stringify(error));
+      return true;
+    });
+    await cluster.node('n3').exited();
+    await age(jobId);
+    await eventually('the job has failed', async () => {
+      expect(await admin('job.show', { jobId })).toMatchObject({ state: 'failed' });
+      return (await unfinishedTables()).length === 0;
+    });
+  });
+});
+
+describe('a cluster without a database', () => {
+  beforeAll(async () => {
+    await cluster.close();
+    cluster = await TestCluster.start();
+  });
+
+  it('erases records', () => eraseWithoutHistoryRows(true));
 });

@@ -99,10 +99,11 @@ export type {
   SystemCommandResult,
   SystemState,
 } from './system/system-state.js';
-export type { RememberedErasure } from './retention/partition-retention.js';
+export type { RememberedErasure, RememberedErasures } from './retention/partition-retention.js';
 export {
   countRecordsInScope,
   hashErasureScope,
+  NO_ERASURES,
   REMEMBERED_ERASURES_FEATURE_LEVEL,
 } from './retention/erasure.js';
 export type { EraseEntryPayload, RetentionEntryResult } from './retention/erasure.js';

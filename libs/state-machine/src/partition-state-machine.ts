@@ -68,6 +68,7 @@ import { unparsedRecordToJson } from './record-text.js';
 import { DeduplicationTable } from './deduplication/deduplication-table.js';
 import {
   countRecordsInScope,
+  NO_ERASURES,
   REMEMBERED_ERASURES_FEATURE_LEVEL,
   rememberErasure,
   type EraseEntryPayload,
@@ -79,7 +80,7 @@ import {
   isRetainDue,
   NO_HORIZON,
   type Horizon,
-  type RememberedErasure,
+  type RememberedErasures,
   type RetainEntryPayload,
 } from './retention/partition-retention.js';
 import {
@@ -193,8 +194,8 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     return { index, at: Math.max(latestTime, clock.time) };
   }
 
-  erasures(): readonly RememberedErasure[] {
-    return this.state.retention?.erasures ?? [];
+  erasures(): RememberedErasures {
+    return this.state.retention?.erasures ?? NO_ERASURES;
   }
 
   /** Returns the revision of the newest retention policy in the partition's log. */

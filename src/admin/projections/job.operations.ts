@@ -1,6 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import type { AdminReply, JobReply, DetailedJobReply } from '@metad/contract';
+import { MetadError, type AdminReply, type JobReply, type DetailedJobReply } from '@metad/contract';
 import type { Job } from '../../projection/jobs/job-store.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import {
@@ -40,9 +40,9 @@ export class JobOperations {
 
   @ReadOnlyAdminOperation('job.list', EMPTY_BODY_SCHEMA)
   async list(): Promise<AdminReply<'job.list'>> {
-    const { jobs } = requireProjectionService(this.projections);
-    const items = (await jobs.list()).map((job) => this.describe(job));
-    const erasureBlockers = await jobs.erasureBlockers();
+    const projections = requireProjectionService(this.projections);
+    const items = (await projections.jobs.list()).map((job) => this.describe(job));
+    const erasureBlockers = await projections.erasureBlockers();
     return { items, ...(erasureBlockers.length > 0 && { erasureBlockers }) };
   }
 
@@ -53,12 +53,17 @@ export class JobOperations {
   private async control(jobId: string, action: 'pause' | 'resume' | 'cancel'): Promise<JobReply> {
     const { jobs } = requireProjectionService(this.projections);
     const owner = await jobs.elsewhere(jobId);
+    if (owner === null) return this.describe(await jobs[action](jobId));
     try {
-      if (owner !== null) return (await owner.ask(action)) as JobReply;
+      return (await owner.ask(action)) as JobReply;
     } catch (error) {
-      if (action !== 'cancel') throw error;
+      if (action !== 'cancel' || !(error instanceof MetadError)) throw error;
+      const ended = await jobs.cancelAbandoned(jobId);
+      if (ended !== null) return this.describe(ended);
+      // The code stays the same, because a slow node may still carry out the request.
+      const advice = 'if that node is down, the job can be cancelled in 15 seconds';
+      throw new MetadError(error.code, `${error.message}; ${advice}`, error.details);
     }
-    return this.describe(await jobs[action](jobId));
   }
 
   private describe({ reason, ...rest }: Job): DetailedJobReply {

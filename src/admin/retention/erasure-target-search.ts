@@ -11,7 +11,13 @@ const searchMs = 10_000;
 const entriesPerRead = 1_000;
 
 /** The result is `unknown` if a place that may hold the target could not be searched to its end. */
-type SearchResult = 'found' | 'absent' | 'unknown';
+export type SearchResult = 'found' | 'absent' | 'unknown';
+
+/** What is left of the limits of one search. */
+interface SearchBudget {
+  readonly endsAt: number;
+  entries: number;
+}
 
 /** Searches for the target of an erasure in the places other than the live history table. */
 @Injectable()
@@ -22,14 +28,21 @@ export class ErasureTargetSearch {
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
 
-  /** Searches the tables, and then the log of each given partition up to the given index. */
-  async find(scope: ErasureScope, ends: ReadonlyMap<PartitionId, LogIndex>): Promise<SearchResult> {
+  /**
+   * Searches the tables, and then the log of each given partition up to the given index. Stops once
+   * it has read `entriesMax` entries.
+   */
+  async find(
+    scope: ErasureScope,
+    ends: ReadonlyMap<PartitionId, LogIndex>,
+    entriesMax: number,
+  ): Promise<SearchResult> {
     const isInTables = await this.projectionService?.hasCopiesOf(scope).catch(() => null);
     if (isInTables === true) return 'found';
     let isComplete = isInTables !== null;
-    const endsAt = this.clock.monotonic() + searchMs;
+    const budget = { endsAt: this.clock.monotonic() + searchMs, entries: entriesMax };
     for (const [partition, end] of ends) {
-      const result = await this.findInLog(scope, partition, end, endsAt);
+      const result = await this.findInLog(scope, partition, end, budget);
       if (result === 'found') return result;
       isComplete &&= result === 'absent';
     }
@@ -40,7 +53,7 @@ export class ErasureTargetSearch {
     scope: ErasureScope,
     partition: PartitionId,
     end: LogIndex,
-    endsAt: number,
+    budget: SearchBudget,
   ): Promise<SearchResult> {
     const source = this.clusterEntrySource;
     const reader: LogReader = { readerType: 'other' };
@@ -51,12 +64,12 @@ export class ErasureTargetSearch {
       await source.refresh([partition]);
       const start = await source.lowestCursor(partition);
       for (let at = start; at < end;) {
+        if (budget.entries <= 0 || this.clock.monotonic() > budget.endsAt) return 'unknown';
         const entries = await source.read(partition, at, entriesPerRead, reader);
-        for (const { changes, erased } of entries) {
-          if (changes.some(isInScope) || (erased && isInScope(erased))) return 'found';
-        }
+        if (entries.some(({ changes }) => changes.some(isInScope))) return 'found';
         const last = entries.at(-1);
-        if (last === undefined || this.clock.monotonic() > endsAt) return 'unknown';
+        if (last === undefined) return 'unknown';
+        budget.entries -= entries.length;
         at = last.index;
       }
       // Another node's archive may still have the entries that this replica lacks.

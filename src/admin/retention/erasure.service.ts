@@ -6,7 +6,7 @@ import { keyFieldsOf, partitionKeyOf, type KindDeclaration } from '@metad/kinds'
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { mapInGroups } from '../map-in-groups.js';
-import { ErasureTargetSearch } from './erasure-target-search.js';
+import { ErasureTargetSearch, type SearchResult } from './erasure-target-search.js';
 import { HistoryInspector, type ErasurePlan } from './history-inspector.js';
 import {
   HistoryRowCounter,
@@ -20,6 +20,9 @@ import { RetentionEntrySender } from './retention-entry-sender.js';
 interface PartitionPlan extends ErasurePlan {
   readonly partition: PartitionId;
 }
+
+/** Limits the search of an erasure without `now`, which does not depend on a complete result. */
+const briefSearchEntriesMax = 10_000;
 
 const appliedIndexes = (plans: readonly PartitionPlan[]): Map<PartitionId, LogIndex> =>
   new Map(plans.map(({ partition, applied }) => [partition, applied]));
@@ -51,7 +54,12 @@ export class ErasureService {
     requireNoRecords(scope, existing, []);
     const rows = await this.counter.inScope(scope, appliedIndexes(checked));
     const partitions = this.choosePartitions(request, declaration, owner, rows);
-    if (rows === null || rows.size === 0) await this.requireKnownTarget(scope, checked, now);
+    const entriesMax = now ? Infinity : briefSearchEntriesMax;
+    const search = rows?.size
+      ? 'found'
+      : await this.erasureTargetSearch.find(scope, appliedIndexes(checked), entriesMax);
+    if (now) requireKnownTarget(scope, checked, search);
+    else if (search === 'absent') await this.requireKnownNamespace(scope, checked);
     const trims = await this.plan(now ? partitions : [], scope);
     const trimmedRows = now ? await this.counter.upTo(appliedIndexes(trims)) : null;
     const results = await this.sender.sendAll(
@@ -69,6 +77,7 @@ export class ErasureService {
     return {
       dryRun,
       unknownKind: kind !== undefined && declaration === null,
+      found: search === 'unknown' ? null : search === 'found',
       items: partitions.map((partition) => ({ partition, ...historyRowsOf(rows, partition) })),
       trimmed: trims.map((plan) =>
         describeMove(plan.partition, results.get(plan.partition) ?? plan, trimmedRows),
@@ -84,27 +93,30 @@ export class ErasureService {
   }
 
   /**
-   * Throws NOT_FOUND if a target without history rows appears nowhere else either. An incomplete
-   * search rejects only `now`, which removes the history of other records, because it must remain
-   * possible to erase the target.
+   * Throws NOT_FOUND if nothing shows that the namespace of a target without history has existed.
+   * Otherwise the erasure goes ahead: retention may have removed the history, while stopped tables
+   * and the replies kept for deduplication still hold values.
    */
-  private async requireKnownTarget(
-    scope: ErasureScope,
-    plans: readonly PartitionPlan[],
-    now: boolean,
+  private async requireKnownNamespace(
+    { namespace, kind }: ErasureScope,
+    checked: readonly PartitionPlan[],
   ): Promise<void> {
-    if (plans.some(({ wasErased }) => wasErased === true)) return;
-    const result = await this.erasureTargetSearch.find(scope, appliedIndexes(plans));
-    if (result === 'found' || (result === 'unknown' && !now)) return;
-    const record = scope.kind === undefined ? '' : `${scope.kind} ${scope.key} in `;
-    const advice =
-      result === 'absent'
-        ? 'check the spelling'
-        : 'not all history could be searched; if the spelling is right, erase without now and then trim the history';
-    throw new MetadError(
-      'NOT_FOUND',
-      `no history of ${record}namespace ${scope.namespace} was found, so nothing was erased; ${advice}`,
-    );
+    if (checked.some(showsScope)) return;
+    if (kind !== undefined && (await this.mayHaveExisted({ namespace }))) return;
+    throw notFoundError({ namespace }, 'check the spelling');
+  }
+
+  private async mayHaveExisted(scope: ErasureScope): Promise<boolean> {
+    try {
+      const plans = await this.plan(this.directory.map().partitions(), scope);
+      if (plans.some(showsScope)) return true;
+      const ends = appliedIndexes(plans);
+      return (await this.erasureTargetSearch.find(scope, ends, briefSearchEntriesMax)) !== 'absent';
+    } catch (error) {
+      // The erasure of a record needs only the record's own partition to be available.
+      if (error instanceof MetadError) return true;
+      throw error;
+    }
   }
 
   private plan(partitions: readonly PartitionId[], scope: ErasureScope): Promise<PartitionPlan[]> {
@@ -153,6 +165,36 @@ export class ErasureService {
     const advice = 'if the kind was removed, erase without now and then trim the history';
     throw new MetadError(code, `${message}; ${advice}`, details);
   }
+}
+
+const showsScope = ({ existingRecords, erasedAt }: ErasurePlan): boolean =>
+  existingRecords > 0 || erasedAt !== undefined;
+
+/**
+ * Throws NOT_FOUND unless the target was found or was erased before. An earlier erasure does not
+ * count while the log has its entry but no change of the target, because it found nothing either.
+ */
+function requireKnownTarget(
+  scope: ErasureScope,
+  plans: readonly ErasurePlan[],
+  search: SearchResult,
+): void {
+  const isRepeated = plans.some(
+    ({ erasedAt, horizonBefore }) =>
+      erasedAt !== undefined && (search === 'unknown' || erasedAt <= horizonBefore.index),
+  );
+  if (search === 'found' || isRepeated) return;
+  const advice =
+    search === 'absent'
+      ? 'check the spelling'
+      : 'not all history could be searched; if the spelling is right, erase without now and then trim the history';
+  throw notFoundError(scope, advice);
+}
+
+function notFoundError({ namespace, kind, key }: ErasureScope, advice: string): MetadError {
+  const record = kind === undefined ? '' : `${kind} ${key} in `;
+  const message = `no history of ${record}namespace ${namespace} was found, so nothing was erased; ${advice}`;
+  return new MetadError('NOT_FOUND', message);
 }
 
 /** Throws RULE_VIOLATED if any partition has records. `erased` lists the partitions already erased. */

@@ -5,7 +5,7 @@ import {
   countRecordsInScope,
   hashErasureScope,
   type Horizon,
-  type RememberedErasure,
+  type RememberedErasures,
   type RetentionEntryResult,
   type PartitionStateMachine,
 } from '@metad/state-machine';
@@ -42,8 +42,8 @@ export interface TrimPlan extends HorizonMove {
 export interface ErasurePlan extends HorizonMove {
   readonly applied: LogIndex;
   readonly existingRecords: number;
-  /** True if the partition remembers an erasure of the same scope. Release 0.3 omits the field. */
-  readonly wasErased?: boolean;
+  /** The index of the latest erasure of the same scope, if the partition remembers one. */
+  readonly erasedAt?: LogIndex | undefined;
 }
 
 /** Reads the horizon of a partition and plans trims and erasures, on any replica of the partition. */
@@ -92,9 +92,9 @@ export class HistoryInspector {
   }
 
   @PeerOperation('retention.erasures', horizonBody)
-  erasuresForPeer({ partition }: HorizonBody): { items: readonly RememberedErasure[] } {
+  erasuresForPeer({ partition }: HorizonBody): RememberedErasures {
     this.locator.requireStarted();
-    return { items: requireLocalMachine(this.machines, partition).erasures() };
+    return requireLocalMachine(this.machines, partition).erasures();
   }
 
   @PeerOperation('retention.plan-trim', planTrimBody)
@@ -117,7 +117,7 @@ export class HistoryInspector {
     const machine = await this.currentMachine(partition);
     const hash = hashErasureScope(scope);
     return {
-      wasErased: machine.erasures().some((erasure) => erasure.hash === hash),
+      erasedAt: machine.erasures().items.find((erasure) => erasure.hash === hash)?.index,
       applied: machine.appliedIndex(),
       existingRecords: countRecordsInScope(machine.records, scope),
       horizonBefore: machine.horizon(),

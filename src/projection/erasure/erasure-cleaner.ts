@@ -12,7 +12,12 @@ import {
   type SqlSession,
 } from '@metad/projection';
 import { eraseFromJobResults, mayJobResultsQuoteRecords } from './job-reports.js';
-import { findRunningBuild, listVersionsBehind, type VersionBehind } from './stored-versions.js';
+import {
+  findRunningBuild,
+  isVersionBehindSql,
+  listVersionsBehind,
+  type VersionBehind,
+} from './stored-versions.js';
 import {
   eraseFromCopy,
   findHistoryTables,
@@ -29,6 +34,7 @@ interface ErasureCleanerPorts {
   writtenPartitions(): readonly PartitionId[];
   definitions(): readonly ProjectionDefinition[];
   liveVersions(): readonly ProjectionVersion[];
+  publicName(projection: string): string;
   /** Returns the copies of records that are stored outside the node's schema. */
   findOtherCopies(): Promise<readonly UnversionedCopy[]>;
   onTrouble(reason: string, error: unknown): void;
@@ -40,6 +46,19 @@ interface LogRow {
   readonly kind: string | null;
   readonly namespace: string;
   readonly key: string | null;
+}
+
+/** What `erasure__log` says about an erasure. A null kind means all kinds. */
+interface LoggedErasure {
+  readonly kind: string | null;
+  readonly isPending: boolean;
+}
+
+/** A reason why an erasure is not complete. */
+interface Obstacle {
+  readonly reason: string;
+  /** True if the obstacle remains until an operator acts or an error ends. */
+  readonly isBlocking: boolean;
 }
 
 const periodMs = 1_000;
@@ -94,22 +113,13 @@ export class ErasureCleaner {
     const position = { partition, index };
     // The versions are read first. A version that has passed the entry has also logged the erasure.
     const behind = await listVersionsBehind(database, incarnation, position);
-    const { rows } = await database.run<{ kind: string | null; isPending: boolean }>({
+    const { rows } = await database.run<LoggedErasure>({
       text: `SELECT kind, namespace IS NOT NULL AS "isPending" FROM erasure__log
         WHERE incarnation = $1 AND partition = $2 AND index = $3`,
       values: [incarnation, partition, index],
     });
     const [logged] = rows;
-    const isComplete = logged?.isPending === false;
-    const obstacles = behind
-      .filter((version) => this.mayHold(version, logged?.kind ?? null))
-      .filter((version) => !(isComplete && isIdleHistory(version)))
-      .map((version) => this.describe(version));
-    if (logged?.isPending === true) {
-      const job = await findRunningBuild(database, 'history');
-      const cause = job === null ? this.failure : `job ${job} is still rebuilding the history`;
-      obstacles.push(`the copies of the history are not erased yet${cause ? `: ${cause}` : ''}`);
-    }
+    const obstacles = (await this.listObstacles(behind, logged)).map(({ reason }) => reason);
     if (logged !== undefined || obstacles.length > 0) return obstacles;
     // All tables were built from snapshots after the entry, so the erased record is not known.
     const unchecked = (await mayJobResultsQuoteRecords(database, partition))
@@ -122,6 +132,28 @@ export class ErasureCleaner {
       (table) =>
         `${table} may still hold erased values, because a rebuild from a snapshot skipped the erasure; run the erasure again`,
     );
+  }
+
+  /** Returns the obstacles of all erasures, except those that only take time. */
+  async blockers(): Promise<readonly string[]> {
+    const { database, incarnation } = this.ports;
+    // A version that is behind any erasure of a kind is also behind the latest one.
+    const { rows } = await database.run<LoggedErasure & Omit<Erasure, 'target'>>({
+      text: `SELECT * FROM (SELECT partition, kind, max(index)::float8 AS index,
+            bool_or(namespace IS NOT NULL) AS "isPending"
+          FROM erasure__log WHERE incarnation = $1 GROUP BY partition, kind) e
+        WHERE "isPending" OR EXISTS (SELECT FROM projection_version v
+          WHERE ${isVersionBehindSql('$1', 'e.partition', 'e.index')})`,
+      values: [incarnation],
+    });
+    const blockers = new Set<string>();
+    for (const erasure of rows) {
+      const behind = await listVersionsBehind(database, incarnation, erasure);
+      for (const { reason, isBlocking } of await this.listObstacles(behind, erasure)) {
+        if (isBlocking) blockers.add(reason);
+      }
+    }
+    return [...blockers];
   }
 
   /** Returns true if a dead letter or a copy of the history holds a record of the target. */
@@ -143,17 +175,45 @@ export class ErasureCleaner {
     return false;
   }
 
-  private describe({ projection, version, state, job }: VersionBehind): string {
+  private async listObstacles(
+    behind: readonly VersionBehind[],
+    logged: LoggedErasure | undefined,
+  ): Promise<readonly Obstacle[]> {
+    const obstacles: Obstacle[] = [];
+    for (const version of behind) {
+      if (logged?.isPending === false && isIdleHistory(version)) continue;
+      if (this.mayHold(version, logged?.kind ?? null)) obstacles.push(await this.describe(version));
+    }
+    if (logged?.isPending !== true) return obstacles;
+    const job = await findRunningBuild(this.ports.database, 'history');
+    const pending = 'the copies of the history are not erased yet';
+    if (job === null) return [...obstacles, this.describeOwnWork(pending)];
+    const reason = `${pending}: job ${job} is still rebuilding the history`;
+    return [...obstacles, { reason, isBlocking: false }];
+  }
+
+  private async describe({ projection, version, state, job }: VersionBehind): Promise<Obstacle> {
+    const name = `projection ${this.ports.publicName(projection)}`;
     if (state === 'live') {
       const fault = this.liveVersion(projection)?.fault;
-      const cause = fault ? `, because it is stopped (${fault.kind})` : '';
-      return `projection ${projection} has not reached the erasure${cause}`;
+      if (!fault) return { reason: `${name} has not reached the erasure`, isBlocking: false };
+      return {
+        reason: `${name} has not reached the erasure, because it is stopped (${fault.kind})`,
+        isBlocking: (await findRunningBuild(this.ports.database, projection)) === null,
+      };
     }
-    const tables = `version ${version} of projection ${projection}`;
-    if (job === null)
-      return `${tables} is not erased yet${this.failure ? `: ${this.failure}` : ''}`;
-    const advice = job.state === 'running' ? '' : '; complete or cancel the job';
-    return `${tables} has not reached the erasure, and its job ${job.id} is ${job.state}${advice}`;
+    const tables = `version ${version} of ${name}`;
+    if (job === null) return this.describeOwnWork(`${tables} is not erased yet`);
+    const isBlocking = job.state !== 'running';
+    const advice = isBlocking ? '; complete or cancel the job' : '';
+    const reason = `${tables} has not reached the erasure, and its job ${job.id} is ${job.state}${advice}`;
+    return { reason, isBlocking };
+  }
+
+  /** Describes an obstacle that the next successful round removes. */
+  private describeOwnWork(reason: string): Obstacle {
+    if (this.failure === null) return { reason, isBlocking: false };
+    return { reason: `${reason}: ${this.failure}`, isBlocking: true };
   }
 
   private liveVersion(projection: string): ProjectionVersion | undefined {
@@ -173,7 +233,14 @@ export class ErasureCleaner {
 
   private async round(): Promise<void> {
     const partitions = this.ports.writtenPartitions();
-    if (partitions.length === 0) return;
+    if (partitions.length > 0) {
+      await this.completePending(partitions);
+      await this.dropUnusedVersions(partitions);
+    }
+    this.failure = null;
+  }
+
+  private async completePending(partitions: readonly PartitionId[]): Promise<void> {
     const { database, incarnation } = this.ports;
     const { rows } = await database.run<LogRow & { readonly incarnation: string }>({
       text: `SELECT incarnation, partition, index::float8, kind, namespace, record_key AS key
@@ -188,8 +255,6 @@ export class ErasureCleaner {
       const text = 'DELETE FROM erasure__log WHERE incarnation <> $1';
       await database.run({ text, values: [incarnation] });
     }
-    await this.dropUnusedVersions(partitions);
-    this.failure = null;
   }
 
   private async complete(erasure: Erasure): Promise<void> {

@@ -17,6 +17,12 @@ export interface VersionBehind {
   readonly job: { readonly id: string; readonly state: string } | null;
 }
 
+/** Returns the SQL condition that the version `v` is behind a position, given as SQL expressions. */
+export const isVersionBehindSql = (incarnation: string, partition: string, index: string): string =>
+  `NOT EXISTS (SELECT FROM projection_checkpoint c
+    WHERE (c.projection, c.version) = (v.projection, v.version)
+      AND c.incarnation = ${incarnation} AND c.partition = ${partition} AND c.index >= ${index})`;
+
 /**
  * Lists the table versions whose checkpoint in a partition is below `index`, or belongs to another
  * incarnation of the cluster. Such tables can still hold a record that was erased at `index`.
@@ -32,9 +38,7 @@ export async function listVersionsBehind(
           WHERE (j.projection, j.version) = (v.projection, v.version) AND j.kind <> 'verify'
             AND j.state IN ('running', 'paused', 'ready') LIMIT 1) AS job
       FROM projection_version v
-      WHERE NOT EXISTS (SELECT FROM projection_checkpoint c
-        WHERE (c.projection, c.version) = (v.projection, v.version)
-          AND c.incarnation = $1 AND c.partition = $2 AND c.index >= $3)
+      WHERE ${isVersionBehindSql('$1', '$2', '$3')}
       ORDER BY projection, version`,
     values: [incarnation, partition, index],
   });

@@ -45,7 +45,7 @@ export async function eraseFromCopy(
   turn: () => void,
 ): Promise<void> {
   const { namespace, kind = null, key = null } = erasure.target;
-  for await (const range of pageRangesOf(database, copy)) {
+  for await (const range of pageRangesOf(database, copy.table)) {
     turn();
     await database.run({
       text: `DELETE FROM ${copy.table} WHERE ctid >= $1::tid AND ctid < $2::tid AND namespace = $3
@@ -69,12 +69,12 @@ export async function hasRowsBefore(
 /** Yields pairs of tuple ids that together cover a table. The second id of a pair is exclusive. */
 export async function* pageRangesOf(
   database: SqlDatabase,
-  copy: UnversionedCopy,
+  table: string,
 ): AsyncGenerator<readonly [string, string]> {
   const { rows } = await database.run<{ readonly pages: number }>({
     text: `SELECT (pg_relation_size($1::regclass) / current_setting('block_size')::integer)::float8
       AS pages`,
-    values: [copy.table],
+    values: [table],
   });
   for (let page = 0; page < (rows[0]?.pages ?? 0); page += pagesPerStatement) {
     yield [`(${page},0)`, `(${page + pagesPerStatement},0)`];

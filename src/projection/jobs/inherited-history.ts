@@ -23,7 +23,8 @@ import type { ProjectionJobDependencies } from './jobs-ports.js';
  * A cluster that was restored without its archive has a log that starts at the snapshot which the
  * restore wrote. The live table, which the previous incarnation built, may then be the only copy of
  * the earlier history. Its rows before the snapshot's index are taken over if they lead to exactly
- * the records of the snapshot. Rows from that index on belong to the history that was lost.
+ * the records of the snapshot. Rows from that index on belong to the history that was lost. No
+ * rows are taken over from a table that may have missed an erasure whose target is forgotten.
  */
 export async function findInheritedHistory(
   ports: ProjectionJobDependencies,
@@ -34,15 +35,20 @@ export async function findInheritedHistory(
   const live = processor.versions.find(({ name }) => name === 'history');
   const [table] = live?.tables ?? [];
   if (!live || !table) return null;
-  const { rows: checkpoints } = await database.run<{ readonly incarnation: string }>({
-    text: `SELECT incarnation FROM projection_checkpoint
+  const { rows: checkpoints } = await database.run<{ incarnation: string; index: number }>({
+    text: `SELECT incarnation, index::float8 FROM projection_checkpoint
       WHERE projection = 'history' AND version = $1 AND partition = $2`,
     values: [live.version, partition],
   });
   const builder = checkpoints[0]?.incarnation;
   if (builder === undefined || builder === ports.incarnation) return null;
+  const forgottenThrough = (await ports.erasures?.(partition))?.forgottenThrough ?? 0;
   const snapshot = await source.atSnapshot(partition);
   if (snapshot === null) return null;
+  if ((checkpoints[0]?.index ?? 0) < Math.min(forgottenThrough, snapshot.index)) {
+    snapshot.close?.();
+    return null;
+  }
   const states = new Map<string, string>();
   for (const record of await receiveRecords(snapshot.records))
     states.set(identityOf(record), stateOf(record));

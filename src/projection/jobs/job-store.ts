@@ -32,6 +32,8 @@ const FINAL: readonly ProjectionJobState[] = ['done', 'failed', 'cancelled'];
 const ABANDONED_AFTER = "interval '15 seconds'";
 const longAgo = () => Raw((time) => `${time} < clock_timestamp() - ${ABANDONED_AFTER}`);
 
+export const ABANDONED_JOB_REASON = 'the node that ran this job stopped responding';
+
 export interface JobStoreDependencies {
   readonly database: SqlDatabase;
   readonly clock: Clock;
@@ -161,7 +163,7 @@ export async function endAbandonedJob(
     { jobId, state: In(UNFINISHED), updatedAt: longAgo() },
     {
       state: tables?.state === 'live' ? 'done' : state,
-      reason: 'the node that ran this job stopped responding',
+      reason: ABANDONED_JOB_REASON,
       finishedAt: currentDatabaseTimeSql,
     },
   );

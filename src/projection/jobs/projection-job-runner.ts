@@ -15,12 +15,14 @@ import {
   RunSuspended,
   type SqlSession,
   VerificationFailed,
+  type VerificationReport,
 } from '@metad/projection';
+import { verifyErasures } from '../erasure/missed-erasures.js';
 import { VersionCleaner } from './version-cleaner.js';
-import { findErasureBlockers } from './erasure-blockers.js';
 import { findInheritedHistory, keepLiveHistory } from './inherited-history.js';
 import { RunningProjectionJob } from './running-projection-job.js';
 import {
+  ABANDONED_JOB_REASON,
   acquireProjectionBuildLock,
   endAbandonedJob,
   insertJob,
@@ -162,11 +164,15 @@ export class ProjectionJobRunner {
     }
   }
 
-  /** Ends a job and drops its unfinished tables, unless its node still saves its progress. */
+  /**
+   * Ends a job, unless its node still saves its progress. As in `cancel`, the tables of a rebuild
+   * are dropped, and those of a rollback remain the previous version.
+   */
   private async endAbandoned(job: Job, state: 'failed' | 'cancelled'): Promise<Job> {
     const end = (session: SqlSession) => endAbandonedJob(session, job, state);
     const stored = (await this.ports.database.transaction(end, { durable: true })) ?? job;
-    if (stored.state !== 'failed' && stored.state !== 'cancelled') return stored;
+    // A job that has failed by itself in the meantime keeps its tables for inspection.
+    if (stored.reason !== ABANDONED_JOB_REASON || stored.state === 'done') return stored;
     const name = `${job.kind} of ${job.projection}`;
     this.ports.onTrouble(`${name} has ended, because node ${job.node} no longer runs it`, null);
     if (job.kind === 'rebuild')
@@ -200,10 +206,6 @@ export class ProjectionJobRunner {
   /** Updates `lastVerifications`. If the database is unreachable, the previous value remains. */
   private async refreshVerifications(): Promise<void> {
     await this.verifications().catch(() => undefined);
-  }
-
-  erasureBlockers(): Promise<readonly string[]> {
-    return findErasureBlockers(this.ports);
   }
 
   isBusy(projection: string): boolean {
@@ -340,8 +342,8 @@ export class ProjectionJobRunner {
     }
     const job = await this.show(jobId);
     if (isJobUnfinished(job)) {
-      const stored = await this.endAbandoned(job, 'cancelled');
-      if (!isJobUnfinished(stored)) return stored;
+      const ended = await this.cancelAbandoned(jobId);
+      if (ended !== null) return ended;
       throw new MetadError(
         'NOT_FOUND',
         `job ${jobId} is not running on this node, and node ${job.node} has just saved its progress; if that node is down, try again in 15 seconds`,
@@ -353,6 +355,13 @@ export class ProjectionJobRunner {
     const cancelled: Job = { ...job, state: 'cancelled' };
     await saveJob(this.ports.database, cancelled);
     return cancelled;
+  }
+
+  /** Cancels a job without asking its node. Returns null if that node may still be running it. */
+  async cancelAbandoned(jobId: string): Promise<Job | null> {
+    const stored = await this.endAbandoned(await this.show(jobId), 'cancelled');
+    if (stored.state === 'ready') return this.cancel(jobId);
+    return isJobUnfinished(stored) ? null : stored;
   }
 
   /**
@@ -524,7 +533,7 @@ export class ProjectionJobRunner {
     const live = this.find(job.projection);
     // Skip verification for a projection's first tables, because they were just built directly from
     // the state machine's records.
-    const verification = live ? await run.verify() : null;
+    const verification = live ? await this.verifyRebuilt(run, pace) : null;
     const { source, activate, isAutomatic = false } = job.options;
     const horizonOf = (partition: PartitionId) => this.ports.source.horizon(partition).index;
     const lost = live
@@ -563,6 +572,19 @@ export class ProjectionJobRunner {
     return { state: 'done', reason: hasCopiedDamage ? COPIED_DAMAGE : reason, report };
   }
 
+  /** Verifies the tables of a rebuild or rollback. Throws `VerificationFailed`. */
+  private async verifyRebuilt(
+    run: ProjectionRebuilder,
+    throttle: ProjectionJobThrottle,
+  ): Promise<VerificationReport> {
+    const digests = await run.verify();
+    const report = await run.withRetry(() =>
+      verifyErasures(this.ports, run.version, digests, throttle),
+    );
+    if (!report.equal) throw new VerificationFailed(report);
+    return report;
+  }
+
   /**
    * Returns the number of rows in which the replaced tables differed, or null if it is unknown. The
    * switch has already happened, so neither an error nor a cancellation here fails the job.
@@ -584,7 +606,8 @@ export class ProjectionJobRunner {
       verifyLiveProjectionTables(this.ports, live, pace),
     );
     const lacks = verification.missingIndexes.length > 0 ? 'indexes are missing' : null;
-    const reason = verification.equal ? lacks : 'rows differ';
+    const differs = verification.missedErasures ? 'the table holds erased rows' : 'rows differ';
+    const reason = verification.equal ? lacks : differs;
     return { state: 'done', reason, report: { verification } };
   }
 

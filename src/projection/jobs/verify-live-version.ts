@@ -8,6 +8,7 @@ import {
   verifyProjectionVersion,
   type VerificationReport,
 } from '@metad/projection';
+import { verifyErasures } from '../erasure/missed-erasures.js';
 import { isMissingSchemaObjectError } from '../schema/read-model-schema.js';
 import type { ProjectionJobDependencies } from './jobs-ports.js';
 
@@ -24,7 +25,7 @@ const longest = 6;
 export async function verifyLiveProjectionTables(
   ports: Pick<
     ProjectionJobDependencies,
-    'database' | 'source' | 'clock' | 'partitions' | 'processor' | 'present'
+    'database' | 'source' | 'clock' | 'partitions' | 'processor' | 'present' | 'erasures'
   >,
   live: () => ProjectionVersion,
   throttle: ProjectionJobThrottle,
@@ -72,6 +73,7 @@ export async function verifyLiveProjectionTables(
   let report: VerificationReport;
   try {
     report = await verifyProjectionVersion({ database, source: known, clock, turn }, version);
+    report = await verifyErasures(ports, version, report, throttle);
   } catch (error) {
     if (!isMissingSchemaObjectError(error)) throw error;
     // Another node may have replaced and dropped these tables. Wait for this node to open the new

@@ -53,6 +53,8 @@ interface VerificationReply {
   }[];
   /** The statements that recreate missing indexes. */
   readonly missingIndexes: readonly string[];
+  /** Number of erasures whose rows the history still holds. Absent if there are none. */
+  readonly missedErasures?: number | undefined;
 }
 
 interface JobReportReply {

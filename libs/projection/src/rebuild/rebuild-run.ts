@@ -135,7 +135,7 @@ export class VerificationFailed extends Error {
 
   constructor(readonly report: VerificationReport) {
     super(
-      `verification failed: table version ${report.version} of projection ${report.projection} differs from the state machine`,
+      `verification failed: table version ${report.version} of projection ${report.projection} ${report.missedErasures ? 'holds erased rows' : 'differs from the state machine'}`,
     );
   }
 }
@@ -234,7 +234,11 @@ export class ProjectionRebuilder {
     await this.withRetry(async () => {
       await this.loadCheckpoints();
       await this.ports.source.refresh?.(this.ports.partitions());
-      if (this.version.name === 'history') await this.ports.applyMissedErasures?.(this.throttle);
+      if (this.version.name === 'history') {
+        // The target index must include the erasures that other nodes have just completed.
+        await this.ports.processor.pollCheckpoints(this.ports.partitions());
+        await this.ports.applyMissedErasures?.(this.throttle);
+      }
       await this.loadAllPartitions();
       await analyzeTables(this.ports.database, this.version.tables);
     });
@@ -277,7 +281,7 @@ export class ProjectionRebuilder {
         if (start === null) return null;
         if (isRepeated && !('rows' in start))
           start = { ...start, records: await receiveRecords(start.records) };
-        await this.upcomingErasures?.load(partition, start.index, this.targetIndex(partition));
+        await this.loadUpcomingErasures(partition, start.index);
         return start;
       },
       horizon: () => this.ports.source.horizon(partition),
@@ -624,7 +628,7 @@ export class ProjectionRebuilder {
         if (!isSwitching) {
           await this.throttle.turn();
           const after = this.version.cursors.get(partition)?.index ?? 0;
-          await this.upcomingErasures?.load(partition, after, this.targetIndex(partition));
+          await this.loadUpcomingErasures(partition, after);
         }
         const batch = await this.readBatch(partition, writing);
         await writing;
@@ -637,6 +641,12 @@ export class ProjectionRebuilder {
     } finally {
       await writing;
     }
+  }
+
+  private async loadUpcomingErasures(partition: PartitionId, after: number): Promise<void> {
+    // The live tables can be ahead of the entries that this node can read.
+    const end = Math.min(this.targetIndex(partition), this.ports.source.head(partition));
+    await this.upcomingErasures?.load(partition, after, end);
   }
 
   private createBatch(partition: PartitionId): ProjectionBatch {

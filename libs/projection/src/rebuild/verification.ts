@@ -76,6 +76,8 @@ export interface VerificationReport {
   readonly differences: readonly RowDifference[];
   /** The statements that recreate indexes which are missing from the tables. */
   readonly missingIndexes: readonly string[];
+  /** Number of erasures whose rows a history table still holds. Absent if there are none. */
+  readonly missedErasures?: number;
 }
 
 export interface VerificationDependencies {

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { ErasureScope } from '@metad/eventsourcing';
 import type { LogIndex } from '@metad/foundation';
 import type { RecordStore } from '../records/record-store.js';
-import type { Horizon, PartitionRetention } from './partition-retention.js';
+import type { Horizon, PartitionRetention, RememberedErasures } from './partition-retention.js';
 
 /** Payload of an `erase` entry. */
 export interface EraseEntryPayload {
@@ -36,6 +36,8 @@ export const REMEMBERED_ERASURES_FEATURE_LEVEL = 4;
 /** Maximum number of erasures that a partition remembers. The oldest is forgotten first. */
 export const REMEMBERED_ERASURES_MAX = 1_000;
 
+export const NO_ERASURES: RememberedErasures = { items: [], forgottenThrough: 0 };
+
 /** Identifies the scope of an erasure without storing the erased id. */
 export const hashErasureScope = ({ namespace, kind = '', key = '' }: ErasureScope): string =>
   createHash('sha256').update(`${namespace} ${kind} ${key}`).digest('hex').slice(0, 24);
@@ -47,6 +49,9 @@ export function rememberErasure(
   index: LogIndex,
 ): PartitionRetention {
   const hash = hashErasureScope(scope);
-  const others = (retention.erasures ?? []).filter((erasure) => erasure.hash !== hash);
-  return { ...retention, erasures: [...others, { hash, index }].slice(-REMEMBERED_ERASURES_MAX) };
+  const before = retention.erasures ?? NO_ERASURES;
+  const items = [...before.items.filter((erasure) => erasure.hash !== hash), { hash, index }];
+  const forgotten = items.length > REMEMBERED_ERASURES_MAX ? items.shift() : undefined;
+  const forgottenThrough = forgotten?.index ?? before.forgottenThrough;
+  return { ...retention, erasures: { items, forgottenThrough } };
 }

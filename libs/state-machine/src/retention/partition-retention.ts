@@ -27,6 +27,13 @@ export interface RememberedErasure {
   readonly index: LogIndex;
 }
 
+export interface RememberedErasures {
+  /** The latest erasures, oldest first. */
+  readonly items: readonly RememberedErasure[];
+  /** The index of the newest erasure that no longer fits into `items`, or 0 if all fit. */
+  readonly forgottenThrough: number;
+}
+
 /** The replicated retention state of a user partition. */
 export interface PartitionRetention {
   readonly horizon: Horizon;
@@ -36,8 +43,8 @@ export interface PartitionRetention {
   readonly revision: number;
   /** The index of the last entry that is worth removing: any but a no-op, `digest` or `retain`. */
   lastWrite: number;
-  /** The latest erasures, oldest first. Absent until the first one at feature level 4. */
-  readonly erasures?: readonly RememberedErasure[];
+  /** Absent until the first erasure at feature level 4. */
+  readonly erasures?: RememberedErasures;
 }
 
 /** Payload of a `retain` entry, which applies the policy or moves the horizon once. */

@@ -42,8 +42,10 @@ export const eraseHistory = subcommandWithRequestTimeout(
           ...request,
           dryRun,
         }),
-      print(printer, { items, trimmed }) {
-        printErasedHistory(printer, items);
+      print(printer, { items, trimmed, found }) {
+        if (found === false) printer.text(`No history of ${subject} was found.`);
+        else printErasedHistory(printer, items);
+        if (found === null) printer.text('Nothing was found, but not all history was searched.');
         if (!now) return;
         printer.text('\n--now also removes this history of all records:');
         printTrimmedHistory(printer, trimmed);
@@ -52,7 +54,10 @@ export const eraseHistory = subcommandWithRequestTimeout(
         const others = now ? `, and remove ${describeTrimmedHistory(trimmed)}` : '';
         return `Permanently erase ${subject} (${describeHistoryRows(items)})${others}?`;
       },
-      conclusion(_reply, isChecked) {
+      conclusion({ found }, isChecked) {
+        if (found === false) {
+          return 'The erasure is recorded. Check the spelling, unless the history was already trimmed or erased.';
+        }
         const places = now ? 'files and tables' : 'tables';
         const outcome = isChecked
           ? `Erased ${subject} from the ${places} of every node.`
