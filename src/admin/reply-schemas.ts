@@ -51,6 +51,7 @@ const verification = z.object({
     }),
   ),
   missingIndexes: z.array(text),
+  missedErasures: count.optional(),
 });
 
 const job = z
@@ -173,6 +174,7 @@ export const ADMIN_REPLY_SCHEMAS: {
   'record.erase': z.object({
     dryRun: z.boolean(),
     unknownKind: z.boolean(),
+    found: z.boolean().nullable().optional(),
     items: z.array(z.object({ partition: count, ...historyRows })),
     trimmed: z.array(trimmedHistory),
     targets: retentionTargets,
