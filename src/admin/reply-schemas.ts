@@ -12,6 +12,10 @@ const projectionStatus = z
     version: count,
     state: text.describe('`live` while the tables are being updated'),
     reason: text.optional(),
+    isMisconfigured: z
+      .boolean()
+      .optional()
+      .describe('True if the node cannot open the database until an operator removes `reason`'),
     lagEntries: z.int(),
     lagMs: z.int(),
     checkpoints: z.array(
@@ -47,6 +51,7 @@ const verification = z.object({
     }),
   ),
   missingIndexes: z.array(text),
+  missedErasures: count.optional(),
 });
 
 const job = z
@@ -169,6 +174,7 @@ export const ADMIN_REPLY_SCHEMAS: {
   'record.erase': z.object({
     dryRun: z.boolean(),
     unknownKind: z.boolean(),
+    found: z.boolean().nullable().optional(),
     items: z.array(z.object({ partition: count, ...historyRows })),
     trimmed: z.array(trimmedHistory),
     targets: retentionTargets,

@@ -77,6 +77,8 @@ export class ProjectionService {
   private readonly stopping = new Promise<void>((resolve) => (this.stopRequested = resolve));
   private stopped = false;
   private reason = 'starting';
+  /** The last `reason` that was a misconfiguration of the database. */
+  private misconfiguration: string | null = null;
 
   constructor(
     private readonly projected: () => ProjectionSet,
@@ -173,15 +175,16 @@ export class ProjectionService {
   list(): readonly ProjectionStatus[] {
     const { running, reason, ports } = this;
     const { definitions } = this.projected();
-    return definitions.map(({ name }) =>
-      getProjectionStatus(
+    return definitions.map(({ name }) => ({
+      ...getProjectionStatus(
         name,
         running,
         ports,
         running ? running.whyWaiting(name) : reason,
         running?.buildFailure(name) ?? null,
       ),
-    );
+      ...(reason === this.misconfiguration && { isMisconfigured: true }),
+    }));
   }
 
   /** Returns the name under which admin replies and metrics show a projection. */
@@ -212,6 +215,12 @@ export class ProjectionService {
   async erasureObstacles(partition: PartitionId, index: number): Promise<readonly string[]> {
     if (this.erasures === null) throw this.unreachable();
     return this.erasures.obstacles(partition, index);
+  }
+
+  /** Returns the obstacles of all erasures, except those that only take time. Throws RESTORING. */
+  async erasureBlockers(): Promise<readonly string[]> {
+    if (this.erasures === null) throw this.unreachable();
+    return this.erasures.blockers();
   }
 
   /** Returns true if a dead letter or a copy of the history holds a record in the scope. */
@@ -320,8 +329,9 @@ export class ProjectionService {
         this.settings,
         this.ports,
         () => this.stopped,
-        (reason) => {
+        (reason, isMisconfigured) => {
           this.reason = reason;
+          if (isMisconfigured) this.misconfiguration = reason;
           this.tables.close(reason);
         },
       );
@@ -356,6 +366,7 @@ export class ProjectionService {
       clock: ports.clock,
       writtenPartitions: () => ports.partitions().filter((one) => running.membership.writes(one)),
       definitions: () => projected().definitions,
+      publicName: (projection) => this.publicName(projection),
       liveVersions: () => running.processor.versions,
       findOtherCopies: async () => this.settings.adapter?.findCopies?.(open.database, schema) ?? [],
       onTrouble: (reason, error) => ports.onTrouble(reason, error),
