@@ -3,7 +3,7 @@ import { MetadError, type CommandRequest } from '@metad/contract';
 import type { SetRecordRequest } from '@metad/contract/requests';
 import { SET_RECORD_COMMAND_FEATURE_LEVEL } from '@metad/state-machine';
 import { asPartitionId, type PartitionId } from '@metad/foundation';
-import { isLockKind, LOCK_FEATURE_LEVEL } from '@metad/kinds';
+import { isLockKind, LOCK_FEATURE_LEVEL, MANAGED_FIELDS_FEATURE_LEVEL } from '@metad/kinds';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { partitionMovedError } from '../consensus/proposal-outcome.js';
@@ -13,6 +13,7 @@ import {
   CHECK_STEP_NAME,
   checkValuesAtLevel,
   expectsOwnershipTtl,
+  usesManagedFields,
   validateCommand,
   validateSetRecordCommand,
   SET_RECORD_COMMAND_NAME,
@@ -62,6 +63,7 @@ export class CommandRouter {
     if (checked.steps.some(({ registered }) => isLockKind(registered.kind.kind))) {
       this.requireLevel(LOCK_FEATURE_LEVEL, 'a lock');
     }
+    this.checkKindLevel(checked);
     checkValuesAtLevel(command, request, checked, this.directory.cluster().featureLevel);
     this.checkPreconditionLevel(command, request, checked);
     return { namespace, command, request, partition: asPartitionId(checked.partition), checked };
@@ -75,6 +77,7 @@ export class CommandRouter {
     this.requireLevel(SET_RECORD_COMMAND_FEATURE_LEVEL, 'setting a record');
     const { registry } = this.kinds.now;
     const checked = validateSetRecordCommand(registry, namespace, request, this.partitionOf);
+    this.checkKindLevel(checked);
     checkValuesAtLevel(
       SET_RECORD_COMMAND_NAME,
       request,
@@ -93,6 +96,14 @@ export class CommandRouter {
   mustBelongTo(partition: PartitionId, { partition: owner }: RoutedCommand): void {
     if (owner === partition) return;
     throw partitionMovedError(owner, this.directory.map().generation);
+  }
+
+  /** A compiled-in kind exists at every feature level, even if its options need a higher one. */
+  private checkKindLevel({ steps }: ValidatedCommand): void {
+    if (this.directory.cluster().featureLevel >= MANAGED_FIELDS_FEATURE_LEVEL) return;
+    const step = steps.find(({ registered }) => usesManagedFields(registered.kind.declaration));
+    if (step === undefined) return;
+    this.requireLevel(MANAGED_FIELDS_FEATURE_LEVEL, `the kind ${step.registered.kind.kind}`);
   }
 
   private checkPreconditionLevel(

@@ -14,6 +14,7 @@ import {
 import { isLockKind, keyFieldsOf, LOCK_FEATURE_LEVEL, type KindDeclaration } from '@metad/kinds';
 import {
   BATCH_COMMAND_NAME,
+  changesOnlyManagedFields,
   CHECK_STEP_FEATURE_LEVEL,
   CHECK_STEP_NAME,
   findCheckStep,
@@ -21,18 +22,24 @@ import {
   RICH_VALUES_FEATURE_LEVEL,
   SET_RECORD_COMMAND_NAME,
   withFieldDefaults,
+  type ActiveKinds,
+  type KindDefinition,
   type KindRegistry,
   type RegisteredCommand,
 } from '@metad/kinds/rules';
+import { applyUnchecked } from './apply-unchecked.js';
 import { checkCommandPreconditions } from './checks/expectation.js';
 import {
   MERGED_BATCH_CHANGES_FEATURE_LEVEL,
   SET_RECORD_COMMAND_FEATURE_LEVEL,
 } from './feature-level.js';
+import { checkDeletionMayBegin } from './managed/lifecycle.js';
+import { ManagedFieldRules, unmanagedBytesOf } from './managed/managed-field-rules.js';
 import { recordAfterEvent, renewedLease, type RecordAddress } from './next-record.js';
 import type { AcceptedCommandOutcome, CommandOutcome, RejectedCommandOutcome } from './outcome.js';
 import type { StateMachineSettings } from './machine-settings.js';
 import type { EntryExecution } from './state/entry-execution.js';
+import { parentKeyOf } from './records/parent-key.js';
 import type { RecordStore } from './records/record-store.js';
 
 /** First feature level at which a rejected removal names the kinds of the remaining children. */
@@ -52,11 +59,17 @@ interface RunnableCommand {
  * record versions.
  */
 export class CommandRunner {
+  private readonly registry: KindRegistry;
+  private readonly managedFieldRules: ManagedFieldRules;
+
   constructor(
-    private readonly registry: KindRegistry,
+    kinds: ActiveKinds,
     private readonly store: RecordStore,
     private readonly settings: () => StateMachineSettings,
-  ) {}
+  ) {
+    this.registry = kinds.registry;
+    this.managedFieldRules = new ManagedFieldRules(kinds, store);
+  }
 
   /** Runs one command or batch. A rejected command changes nothing. */
   run(command: RunnableCommand, execution: EntryExecution): CommandOutcome {
@@ -97,9 +110,8 @@ export class CommandRunner {
     record: StoredRecord,
     execution: EntryExecution,
   ): void {
-    const event = address.kind.expiryOf(lease, record);
-    const refusal = this.applyEvents(address, record, [event], execution);
-    invariant(refusal === null, 'a lease expiry must never be rejected');
+    applyUnchecked(this.store, address, record, address.kind.expiryOf(lease, record), execution);
+    this.updateParent(address.kind, record, execution);
   }
 
   private registered(
@@ -122,7 +134,9 @@ export class CommandRunner {
     const key = definition.recordKeys(command.data)[0] as string;
     const address = { kind, namespace: command.namespace, key };
     const before = this.store.get(kind.kind, command.namespace, key);
-    const unmet = this.checkPreconditions(kind.declaration, command.expect, before, execution);
+    const unmet =
+      this.managedFieldRules.checkLevel(kind, execution.context.level) ??
+      this.checkPreconditions(kind.declaration, command.expect, before, execution);
     if (unmet !== null) return this.refusedAt(unmet, before, execution);
     if (definition.name === CHECK_STEP_NAME) return accepted(execution, false, [], null);
     const decision = this.decide(address, before, command, execution);
@@ -135,7 +149,23 @@ export class CommandRunner {
     const changed = decision.events.length > 0 || decision.renews !== null;
     const after = changed ? this.store.get(kind.kind, command.namespace, key) : before;
     const { version } = after ?? execution;
-    return accepted(execution, changed, decision.events, this.shown(after, execution), version);
+    const ofParent =
+      decision.events.length > 0 ? this.updateParent(kind, after ?? before, execution) : null;
+    const events = ofParent === null ? decision.events : [...decision.events, ofParent];
+    return accepted(execution, changed, events, this.shown(after, execution), version);
+  }
+
+  /** Updates the remainders of a changed record's parent. Returns the parent's event, if any. */
+  private updateParent(
+    kind: KindDefinition,
+    child: StoredRecord | null,
+    execution: EntryExecution,
+  ): DomainEvent | null {
+    const update = child && this.managedFieldRules.parentUpdate(kind, child, execution.version + 1);
+    if (update === null) return null;
+    const { address, before, event } = update;
+    applyUnchecked(this.store, address, before, event, execution);
+    return event;
   }
 
   private checkPreconditions(
@@ -219,11 +249,12 @@ export class CommandRunner {
     this.registry.kind(kind)?.declaration.events[type] === 'put';
 
   private decide(
-    { kind, namespace, key }: RecordAddress,
+    address: RecordAddress,
     before: StoredRecord | null,
     command: RunnableCommand,
-    { context, age }: EntryExecution,
+    { context, age, version }: EntryExecution,
   ): Decision {
+    const { kind, namespace, key } = address;
     const state = {
       value: before === null ? null : before.value,
       version: before === null ? 0 : before.version,
@@ -232,14 +263,14 @@ export class CommandRunner {
       hasParent: this.hasParent(kind.declaration, namespace, key),
     };
     const { command: name, data, expect } = command;
-    return kind.decide(state, { name, data, expect }, context);
+    const completeState = this.managedFieldRules.stateOf(address, state, version + 1);
+    return kind.decide(completeState, { name, data, expect }, context);
   }
 
   private hasParent(kind: KindDeclaration, namespace: string, key: string): boolean {
     const { parent } = kind;
     if (parent?.required !== true) return true;
-    const named = keyFieldsOf(kind, key);
-    const above = parent.by.map((field) => named?.[field]).join('/');
+    const above = parentKeyOf(kind, keyFieldsOf(kind, key) ?? {});
     return this.store.get(parent.kind, namespace, above) !== null;
   }
 
@@ -300,18 +331,13 @@ export class CommandRunner {
     const { changes, steps, recordBytes } = execution;
     const changesBefore = changes.length;
     const stepsBefore = steps.length;
-    const bytesMax = this.settings().recordBytesMax;
     let from = before;
     for (const event of events) {
       const version = execution.version + 1;
       const after = recordAfterEvent({ kind, namespace, key }, from, event, version, execution);
       const hash = after === null ? undefined : recordHash(after);
-      const refusal =
-        hash !== undefined && hash.bytes > bytesMax
-          ? tooLarge(hash.bytes, bytesMax)
-          : after !== null && needsConstraintCheck(from, after)
-            ? this.store.checkConstraints(after, from === null)
-            : null;
+      const bytes = hash === undefined ? 0 : hash.bytes;
+      const refusal = after && this.checkWrite(kind, from, after, bytes);
       if (refusal !== null) {
         this.undoTo(execution, changesBefore, stepsBefore);
         execution.recordBytes = recordBytes;
@@ -320,10 +346,31 @@ export class CommandRunner {
       this.store.replace(from, after, hash);
       const { type, data } = event;
       const change = { type, kind: kind.kind, namespace, key, version, data, before: from, after };
-      execution.add(change, hash === undefined ? 0 : hash.bytes);
+      execution.add(change, bytes);
       from = after;
     }
     return null;
+  }
+
+  /** Returns a rejection if `after`, a record of `bytes` bytes, may not replace `before`. */
+  private checkWrite(
+    kind: KindDefinition,
+    before: StoredRecord | null,
+    after: StoredRecord,
+    bytes: number,
+  ): Rejection | null {
+    const isManaged = this.managedFieldRules.appliesTo(kind);
+    if (isManaged && before !== null && isManagedChange(kind, before, after)) {
+      return checkDeletionMayBegin(kind, before, after);
+    }
+    const bytesMax = this.settings().recordBytesMax;
+    const counted = isManaged && bytes > bytesMax ? unmanagedBytesOf(kind, after) : bytes;
+    if (counted > bytesMax) return tooLarge(counted, bytesMax);
+    if (!needsConstraintCheck(before, after)) return null;
+    return (
+      (isManaged ? this.managedFieldRules.checkWrite(kind, before, after) : null) ??
+      this.store.checkConstraints(after, before === null)
+    );
   }
 
   /**
@@ -379,13 +426,21 @@ function unknown({ command, data }: RunnableCommand, { context }: EntryExecution
 
 /**
  * Returns true if a record change must be checked against the constraints of the record's kind. The
- * check is needed if the change creates the record, alters its value or gives it an owner. A lease
- * expiry does none of these, so it is never rejected.
+ * check is needed if the change creates the record, alters its value or gives it an owner.
  */
 const needsConstraintCheck = (before: StoredRecord | null, after: StoredRecord): boolean =>
   before === null ||
   before.value !== after.value ||
   (before.ownership === null && after.ownership !== null);
+
+/** Returns true if a change writes managed fields and nothing else. */
+const isManagedChange = (
+  { declaration }: KindDefinition,
+  before: StoredRecord,
+  after: StoredRecord,
+): boolean =>
+  before.ownership === after.ownership &&
+  changesOnlyManagedFields(declaration, before.value, after.value);
 
 function refused(
   cause: Rejection,

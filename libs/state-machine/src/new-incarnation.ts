@@ -1,12 +1,7 @@
-import {
-  recordHash,
-  type DomainEvent,
-  type RecordChange,
-  type StoredRecord,
-} from '@metad/eventsourcing';
+import type { DomainEvent, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import type { KindDeclaration } from '@metad/kinds';
+import { applyUnchecked } from './apply-unchecked.js';
 import type { RestoreOrRecoveryEntryPayload } from './command-codec.js';
-import { recordAfterEvent } from './next-record.js';
 import { EntryExecution } from './state/entry-execution.js';
 import type { UserPartitionState } from './state/machine-state.js';
 
@@ -43,13 +38,7 @@ export function beginPartitionIncarnation(
     const kind = kinds.registry.kind(before.kind);
     const event = kind && repeatedClaim(kind.declaration, before);
     if (kind === null || event === null) continue;
-    const version = execution.version + 1;
-    const address = { kind, namespace, key };
-    const after = recordAfterEvent(address, before, event, version, execution) as StoredRecord;
-    const hash = recordHash(after);
-    records.replace(before, after, hash);
-    const change = { ...event, kind: kind.kind, namespace, key, version, before, after };
-    execution.add(change, hash.bytes);
+    applyUnchecked(records, { kind, namespace, key }, before, event, execution);
   }
   state.version = execution.version;
   return execution.changes;

@@ -60,7 +60,7 @@ export interface DryRunResult extends ApplyResult {
   readonly changes: readonly RecordChange[];
   /**
    * Number of bytes by which the command would grow its namespace's records. Negative if the
-   * records would shrink.
+   * records would shrink. Changes of managed fields do not count.
    */
   readonly grownBytes: number;
 }

@@ -16,6 +16,7 @@ import type {
 import type { Entry, SnapshotMeta, StateSnapshot, StateMachine } from '@metad/raft';
 import {
   ActiveKinds,
+  BATCH_COMMAND_NAME,
   markChangesWithoutHistory,
   mayLackFieldDefaults,
   withFieldDefaults,
@@ -46,6 +47,7 @@ import {
   raisePartitionFeatureLevel,
   type StateMachineSettings,
 } from './machine-settings.js';
+import { managedGrowthOf, withParentFirst } from './managed/dry-run.js';
 import { beginPartitionIncarnation } from './new-incarnation.js';
 import type { ApplyResult, DryRunResult, CommandOutcome } from './outcome.js';
 import { EntryExecution } from './state/entry-execution.js';
@@ -315,8 +317,12 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     const { bytes } = state.records.shareOf(namespace);
     try {
       const outcome = forgotten?.outcome ?? this.decide(addressed, execution);
-      const changes = [...execution.changes];
-      const grownBytes = state.records.shareOf(namespace).bytes - bytes;
+      const changes =
+        command === BATCH_COMMAND_NAME
+          ? [...execution.changes]
+          : withParentFirst(execution.changes);
+      const managedGrowth = managedGrowthOf(state.kinds.registry, changes);
+      const grownBytes = state.records.shareOf(namespace).bytes - bytes - managedGrowth;
       return { duplicate: false, outcome: { ...outcome, index: state.index }, changes, grownBytes };
     } finally {
       this.runner.undo(execution);
@@ -640,7 +646,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   }
 
   private runnerOf(state: UserPartitionState): CommandRunner {
-    return new CommandRunner(state.kinds.registry, state.records, () => state.settings);
+    return new CommandRunner(state.kinds, state.records, () => state.settings);
   }
 }
 

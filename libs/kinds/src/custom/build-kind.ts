@@ -8,7 +8,7 @@ import {
   type Rejection,
   type JsonRecordData,
 } from '@metad/eventsourcing';
-import { recordKeyOf, type KindDeclaration } from '../index.js';
+import { recordKeyOf, withoutManagedFields, type KindDeclaration } from '../index.js';
 import { SET_RECORD_COMMAND_NAME } from '../rules/declared/set-record.js';
 import {
   commandRoutingForKind,
@@ -16,6 +16,8 @@ import {
   buildStandardCommands,
 } from '../rules/commands.js';
 import { checkImmutableFields } from '../rules/declared/field-changes.js';
+import { withOmittedStatus } from '../rules/declared/lifecycle.js';
+import { changesOnlyManagedFields, hasManagedFields } from '../rules/declared/managed-values.js';
 import {
   hasDeclaredDefaults,
   RICH_VALUES_FEATURE_LEVEL,
@@ -31,6 +33,7 @@ import { buildKindDefinition } from '../rules/define-kind.js';
 import type { CommandDefinition, KindDefinition } from '../rules/kind.js';
 import { parseKindDeclaration, parseNewKindDeclaration } from '../rules/dynamic/read-kind.js';
 import type { UntypedCustomKindRules, CustomKind, CustomKindWithRules } from './custom-kind.js';
+import { withManagedEvents } from './managed-events.js';
 import { parseTransientFields } from './transient-fields.js';
 
 /**
@@ -151,6 +154,7 @@ function decideBy(
     declaration.events[type] === 'put' || rules.events?.includes(type) === true;
 
   const { fields } = declaration;
+  const isManaged = hasManagedFields(declaration);
   const commandFields = new Map(
     [...plain.commands, ...ownCommands].map((command) => [command.name, command.fields ?? {}]),
   );
@@ -159,22 +163,44 @@ function decideBy(
     level >= RICH_VALUES_FEATURE_LEVEL ? withCanonicalTimes(declared, data) : data;
 
   /** Converts a command's data to stored form. A patch gets no defaults, which would overwrite. */
-  const normalizedData = ({ name, data }: RecordCommand, level: number): JsonRecordData => {
+  const normalizedData = (
+    { name, data }: RecordCommand,
+    stored: JsonRecordData | null,
+    level: number,
+  ): JsonRecordData => {
     const declared = commandFields.get(name) ?? {};
     const given = inUtc(declared, data as JsonRecordData, level);
-    return declaration.commands[name] === 'patch' ? given : withRuleDefaults(declared, given);
+    const verb = declaration.commands[name];
+    if (verb === 'patch') return given;
+    if (verb !== 'put' || !isManaged) return withRuleDefaults(declared, given);
+    const written = withoutManagedFields(declaration, given);
+    return withRuleDefaults(declared, withOmittedStatus(declaration, stored, written));
   };
 
-  const checked = (decision: Decision): Decision => {
+  const checkRecord = (before: JsonRecordData | null, after: JsonRecordData): Rejection | null =>
+    changesOnlyManagedFields(declaration, before, after) ? null : (rules.check?.(after) ?? null);
+
+  const checked = (decision: Decision, value: JsonRecordData | null): Decision => {
     if (!decision.accepted) return decision;
     for (const event of decision.events) {
-      const misfit = stated(event.type) ? (rules.check?.(event.data) ?? null) : null;
+      const misfit = stated(event.type) ? checkRecord(value, event.data) : null;
       if (misfit !== null) return { accepted: false, rejection: misfit };
     }
     return decision;
   };
 
-  /** Converts the records that the application's rules write to stored form, and checks them. */
+  /** Converts the records that the application's rules write to stored form. */
+  const normalizedOwn = (decision: Decision, level: number): Decision => {
+    if (!decision.accepted) return decision;
+    const events = decision.events.map((event) =>
+      stated(event.type)
+        ? { ...event, data: withRuleDefaults(fields, inUtc(fields, event.data, level)) }
+        : event,
+    );
+    return { ...decision, events };
+  };
+
+  /** Checks the records that the application's rules write. */
   const checkedOwn = (
     decision: Decision,
     value: JsonRecordData | null,
@@ -182,37 +208,40 @@ function decideBy(
     level: number,
   ): Decision => {
     if (!decision.accepted) return decision;
-    const events = decision.events.map((event) =>
-      stated(event.type)
-        ? { ...event, data: withRuleDefaults(fields, inUtc(fields, event.data, level)) }
-        : event,
-    );
     let before = value;
-    for (const event of events) {
+    for (const event of decision.events) {
       if (declaration.events[event.type] === 'delete') before = null;
       if (!stated(event.type)) continue;
-      const misfit = misfitOf(event, command, level) ?? rules.check?.(event.data) ?? null;
+      const misfit = misfitOf(event, command, level) ?? checkRecord(before, event.data);
       if (misfit !== null) return { accepted: false, rejection: misfit };
       const forbidden = checkImmutableFields(declaration, before, event.data);
       if (forbidden !== null) return forbidden;
       before = event.data;
     }
-    return { ...decision, events };
+    return decision;
   };
 
   return (state, command, context) => {
     try {
-      if (command.name === SET_RECORD_COMMAND_NAME)
-        return checked(plain.decide(state, command, context));
-      const data = normalizedData(command, context.level);
+      const { name } = command;
+      if (name === SET_RECORD_COMMAND_NAME || declaration.commands[name] === 'finalize') {
+        return checked(plain.decide(state, command, context), state.value);
+      }
+      const data = normalizedData(command, state.value, context.level);
       const value = state.value && withRuleDefaults(fields, state.value);
       const own = rules.decide({ ...state, value }, { ...command, data }, context);
-      if (own !== null) return checkedOwn(own, value, data, context.level);
+      if (own !== null) {
+        const normalized = normalizedOwn(own, context.level);
+        const decision = isManaged
+          ? withManagedEvents(plain, stated, normalized, state, { ...command, data }, context)
+          : normalized;
+        return checkedOwn(decision, value, data, context.level);
+      }
       // The application's command logic returned no decision. Use the built-in logic if the command
       // is a standard one, such as put or delete. Also use it if the record does not exist, in
       // which case it rejects an application-defined command.
       if (state.value === null || declaration.commands[command.name] !== undefined) {
-        return checked(plain.decide(state, command, context));
+        return checked(plain.decide(state, command, context), state.value);
       }
       throw new Error(
         'decide() returned null for a custom command; it must accept or reject the command',

@@ -36,6 +36,14 @@ const ttl: FieldValidator = {
   plain: createFastIntegerValidator(MIN_TTL_MS, MAX_TTL_MS),
 };
 const mayEnd = { ttlMs: { ...ttl, schema: () => ttlMsSchema.nullable(), isOptional: true } };
+const notPatchable: FieldValidator = {
+  schema: () => z.never('is managed by metad and cannot be patched'),
+  plain: () => false,
+  isOptional: true,
+};
+
+const isObservedGeneration = ({ reconciled }: KindDeclaration, field: string): boolean =>
+  reconciled === true && field === 'observedGeneration';
 
 function ttlTaken(
   { ttl: declared }: KindDeclaration,
@@ -60,8 +68,12 @@ function takenBy(
     case 'patch':
     case 'put': {
       const fields = Object.entries(kind.fields).map(([field, declared]) => {
+        const isManaged = declared.managed === true;
+        if (isManaged && verb !== 'put' && !isObservedGeneration(kind, field)) {
+          return [field, notPatchable] as const;
+        }
         const { plain } = validationRulesForField(declared);
-        const may = isOptionalField(declared);
+        const may = isManaged || isOptionalField(declared);
         const schema = (): z.ZodType => {
           if (verb === 'put') return fieldSchema(declared, whole);
           const patch = fieldSchema(declared, 'patch');

@@ -60,11 +60,12 @@ export function buildKindDefinition<
     },
     decide(state, command, context) {
       if (command.name === SET_RECORD_COMMAND_NAME) {
-        return declared.set(state, command as RecordCommand<string, SetRecordCommandData>, restate);
+        const setting = command as RecordCommand<string, SetRecordCommandData>;
+        return declared.set(state, setting, context, restate);
       }
       return rules !== undefined && declaration.commands[command.name] === 'rule'
         ? rules.decide(state, command, context)
-        : declared.decide(state, command as RecordCommand<string, JsonRecordData>, context.level);
+        : declared.decide(state, command as RecordCommand<string, JsonRecordData>, context);
     },
     evolve: (value, event) => (rules === undefined ? null : rules.evolve(value, event)),
     expiryOf: (lease, record) => declared.expiryOf(lease, record),

@@ -70,3 +70,11 @@ export type {
 export { expectsOwnershipTtl, normalizePreconditions } from './expectation.js';
 export { shardsMax } from './shard-map/shard-map.commands.js';
 export { markChangesWithoutHistory, markRecordsWithoutHistory } from './without-history.js';
+export { amountIn, consumingFields, remainderFields } from './declared/capacity-fields.js';
+export {
+  changesOnlyManagedFields,
+  hasManagedFields,
+  managedFieldsUpdate,
+  usesManagedFields,
+} from './declared/managed-values.js';
+export type { ManagedRecordState } from './declared/managed-values.js';

@@ -1,6 +1,7 @@
 import { MetadError } from '@metad/contract';
 import { hashContent } from '@metad/eventsourcing';
 import {
+  CHECK_STEP_NAME,
   checkBatchPatternWork,
   hasPatterns,
   patternWork,
@@ -8,6 +9,7 @@ import {
   type ValidatedCommandStep,
 } from '@metad/kinds/rules';
 import { MERGED_BATCH_CHANGES_FEATURE_LEVEL } from '../feature-level.js';
+import { parentKeyOf } from '../records/parent-key.js';
 import type { RecordStore } from '../records/record-store.js';
 
 /**
@@ -119,6 +121,16 @@ function workOfBatch(
       level >= MERGED_BATCH_CHANGES_FEATURE_LEVEL &&
       MERGEABLE_VERBS.includes(kind.declaration.commands[definition.name]);
     work += isJoined ? size * MERGED_CHANGE_COST : size;
+    const { parent } = kind.declaration;
+    const changesParent =
+      definition.name !== CHECK_STEP_NAME && records.consumed.isConsumer(kind.kind);
+    if (parent === undefined || !changesParent) continue;
+    const parentKey = parentKeyOf(kind.declaration, data);
+    const parentName = `${parent.kind}/${parentKey}`;
+    const known = sizes.get(parentName);
+    const parentSize = known ?? records.sizeOf(parent.kind, namespace, parentKey);
+    sizes.set(parentName, parentSize);
+    work += known === undefined ? parentSize : parentSize * MERGED_CHANGE_COST;
   }
   return work;
 }

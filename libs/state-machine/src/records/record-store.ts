@@ -10,6 +10,8 @@ import {
 } from '@metad/eventsourcing';
 import { UniqueIndex, type KindDefinition, type KindRegistry } from '@metad/kinds/rules';
 import { NO_ROW, RowIndex } from '../off-heap/row-index.js';
+import { ConsumedTotals } from './consumed-totals.js';
+import { parentKeyOf } from './parent-key.js';
 import { LeaseSchedule } from './lease-schedule.js';
 import { RecordHeap } from './record-heap.js';
 import type { RecordStoreSnapshot } from './record-store-snapshot.js';
@@ -27,7 +29,8 @@ import {
 
 /**
  * Stores all records of one partition in memory. The store also maintains a hash of each kind's
- * records, the number of children of each parent record, and the indexes for unique constraints.
+ * records, the number of children of each parent record and what they consume, and the indexes for
+ * unique constraints.
  *
  *     kind, namespace, key → index → row → bytes in a chunk
  *
@@ -36,6 +39,7 @@ import {
  */
 export class RecordStore {
   readonly leases: LeaseSchedule;
+  readonly consumed = new ConsumedTotals();
   private readonly rows = new RecordRows();
   private readonly heap = new RecordHeap(this.rows);
   private readonly index = new RowIndex();
@@ -62,7 +66,7 @@ export class RecordStore {
       this.rows,
       (row) => this.read(row),
       (row) => this.leasesOf(row),
-      (row) => this.bytesOfRow(row),
+      (row) => this.bytesChangedByExpiry(row),
     );
   }
 
@@ -148,6 +152,7 @@ export class RecordStore {
         for (const values of unique) values.replace(null, record);
       }
     }
+    this.consumed.setKinds(registry, (kind) => this.records(kind));
   }
 
   /** Returns a rejection if the record violates its kind's constraints, and null otherwise. */
@@ -172,7 +177,7 @@ export class RecordStore {
   ): Rejection | null {
     const { parent } = declaration;
     if (parent?.required !== true) return null;
-    const key = parent.by.map((field) => record.value[field]).join('/');
+    const key = parentKeyOf(declaration, record.value);
     if (this.get(parent.kind, record.namespace, key) !== null) return null;
     return rejection('RULE_VIOLATED', 'parent-exists', `there is no ${parent.kind} ${key}`);
   }
@@ -201,6 +206,7 @@ export class RecordStore {
     const record = (before ?? after) as StoredRecord;
     const row = this.rowOf(record);
     for (const values of this.ofKind(record.kind).unique) values.replace(before, after);
+    this.consumed.replace(before, after);
     if (after === null) this.remove(row);
     else this.keepRecent(this.put(row, after, hash ?? recordHash(after)), after);
     this.heap.compact();
@@ -298,6 +304,16 @@ export class RecordStore {
     return recordEndOffset(this.heap.chunk(this.rows.chunkOf(row)).view, at) - at;
   }
 
+  /** Returns the size of a record, plus that of the parent whose remainder the record consumes. */
+  private bytesChangedByExpiry(row: number): number {
+    const { kind, namespace } = this.names.nameOf(this.rows.nameOf(row));
+    const bytes = this.bytesOfRow(row);
+    const { declaration } = this.ofKind(kind).kind;
+    if (declaration.parent === undefined || !this.consumed.isConsumer(kind)) return bytes;
+    const parentKey = parentKeyOf(declaration, this.read(row).value);
+    return bytes + this.sizeOf(declaration.parent.kind, namespace, parentKey);
+  }
+
   /** Returns the leases of the record in `row`, or an empty list if the record was removed. */
   private leasesOf(row: number): readonly (Lease | null)[] {
     const { rows } = this;
@@ -365,10 +381,11 @@ export class RecordStore {
   }
 
   private countDependent({ kind, namespace, value }: StoredRecord, step: number): void {
-    const { parent } = this.ofKind(kind).kind.declaration;
+    const { declaration } = this.ofKind(kind).kind;
+    const { parent } = declaration;
     if (parent === undefined) return;
     const { dependents } = this.ofKind(parent.kind);
-    const key = dependentsKey(namespace, parent.by.map((field) => value[field]).join('/'));
+    const key = dependentsKey(namespace, parentKeyOf(declaration, value));
     const counts = dependents.get(kind) ?? new Map<string, number>();
     const count = (counts.get(key) ?? 0) + step;
     if (count === 0) counts.delete(key);

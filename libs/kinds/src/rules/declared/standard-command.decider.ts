@@ -1,6 +1,7 @@
 import { DEFAULT_API_LIMITS } from '@metad/contract';
 import { accept, reject, acceptAndRenewLease, isJsonEqual } from '@metad/eventsourcing';
 import type {
+  DecideContext,
   Decision,
   DomainEvent,
   RecordCommand,
@@ -10,6 +11,7 @@ import type {
   JsonRecordData,
 } from '@metad/eventsourcing';
 import {
+  isBeingDeleted,
   keyFieldsOf,
   recordKeyOf,
   type EventEffectOnRecord,
@@ -22,6 +24,16 @@ import {
   RICH_VALUES_FEATURE_LEVEL,
   withDefaults,
 } from '../field-values.js';
+import {
+  checkChangeDuringDeletion,
+  checkFinalizer,
+  owedFinalizers,
+  rejectAsBeingDeleted,
+  withDeletionBegun,
+  withOmittedStatus,
+  withStoredStatus,
+} from './lifecycle.js';
+import { hasManagedFields, withManagedValues, type ManagedRecordState } from './managed-values.js';
 import { countLabels, applyMergePatch } from './merge.js';
 import { withoutUndeclaredNestedFields } from '../removed-fields.js';
 import type { SetRecordHandler } from '../kind.js';
@@ -30,14 +42,15 @@ import type { SetRecordCommandData } from './set-record.js';
 type Command = RecordCommand<string, JsonRecordData>;
 
 /**
- * Accepts or rejects a kind's standard commands (put, merge, patch, delete, claim, transfer and
- * release) and returns their events. A record counts as unowned as soon as its owner's TTL has run
- * out, even before the log entry that records the expiry is applied.
+ * Accepts or rejects a kind's standard commands (put, merge, patch, delete, finalize, claim,
+ * transfer and release) and returns their events. A record counts as unowned as soon as its owner's
+ * TTL has run out, even before the log entry that records the expiry is applied.
  */
 export class StandardCommandDecider {
   private readonly eventNames: Partial<Record<EventEffectOnRecord, string>>;
   private readonly labels: readonly string[];
   private readonly names: ReadonlySet<string>;
+  private readonly hasManagedFields: boolean;
 
   constructor(private readonly kind: KindDeclaration) {
     const fields = Object.entries(kind.fields);
@@ -46,9 +59,11 @@ export class StandardCommandDecider {
       Object.entries(kind.events).map(([name, effect]) => [effect, name]),
     );
     this.labels = fields.flatMap(([name, { type }]) => (type === 'labels' ? [name] : []));
+    this.hasManagedFields = hasManagedFields(kind);
   }
 
-  decide(state: RecordState, command: Command, level: number): Decision {
+  decide(state: ManagedRecordState, command: Command, context: DecideContext): Decision {
+    const { level } = context;
     const { data } = command;
     const verb = this.kind.commands[command.name];
     if (state.value === null && verb !== 'merge' && verb !== 'put') {
@@ -56,7 +71,7 @@ export class StandardCommandDecider {
     }
     switch (verb) {
       case 'put':
-        return this.write(state, data, level);
+        return this.write(state, withOmittedStatus(this.kind, state.value, data), level);
       case 'merge':
       case 'patch': {
         // A patch applies to the record as clients see it, so that it merges into default objects.
@@ -64,10 +79,12 @@ export class StandardCommandDecider {
         const shown = hasDeclaredDefaults(this.kind.fields)
           ? withDefaults(this.kind.fields, stored)
           : stored;
-        return this.write(state, applyMergePatch(shown, data), level);
+        return this.write(state, applyMergePatch(shown, data), level, data);
       }
       case 'delete':
-        return this.remove(state, command);
+        return this.remove(state, command, context);
+      case 'finalize':
+        return this.finalize(state, data);
       case 'claim':
         return this.claim(state, data);
       case 'transfer':
@@ -80,21 +97,29 @@ export class StandardCommandDecider {
   /**
    * Accepts or rejects the administrative `SetRecord` command, which overwrites or removes a
    * record. The command must satisfy the kind's constraints, but may change immutable fields
-   * and bypass the allowed initial values and transitions of enum fields.
+   * and bypass the allowed initial values and transitions of enum fields. It writes neither
+   * managed fields nor the status of an existing reconciled record.
    */
   set(
-    state: RecordState,
+    state: ManagedRecordState,
     { name, data: { id, data: record }, expect }: RecordCommand<string, SetRecordCommandData>,
+    context: DecideContext,
     restate?: SetRecordHandler,
   ): Decision {
     const { value } = state;
+    if (record !== null && value !== null && isBeingDeleted(this.kind, value)) {
+      return rejectAsBeingDeleted(this.kind, value, 'it cannot be set until it is gone');
+    }
     if (record === null ? value === null : isJsonEqual(value, record)) return accept();
     const key = keyFieldsOf(this.kind, id) as JsonRecordData;
     const decision =
       record === null
-        ? this.remove(state, { name, data: key, expect })
+        ? this.remove(state, { name, data: key, expect }, context)
         : (this.checkParentExists(state, record) ??
-          this.put(state, withDefaults(this.kind.fields, record)));
+          this.put(
+            state,
+            withDefaults(this.kind.fields, withStoredStatus(this.kind, value, record)),
+          ));
     return restate !== undefined && decision.accepted ? restate(value, record) : decision;
   }
 
@@ -127,7 +152,12 @@ export class StandardCommandDecider {
   }
 
   /** Replaces a record's data, unless the declaration forbids the change. */
-  private write(state: RecordState, data: JsonRecordData, level: number): Decision {
+  private write(
+    state: ManagedRecordState,
+    data: JsonRecordData,
+    level: number,
+    patch?: JsonRecordData,
+  ): Decision {
     const { kind } = this;
     const record =
       level >= RICH_VALUES_FEATURE_LEVEL
@@ -135,9 +165,10 @@ export class StandardCommandDecider {
         : withDefaults(kind.fields, data);
     return (
       this.checkParentExists(state, record) ??
+      checkChangeDuringDeletion(kind, state.value, record) ??
       checkImmutableFields(kind, state.value, record) ??
       checkEnumTransitions(kind, state.value, record) ??
-      this.put(state, record)
+      this.put(state, record, patch)
     );
   }
 
@@ -151,7 +182,9 @@ export class StandardCommandDecider {
     return reject('RULE_VIOLATED', 'parent-exists', message);
   }
 
-  private put({ value }: RecordState, record: JsonRecordData): Decision {
+  private put(state: ManagedRecordState, data: JsonRecordData, patch?: JsonRecordData): Decision {
+    const { value } = state;
+    const record = this.hasManagedFields ? withManagedValues(this.kind, state, data, patch) : data;
     for (const name of this.labels) {
       const count = countLabels(record[name] ?? {});
       if (count > DEFAULT_API_LIMITS.labelsMax) return tooManyLabels(name, count);
@@ -160,19 +193,50 @@ export class StandardCommandDecider {
     return record['ttlMs'] === undefined ? accept() : acceptAndRenewLease('record');
   }
 
-  private remove({ ownership, dependents }: RecordState, { data, expect }: Command): Decision {
-    const name = this.nameOf(data);
-    if (dependents > 0) {
-      const left = `${dependents} records that belong to it; remove them first`;
-      const message = `${name} still has ${left}`;
-      return reject('RULE_VIOLATED', 'removed-without-dependents', message, { dependents });
+  /** Deletes an existing record, or begins its deletion if the kind has finalizers. */
+  private remove(state: ManagedRecordState, command: Command, { now }: DecideContext): Decision {
+    const { kind } = this;
+    if (kind.finalizers === undefined || state.skipsFinalizers === true) {
+      return (
+        this.checkNoChildren(state, command.data) ??
+        this.checkOwnerExpected(state, command) ??
+        accept(this.event('delete', this.keyOf(command.data)))
+      );
     }
-    if (ownership !== null && expect?.['owner'] !== ownership.owner) {
-      const { owner } = ownership;
-      const message = `${owner} owns ${name}; release the ownership first, or expect this owner`;
-      return reject('ALREADY_OWNED', 'removed-unowned', message, { owner });
-    }
-    return accept(this.event('delete', this.keyOf(data)));
+    if (isBeingDeleted(kind, state.value as JsonRecordData)) return accept();
+    return (
+      this.checkOwnerExpected(state, command) ??
+      accept(this.event('put', withDeletionBegun(kind, state, now)))
+    );
+  }
+
+  private finalize(state: RecordState, data: JsonRecordData): Decision {
+    const value = state.value as JsonRecordData;
+    const finalizer = data['finalizer'] as string;
+    const rejected = checkFinalizer(this.kind, value, finalizer);
+    if (rejected !== null) return rejected;
+    const owed = owedFinalizers(value);
+    if (!owed.includes(finalizer)) return accept();
+    const finalizers = owed.filter((name) => name !== finalizer);
+    if (finalizers.length > 0) return accept(this.event('put', { ...value, finalizers }));
+    return this.checkNoChildren(state, data) ?? accept(this.event('delete', this.keyOf(data)));
+  }
+
+  private checkNoChildren({ dependents }: RecordState, data: JsonRecordData): Decision | null {
+    if (dependents === 0) return null;
+    const left = `${dependents} records that belong to it; remove them first`;
+    const message = `${this.nameOf(data)} still has ${left}`;
+    return reject('RULE_VIOLATED', 'removed-without-dependents', message, { dependents });
+  }
+
+  private checkOwnerExpected(
+    { ownership }: RecordState,
+    { data, expect }: Command,
+  ): Decision | null {
+    if (ownership === null || expect?.['owner'] === ownership.owner) return null;
+    const { owner } = ownership;
+    const message = `${owner} owns ${this.nameOf(data)}; release the ownership first, or expect this owner`;
+    return reject('ALREADY_OWNED', 'removed-unowned', message, { owner });
   }
 
   private claim({ ownership }: RecordState, data: JsonRecordData): Decision {

@@ -1,0 +1,36 @@
+import type { JsonRecordData } from '@metad/eventsourcing';
+import { memoizeByObject } from '@metad/foundation';
+import type { KindDeclaration } from '../../index.js';
+
+/** Lists a kind's remainders, each with the name of the field that holds its capacity. */
+export const remainderFields = memoizeByObject(({ fields }: KindDeclaration) =>
+  Object.entries(fields).flatMap(([remainder, field]) =>
+    field.type === 'integer' && field.remainderOf !== undefined
+      ? [{ remainder, capacity: field.remainderOf }]
+      : [],
+  ),
+);
+
+/** Lists a kind's consuming fields, each with the name of the parent's remainder. */
+export const consumingFields = memoizeByObject(({ fields }: KindDeclaration) =>
+  Object.entries(fields).flatMap(([name, field]) =>
+    field.type === 'integer' && field.consumes !== undefined
+      ? [{ name, remainder: field.consumes }]
+      : [],
+  ),
+);
+
+/**
+ * Returns the value of a capacity or a consuming field. An absent field counts as its default, or
+ * else as 0. A default of the `pending` declaration applies only if the current one has none,
+ * because records store a default before it is replaced.
+ */
+export function amountIn(
+  data: JsonRecordData,
+  name: string,
+  current: KindDeclaration,
+  pending = current,
+): bigint {
+  const amount = data[name] ?? current.fields[name]?.default ?? pending.fields[name]?.default;
+  return Number.isSafeInteger(amount) ? BigInt(amount as number) : 0n;
+}

@@ -1,0 +1,52 @@
+import { BUILT_IN_KINDS, type RawKindDeclaration } from '@metad/kinds/rules';
+import type { ApplyResult } from '../outcome.js';
+import { StateMachineHarness } from './state-machine-harness.js';
+
+export const machine = {
+  kind: 'machine',
+  about: 'A machine and its capacity',
+  key: ['machine'],
+  fields: {
+    cpu: { type: 'integer', min: 0 },
+    freeCpu: { type: 'integer', remainderOf: 'cpu' },
+    note: { type: 'text', optional: true, maxLength: 60_000 },
+  },
+} as const;
+
+export const reservation = {
+  kind: 'reservation',
+  about: 'Capacity that a workload holds',
+  key: ['machine', 'name'],
+  parent: { kind: 'machine', by: ['machine'], required: true },
+  ttl: 'optional',
+  fields: { cpu: { type: 'integer', min: 0, consumes: 'freeCpu' } },
+} as const;
+
+export const workload = {
+  kind: 'workload',
+  about: 'What a tenant asked for',
+  key: ['name'],
+  owner: true,
+  reconciled: true,
+  finalizers: ['cloud', 'dns'],
+  fields: {
+    cpu: { type: 'integer', min: 0 },
+    status: {
+      type: 'object',
+      optional: true,
+      fields: { address: { type: 'text', optional: true } },
+    },
+  },
+} as const;
+
+/** Returns a partition at feature level 4 in which the given kinds are applied. */
+export function partitionWith(...kinds: readonly RawKindDeclaration[]): StateMachineHarness {
+  const harness = new StateMachineHarness(BUILT_IN_KINDS);
+  harness.level = 4;
+  for (const written of kinds) harness.kinds({ type: 'ApplyKind', written });
+  return harness;
+}
+
+/** Returns `applied`, `noop`, or the rule that rejected a command. */
+export const resultOf = ({ outcome }: ApplyResult): string =>
+  outcome.accepted ? (outcome.changed ? 'applied' : 'noop') : outcome.rejection.rule;
