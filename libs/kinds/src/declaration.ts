@@ -2,6 +2,7 @@
 export type FieldDeclaration = FieldOptions &
   (
     | SimpleField
+    | IdField
     | TextField
     | EnumField
     | NumericField
@@ -27,11 +28,18 @@ interface FieldOptions {
 }
 
 /**
- * A field whose type has no options. An `id` is a string without slashes. A `time` is stored as a
- * string such as `2026-12-21T05:00:00.000Z`.
+ * A field whose type has no options. A `time` is stored as a string such as
+ * `2026-12-21T05:00:00.000Z`.
  */
 interface SimpleField {
-  readonly type: 'id' | 'boolean' | 'time' | 'json';
+  readonly type: 'boolean' | 'time' | 'json';
+}
+
+/** A string without slashes. */
+export interface IdField {
+  readonly type: 'id';
+  /** A regular expression, as for `text`. Only a key field may have one. */
+  readonly pattern?: string;
 }
 
 /**
@@ -149,6 +157,8 @@ export interface KindDeclaration {
    * strings.
    */
   readonly numbered?: Readonly<Record<string, IntegerKeyField>>;
+  /** Declarations of the key fields that are ids with a pattern. */
+  readonly keyPatterns?: Readonly<Record<string, IdField>>;
   /**
    * Template for the string that is hashed to choose a record's partition. `{namespace}` is
    * replaced with the record's namespace, and any other `{name}` with the value of that key field.
@@ -235,6 +245,6 @@ const ID: FieldDeclaration = { type: 'id' };
 
 /** Returns the declaration of a key field, which is either an integer or an id. */
 export const keyFieldDeclaration = (
-  { numbered }: Pick<KindDeclaration, 'numbered'>,
+  { numbered, keyPatterns }: Pick<KindDeclaration, 'numbered' | 'keyPatterns'>,
   name: string,
-): FieldDeclaration => numbered?.[name] ?? ID;
+): FieldDeclaration => numbered?.[name] ?? keyPatterns?.[name] ?? ID;

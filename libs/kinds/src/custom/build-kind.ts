@@ -121,9 +121,8 @@ function formOf(
 ): CommandDefinition {
   const written = { kind, about: name, key, fields: commands[name] };
   const form = withErrorPrefix(`command ${name}`, () => {
-    const parsed = parseKindDeclaration(written, []);
     parseTransientFields(written.fields ?? {}, 'fields', ['immutable']);
-    return parsed;
+    return parseKindDeclaration(written, []);
   });
   const [definition] = buildStandardCommands({ ...form, commands: { [name]: 'put' } });
   return { ...(definition as CommandDefinition), ...commandRoutingForKind(declared) };

@@ -15,6 +15,7 @@ import {
   labelsPatchSchema,
   nonEmptyTextSchema,
 } from './fields.js';
+import { hasPattern, matchesPattern } from './patterns.js';
 import {
   fastBooleanValidator,
   fastIdValidator,
@@ -173,13 +174,23 @@ const JSON_RULES = fixed(() => false, jsonValueSchema, {
 });
 const LABELS = fixed(fastLabelsValidator, labelsSchema, { patch: labelsPatchSchema });
 
+/** Builds the rules of a key field with a pattern. Lookups, filters and preconditions take any id. */
+function keyPatternRules(field: { readonly pattern: string }): FieldRules {
+  const matches = (id: string): boolean => matchesPattern(field, id);
+  return fixed(
+    (id) => fastIdValidator(id) && matches(id as string),
+    idSchema.refine(matches, `must match the pattern ${field.pattern}`),
+    { param: idSchema, expected: idSchema },
+  );
+}
+
 export const validationRulesForField = memoizeByObject((field: FieldDeclaration): FieldRules => {
   if (isTraversedField(field)) return traversedRules(field);
   switch (field.type) {
     case 'text':
       return TEXT;
     case 'id':
-      return ID;
+      return hasPattern(field) ? keyPatternRules(field) : ID;
     case 'integer':
     case 'number':
       return numberRules(field.type, field);

@@ -54,6 +54,7 @@ export {
 } from './dynamic/kind-changes.js';
 export { withoutRemovedDefaults } from './removed-fields.js';
 export {
+  findLevel4DeclarationFeature,
   findRichDeclarationFeature,
   RICH_DECLARATIONS_FEATURE_LEVEL,
 } from './dynamic/declaration-level.js';

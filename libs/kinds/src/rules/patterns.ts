@@ -1,10 +1,15 @@
-// Matches strings against the `pattern` of text fields. RE2 takes time proportional to the length
+// Matches strings against the `pattern` of their fields. RE2 takes time proportional to the length
 // of the string times the size of the compiled pattern. That product is called the pattern work.
 // Replicas compute the work from the data, so the limit on it gives the same result everywhere.
 import { MetadError } from '@metad/contract';
 import { isObject, memoizeByObject } from '@metad/foundation';
 import { RE2JS } from 're2js';
-import { itemDeclaration, type FieldDeclaration, type TextField } from '../index.js';
+import {
+  itemDeclaration,
+  type FieldDeclaration,
+  type KindDeclaration,
+  type TextField,
+} from '../index.js';
 import { someField, type Fields } from './field-values.js';
 
 /** Maximum pattern work of one record, and of one command or batch. */
@@ -18,20 +23,29 @@ export const TOO_MUCH_PATTERN_WORK =
 const recentPatterns = new Map<string, RE2JS>();
 const recentPatternsMax = 256;
 
-const compiledPattern = memoizeByObject(({ pattern = '' }: TextField): RE2JS => {
+const compiledPattern = memoizeByObject(({ pattern = '' }: Pick<TextField, 'pattern'>): RE2JS => {
   const compiled = recentPatterns.get(pattern) ?? RE2JS.compile(pattern);
   if (recentPatterns.size >= recentPatternsMax) recentPatterns.clear();
   recentPatterns.set(pattern, compiled);
   return compiled;
 });
 
-/** Returns true if a text field has no pattern, or if its pattern matches some part of `text`. */
-export const matchesPattern = (field: TextField, text: string): boolean =>
+/** Returns true if a field has no pattern, or if its pattern matches some part of `text`. */
+export const matchesPattern = (field: Pick<TextField, 'pattern'>, text: string): boolean =>
   field.pattern === undefined || compiledPattern(field).test(text);
 
+export const hasPattern = (
+  field: FieldDeclaration,
+): field is FieldDeclaration & { pattern: string } =>
+  (field.type === 'text' || field.type === 'id') && field.pattern !== undefined;
+
 /** Returns true if a field at any depth has a pattern. */
-export const hasPatterns = someField(
-  (field) => field.type === 'text' && field.pattern !== undefined,
+export const hasPatterns = someField(hasPattern);
+
+/** Returns a kind's fields together with those of its key fields that have a pattern. */
+export const fieldsWithKeyPatterns = memoizeByObject(
+  ({ fields, keyPatterns }: KindDeclaration): Fields =>
+    keyPatterns ? { ...keyPatterns, ...fields } : fields,
 );
 
 /** Returns the pattern work of a record's or a command's data, which need not be valid. */
@@ -46,7 +60,7 @@ export function patternWork(fields: Fields, data: unknown): number {
 
 function workOf(field: FieldDeclaration, value: unknown): number {
   if (field.type === 'object') return patternWork(field.fields, value);
-  if (field.type === 'text' && field.pattern !== undefined && typeof value === 'string') {
+  if (hasPattern(field) && typeof value === 'string') {
     return (value.length + 1) * compiledPattern(field).programSize();
   }
   if (field.type !== 'list' && field.type !== 'map') return 0;

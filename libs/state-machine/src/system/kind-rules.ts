@@ -5,13 +5,14 @@ import {
   type FieldError,
 } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
-import type { KindDeclaration } from '@metad/kinds';
+import { MANAGED_FIELDS_FEATURE_LEVEL, type KindDeclaration } from '@metad/kinds';
 import {
   isStricterKindDeclaration,
   HISTORY_RESUMED_ERROR,
   immutablePropertyErrors,
   isInFinalRewrite,
   needsFinalRewrite,
+  findLevel4DeclarationFeature,
   findRichDeclarationFeature,
   RICH_DECLARATIONS_FEATURE_LEVEL,
   parseKindDeclaration,
@@ -27,6 +28,12 @@ import { FEATURE_LEVELS, featureLevelError } from '../feature-level.js';
 const kindsMax = 200;
 /** Number of removed kinds without history whose names are remembered. The oldest is forgotten. */
 const removedWithoutHistoryMax = 1_000;
+
+/** The highest level comes first, so that an error names the level that suffices. */
+const FEATURES_BY_LEVEL = [
+  [MANAGED_FIELDS_FEATURE_LEVEL, findLevel4DeclarationFeature],
+  [RICH_DECLARATIONS_FEATURE_LEVEL, findRichDeclarationFeature],
+] as const;
 
 /**
  * A command that creates, changes or removes a dynamic kind (a record type declared at run time).
@@ -90,12 +97,10 @@ function applyKind(
   const others = declared.filter(({ kind }) => known === undefined || kind !== name);
   const isSame = known !== undefined && isJsonEqual(known.next ?? known.written, written);
   const after = (isSame ? parseKindDeclaration : parseNewKindDeclaration)(written, others);
-  if (featureLevel < RICH_DECLARATIONS_FEATURE_LEVEL) {
-    const feature = findRichDeclarationFeature(written);
-    if (feature !== null) {
-      const what = `${feature} of kind ${after.kind}`;
-      throw featureLevelError(what, RICH_DECLARATIONS_FEATURE_LEVEL, featureLevel);
-    }
+  for (const [level, findFeature] of FEATURES_BY_LEVEL) {
+    const feature = featureLevel < level ? findFeature(written) : null;
+    if (feature !== null)
+      throw featureLevelError(`${feature} of kind ${after.kind}`, level, featureLevel);
   }
   const generation = state.generation + 1;
   const { kind } = after;

@@ -12,7 +12,7 @@ const basicEnumValuesMax = 64;
 
 /**
  * Returns the path of the first part of a valid declaration that needs feature level 3, or null if
- * binaries of every level can parse the declaration.
+ * there is none.
  */
 export function findRichDeclarationFeature(written: unknown): string | null {
   const { key, fields, history } = kindDeclarationSchema.parse(written);
@@ -22,6 +22,22 @@ export function findRichDeclarationFeature(written: unknown): string | null {
   for (const [name, field] of Object.entries(fields)) {
     if (name.includes('_')) return `fields.${name}`;
     const option = findRichOption(field);
+    if (option !== undefined) return `fields.${name}.${option}`;
+  }
+  return null;
+}
+
+/**
+ * Returns the path of the first part of a valid declaration that needs feature level 4, or null if
+ * there is none. Even `reconciled: false` counts, because older binaries reject the property.
+ */
+export function findLevel4DeclarationFeature(written: unknown): string | null {
+  const { fields, reconciled, finalizers } = kindDeclarationSchema.parse(written);
+  if (reconciled !== undefined) return 'reconciled';
+  if (finalizers !== undefined) return 'finalizers';
+  for (const [name, field] of Object.entries(fields)) {
+    const options = field.type === 'id' ? ['pattern'] : ['remainderOf', 'consumes'];
+    const option = options.find((one) => one in field);
     if (option !== undefined) return `fields.${name}.${option}`;
   }
   return null;

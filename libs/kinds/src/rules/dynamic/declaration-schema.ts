@@ -8,6 +8,7 @@ import { DECLARATION_LIMITS } from './declaration-limits.js';
 const { fieldsMax, objectFieldsMax, indexesMax, valuesMax } = DECLARATION_LIMITS;
 const { aboutCharsMax, listMax, textLengthMax, patternCharsMax } = DECLARATION_LIMITS;
 const defaultListMax = 64;
+const finalizersMax = DELETION_FIELDS.finalizers.max;
 
 const NAME = '[a-z][a-zA-Z0-9_]{0,29}';
 const NESTED_NAME = '[a-zA-Z][a-zA-Z0-9_]{0,62}';
@@ -63,14 +64,17 @@ const namedFields = <Field extends z.ZodType>(
     .record(name, field, { error: ({ code }) => (code === 'invalid_key' ? rule : undefined) })
     .refine((all) => Object.keys(all).length <= max, `must have at most ${max} fields`);
 
+const pattern = z
+  .string()
+  .max(patternCharsMax, `must not exceed ${patternCharsMax} characters`)
+  .optional();
+
 const leafFieldSchemas = [
-  z.strictObject({ type: z.enum(['id', 'boolean', 'time', 'json']), ...options }),
+  z.strictObject({ type: z.enum(['boolean', 'time', 'json']), ...options }),
+  z.strictObject({ type: z.literal('id'), pattern, ...options }),
   z.strictObject({
     type: z.literal('text'),
-    pattern: z
-      .string()
-      .max(patternCharsMax, `must not exceed ${patternCharsMax} characters`)
-      .optional(),
+    pattern,
     minLength: count(0, textLengthMax).optional(),
     maxLength: count(1, textLengthMax).optional(),
     ...options,
@@ -189,7 +193,7 @@ export const kindDeclarationSchema = z.strictObject({
   finalizers: z
     .array(kindName)
     .min(1, 'must name a finalizer')
-    .max(DELETION_FIELDS.finalizers.max)
+    .max(finalizersMax, `must have at most ${finalizersMax} entries`)
     .optional(),
   history: z.boolean().optional(),
   parent: z

@@ -4,7 +4,7 @@ import type { FieldError } from '@metad/contract';
 import { RE2JS } from 're2js';
 import type { FieldDeclaration } from '../../declaration.js';
 import { fieldSchema, issuePath } from '../field-rules.js';
-import { MAX_PATTERN_WORK, patternWork } from '../patterns.js';
+import { hasPattern, MAX_PATTERN_WORK, patternWork } from '../patterns.js';
 import { DECLARATION_LIMITS } from './declaration-limits.js';
 import { walkFields, type DeclaredFields } from './read-fields.js';
 
@@ -23,7 +23,7 @@ function patternErrors(fields: DeclaredFields, path: string): FieldError[] {
   const seen = new Set<string>();
   let total = 0;
   for (const [at, field] of walkFields(fields, path)) {
-    if (field.type !== 'text' || field.pattern === undefined) continue;
+    if (!hasPattern(field)) continue;
     const add = (reason: string): void => void errors.push({ field: `${at}.pattern`, reason });
     let size: number;
     try {

@@ -24,15 +24,19 @@ interface Position {
   readonly isItem?: boolean;
   /** True if the declaration is nested in a list or a map, at any depth. */
   readonly isRepeated?: boolean;
+  /** Set only for the top-level fields of a kind. */
+  readonly role?: 'key' | 'data';
 }
 
 /**
  * Validates the structure of submitted fields at every depth, and returns their declarations.
- * `path` is the prefix of the paths in errors. Throws INVALID_ARGUMENT with the first errors.
+ * `path` is the prefix of the paths in errors. `key` names a kind's key fields, and is null for
+ * fields that are not part of a record. Throws INVALID_ARGUMENT with the first errors.
  */
 export function parseFields(
   submitted: Readonly<Record<string, unknown>>,
   path: string,
+  key: readonly string[] | null = null,
 ): DeclaredFields {
   const errors: FieldError[] = [];
   let count = 0;
@@ -40,7 +44,11 @@ export function parseFields(
   const parseNamed = (fields: object, at: Position): DeclaredFields =>
     Object.fromEntries(
       Object.entries(fields).map(([name, field]) => {
-        const position = { ...at, path: `${at.path}.${name}` };
+        const position: Position = {
+          ...at,
+          path: `${at.path}.${name}`,
+          ...(at.depth === 1 && key && { role: key.includes(name) ? 'key' : 'data' }),
+        };
         // Reject field names such as `toString`. Every JavaScript object inherits them, so the
         // field would seem to be present in every record.
         if (name in Object.prototype) {
@@ -100,7 +108,7 @@ const nestsDeeperThan = (value: unknown, levels: number): boolean =>
 /** Yields each option of a field that contradicts another option or the field's position. */
 function* optionErrors(
   field: SubmittedField,
-  { depth, isItem, isRepeated }: Position,
+  { depth, isItem, isRepeated, role }: Position,
 ): Generator<readonly [option: string, reason: string]> {
   const forItems = 'is not allowed for the items of a list or the values of a map';
   if (isItem && field.optional) yield ['optional', forItems];
@@ -122,6 +130,10 @@ function* optionErrors(
   if (field.type === 'text' && (field.minLength ?? 1) > (field.maxLength ?? textBytesMax)) {
     yield ['minLength', `must not be greater than maxLength, or ${textBytesMax} without it`];
   }
+  if (field.type === 'id' && field.pattern !== undefined && role !== 'key') {
+    yield ['pattern', 'is allowed for an id only in the key of a kind; use the type text'];
+  }
+  if (field.type === 'integer') yield* capacityOptionErrors(field, role);
   if (field.type !== 'enum') return;
   if (isRepeated && field.initial) yield ['initial', repeated];
   if (isRepeated && field.moves) yield ['moves', repeated];
@@ -132,6 +144,26 @@ function* optionErrors(
   if (first !== undefined) yield ['initial', `${first} is not one of the enum values`];
   const moved = unknown(Object.entries(moves).flat(2));
   if (moved !== undefined) yield ['moves', `${moved} is not one of the enum values`];
+}
+
+function* capacityOptionErrors(
+  field: Extract<SubmittedField, { type: 'integer' }>,
+  role: Position['role'],
+): Generator<readonly [option: string, reason: string]> {
+  const given = (...options: (keyof typeof field)[]) =>
+    options.filter((option) => (field[option] ?? false) !== false);
+  if (role !== 'data') {
+    for (const option of given('remainderOf', 'consumes')) {
+      yield [option, 'is allowed only for a top-level field of a kind that is not in the key'];
+    }
+  } else if (field.remainderOf !== undefined) {
+    for (const option of given('min', 'max', 'default', 'immutable', 'optional', 'consumes')) {
+      yield [option, 'is not allowed with remainderOf, because metad computes the field'];
+    }
+  } else if (field.consumes !== undefined) {
+    if (field.min === undefined) yield ['consumes', 'needs a min of 0 or more'];
+    else if (field.min < 0) yield ['min', 'must be 0 or more in a field that consumes'];
+  }
 }
 
 /**

@@ -112,7 +112,7 @@ describe('a submitted kind declaration', () => {
     [{ fields: { version: { type: 'text' } } }, 'fields.version version is a reserved field name'],
     [
       { fields: { region: { type: 'text' } } },
-      'fields.region.type must be integer; key fields that are ids must not be listed under fields',
+      'fields.region.type must be integer, or id with a pattern; other key fields must not be listed under fields',
     ],
     [
       { fields: { size: { type: 'integer', min: 2, max: 1 } } },

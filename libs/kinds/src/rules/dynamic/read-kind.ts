@@ -11,8 +11,10 @@ import {
 import { fieldAtPath } from '../../field-paths.js';
 import { DELETION_FIELDS, GENERATION_FIELDS } from '../../managed-fields.js';
 import { filterNameOf, toPascalCase, queryNames } from '../../names.js';
+import { fieldsWithKeyPatterns } from '../patterns.js';
 import { columnNameErrors } from './column-names.js';
 import { kindDeclarationSchema, type ValidatedKindProperties } from './declaration-schema.js';
+import { managedFieldErrors, unknownRemainderErrors } from './managed-field-errors.js';
 import { patternAndDefaultErrors } from './patterns-and-defaults.js';
 import { parseFields, type DeclaredFields } from './read-fields.js';
 
@@ -72,11 +74,14 @@ export function parseKindDeclaration(
 ): KindDeclaration {
   const whole = parseWithSchema(kindDeclarationSchema, written);
   const isOfKey = ([name]: [string, unknown]): boolean => whole.key.includes(name);
-  const fields = Object.entries(parseFields(whole.fields, 'fields'));
+  const fields = Object.entries(parseFields(whole.fields, 'fields', whole.key));
+  const submitted = Object.fromEntries(fields.filter((one) => !isOfKey(one)));
+  const misused = [...managedFieldErrors(whole, submitted)];
+  if (misused.length > 0) throw invalidArgumentError(misused);
   const form = {
     ...whole,
     fields: {
-      ...Object.fromEntries(fields.filter((one) => !isOfKey(one))),
+      ...submitted,
       ...(whole.reconciled && GENERATION_FIELDS),
       ...(whole.finalizers && DELETION_FIELDS),
     },
@@ -85,11 +90,20 @@ export function parseKindDeclaration(
   const faults = [...nameErrors(form, others), ...fieldErrors(form), ...indexErrors(form)];
   const parent = others.find(({ kind }) => kind === form.parent?.kind);
   faults.push(...ofKey.flatMap(keyFieldErrors), ...partitioningErrors(form, parent));
-  const numbered = Object.fromEntries(ofKey.map(([name, field]) => [name, numberedField(field)]));
+  const ids = ofKey.flatMap(([name, field]) =>
+    field.type === 'id' ? [[name, field] as const] : [],
+  );
+  const integers = ofKey.filter(([, { type }]) => type === 'integer');
+  const numbered = Object.fromEntries(
+    integers.map(([name, field]) => [name, numberedField(field)]),
+  );
   if (parent !== undefined) faults.push(...parentKeyErrors(form, numbered, parent));
   if (faults.length > 0) throw invalidArgumentError(faults);
-  const complete = completed(form, parent);
-  return ofKey.length === 0 ? complete : { ...complete, numbered };
+  return {
+    ...completed(form, parent),
+    ...(integers.length > 0 && { numbered }),
+    ...(ids.length > 0 && { keyPatterns: Object.fromEntries(ids) }),
+  };
 }
 
 /**
@@ -102,7 +116,10 @@ export function parseNewKindDeclaration(
   others: readonly KindDeclaration[],
 ): KindDeclaration {
   const kind = parseKindDeclaration(written, others);
-  const faults = [...patternAndDefaultErrors(kind.fields, 'fields'), ...columnNameErrors(kind)];
+  const faults = [
+    ...patternAndDefaultErrors(fieldsWithKeyPatterns(kind), 'fields'),
+    ...columnNameErrors(kind),
+  ];
   if (hasReservedPgPrefix(kind.kind)) {
     faults.push({
       field: 'kind',
@@ -114,6 +131,7 @@ export function parseNewKindDeclaration(
     const reason = `${parent.kind} has a TTL, so it cannot be a parent: its expiry would orphan child records`;
     faults.push({ field: 'parent.kind', reason });
   }
+  if (parent !== undefined) faults.push(...unknownRemainderErrors(kind, parent));
   const liesAlone = kind.key.every((name) => kind.partitionKey.includes(`{${name}}`));
   if (kind.unique !== undefined && liesAlone) {
     const reason =
@@ -138,19 +156,21 @@ const numberedField = (field: FieldDeclaration): IntegerKeyField => {
 
 function keyFieldErrors([name, field]: [string, FieldDeclaration]): FieldError[] {
   const path = `fields.${name}`;
-  if (field.type !== 'integer') {
+  if (field.type === 'id' ? field.pattern === undefined : field.type !== 'integer') {
     return [
       {
         field: `${path}.type`,
-        reason: 'must be integer; key fields that are ids must not be listed under fields',
+        reason:
+          'must be integer, or id with a pattern; other key fields must not be listed under fields',
       },
     ];
   }
-  const { min = 0, max = min } = field;
   const option = (['optional', 'default', 'immutable'] as const).find(
     (one) => field[one] !== undefined,
   );
   if (option) return [{ field: `${path}.${option}`, reason: 'is not allowed for a key field' }];
+  if (field.type !== 'integer') return [];
+  const { min = 0, max = min } = field;
   if (min < 0) return [{ field: `${path}.min`, reason: 'must be 0 or more in a key' }];
   return min > max ? [{ field: `${path}.min`, reason: 'must not be greater than max' }] : [];
 }
@@ -329,7 +349,18 @@ function indexErrors({ key, fields, indexes, unique, owner }: ParsedKindDeclarat
         ? check(`indexes.${at}`, index, true)
         : index.flatMap((name) => check(`indexes.${at}`, name, false)),
     ),
-    ...unique.flatMap((names, at) => names.flatMap((name) => check(`unique.${at}`, name, false))),
+    ...unique.flatMap((names, at) =>
+      names.flatMap((name) =>
+        fields[name]?.managed
+          ? [
+              {
+                field: `unique.${at}`,
+                reason: `${name} is a managed field, which cannot be unique`,
+              },
+            ]
+          : check(`unique.${at}`, name, false),
+      ),
+    ),
   ];
 }
 

@@ -1,0 +1,109 @@
+// Checks the options that give a kind managed fields: `reconciled`, `finalizers`, `remainderOf` and
+// `consumes`. Every path names something that the submitted declaration contains.
+import type { FieldError } from '@metad/contract';
+import type { KindDeclaration } from '../../declaration.js';
+import { fieldAtPath } from '../../field-paths.js';
+import { DELETION_FIELDS, GENERATION_FIELDS } from '../../managed-fields.js';
+import { filterNameOf } from '../../names.js';
+import { columnNameForField } from '../../presentation/columns.js';
+import type { ValidatedKindProperties } from './declaration-schema.js';
+import type { DeclaredFields } from './read-fields.js';
+
+type Properties = Omit<ValidatedKindProperties, 'fields'>;
+
+/** Returns the name of each field that has a capacity option, with the option's value. */
+export const fieldsWithOption = (
+  fields: DeclaredFields,
+  option: 'remainderOf' | 'consumes',
+): (readonly [name: string, target: string])[] =>
+  Object.entries(fields).flatMap(([name, field]) => {
+    const target = field.type === 'integer' ? field[option] : undefined;
+    return target === undefined ? [] : [[name, target] as const];
+  });
+
+/** Checks one declaration by itself. `fields` are the submitted fields that are not in the key. */
+export function* managedFieldErrors(
+  kind: Properties,
+  fields: DeclaredFields,
+): Generator<FieldError> {
+  if (kind.reconciled) yield* collisions(kind, fields, 'reconciled', GENERATION_FIELDS);
+  if (kind.finalizers) yield* collisions(kind, fields, 'finalizers', DELETION_FIELDS);
+  yield* finalizerErrors(kind);
+  yield* remainderErrors(kind, fields);
+  if (kind.parent?.required === true) return;
+  for (const [name] of fieldsWithOption(fields, 'consumes')) {
+    yield { field: `fields.${name}.consumes`, reason: 'needs a parent with required: true' };
+  }
+}
+
+/** Checks that every consuming field names a remainder of the parent kind. */
+export function unknownRemainderErrors(
+  { fields }: KindDeclaration,
+  parent: KindDeclaration,
+): FieldError[] {
+  const known = fieldsWithOption(parent.fields, 'remainderOf').map(([name]) => name);
+  return fieldsWithOption(fields, 'consumes')
+    .filter(([, remainder]) => !known.includes(remainder))
+    .map(([name]) => ({
+      field: `fields.${name}.consumes`,
+      reason: `must name a field of ${parent.kind} that has remainderOf; it has ${known.join(', ') || 'none'}`,
+    }));
+}
+
+/** Yields the fields that have the name, the SQL column or the filter of a field in `added`. */
+function* collisions(
+  { key }: Properties,
+  fields: DeclaredFields,
+  option: string,
+  added: DeclaredFields,
+): Generator<FieldError> {
+  for (const name of [...key, ...Object.keys(fields)]) {
+    const managed = Object.keys(added).find(
+      (one) =>
+        columnNameForField(one) === columnNameForField(name) ||
+        filterNameOf({ fields: added }, one) === filterNameOf({ fields }, name),
+    );
+    if (managed === undefined) continue;
+    yield {
+      field: key.includes(name) ? `key.${key.indexOf(name)}` : `fields.${name}`,
+      reason: `collides with the managed field ${managed}, which the option ${option} adds`,
+    };
+  }
+}
+
+function* finalizerErrors({ finalizers, reconciled, ttl }: Properties): Generator<FieldError> {
+  if (finalizers === undefined) return;
+  if (!reconciled) yield { field: 'finalizers', reason: 'needs reconciled: true' };
+  if (ttl !== undefined) {
+    yield {
+      field: 'ttl',
+      reason: 'is not allowed with finalizers, because an expiry would skip them',
+    };
+  }
+  for (const [at, name] of finalizers.entries()) {
+    if (finalizers.indexOf(name) < at)
+      yield { field: `finalizers.${at}`, reason: `names ${name} twice` };
+  }
+}
+
+function* remainderErrors(
+  { ttl, reconciled }: Properties,
+  fields: DeclaredFields,
+): Generator<FieldError> {
+  const remainders = fieldsWithOption(fields, 'remainderOf');
+  if (remainders.length > 0 && ttl !== undefined) {
+    yield { field: 'ttl', reason: 'is not allowed in a kind that has a remainder' };
+  }
+  for (const [name, target] of remainders) {
+    const field = `fields.${name}.remainderOf`;
+    const capacity = fieldAtPath({ fields }, target);
+    if (capacity?.type !== 'integer' || capacity.managed) {
+      yield {
+        field,
+        reason: 'must name a top-level integer field that is neither managed nor in the key',
+      };
+    } else if (reconciled && name === 'status') {
+      yield { field, reason: 'is not allowed for status, which reconcilers write' };
+    }
+  }
+}
