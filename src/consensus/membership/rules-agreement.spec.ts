@@ -7,6 +7,7 @@ import {
   type SystemCommandResult,
 } from '@metad/state-machine';
 import { asLogIndex, asLogTime, asNodeName, asRaftTerm } from '@metad/foundation';
+import { compileKinds } from '@metad/kinds/custom';
 import type { Logger } from '../../common/logger.js';
 import type { PeerAdminClient } from './peer-admin-client.js';
 import { RulesAgreement, type NodeFingerprintAndZoneReport } from './rules-agreement.js';
@@ -101,6 +102,38 @@ class Cluster {
     return this.machine.apply({ ...about, data } as never, undefined) as SystemCommandResult;
   }
 }
+
+describe('a TypeScript kind', () => {
+  const cpu = { type: 'integer' };
+  const lifecycle = { reconciled: true, finalizers: ['dns'] };
+  const fingerprintOf = (more: object | null) =>
+    compileKinds(more ? [{ kind: 'pool', about: 'Pools', key: ['name'], ...more }] : []).fingerprint;
+
+  async function upgrade(from: object | null, to: object) {
+    const cluster = new Cluster(fingerprintOf(from));
+    for (const name of names) cluster.start(name, fingerprintOf(to));
+    await cluster.round();
+    return cluster;
+  }
+
+  it.each<[object, object]>([
+    [{}, { reconciled: true }],
+    [lifecycle, {}],
+    [lifecycle, { ...lifecycle, finalizers: ['dns', 'cloud'] }],
+    [{ fields: { cpu } }, { fields: { cpu, free: { ...cpu, remainderOf: 'cpu' } } }],
+  ])('cannot change from %j to %j, and the old binary still starts', async (from, to) => {
+    const cluster = await upgrade(from, to);
+    expect(cluster.of('n1')).toMatchObject({ mayDecide: false, fatal: expect.stringContaining('kind pool cannot change its options') });
+    cluster.start('n1', fingerprintOf(from));
+    await cluster.round();
+    expect(cluster.of('n1')).toMatchObject({ mayDecide: true, fatal: null });
+  });
+
+  it.each([[null], [lifecycle]])('can have managed fields after %j', async (from) => {
+    const cluster = await upgrade(from, { ...lifecycle, fields: { cpu: { ...cpu, optional: true } } });
+    expect(cluster.of('n1')).toMatchObject({ mayDecide: true, fatal: null });
+  });
+});
 
 describe('nodes agree on their rules', () => {
   it('at once if no node has custom rules', () => {

@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import type { CompiledInKinds } from '@metad/kinds/custom';
+import { findPermanentOptionChange, type CompiledInKinds } from '@metad/kinds/custom';
 import { PeriodicTask, type Clock } from '@metad/foundation';
 import { hasSameJsonContent } from '@metad/eventsourcing';
 import {
@@ -125,6 +125,11 @@ export class RulesAgreement implements BackgroundTask {
       this.compareFingerprints(this.state);
     }
     const { agreed, others } = this.state.rules ?? DEFAULT_BUSINESS_RULES_FINGERPRINTS;
+    const forbidden = findPermanentOptionChange(agreed, rules);
+    if (forbidden !== null) {
+      this.fatalErrors.report(new Error(forbidden));
+      return;
+    }
     const own = this.state.members.find((member) => member.node === node);
     const isKnown =
       own?.zone === (zone ?? undefined) && hasSameJsonContent(others[node] ?? agreed, rules);

@@ -1,7 +1,7 @@
 import { hashContent } from '@metad/eventsourcing';
 import type { ProjectionDefinition } from '@metad/projection';
 import type { KindDeclaration } from '../index.js';
-import { BUILT_IN_KINDS, KindRegistry } from '../rules/index.js';
+import { BUILT_IN_KINDS, fieldsWithOption, KindRegistry } from '../rules/index.js';
 import type { CustomKindWithRules } from './custom-kind.js';
 import type { UntypedCustomProjection } from './custom-projection.js';
 import { buildCustomProjection } from './build-projection.js';
@@ -37,6 +37,9 @@ export const BUILT_IN_COMPILED_KINDS: CompiledInKinds = {
   projections: [],
 };
 
+/** The fingerprint of a built-in kind that the binary omits. */
+const LEFT_OUT = 'left out';
+
 /**
  * Validates and compiles an application's custom kinds and projections. A parent kind must be
  * listed before its children. Throws INVALID_ARGUMENT with all errors of the first invalid kind, or
@@ -51,14 +54,13 @@ export function compileKinds(
   const definitions = withBuiltIn ? [...BUILT_IN_KINDS.kinds] : [];
   const leftOut = withBuiltIn
     ? []
-    : BUILT_IN_KINDS.kinds.map(({ kind }) => [kind, 'left out'] as const);
+    : BUILT_IN_KINDS.kinds.map(({ kind }) => [kind, LEFT_OUT] as const);
   const fingerprint: Record<string, string> = Object.fromEntries(leftOut);
   for (const kind of kinds) {
     const others = definitions.map(({ declaration }): KindDeclaration => declaration);
-    definitions.push(
-      withErrorPrefix(`kind ${kind.kind}`, () => buildCustomKind(kind, others, onFailure)),
-    );
-    fingerprint[kind.kind] = fingerprintOf(kind);
+    const definition = withErrorPrefix(`kind ${kind.kind}`, () => buildCustomKind(kind, others, onFailure));
+    definitions.push(definition);
+    fingerprint[kind.kind] = fingerprintOf(kind) + permanentOptionsSuffix(definition.declaration);
   }
   const declarations = definitions.map(({ declaration }): KindDeclaration => declaration);
   const written = validateProjections(projections, declarations);
@@ -75,4 +77,34 @@ function fingerprintOf({ rules, ...written }: CustomKindWithRules): string {
   const { high, low } = hashContent({ written, commands, events });
   const digest = [high, low].map((lane) => (lane >>> 0).toString(16).padStart(8, '0')).join('');
   return `rules ${version}, declaration ${digest}`;
+}
+
+const OPTIONS_SEPARATOR = ', options ';
+
+/**
+ * Returns the end of a fingerprint, which lists the options that a compiled-in kind has from its
+ * first version or never. The declaration is not in the log, so old entries would replay to other
+ * records and versions if these options changed. The text is stored and must keep its form.
+ */
+function permanentOptionsSuffix({ reconciled, finalizers, fields }: KindDeclaration): string {
+  const options = [
+    ...(reconciled ? ['reconciled'] : []),
+    ...(finalizers ? [`finalizers ${finalizers.join(' ')}`] : []),
+    ...(['remainderOf', 'consumes'] as const).flatMap((option) =>
+      fieldsWithOption(fields, option).map(([name, target]) => `${name} ${option} ${target}`)),
+  ];
+  return options.length === 0 ? '' : OPTIONS_SEPARATOR + options.sort().join('; ');
+}
+
+/** Returns the reason why the fingerprints `own` must not replace `agreed`, or null if they may. */
+export function findPermanentOptionChange(agreed: CompiledInKinds['fingerprint'], own: CompiledInKinds['fingerprint']): string | null {
+  const optionsOf = (text: string): string => text.split(OPTIONS_SEPARATOR)[1] ?? 'none';
+  for (const [kind, fingerprint] of Object.entries(agreed)) {
+    if (!Object.hasOwn(own, kind) || fingerprint === LEFT_OUT || own[kind] === LEFT_OUT) continue;
+    const [was, is] = [optionsOf(fingerprint), optionsOf(own[kind] as string)];
+    if (was === is) continue;
+    return `the TypeScript kind ${kind} cannot change its options from (${was}) to (${is}); ` +
+      'keep the options of its first version, or define a kind with another name';
+  }
+  return null;
 }

@@ -7,6 +7,8 @@ import {
 import { isJsonEqual } from '@metad/eventsourcing';
 import { MANAGED_FIELDS_FEATURE_LEVEL, type KindDeclaration } from '@metad/kinds';
 import {
+  capacityKindNames,
+  fieldsWithOption,
   isStricterKindDeclaration,
   HISTORY_RESUMED_ERROR,
   immutablePropertyErrors,
@@ -112,12 +114,14 @@ function applyKind(
     if (after.history !== false && state.removedWithoutHistory?.includes(kind)) {
       throw invalidArgumentError([HISTORY_RESUMED_ERROR]);
     }
+    assertNoPendingCapacityChange(state, [after]);
     return becomes(state, { kind, written, since: generation, generation });
   }
   if (isSame && known.refused === undefined) return state;
   assertNoPendingChange(known);
   const before = declared.find((one) => one.kind === kind) as typeof after;
-  const faults = [...immutablePropertyErrors(before, after), ...parentTtlErrors(after, others)];
+  assertNoPendingCapacityChange(state, [before, after]);
+  const faults = [...immutablePropertyErrors(before, after), ...parentTtlErrors(after, others), ...consumedRemainderErrors(after, others)];
   if (faults.length > 0) throw invalidArgumentError(faults);
   const { since } = known;
   return isStricterKindDeclaration(before, after)
@@ -137,6 +141,16 @@ function parentTtlErrors(
   ];
 }
 
+/** Rejects the removal of a remainder that a child kind consumes. */
+const consumedRemainderErrors = ({ kind, fields }: KindDeclaration, others: readonly KindDeclaration[]): FieldError[] =>
+  others.filter(({ parent }) => parent?.kind === kind).flatMap((child) =>
+    fieldsWithOption(child.fields, 'consumes')
+      .filter(([, remainder]) => fields[remainder] === undefined)
+      .map(([name, remainder]) => ({
+        field: `fields.${remainder}`,
+        reason: `cannot be removed while the field ${name} of kind ${child.kind} consumes it`,
+      })));
+
 function removeKind(
   state: ActiveKinds,
   { kind, withRecords }: CommandOf<'RemoveKind'>,
@@ -155,6 +169,7 @@ function removeKind(
     const message = `cannot remove kind ${kind}: it is the parent of ${child.kind}; remove ${child.kind} first`;
     throw new MetadError('RULE_VIOLATED', message, { rule: 'kind-without-children' });
   }
+  assertNoPendingCapacityChange(state, state.declarations.filter((one) => one.kind === kind));
   const { written, since } = known;
   const generation = state.generation + 1;
   const going = { kind, written, since, generation, next: null };
@@ -200,6 +215,19 @@ function assertNoPendingChange({ kind, next }: DynamicKind): void {
   if (next === undefined) return;
   const message = `another change to kind ${kind} is in progress; wait until it has finished`;
   throw new MetadError('RULE_VIOLATED', message, { rule: 'one-change-at-a-time', kind });
+}
+
+/**
+ * Allows one pending change among the kinds that share remainders. Each change can be rejected by
+ * itself, so the check of one must not rely on the outcome of another.
+ */
+function assertNoPendingCapacityChange({ applied, registry }: ActiveKinds, declarations: readonly KindDeclaration[]): void {
+  const affected = declarations.flatMap(capacityKindNames);
+  for (const other of applied) {
+    const definition = registry.kind(other.kind);
+    const names = [definition, definition?.next].flatMap((one) => one ? capacityKindNames(one.declaration) : []);
+    if (names.some((name) => affected.includes(name))) assertNoPendingChange(other);
+  }
 }
 
 function becomes({ applied }: DynamicKindSet, now: DynamicKind): DynamicKindSet {

@@ -35,10 +35,10 @@ export interface DynamicKind {
 }
 
 /**
- * Returns true during the last step of a change that removes a field with a default or gives a field
- * a default. The new declaration is in effect, and the change stays pending until the affected
- * records have been rewritten. The records are rewritten with ordinary commands, so replicas of
- * every release apply this step alike.
+ * Returns true during the last step of a change for which `needsFinalRewrite` holds. The new
+ * declaration is in effect, and the change stays pending until the affected records have been
+ * rewritten. The records are rewritten with ordinary commands, so replicas of every release apply
+ * this step alike.
  */
 export const isInFinalRewrite = ({ written, next }: DynamicKind): boolean =>
   next !== undefined && isJsonEqual(next, written);

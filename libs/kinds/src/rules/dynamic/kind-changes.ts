@@ -3,6 +3,7 @@ import { isJsonEqual } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
 import {
   fieldDefaultValue,
+  GENERATION_FIELDS,
   isOptionalField,
   itemDeclaration,
   type FieldDeclaration,
@@ -11,6 +12,7 @@ import {
   type TextField,
 } from '../../index.js';
 import { textBytesMax } from '../fields.js';
+import { fieldsWithOption } from './managed-field-errors.js';
 import type { DeclaredFields } from './read-fields.js';
 
 /** One field in two declarations of a kind. Only one of the declarations may lack the field. */
@@ -77,11 +79,24 @@ export function immutablePropertyErrors(
       reason: 'cannot be changed, because it determines the partition of each record',
     });
   }
+  faults.push(...managedNameErrors(before, after));
   for (const { path, was, is } of pairFields(before.fields, after.fields)) {
-    if (was !== undefined && is !== undefined) lasts(`${path}.type`, typeOf(was), typeOf(is));
+    if (was && is && was.managed === is.managed) lasts(`${path}.type`, typeOf(was), typeOf(is));
   }
   if (before.history === false && after.history !== false) faults.push(HISTORY_RESUMED_ERROR);
   return faults;
+}
+
+/** Returns an error for each field that is managed in one declaration and ordinary in the other. */
+export function managedNameErrors(before: KindDeclaration, after: KindDeclaration): FieldError[] {
+  return Object.entries(after.fields).flatMap(([name, is]) => {
+    const was = before.fields[name];
+    if (was === undefined || was.managed === is.managed) return [];
+    const option = name in GENERATION_FIELDS ? 'reconciled' : 'finalizers';
+    const field = is.managed && !('remainderOf' in is) ? option : `fields.${name}`;
+    const reason = `cannot make the existing field ${name} ${is.managed ? 'managed' : 'ordinary'}; remove that field in a change of its own first`;
+    return [{ field, reason }];
+  });
 }
 
 /** The error for a declaration that keeps history under a name whose history was switched off. */
@@ -118,12 +133,37 @@ export const replacesDefault = (before: KindDeclaration, after: KindDeclaration)
     (pair) => changesDefault(pair) && hasDefault(pair.was as FieldDeclaration),
   );
 
+/** Returns everything in a declaration that determines remainders, its own or its parent's. */
+const capacityOf = ({ fields }: KindDeclaration): object =>
+  Object.fromEntries([
+    ...fieldsWithOption(fields, 'remainderOf').map(([name, capacity]) => [name, [capacity, fields[capacity]?.default ?? 0]] as const),
+    ...fieldsWithOption(fields, 'consumes').map(([name, remainder]) => [name, [remainder, fields[name]?.default ?? 0]] as const),
+  ]);
+
+/** Returns true if `after` may give records of the kind, or their parents, other remainders. */
+export const changesCapacity = (before: KindDeclaration, after: KindDeclaration): boolean =>
+  !isJsonEqual(capacityOf(before), capacityOf(after));
+
+/** Returns the names of the kinds whose remainders depend on a declaration. */
+export const capacityKindNames = ({ kind, fields, parent }: KindDeclaration): string[] => [
+  ...(fieldsWithOption(fields, 'remainderOf').length > 0 ? [kind] : []),
+  ...(parent && fieldsWithOption(fields, 'consumes').length > 0 ? [parent.kind] : []),
+];
+
+export const removedFinalizers = (before: KindDeclaration, after: KindDeclaration): string[] =>
+  (before.finalizers ?? []).filter((name) => !after.finalizers?.includes(name));
+
+const changesManagedValues = (before: KindDeclaration, after: KindDeclaration): boolean =>
+  before.reconciled !== after.reconciled || changesCapacity(before, after);
+
 /**
  * Returns true if records must be rewritten once `after` is in effect. Records store the default of
  * a removed field, which must be dropped. A field that gains a default changes the records that
- * lack the field, which history and watchers must see.
+ * lack the field, which history and watchers must see. Managed fields must be added, dropped or
+ * computed again.
  */
 export const needsFinalRewrite = (before: KindDeclaration, after: KindDeclaration): boolean =>
+  changesManagedValues(before, after) ||
   someField(before, after, (pair) => {
     const { was, is } = pair;
     if (was === undefined) return false;
@@ -132,13 +172,16 @@ export const needsFinalRewrite = (before: KindDeclaration, after: KindDeclaratio
 
 /**
  * Returns true if existing records must be checked before `after` replaces `before`, because a
- * record could become invalid or show another default.
+ * record could become invalid or show other values.
  */
 export const isStricterKindDeclaration = (
   before: KindDeclaration,
   after: KindDeclaration,
 ): boolean =>
   someField(before, after, (pair) => narrows(pair) || changesDefault(pair)) ||
+  changesManagedValues(before, after) ||
+  removedFinalizers(before, after).length > 0 ||
+  Object.entries(after.keyPatterns ?? {}).some(([name, { pattern }]) => pattern !== before.keyPatterns?.[name]?.pattern) ||
   (before.owner === true && after.owner !== true) ||
   (before.ttl !== after.ttl && after.ttl !== 'optional') ||
   (after.parent?.required === true && before.parent?.required !== true) ||

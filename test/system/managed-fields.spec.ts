@@ -1,0 +1,152 @@
+import { randomUUID } from 'node:crypto';
+import { renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { MetadClient } from '@metad/client';
+import { stringify } from 'yaml';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
+import { eventually, patienceMs } from '../fixtures/eventually.js';
+import { ProcessUnderTest } from '../fixtures/process-under-test.js';
+
+// Kinds with records gain managed fields, are rebuilt and restored, and lose the fields again. Each
+// test builds on the tests before it. The restore needs a cluster of its own.
+
+const main = fileURLToPath(new URL('../../dist/src/main.js', import.meta.url));
+
+const cpu = { type: 'integer', min: 0 };
+const plainMachine = { kind: 'machine', about: 'Machines', key: ['machine'], fields: { cpu } };
+const machine = { ...plainMachine, fields: { cpu, freeCpu: { type: 'integer', remainderOf: 'cpu' } }, indexes: ['freeCpu'] };
+const plainJob = { kind: 'job', about: 'Jobs', key: ['machine', 'name'], parent: { kind: 'machine', by: ['machine'], required: true }, fields: { cpu } };
+const job = { ...plainJob, fields: { cpu: { ...cpu, consumes: 'freeCpu' } }, reconciled: true, finalizers: ['cloud'], indexes: ['deletingAt', 'finalizers'] };
+
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start({ nodes: 1, database: true });
+});
+afterAll(() => cluster.close());
+
+const run = (...args: string[]) => cluster.metactl(args, { METAD_NAMESPACE: 'prod' });
+
+async function metactl(...args: string[]): Promise<any> {
+  const { code, out, err } = await run(...args, '-o', 'json');
+  if (code !== 0) throw new Error(`metactl ${args.join(' ')} exited with ${code}: ${out}${err}`);
+  return JSON.parse(out);
+}
+
+function apply(...kinds: object[]) {
+  const file = join(cluster.folder, 'kinds.yaml');
+  writeFileSync(file, kinds.map((kind) => stringify(kind)).join('---\n'));
+  return run('kind', 'apply', '-f', file);
+}
+
+const send = (name: string, data: object) => cluster.request(`cmd.prod.${name}`, { commandId: randomUUID(), data });
+const command = async (name: string, data: object) => expect((await send(name, data)).error).toBeUndefined();
+const get = async (kind: string, id: string) => (await metactl('get', kind, id)).item;
+
+const expectEventually = (read: () => Promise<unknown>, expected: Record<string, unknown>[]) =>
+  eventually('the read model has caught up', async () => {
+    expect(await read()).toMatchObject(expected);
+    return true;
+  });
+const expectRows = (sql: string, rows: Record<string, unknown>[]) => expectEventually(() => cluster.rows('n1', sql), rows);
+
+async function expectReadModel(): Promise<void> {
+  for (const suffix of ['', "_as_of('2999-01-01Z')"]) {
+    await expectRows(`SELECT free_cpu::int FROM machine${suffix} ORDER BY machine`, [{ free_cpu: 3 }, { free_cpu: 0 }]);
+    await expectRows(
+      `SELECT name, finalizers, deleting_at IS NOT NULL AS deleting, generation = observed_generation AS done
+        FROM job${suffix} ORDER BY name`,
+      [
+        { name: 'x', finalizers: null, deleting: false, done: true },
+        { name: 'y', finalizers: ['cloud'], deleting: true, done: null },
+        { name: 'z', finalizers: null, deleting: false, done: null },
+      ]);
+  }
+  await expectRows(
+    `SELECT (record ->> 'freeCpu')::int AS free FROM change WHERE kind = 'machine' AND id = 'a' ORDER BY version`,
+    [null, 8, 5, 3].map((free) => ({ free })));
+  await expectEventually(() => metactl('list', 'machines', '--where', 'freeCpu>=1'), [await get('machine', 'a')]);
+  await expectEventually(() => metactl('list', 'jobs', '--where', 'finalizer=cloud'), [await get('job', 'b/y')]);
+}
+
+describe('kinds that have records', () => {
+  it('reject an invalid option with its line', async () => {
+    expect(await apply(plainMachine, plainJob)).toMatchObject({ code: 0 });
+    for (const name of ['a', 'b']) await command('PutMachine', { machine: name, cpu: 8 });
+    await command('PutJob', { machine: 'a', name: 'x', cpu: 3 });
+    await command('PutJob', { machine: 'b', name: 'y', cpu: 9 });
+    expect((await apply(job)).err).toMatch(/kinds.yaml:15:\d+ +fields.cpu.consumes +must name/);
+  });
+
+  it('do not begin to consume while a parent would be overcommitted', async () => {
+    expect(await apply(machine, job)).toMatchObject({ code: 4, err: expect.stringContaining('machine b would have freeCpu -1') });
+    expect((await get('machine', 'b')).data.freeCpu).toBe(8);
+    expect((await metactl('kind', 'show', 'job')).refused.records).toMatchObject([{ id: 'b' }]);
+  });
+
+  it('are rewritten before kind apply returns', async () => {
+    await command('PatchMachine', { machine: 'b', cpu: 9 });
+    expect(await apply(machine, job)).toMatchObject({ code: 0 });
+    expect((await get('machine', 'a')).data.freeCpu).toBe(5);
+    const { version, data } = await get('job', 'a/x');
+    expect(data.generation).toBe(version);
+    await command('PatchJob', { machine: 'a', name: 'x', observedGeneration: version });
+  });
+
+  it("show a child's command to the watchers of its parent", async () => {
+    const { url: servers, cluster: name } = cluster.broker;
+    const client = await MetadClient.connect({ servers, cluster: name, namespace: 'prod', timeoutMs: patienceMs });
+    try {
+      const caches = [client.cache('machine'), client.cache('job')];
+      for (const cache of caches) await cache.ready();
+      await command('PutJob', { machine: 'a', name: 'z', cpu: 2 });
+      await expectEventually(async () => [caches[0]!.get('a'), caches[1]!.get('a/z')], [{ data: { freeCpu: 3 } }, { data: { cpu: 2 } }]);
+    } finally {
+      await client.close();
+    }
+  });
+
+  it('have managed fields in SQL, in history and in lists', async () => {
+    await command('DeleteJob', { machine: 'b', name: 'y' });
+    await expectReadModel();
+  });
+
+  it('have the same rows after a rebuild', async () => {
+    for (const name of ['machine', 'job', 'history']) {
+      await eventually(`${name} is rebuilt`, () => metactl('projection', 'rebuild', name));
+      await metactl('projection', 'verify', name);
+    }
+    await expectReadModel();
+  });
+
+  it('keep their remainders and owed finalizers in a restore', async () => {
+    const backup = join(cluster.folder, 'backup');
+    await metactl('backup', 'create', backup);
+    await cluster.stop('n1');
+    renameSync(cluster.disk('n1'), cluster.disk('lost'));
+    const restoring = new ProcessUnderTest(main, ['restore', backup], {
+      METAD_NODE: 'n1',
+      METAD_CLUSTER: cluster.broker.cluster,
+      METAD_DATA_DIR: cluster.disk('n1'),
+    });
+    expect([await restoring.exited(), restoring.text]).toEqual([0, expect.any(String)]);
+    await cluster.start('n1');
+    await cluster.settled();
+    await expectReadModel();
+    expect((await send('PutJob', { machine: 'a', name: 'big', cpu: 4 })).error).toMatchObject({ details: { rule: 'capacity', available: 3 } });
+    expect((await apply(plainJob)).err).toMatch(/b\/y.*owes the finalizer cloud/);
+  });
+
+  it('lose the fields and their columns again', async () => {
+    await command('FinalizeJob', { machine: 'b', name: 'y', finalizer: 'cloud' });
+    for (const kind of [plainJob, plainMachine]) expect(await apply(kind)).toMatchObject({ code: 0 });
+    expect((await get('machine', 'a')).data).toEqual({ machine: 'a', cpu: 8 });
+    expect((await get('job', 'a/x')).data).toEqual({ machine: 'a', name: 'x', cpu: 3 });
+    await expectRows(
+      `SELECT DISTINCT (to_jsonb(j) || to_jsonb(m)) ?| '{free_cpu,generation,finalizers}' AS managed FROM job j, machine m`,
+      [{ managed: false }]);
+    expect(await metactl('dead-letter', 'list')).toEqual([]);
+  });
+});
