@@ -14,6 +14,7 @@ import { decideKindCommand, type KindDeclarationCommand } from '@metad/state-mac
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import {
   diffKindDeclarations,
+  type ActiveKinds,
   type DynamicKind,
   type RecordBlockingKindChange,
   type RejectedKindDeclarationChange,
@@ -48,6 +49,8 @@ const leaderMs = 1_000;
 interface ApplyRequest {
   readonly written: Readonly<Record<string, unknown>>;
   readonly dryRun: boolean;
+  /** Declarations that a dry run treats as applied, such as a parent in the same file. */
+  readonly assume?: readonly ApplyRequest['written'][] | undefined;
 }
 
 interface RemoveRequest {
@@ -125,11 +128,20 @@ export class KindAdministration {
     }
   }
 
-  private async applyDeclaration({ written, dryRun }: ApplyRequest): Promise<KindOutcome> {
+  private async applyDeclaration({
+    written,
+    dryRun,
+    assume = [],
+  }: ApplyRequest): Promise<KindOutcome> {
     await this.leader.caughtUp();
     const command = { type: 'ApplyKind', written } as const;
     const before = this.kinds.now;
-    const after = decideKindCommand(before, command, this.directory.cluster().featureLevel);
+    const { featureLevel } = this.directory.cluster();
+    const assumed = assume.reduce<ActiveKinds>(
+      (kinds, each) => asIfApplied(kinds, each, featureLevel),
+      before,
+    );
+    const after = decideKindCommand(assumed, command, featureLevel);
     const kind = String(written['kind']);
     const table = kind.replaceAll('-', '_');
     if (this.application.projections.some(({ name }) => name === table)) {
@@ -293,6 +305,24 @@ export class KindAdministration {
     }
     return true;
   }
+}
+
+/** Returns the kinds that result from a declaration if all records satisfy it. Changes nothing. */
+function asIfApplied(
+  before: ActiveKinds,
+  written: ApplyRequest['written'],
+  featureLevel: number,
+): ActiveKinds {
+  const kind = String(written['kind']);
+  let kinds = before.following(
+    decideKindCommand(before, { type: 'ApplyKind', written }, featureLevel),
+  );
+  for (let pending = kinds.find(kind); pending?.next !== undefined; pending = kinds.find(kind)) {
+    const { generation } = pending;
+    const settlement = { type: 'SettleKind', kind, generation, refused: null } as const;
+    kinds = kinds.following(decideKindCommand(kinds, settlement, featureLevel));
+  }
+  return kinds;
 }
 
 /**

@@ -9,10 +9,22 @@ import {
 } from './admin-operation.js';
 import { KindAdministration } from './kind-administration.js';
 
+/** Maximum number of declarations that a dry run treats as applied. */
+const assumedKindsMax = 200;
+
 const kind = z.string().min(1).max(64);
 const written = z.record(z.string(), z.unknown());
 const showBody = z.strictObject({ kind });
-const applyBody = z.strictObject({ written, dryRun: z.boolean().default(false) });
+const applyBody = z
+  .strictObject({
+    written,
+    dryRun: z.boolean().default(false),
+    assume: z.array(written).max(assumedKindsMax).optional(),
+  })
+  .refine(({ dryRun, assume }) => dryRun || assume === undefined, {
+    path: ['assume'],
+    error: 'requires dryRun',
+  });
 const removeBody = z.strictObject({ kind, withRecords: z.boolean().default(false) });
 const changeBody = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('ApplyKind'), written }),

@@ -1,5 +1,5 @@
 import { canonicalJson, isObject } from '@metad/foundation';
-import type { FieldDeclaration, KindDeclaration } from '@metad/kinds';
+import { withoutManagedFields, type FieldDeclaration, type KindDeclaration } from '@metad/kinds';
 import { isExactNumber } from '../../files/exact-number.js';
 import { parseJsonText } from '../../files/json-file.js';
 import {
@@ -118,7 +118,8 @@ export class RecordMapper {
       ...keys.flatMap(({ match }) => (match.selections ?? []).map(({ field }) => field)),
       ...(isWhole ? Object.keys(kind?.fields ?? {}) : []),
     ]);
-    const present = Object.entries(data).filter(([, value]) => value !== null);
+    const writable = kind === undefined ? data : withoutManagedFields(kind, data);
+    const present = Object.entries(writable).filter(([, value]) => value !== null);
     return { address, put, data: Object.fromEntries(present), fields: [...fields].sort() };
   }
 

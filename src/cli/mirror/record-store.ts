@@ -1,7 +1,7 @@
 import { MetadError, uuidV7, type CommandReply, type MetadClient } from '@metad/client';
 import { DEFAULT_API_LIMITS, type RecordBody } from '@metad/contract';
 import { canonicalJson } from '@metad/foundation';
-import { createMergePatch, queryNames, type KindDeclaration } from '@metad/kinds';
+import { createMergePatch, isBeingDeleted, queryNames, type KindDeclaration } from '@metad/kinds';
 import { normalizeFieldValues } from '@metad/kinds/rules';
 import { isTransientError } from '../errors.js';
 import { sendCommand } from '../metactl/sending/send.js';
@@ -130,8 +130,13 @@ export class RecordStore {
     }
   }
 
-  private mismatch({ put, data, fields }: ExpectedRecord, stored: Data): Mismatch | null {
+  private mismatch(expected: ExpectedRecord, stored: Data): Mismatch | null {
+    const { put, data } = expected;
     const kind = this.mapper.kinds.get(put);
+    if (kind !== undefined && isBeingDeleted(kind, stored)) {
+      throw new RecordRejected('the record is being deleted, and is copied again when it is gone');
+    }
+    const fields = expected.fields.filter((field) => isMirrored(kind, data, field));
     const all = this.verbOf(put) === 'put' ? [...new Set([...fields, 'ttlMs'])] : fields;
     const differences = all.flatMap((field) => {
       const [wanted, found] = [data, stored].map((each) => textOf(kind, each, field));
@@ -169,6 +174,12 @@ export class RecordStore {
     }
   }
 }
+
+/** Managed fields belong to metad. A status belongs to the reconciler unless the source has one. */
+const isMirrored = (kind: KindDeclaration | undefined, data: Data, field: string): boolean =>
+  kind?.reconciled === true && field === 'status'
+    ? field in data
+    : kind?.fields[field]?.managed !== true;
 
 function toRejection(error: unknown): unknown {
   if (!(error instanceof MetadError) || isTransientError(error)) return error;

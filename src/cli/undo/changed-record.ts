@@ -1,4 +1,4 @@
-import type { RecordBody } from '@metad/contract';
+import type { CommandPrecondition, RecordBody } from '@metad/contract';
 
 /** A record that has changed since a given time, as returned by the `ChangedSince` query. */
 export interface ChangedRecord {
@@ -23,13 +23,18 @@ export interface ChangedRecord {
   readonly other?: ChangeSummary;
 }
 
-/**
- * Builds the `SetRecord` request that reverts a record, with a precondition that it has not changed
- * again.
- */
-export const buildRevertRequest = ({ kind, id, before, now }: ChangedRecord) => ({
+/** A changed record whose two states hold only the data that an undo compares and writes. */
+export interface Revert extends ChangedRecord {
+  /** The precondition that the record has not changed again. */
+  readonly expect: CommandPrecondition;
+  /** The cleanups that follow, if the revert only begins a deletion. */
+  readonly finalizers?: readonly string[];
+}
+
+/** Builds the `SetRecord` request that reverts a record. */
+export const buildRevertRequest = ({ kind, id, before, expect }: Revert) => ({
   data: { kind, id, data: before?.data ?? null },
-  expect: now === null ? { absent: true as const } : { version: now.version },
+  expect,
 });
 
 interface ChangeSummary {

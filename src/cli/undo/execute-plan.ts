@@ -1,12 +1,12 @@
 import type { MetadError } from '@metad/contract';
-import type { ChangedRecord } from './changed-record.js';
+import type { Revert } from './changed-record.js';
 import type { UndoConflict, UndoPlan } from './plan.js';
 
 /**
  * Reverts one record to its earlier state. Returns null on success, or the error if the cluster
  * permanently rejects the revert. If this function throws, `metactl undo` stops reverting records.
  */
-export type RevertRecordFunction = (record: ChangedRecord) => Promise<MetadError | null>;
+export type RevertRecordFunction = (record: Revert) => Promise<MetadError | null>;
 
 /**
  * Maximum number of records that are reverted concurrently. Each revert writes an audit event, and
@@ -15,7 +15,7 @@ export type RevertRecordFunction = (record: ChangedRecord) => Promise<MetadError
 const atOnceMax = 8;
 
 interface Refused {
-  readonly record: ChangedRecord;
+  readonly record: Revert;
   readonly error: MetadError;
 }
 
@@ -30,26 +30,38 @@ export async function executeUndoPlan(
   onSettled: () => void = () => undefined,
 ): Promise<readonly UndoConflict[]> {
   const refused: Refused[] = [];
-  for (const round of rounds) refused.push(...(await oneRound(round, attempt, onSettled)));
+  for (const round of rounds) {
+    // A later round may take the spare capacity that the records of this round need for a moment.
+    const first = await oneRound(round, attempt, onSettled);
+    refused.push(...(await retry(first, attempt, ({ details }) => details['rule'] === 'capacity')));
+  }
   // Retry the reverts that violated a constraint such as uniqueness, because reverting another
   // record may have freed the conflicting value.
-  let [waiting, final] = parted(refused);
-  for (let before = Infinity; waiting.length < before && waiting.length > 0;) {
-    before = waiting.length;
-    const records = waiting.map(({ record }) => record);
-    const [again, others] = parted(await oneRound(records, attempt));
-    [waiting, final] = [again, [...final, ...others]];
-  }
-  return [...final, ...waiting].map(({ record, error }) => ({ record, reason: reasonOf(error) }));
+  const left = await retry(refused, attempt, ({ code }) => code === 'RULE_VIOLATED');
+  return left.map(({ record, error }) => ({ record, reason: reasonOf(error) }));
 }
 
-const parted = (refused: readonly Refused[]): [waiting: Refused[], final: Refused[]] => {
-  const isWaiting = ({ error }: Refused): boolean => error.code === 'RULE_VIOLATED';
-  return [refused.filter(isWaiting), refused.filter((one) => !isWaiting(one))];
-};
+/** Repeats the reverts whose errors may pass, for as long as their number falls. */
+async function retry(
+  refused: readonly Refused[],
+  attempt: RevertRecordFunction,
+  mayPass: (error: MetadError) => boolean,
+): Promise<Refused[]> {
+  const final: Refused[] = [];
+  for (let left = refused, before = Infinity; ;) {
+    final.push(...left.filter(({ error }) => !mayPass(error)));
+    const waiting = left.filter(({ error }) => mayPass(error));
+    if (waiting.length === before) return [...final, ...waiting];
+    before = waiting.length;
+    left = await oneRound(
+      waiting.map(({ record }) => record),
+      attempt,
+    );
+  }
+}
 
 async function oneRound(
-  records: readonly ChangedRecord[],
+  records: readonly Revert[],
   attempt: RevertRecordFunction,
   onSettled: () => void = () => undefined,
 ): Promise<Refused[]> {

@@ -1,6 +1,8 @@
 import { isJsonEqual } from '@metad/eventsourcing';
-import type { KindDeclaration } from '@metad/kinds';
-import type { ChangedRecord } from './changed-record.js';
+import { desiredStateOf, isBeingDeleted, type KindDeclaration } from '@metad/kinds';
+import { capacityDemands, capacityPhaseOf } from '../metactl/declarative/capacity-demands.js';
+import { expectSameDesiredState, writableData } from '../metactl/declarative/desired-state.js';
+import type { ChangedRecord, Revert } from './changed-record.js';
 
 /** A record that cannot be reverted, and the reason. */
 export interface UndoConflict {
@@ -12,51 +14,85 @@ export interface UndoPlan {
   /**
    * Records to revert, grouped into rounds. The records of one round may be reverted concurrently.
    */
-  readonly rounds: readonly (readonly ChangedRecord[])[];
+  readonly rounds: readonly (readonly Revert[])[];
   readonly conflicts: readonly UndoConflict[];
   /**
    * Records whose owner has changed since the `--since` time. These records keep their current
    * owner, because `metactl undo` never reverts ownership.
    */
-  readonly owners: readonly ChangedRecord[];
+  readonly owners: readonly Revert[];
+  /** The number of reconciled records that keep a status which differs from their earlier one. */
+  readonly keptStatuses: number;
 }
 
 /**
  * Determines which records `metactl undo` reverts, and in which order. Newly created records are
- * deleted first, children before parents. Then changed and deleted records are restored, parents
- * before children. Records that are already in their earlier state are skipped, so the command can
- * safely be repeated.
+ * deleted first, children before parents. Then changed and deleted records are restored: first those that
+ * release capacity, and otherwise parents before children. Records that are already in their earlier
+ * state are skipped, so the command can safely be repeated.
  */
 export function planUndo(
   changed: readonly ChangedRecord[],
   kinds: ReadonlyMap<string, KindDeclaration>,
 ): UndoPlan {
-  const rounds = new Map<number, ChangedRecord[]>();
+  const rounds = new Map<number, Revert[]>();
   const conflicts: UndoConflict[] = [];
-  const owners: ChangedRecord[] = [];
-  for (const record of changed) {
-    const { kind, before, now } = record;
-    const reason = reasonAgainst(record, kinds.get(kind));
+  const owners: Revert[] = [];
+  let keptStatuses = 0;
+  for (const original of changed) {
+    const kind = kinds.get(original.kind);
+    if (kind === undefined) {
+      const reason = original.isUnknown
+        ? UNKNOWN_PAST
+        : `there is no kind ${original.kind} any more`;
+      if (original.isUnknown || !isBack(original)) conflicts.push({ record: original, reason });
+      continue;
+    }
+    const record = toRevert(original, kind);
+    const { before, now } = record;
+    const isDeleting = original.now !== null && now === null;
+    const reason = isDeleting && before !== null ? DELETION_BEGUN : reasonAgainst(record, kind);
     if (reason !== null) conflicts.push({ record, reason });
     else if (before !== null && before.owner !== now?.owner) owners.push(record);
+    if (kind.reconciled && before && now && !hasSameStatus(original)) keptStatuses += 1;
     if (reason !== null || isBack(record)) continue;
-    const depth = depthOf(kind, kinds);
-    const place = before === null ? -1 - depth : depth;
+    const depth = depthOf(kind.kind, kinds);
+    const phase = before && capacityPhaseOf(capacityDemands(kind, now?.data, before.data));
+    const place = phase === null ? -1 - depth : phase * kinds.size + depth;
     const round = rounds.get(place);
     if (round === undefined) rounds.set(place, [record]);
     else round.push(record);
   }
   const inOrder = [...rounds].sort(([one], [other]) => one - other);
-  return { rounds: inOrder.map(([, records]) => records), conflicts, owners };
+  return { rounds: inOrder.map(([, records]) => records), conflicts, owners, keptStatuses };
 }
+
+const UNKNOWN_PAST = 'what it was is not known: its history begins later';
+const DELETION_BEGUN = 'its deletion has begun, and can be undone only when it has finished';
+
+/** A record that is being deleted counts as absent, so that an undo never revives one. */
+function toRevert(record: ChangedRecord, kind: KindDeclaration): Revert {
+  const [before = null, now = null] = [record.before, record.now].map((state) =>
+    state !== null && isBeingDeleted(kind, state.data) ? null : state,
+  );
+  return {
+    ...record,
+    before: before && { ...before, data: writableData(kind, before.data, now) },
+    now: now && { ...now, data: desiredStateOf(kind, now.data) },
+    expect: expectSameDesiredState(kind, now),
+    ...(before === null && kind.finalizers && { finalizers: kind.finalizers }),
+  };
+}
+
+const hasSameStatus = ({ before, now }: ChangedRecord): boolean =>
+  isJsonEqual(before?.data['status'], now?.data['status']);
 
 const isBack = ({ before, now }: ChangedRecord): boolean => isJsonEqual(before?.data, now?.data);
 
-function reasonAgainst(record: ChangedRecord, kind: KindDeclaration | undefined): string | null {
+function reasonAgainst(record: ChangedRecord, kind: KindDeclaration): string | null {
   const { before, now, last, other } = record;
-  if (record.isUnknown) return 'what it was is not known: its history begins later';
+  if (record.isUnknown) return UNKNOWN_PAST;
   if (isBack(record)) return null;
-  if (kind === undefined) return `there is no kind ${record.kind} any more`;
   if (now === null && kind.events[last.type] === 'expire') return 'its time to live is over';
   if (other !== undefined) {
     return `${other.actor ?? 'the cluster'} changed it at ${other.at} (${other.type})`;

@@ -22,6 +22,8 @@ export interface UndoReportRow extends Data {
    * the owner has changed since the `--since` time.
    */
   readonly owner?: string;
+  /** Present if the record outlives the undo, because its deletion only begins. */
+  readonly note?: string;
 }
 
 /**
@@ -42,6 +44,7 @@ export function buildUndoReport(
     ...changing.map((record) => ({
       ...recordToReportRow(record),
       ...(owned.has(record) && { owner: ownerOf(record) }),
+      ...(record.finalizers && { note: `deleted after cleanup: ${record.finalizers.join(', ')}` }),
     })),
     ...[...conflicts, ...refused].map(conflictToReportRow),
   ];

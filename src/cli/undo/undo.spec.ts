@@ -103,7 +103,10 @@ describe('an undo plan', () => {
 });
 
 describe('executing an undo', () => {
-  const records = ['a', 'b', 'c'].map((id) => changed(['tenant', id], {}, { cell: id }));
+  const records = ['a', 'b', 'c'].map((id) => ({
+    ...changed(['tenant', id], {}, { cell: id }),
+    expect: { version: 7 },
+  }));
 
   it('retries records that other records blocked, and reports the conflicts', async () => {
     const done: string[] = [];
@@ -120,7 +123,7 @@ describe('executing an undo', () => {
 
   it('gives up on permanent rejections, and starts nothing after a fatal error', async () => {
     const refusal = new MetadError('RULE_VIOLATED', 'taken', { rule: 'unique' });
-    const [first] = records as [ChangedRecord];
+    const first = records[0]!;
     const conflicts = await executeUndoPlan({ rounds: [[first]] }, async () => refusal);
     expect(conflicts).toEqual([{ record: first, reason: 'taken' }]);
     const many = Array.from({ length: 40 }, () => first);

@@ -118,7 +118,12 @@ export interface AdminOperations {
   }>;
   'kind.list': Operation<NoArguments>;
   'kind.show': Operation<{ readonly kind: string }>;
-  'kind.apply': Operation<{ readonly written: object; readonly dryRun?: boolean }>;
+  'kind.apply': Operation<{
+    readonly written: object;
+    readonly dryRun?: boolean;
+    /** Declarations that a dry run treats as applied, in order. */
+    readonly assume?: readonly object[];
+  }>;
   'kind.remove': Operation<{ readonly kind: string; readonly withRecords?: boolean }>;
   'quota.list': Operation<NoArguments>;
   'quota.set': Operation<{

@@ -1,19 +1,23 @@
 import { MetadError, type KindOutcome } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
-import { valueAtPath, type KindDeclaration } from '@metad/kinds';
+import { isBeingDeleted, valueAtPath, type KindDeclaration } from '@metad/kinds';
 import { CliRejectedError } from '../../errors.js';
 import { parseKindSource, planKinds, type KindSource } from '../kinds/apply.js';
+import { sortDeclarations } from '../kinds/declaration-order.js';
 import { sortKindsParentsFirst } from '../kinds/parents-first.js';
 import type { MetactlSession } from '../session/metactl-session.js';
+import { parentIdOf, type CapacityDemand } from './capacity-demands.js';
 import {
   describeDocumentError,
   resolveDesiredRecord,
   type DesiredRecord,
 } from './desired-record.js';
+import { hasManagedFields } from './desired-state.js';
 import { DocumentError, formatProblems, type Documents, type RecordDocument } from './documents.js';
 import { predictChange } from './predict-change.js';
 import { StaleVersionError, type PlannedChange, type RecordWriter } from './record-writer.js';
-import { formatRecordName, readStoredRecord } from './stored-record.js';
+import { formatRecordName, readPastVersion, readStoredRecord } from './stored-record.js';
+import { orderWrites } from './write-order.js';
 
 /** Number of records whose dry runs are in flight at once. */
 const planConcurrency = 16;
@@ -22,6 +26,8 @@ const planConcurrency = 16;
 export interface ApplyPlan {
   readonly kinds: readonly { readonly source: KindSource; readonly planned: KindOutcome }[];
   readonly records: readonly PlannedChange[];
+  /** The records that were being deleted when their documents were written. */
+  readonly skipped: readonly DesiredRecord[];
 }
 
 interface PlanOptions {
@@ -47,8 +53,11 @@ export class ApplyPlanner {
 
   /** Throws a `CliRejectedError` that lists the errors of all documents. */
   async plan(documents: Documents): Promise<ApplyPlan> {
-    const kinds = await this.planDeclarations(sortKindsParentsFirst(documents.kinds));
-    const desired = sortParentsFirst(await this.resolveRecords(documents.records));
+    const sources = await sortDeclarations(documents.kinds, this.session.kinds);
+    const kinds = await this.planDeclarations(sources);
+    const resolved = await this.resolveRecords(documents.records);
+    const isSkipped = ({ kind, data }: DesiredRecord): boolean => isBeingDeleted(kind, data);
+    const desired = sortParentsFirst(resolved.filter((record) => !isSkipped(record)));
     desired.forEach((record, index) =>
       this.inputs.set(formatRecordName(record), { data: record.data, index }),
     );
@@ -63,7 +72,28 @@ export class ApplyPlanner {
       });
     }
     this.throwProblems();
-    return { kinds, records };
+    const { ordered, rejected } = await orderWrites(records, (namespace, demand) =>
+      this.readRemainder(namespace, demand),
+    );
+    for (const { change, error } of rejected)
+      this.addProblems(error, change.desired.document, change.desired);
+    this.throwProblems();
+    return { kinds, records: ordered, skipped: resolved.filter(isSkipped) };
+  }
+
+  private async readRemainder(namespace: string, demand: CapacityDemand): Promise<number> {
+    const { kind: name, id, remainder } = demand;
+    if (this.pendingKinds.get(name)?.isNew === true) return 0;
+    // A changed declaration of the parent or of a child may change the remainder.
+    for (const { kind, isNew } of this.pendingKinds.values()) {
+      if (!isNew && [kind.kind, kind.parent?.kind].includes(name)) return Infinity;
+    }
+    const stored = await readStoredRecord(this.session, {
+      kind: await this.findKind(name),
+      namespace,
+      id,
+    });
+    return stored === null ? 0 : Number(stored.data[remainder] ?? Infinity);
   }
 
   private async planDeclarations(sources: readonly KindSource[]): Promise<ApplyPlan['kinds']> {
@@ -121,29 +151,44 @@ export class ApplyPlanner {
   }
 
   private async planRecord(record: DesiredRecord): Promise<PlannedChange> {
+    try {
+      return await this.planChange(record);
+    } catch (error) {
+      // Without a generation, only the history shows whether more than managed fields has changed.
+      if (!(error instanceof StaleVersionError) || !hasManagedFields(record.kind)) throw error;
+      const base = await readPastVersion(this.session, record, record.version as number);
+      if (base === null) throw error;
+      return this.planChange({ ...record, baseData: base.data });
+    }
+  }
+
+  private async planChange(record: DesiredRecord): Promise<PlannedChange> {
     const pending = this.pendingKinds.get(record.kind.kind);
     if (pending?.isNew === true) return predictChange(record, null);
+    let order: Pick<PlannedChange, 'follows'> = {};
     if (pending === undefined) {
       try {
         return await this.writer.plan(record);
       } catch (error) {
         if (!this.dependsOnEarlierRecord(record, error)) throw error;
+        const { rule, id } = (error as MetadError).details;
+        if (rule === 'unique') order = { follows: formatRecordName({ ...record, id: String(id) }) };
       }
     }
-    return predictChange(record, await readStoredRecord(this.session, record));
+    return { ...predictChange(record, await readStoredRecord(this.session, record)), ...order };
   }
 
   /**
    * Returns true if an earlier document may remove the cause of a rejection, by creating a missing
-   * parent or by giving up a unique value.
+   * parent, giving up a unique value or releasing capacity. `orderWrites` checks the capacity.
    */
   private dependsOnEarlierRecord(record: DesiredRecord, error: unknown): boolean {
     if (!(error instanceof MetadError)) return false;
     const { kind, namespace, data } = record;
     const { rule, id, fields } = error.details;
+    if (rule === 'capacity') return true;
     if (rule === 'parent-exists' && kind.parent !== undefined) {
-      const parentId = kind.parent.by.map((name) => data[name]).join('/');
-      return this.inputs.has(`${kind.parent.kind} ${namespace}/${parentId}`);
+      return this.inputs.has(`${kind.parent.kind} ${namespace}/${parentIdOf(kind, data)}`);
     }
     if (rule !== 'unique') return false;
     const holder = this.inputs.get(formatRecordName({ ...record, id: String(id) }));

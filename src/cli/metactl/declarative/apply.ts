@@ -4,13 +4,15 @@ import { subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag, stringFlag, stringListFlag } from '../flags.js';
 import { applyKind, kindDeclarationChangeTimeoutMs, printKindOutcomes } from '../kinds/apply.js';
 import type { Printer } from '../output/printer.js';
+import { formatTableCell } from '../output/table.js';
 import { HISTORY_FLAGS } from '../sending/send.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { ApplyPlanner, type ApplyPlan } from './apply-planner.js';
-import { changeToOutput, formatChange } from './change-text.js';
-import { describeDocumentError } from './desired-record.js';
+import { changeToOutput, changeWarnings, formatChange } from './change-text.js';
+import { describeDocumentError, type DesiredRecord } from './desired-record.js';
 import { formatProblems, readDocuments } from './documents.js';
 import { RecordWriter, type RecordChange } from './record-writer.js';
+import { formatRecordName } from './stored-record.js';
 
 const FLAGS = {
   file: {
@@ -42,6 +44,7 @@ export const applyDocuments = subcommandWithRequestTimeout(
     const plan = await new ApplyPlanner(session, writer, values).plan(documents);
     const report = new ApplyReport(session.printer, dryRun === true);
     try {
+      for (const record of plan.skipped) report.addSkipped(record);
       if (dryRun === true) {
         for (const { planned } of plan.kinds) report.addKind(planned);
         for (const change of plan.records) report.addRecord(change);
@@ -102,6 +105,17 @@ class ApplyReport {
   addRecord(change: RecordChange): void {
     if (this.printer.format !== 'table') this.outcomes.push(changeToOutput(change, this.isDryRun));
     else this.printer.text(formatChange(change, this.isDryRun));
+    for (const warning of changeWarnings(change)) this.printer.note(warning);
+  }
+
+  addSkipped(record: DesiredRecord): void {
+    const { kind, namespace, id } = record;
+    if (this.printer.format !== 'table') {
+      this.outcomes.push({ kind: kind.kind, namespace, id, outcome: 'skipped' });
+      return;
+    }
+    const name = formatTableCell(formatRecordName(record));
+    this.printer.text(`${name} skipped, because its document has deletingAt`);
   }
 
   end(): void {

@@ -1,5 +1,12 @@
+import { isJsonEqual } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
-import { recordDataFieldNames, type KindDeclaration } from '@metad/kinds';
+import {
+  desiredStateOf,
+  isBeingDeleted,
+  recordDataFieldNames,
+  type KindDeclaration,
+} from '@metad/kinds';
+import { normalizeFieldValues } from '@metad/kinds/rules';
 import { structuredPatch } from 'diff';
 import { Document } from 'yaml';
 import { formatTableCell } from '../output/table.js';
@@ -15,7 +22,9 @@ const diffEditsMax = 2_000;
 export function changeToOutput(change: RecordChange, isDryRun: boolean): object {
   const { desired, outcome, version, before, after } = change;
   const { kind, namespace, id } = desired;
-  const details = isDryRun ? { before: before?.data ?? null, after } : { version };
+  const details = isDryRun
+    ? { before: before && desiredStateOf(kind, before.data), after }
+    : { version };
   return { kind: kind.kind, namespace, id, outcome, ...details };
 }
 
@@ -27,8 +36,30 @@ export function formatChange(change: RecordChange, isDryRun: boolean): string {
   if (!isDryRun) return `${name} ${outcome}, version ${version}`;
   const textOf = (data: RecordData): string =>
     `${formatYamlDocument(new Document(inDeclaredOrder(desired.kind, data)), { lineWidth: 0 })}\n`;
-  const lines = diffLines(before === null ? '' : textOf(before.data), textOf(after));
+  const lines = diffLines(
+    before === null ? '' : textOf(desiredStateOf(desired.kind, before.data)),
+    textOf(after),
+  );
   return [`${name} would be ${outcome}`, ...lines.map((line) => `  ${line}`)].join('\n');
+}
+
+/** Returns a warning for each way in which the record will not be as its document describes it. */
+export function changeWarnings({ desired, before }: RecordChange): string[] {
+  const { kind, data, baseData } = desired;
+  if (before === null || kind.reconciled !== true) return [];
+  const name = formatRecordName(desired);
+  const { status } = normalizeFieldValues(kind.fields, data);
+  const isKnown = [before.data, baseData].some((each) => isJsonEqual(each?.['status'], status));
+  const warnings: string[] = [];
+  if (data['status'] !== undefined && !isKnown) {
+    warnings.push(
+      `warning: the status in the file is ignored, because a reconciler writes the status of ${name}`,
+    );
+  }
+  if (isBeingDeleted(kind, before.data)) {
+    warnings.push(`warning: ${name} is being deleted; apply it again when it is gone`);
+  }
+  return warnings;
 }
 
 function diffLines(before: string, after: string): string[] {

@@ -1,9 +1,14 @@
 import { uuidV7 } from '@metad/client';
-import { MetadError } from '@metad/contract';
-import { keyFieldsOf, type Route } from '@metad/kinds';
+import { MetadError, type RecordBody } from '@metad/contract';
+import { isBeingDeleted, keyFieldsOf, type Route } from '@metad/kinds';
 import { UsageError } from '../../errors.js';
-import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
-import { booleanFlag, keyValueFlag } from '../flags.js';
+import {
+  NAMESPACE_FLAG,
+  subcommandWithRequestTimeout,
+  timeoutFlag,
+  type SubcommandAction,
+} from '../action.js';
+import { booleanFlag, keyValueFlag, type FlagValues } from '../flags.js';
 import type { RecordCommand } from '../import/record-commands.js';
 import { parseCommandPreconditions } from '../input/assignments.js';
 import { coerceFieldTypes } from '../input/coerce-field-types.js';
@@ -16,6 +21,13 @@ import {
 } from '../sending/send.js';
 import { isAliasOfPart } from '../session/kind-declaration-resolver.js';
 import type { MetactlSession } from '../session/metactl-session.js';
+import {
+  finalizeCommands,
+  formatCleanups,
+  owedFinalizers,
+  PendingDeletion,
+  type DeletionBlockers,
+} from './pending-deletion.js';
 import { findCommand, toAtomicCommand } from './replacement-commands.js';
 import {
   formatRecordName,
@@ -27,20 +39,29 @@ import {
 
 const FLAGS = {
   namespace: NAMESPACE_FLAG,
-  expect: keyValueFlag('preconditions, such as version=7, owner=worker-1 or node=node-a'),
+  expect: keyValueFlag("preconditions, such as version=7, owner=worker-1, node=node-a or 'cpu<5'"),
   ignoreNotFound: booleanFlag('succeed if the record does not exist'),
   dryRun: booleanFlag('check that the record can be deleted, without deleting it'),
+  noWait: booleanFlag('do not wait for the cleanups of a kind with finalizers'),
+  force: booleanFlag('remove the finalizers, so that the record is deleted without its cleanups'),
   ...HISTORY_FLAGS,
 };
 
 type Precondition = RecordCommand['expect'];
 
-/** `metactl delete resource acme/db-1 -n prod` deletes one record without asking. */
-export const deleteRecord = subcommandWithRequestTimeout(
+type Values = FlagValues<typeof FLAGS> & { readonly timeout: number };
+
+interface DeletionResult extends Partial<DeletionBlockers> {
+  readonly outcome: 'deleted' | 'deleting' | 'absent';
+  /** The text that follows the record's name. */
+  readonly verdict: string;
+}
+
+const action = subcommandWithRequestTimeout(
   FLAGS,
   async (session, values, word = '', id = '') => {
     const { printer } = session;
-    const { dryRun, ignoreNotFound, timeout } = values as typeof values & { timeout: number };
+    const { dryRun, ignoreNotFound } = values;
     if (isAliasOfPart(word)) {
       const { kind } = await session.kinds.named(word);
       throw new UsageError(
@@ -48,33 +69,86 @@ export const deleteRecord = subcommandWithRequestTimeout(
       );
     }
     const address = await resolveRecordAddress(session, word, id);
-    const expect =
-      values.expect && coerceFieldTypes(address.kind, parseCommandPreconditions(values.expect));
-    let outcome = 'deleted';
-    try {
-      const { command, ...body } = await deletionCommand(session, address, expect);
-      const request = {
-        commandId: uuidV7(Date.now()),
-        ...body,
-        ...historyMetadataOf(values),
-        ...(dryRun && { dryRun }),
-      };
-      await sendCommand(await session.client(), command, request, timeout);
-    } catch (error) {
-      const isMissing = error instanceof MetadError && error.code === 'NOT_FOUND';
-      if (!isMissing || ignoreNotFound !== true) throw error;
-      outcome = 'absent';
-    }
+    const { verdict, ...result } = await runDeletion(session, address, values as Values).catch(
+      (error: unknown): DeletionResult => {
+        const isMissing = error instanceof MetadError && error.code === 'NOT_FOUND';
+        if (!isMissing || ignoreNotFound !== true) throw error;
+        return { outcome: 'absent', verdict: 'does not exist' };
+      },
+    );
     if (printer.format !== 'table') {
       const { kind, namespace } = address;
-      printer.value({ kind: kind.kind, namespace, id, outcome, ...(dryRun && { dryRun }) });
+      printer.value({ kind: kind.kind, namespace, id, ...result, ...(dryRun && { dryRun }) });
       return;
     }
-    const verdict = outcome === 'absent' ? 'does not exist' : `${dryRun ? 'would be ' : ''}deleted`;
     printer.text(`${formatTableCell(formatRecordName(address))} ${verdict}`);
   },
   defaultCommandTimeoutMs,
 );
+
+/** `metactl delete resource acme/db-1 -n prod` deletes one record without asking. */
+export const deleteRecord: SubcommandAction = {
+  ...action,
+  flags: {
+    ...action.flags,
+    timeout: timeoutFlag(
+      `timeout of each request, and of the wait for cleanups (default: ${defaultCommandTimeoutMs})`,
+    ),
+  },
+};
+
+async function runDeletion(
+  session: MetactlSession,
+  address: RecordAddress,
+  values: Values,
+): Promise<DeletionResult> {
+  const { kind } = address;
+  const { dryRun = false, force = false, noWait = false, timeout } = values;
+  const expect =
+    values.expect && coerceFieldTypes(kind, parseCommandPreconditions(values.expect, kind));
+  const deletion = await deletionCommand(session, address, expect);
+  const client = await session.client();
+  const send = ({ command, ...body }: RecordCommand, isDryRun: boolean) => {
+    const request = { commandId: uuidV7(Date.now()), ...body, ...historyMetadataOf(values) };
+    return sendCommand(client, command, isDryRun ? { ...request, dryRun: true } : request, timeout);
+  };
+  const deleted = (skipped: readonly string[] = []): DeletionResult => {
+    const without = skipped.length === 0 ? '' : ` without ${formatCleanups(skipped)}`;
+    return { outcome: 'deleted', verdict: `${dryRun ? 'would be ' : ''}deleted${without}` };
+  };
+
+  const reply = await send(deletion, dryRun);
+  if (kind.finalizers === undefined) return deleted();
+  // The reply to a repeated command may lack the record.
+  const record = reply.brief
+    ? await readStoredRecord(session, address)
+    : (reply.record as RecordBody | null);
+  if (record === null || !isBeingDeleted(kind, record.data)) return deleted();
+  const finalizers = owedFinalizers(record);
+  if (dryRun && force) {
+    await send(toAtomicCommand([deletion, ...finalizeCommands(address, finalizers)], expect), true);
+    return deleted(finalizers);
+  }
+  if (dryRun) {
+    const verdict = `would be deleted after ${formatCleanups(finalizers)}`;
+    return { outcome: 'deleting', finalizers, verdict };
+  }
+
+  const name = formatRecordName(address);
+  const pending = new PendingDeletion(session, address, record, send);
+  if (force) {
+    return pending.finalize().then(deleted, (error: unknown) => {
+      session.printer.note(`the deletion of ${name} has begun, but could not be forced`);
+      throw error;
+    });
+  }
+  const blockers = await pending.findBlockers();
+  const verdict = `is being deleted; it waits for ${await pending.describe(blockers)}`;
+  if (noWait) return { outcome: 'deleting', ...blockers, verdict };
+  session.printer.note(`${name} ${verdict}`);
+  await pending.wait(timeout);
+  return deleted();
+}
 
 async function deletionCommand(
   session: MetactlSession,

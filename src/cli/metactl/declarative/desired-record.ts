@@ -11,7 +11,7 @@ export interface DesiredRecord extends RecordAddress {
   readonly data: RecordData;
   /** If set, the stored record may be changed only while it has this version. */
   readonly version: number | undefined;
-  /** The data at `version`, if known. A later version with the same data is not a conflict. */
+  /** The data at `version`, if known. A later version with the same desired state is no conflict. */
   readonly baseData?: RecordData;
   readonly document: RecordDocument;
 }

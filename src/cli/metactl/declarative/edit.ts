@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { RecordBody } from '@metad/contract';
+import { desiredStateOf, isBeingDeleted } from '@metad/kinds';
 import { Document } from 'yaml';
 import { CliRejectedError, UsageError } from '../../errors.js';
 import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
@@ -11,11 +12,12 @@ import { confirm } from '../input/confirm.js';
 import { formatCliError } from '../output/error-text.js';
 import { formatYamlDocument } from '../output/yaml-text.js';
 import { defaultCommandTimeoutMs, HISTORY_FLAGS } from '../sending/send.js';
-import { changeToOutput, formatChange, inDeclaredOrder } from './change-text.js';
+import { changeToOutput, changeWarnings, formatChange, inDeclaredOrder } from './change-text.js';
 import { describeDocumentError, resolveDesiredRecord } from './desired-record.js';
 import { DocumentError, formatProblems, readDocuments } from './documents.js';
 import { RecordWriter, StaleVersionError, type RecordChange } from './record-writer.js';
 import {
+  formatRecordName,
   readStoredRecord,
   recordNotFoundError,
   resolveRecordAddress,
@@ -36,6 +38,11 @@ export const editRecord = subcommandWithRequestTimeout(
     const address = await resolveRecordAddress(session, word, id);
     const stored = await readStoredRecord(session, address);
     if (stored === null) throw recordNotFoundError(address);
+    if (isBeingDeleted(address.kind, stored.data)) {
+      throw new CliRejectedError(
+        `${formatRecordName(address)} is being deleted, so it cannot be edited`,
+      );
+    }
     const writer = await RecordWriter.open(session, values);
     const file = new EditedFile(address, stored);
     const release = (): void => {
@@ -53,6 +60,7 @@ export const editRecord = subcommandWithRequestTimeout(
       if (change === null) printer.note('the edit was cancelled; nothing was changed');
       else if (printer.format === 'table') printer.text(formatChange(change, false));
       else printer.value(changeToOutput(change, false));
+      for (const warning of change === null ? [] : changeWarnings(change)) printer.note(warning);
     } catch (error) {
       release();
       throw error;
@@ -71,7 +79,11 @@ class EditedFile {
   constructor({ kind, namespace, id }: RecordAddress, { version, data }: RecordBody) {
     const record = { kind: kind.kind, namespace, id, version, data: inDeclaredOrder(kind, data) };
     const yaml = formatYamlDocument(new Document(record), { lineWidth: 0 });
-    this.original = `${INSTRUCTIONS}\n${yaml}\n`;
+    const editable = desiredStateOf(kind, data);
+    const ignored = Object.keys(record.data).filter((name) => !Object.hasOwn(editable, name));
+    const notice =
+      ignored.length === 0 ? '' : `# Changes to these fields are ignored: ${ignored.join(', ')}.\n`;
+    this.original = `${INSTRUCTIONS}\n${notice}${yaml}\n`;
     this.path = join(mkdtempSync(join(tmpdir(), 'metactl-edit-')), `${kind.kind}.yaml`);
     writeFileSync(this.path, this.original);
   }

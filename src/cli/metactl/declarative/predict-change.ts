@@ -2,37 +2,43 @@ import { collectFieldErrors, invalidArgumentError, MetadError } from '@metad/con
 import type { RecordBody } from '@metad/contract';
 import { ABSENT_RECORD_STATE, type DecideContext } from '@metad/eventsourcing';
 import { memoizeByObject } from '@metad/foundation';
-import type { KindDeclaration } from '@metad/kinds';
+import { withoutManagedFields, type KindDeclaration } from '@metad/kinds';
 import { buildKindDefinition, RICH_VALUES_FEATURE_LEVEL } from '@metad/kinds/rules';
 import type { DesiredRecord } from './desired-record.js';
+import { writableData } from './desired-state.js';
 import { compareWithStored, type RecordChange } from './record-writer.js';
 
-const definitionOf = memoizeByObject((kind: KindDeclaration) =>
-  buildKindDefinition({ ...kind, commands: { Put: 'put' } }),
-);
+/** The rules of a kind without its managed fields, whose values only the server can compute. */
+const definitionOf = memoizeByObject((kind: KindDeclaration) => {
+  const { reconciled: _reconciled, finalizers: _finalizers, ...plain } = kind;
+  const fields = withoutManagedFields(kind, kind.fields) as KindDeclaration['fields'];
+  return buildKindDefinition({ ...plain, fields, commands: { Put: 'put' } });
+});
 
 /**
  * Validates a record and computes its change with the kind's rules in this process. The server
  * cannot do so while the record depends on a declaration or a record that is not applied yet.
  */
 export function predictChange(desired: DesiredRecord, before: RecordBody | null): RecordChange {
-  const definition = definitionOf(desired.kind);
+  const { kind } = desired;
+  const definition = definitionOf(kind);
+  const status = kind.reconciled && kind.fields['status'] && before?.data['status'];
+  const data = {
+    ...writableData(kind, desired.data, before),
+    ...(status !== undefined && { status }),
+  };
   const faults = definition.commands.flatMap(({ schema }) =>
-    collectFieldErrors(schema, desired.data, 'data'),
+    collectFieldErrors(schema, data, 'data'),
   );
   if (faults.length > 0) throw invalidArgumentError(faults);
   const state = { ...ABSENT_RECORD_STATE, value: before?.data ?? null, hasParent: true };
   // The decision on a put depends on the feature level, but not on the time or the log position.
   const context = { level: RICH_VALUES_FEATURE_LEVEL } as DecideContext;
-  const decision = definition.decide(
-    state,
-    { name: 'Put', data: desired.data, expect: null },
-    context,
-  );
+  const decision = definition.decide(state, { name: 'Put', data, expect: null }, context);
   if (!decision.accepted) {
     const { code, message, details } = decision.rejection;
     throw new MetadError(code, message, details);
   }
-  const after = decision.events.at(-1)?.data ?? before?.data ?? desired.data;
+  const after = decision.events.at(-1)?.data ?? before?.data ?? data;
   return compareWithStored(desired, before, after);
 }

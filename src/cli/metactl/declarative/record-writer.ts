@@ -7,12 +7,14 @@ import {
   type RecordBody,
 } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
+import { desiredStateOf } from '@metad/kinds';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import type { FlagValues } from '../flags.js';
 import type { RecordCommand } from '../import/record-commands.js';
 import { historyMetadataOf, sendCommand, type HISTORY_FLAGS } from '../sending/send.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import type { DesiredRecord } from './desired-record.js';
+import { expectSameDesiredState, hasManagedFields, writableData } from './desired-state.js';
 import type { RecordData } from './documents.js';
 import { commandsToReplaceRecord, toAtomicCommand } from './replacement-commands.js';
 import { readStoredRecord } from './stored-record.js';
@@ -25,7 +27,7 @@ export interface RecordChange {
   readonly desired: DesiredRecord;
   readonly outcome: 'created' | 'changed' | 'unchanged';
   readonly before: RecordBody | null;
-  /** The resulting data, with defaults filled in and values in their stored form. */
+  /** The data that is written, with defaults filled in and values in their stored form. */
   readonly after: RecordData;
   /** The resulting version. It is absent if the change has not been written. */
   readonly version?: number;
@@ -34,6 +36,8 @@ export interface RecordChange {
 /** A change together with the command that makes it. The command is absent in a local prediction. */
 export interface PlannedChange extends RecordChange {
   readonly command?: RecordCommand;
+  /** The name of a record that must be written first, because it gives up a unique value. */
+  readonly follows?: string;
 }
 
 interface DryRunReply extends CommandReply {
@@ -52,21 +56,34 @@ export class StaleVersionError extends MetadError {
 export function compareWithStored(
   desired: DesiredRecord,
   before: RecordBody | null,
-  after: RecordData,
+  result: RecordData,
 ): RecordChange {
-  if (before !== null && isJsonEqual(before.data, after)) {
+  const { kind, version } = desired;
+  const after = writableData(kind, result, before);
+  if (before !== null && isJsonEqual(desiredStateOf(kind, before.data), after)) {
     return { desired, outcome: 'unchanged', before, after, version: before.version };
   }
-  const { version, baseData } = desired;
-  const hasBaseData = baseData !== undefined && isJsonEqual(before?.data, baseData);
-  if (version !== undefined && version !== before?.version && !hasBaseData) {
-    throw new StaleVersionError(desired, before);
-  }
-  return { desired, outcome: before === null ? 'created' : 'changed', before, after };
+  if (isStale(desired, before)) throw new StaleVersionError(desired, before);
+  if (before === null) return { desired, outcome: 'created', before, after };
+  // Earlier writes of the same input may change the managed fields, and with them the version.
+  const base = version !== undefined && hasManagedFields(kind) && { baseData: before.data };
+  return { desired: { ...base, ...desired }, outcome: 'changed', before, after };
+}
+
+/** Returns true if the desired state may have changed since the version that a document names. */
+function isStale({ kind, version, baseData }: DesiredRecord, stored: RecordBody | null): boolean {
+  if (version === undefined || version === stored?.version) return false;
+  if (stored === null) return true;
+  const generation = kind.reconciled === true ? Number(stored.data['generation']) : Infinity;
+  if (generation <= version && version < stored.version) return false;
+  return !isJsonEqual(
+    baseData && desiredStateOf(kind, baseData),
+    desiredStateOf(kind, stored.data),
+  );
 }
 
 /**
- * Replaces records with their desired state. Every write expects the version that it was planned
+ * Replaces records with their desired state. Every write expects the state that it was planned
  * against, so that it has exactly the planned effect.
  */
 export class RecordWriter {
@@ -107,9 +124,14 @@ export class RecordWriter {
     const before = await readStoredRecord(this.session, desired).catch((error: unknown) => {
       throw withKeyErrorsInData(error);
     });
+    const { kind } = desired;
     const command = toAtomicCommand(
-      commandsToReplaceRecord(desired.kind, before?.data ?? null, desired.data),
-      before === null ? { absent: true } : { version: before.version },
+      commandsToReplaceRecord(
+        kind,
+        before && desiredStateOf(kind, before.data),
+        writableData(kind, desired.data, before),
+      ),
+      expectSameDesiredState(kind, before),
     );
     const reply = await this.send(desired, command, { dryRun: true }).catch((error: unknown) => {
       // A stale version explains a violated rule better than the rule's own message does.
@@ -117,7 +139,9 @@ export class RecordWriter {
       if (isRule) compareWithStored(desired, before, desired.data);
       throw error;
     });
-    const after = (reply as DryRunReply).changes.at(-1)?.after ?? before;
+    // The changes include the parent if the record consumes its capacity.
+    const states = (reply as DryRunReply).changes.map((change) => change.after);
+    const after = states.findLast((state) => state?.kind === kind.kind) ?? before;
     return { ...compareWithStored(desired, before, after?.data ?? desired.data), command };
   }
 

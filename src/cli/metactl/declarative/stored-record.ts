@@ -1,6 +1,7 @@
 import { MetadError, type RecordBody } from '@metad/contract';
 import { keyFieldsOf, queryNames, toNestedRecord, type KindDeclaration } from '@metad/kinds';
-import { UsageError } from '../../errors.js';
+import { CliError, UsageError } from '../../errors.js';
+import { fetchQueryPages } from '../records/query-request.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 
 /** Identifies one record, which need not exist. */
@@ -39,6 +40,32 @@ export async function readStoredRecord(
     if (error instanceof MetadError && error.code === 'NOT_FOUND') return null;
     throw error;
   }
+}
+
+/** Number of a record's latest changes among which `readPastVersion` searches. */
+export const pastVersionsMax = 10_000;
+
+/** Finds a version of a record in the history. Returns null if that is not possible. */
+export async function readPastVersion(
+  session: MetactlSession,
+  { kind, namespace, id }: RecordAddress,
+  version: number,
+): Promise<RecordBody | null> {
+  const request = {
+    params: { kind: kind.kind, id, newestFirst: true },
+    consistency: 'linearizable',
+  };
+  const pages = fetchQueryPages(session, 'GetHistory', request, pastVersionsMax, namespace);
+  try {
+    for await (const { items } of pages) {
+      const records = items.flatMap(({ record }) => (record as RecordBody | null) ?? []);
+      const found = records.find((record) => record.version <= version);
+      if (found !== undefined) return found.version === version ? toNestedRecord(found) : null;
+    }
+  } catch (error) {
+    if (!(error instanceof MetadError || error instanceof CliError)) throw error;
+  }
+  return null;
 }
 
 export const recordNotFoundError = (address: RecordAddress): MetadError =>

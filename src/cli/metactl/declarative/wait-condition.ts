@@ -2,7 +2,9 @@ import { formatNameSuggestion, type RecordBody } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import { findClosestName, isObject } from '@metad/foundation';
 import {
+  awaitsReconciliation,
   fieldPaths,
+  isBeingDeleted,
   keyFieldDeclaration,
   type FieldDeclaration,
   type KindDeclaration,
@@ -18,22 +20,36 @@ export interface WaitCondition {
 }
 
 /**
- * Parses `create`, `delete` or `FIELD=VALUE`. Throws `UsageError` for an unknown field or a value of
- * the wrong type, because the wait could then end only by its timeout.
+ * Parses `create`, `delete`, `reconciled` or `FIELD=VALUE`. Throws `UsageError` for an unknown field
+ * or a value of the wrong type, because the wait could then end only by its timeout.
  */
 export function parseWaitCondition(kind: KindDeclaration, text: string): WaitCondition {
   if (text === 'create' || text === 'delete') {
     return {
       holds: (record) => (record === null) === (text === 'delete'),
-      describe: () => 'the record exists',
+      describe: ({ data }) =>
+        `the record ${isBeingDeleted(kind, data) ? 'is being deleted' : 'exists'}`,
     };
   }
   const reject = (reason: string): never => {
     throw new UsageError(`--for ${text}: ${reason}`);
   };
+  if (text === 'reconciled') {
+    if (kind.reconciled !== true) reject(`${kind.kind} is not declared with reconciled: true`);
+    return {
+      holds: (record) =>
+        record?.data['generation'] !== undefined && !awaitsReconciliation(kind, record.data),
+      describe: ({ data }) =>
+        isBeingDeleted(kind, data)
+          ? 'the record is being deleted'
+          : ['generation', 'observedGeneration']
+              .map((name) => describeValue(name, data[name]))
+              .join(', '),
+    };
+  }
   const [, path, written] = /^([^=!<>]+)=(?!=)([^]*)$/.exec(text) ?? [];
   if (path === undefined || written === undefined) {
-    return reject('expected FIELD=VALUE, create or delete');
+    return reject('expected FIELD=VALUE, create, delete or reconciled');
   }
   const root = comparableFields(kind);
   const target = resolvePath(root, path.replace(/\[(\d+)\]/g, '.$1').split('.'));
@@ -61,9 +77,12 @@ export function parseWaitCondition(kind: KindDeclaration, text: string): WaitCon
       const value = record === null ? undefined : valueOf(record);
       return value !== undefined && (value === written || isJsonEqual(value, wanted));
     },
-    describe: (record) => `${path} is ${JSON.stringify(valueOf(record)) ?? 'not set'}`,
+    describe: (record) => describeValue(path, valueOf(record)),
   };
 }
+
+const describeValue = (path: string, value: unknown): string =>
+  `${path} is ${JSON.stringify(value) ?? 'not set'}`;
 
 const propertyOf = (value: unknown, key: string): unknown =>
   (isObject(value) || Array.isArray(value)) && Object.hasOwn(value, key)

@@ -9,7 +9,13 @@ import {
 } from '../action.js';
 import { integerFlag, stringFlag } from '../flags.js';
 import { formatTableCell } from '../output/table.js';
-import { formatRecordName, readStoredRecord, resolveRecordAddress } from './stored-record.js';
+import type { MetactlSession } from '../session/metactl-session.js';
+import {
+  formatRecordName,
+  readStoredRecord,
+  resolveRecordAddress,
+  type RecordAddress,
+} from './stored-record.js';
 import { parseWaitCondition } from './wait-condition.js';
 
 const defaultWaitMs = 30_000;
@@ -17,7 +23,10 @@ const waitMsMax = 7 * 24 * 3_600_000;
 
 const FLAGS = {
   for: {
-    ...stringFlag('<condition>', 'FIELD=VALUE, create or delete; if repeated, all must hold'),
+    ...stringFlag(
+      '<condition>',
+      'FIELD=VALUE, create, delete or reconciled; if repeated, all must hold',
+    ),
     read: (given: string, _flag: string, before: readonly string[] = []) => [...before, given],
     isRequired: true as const,
   },
@@ -36,20 +45,8 @@ const action = subcommandWithClusterConnection(
     const address = await resolveRecordAddress(session, word, id);
     const conditions = texts.map((text) => parseWaitCondition(address.kind, text));
     const holds = (state: State): boolean => conditions.every((each) => each.holds(state));
-    const read = (): Promise<State> => readStoredRecord(session, address);
-
-    const signal = AbortSignal.timeout(waitMs);
-    let state = await tryRead(read);
-    if (waitMs > 0 && (state === undefined || !holds(state))) {
-      const client = await session.client();
-      const watch = client.watch({ kind: address.kind.kind, id }, { progress: true, signal });
-      state = await findMatchingState(watch, read, holds);
-    }
-    // The last read reports an unreachable cluster as an error instead of an unmet condition.
-    if (state === undefined) state = await read();
-
+    const record = await waitForState(session, address, holds, waitMs);
     const name = formatTableCell(formatRecordName(address));
-    const record = state;
     if (!holds(record)) {
       const unmet = conditions.filter((each) => !each.holds(record));
       const found =
@@ -80,6 +77,26 @@ export const waitForRecord: SubcommandAction = {
   run: (args, { timeout = defaultWaitMs, ...values }: { timeout?: number }) =>
     action.run(args, { ...values, waitMs: timeout }),
 };
+
+/** Returns the first state of a record that satisfies `holds`, or its state after `waitMs`. */
+export async function waitForState(
+  session: MetactlSession,
+  address: RecordAddress,
+  holds: (state: State) => boolean,
+  waitMs: number,
+): Promise<State> {
+  const { kind, id } = address;
+  const read = (): Promise<State> => readStoredRecord(session, address);
+  const signal = AbortSignal.timeout(waitMs);
+  let state = await tryRead(read);
+  if (waitMs > 0 && (state === undefined || !holds(state))) {
+    const client = await session.client();
+    const watch = client.watch({ kind: kind.kind, id }, { progress: true, signal });
+    state = await findMatchingState(watch, read, holds);
+  }
+  // The last read reports an unreachable cluster as an error instead of an unmet condition.
+  return state === undefined ? read() : state;
+}
 
 /**
  * Reads the awaited record. Returns undefined if the read fails temporarily, for example during an

@@ -49,6 +49,10 @@ export class ImportReport {
     }
   }
 
+  addSkipped({ number, fileLine }: ImportLine, record: string): void {
+    this.printer.note(`line ${fileLine ?? number}: ${record} skipped, because it has deletingAt`);
+  }
+
   /** Reports an import that an error has stopped. The caller prints the error itself. */
   printFailure(line: ImportLine, counts: ImportCounts): void {
     const { applied, rejected } = counts;
@@ -63,15 +67,23 @@ export class ImportReport {
     const timing = { seconds: Number(seconds.toFixed(1)), perSecond };
     if (this.rejectedFile === null) {
       const { applied: wouldApply, ...others } = counts;
-      this.printer.record({ lines, wouldApply, ...others, ...timing, dryRun: true });
+      const skipped = lines - sumOf(counts);
+      this.printer.record({
+        lines,
+        wouldApply,
+        ...others,
+        ...(skipped > 0 && { skipped }),
+        ...timing,
+        dryRun: true,
+      });
       if (counts.rejected > 0) process.exitCode = EXIT_CODES.rejected;
       return;
     }
     // A run that completes an interrupted import reports the whole import. After a finished import,
     // a run reports only what it sent itself.
     const isResumed = before !== null && before.finished !== true && sumOf(counts) > 0;
-    const skipped = isResumed ? 0 : Math.max(0, lines - sumOf(counts));
     const shown = isResumed ? after.counts : counts;
+    const skipped = Math.max(0, lines - sumOf(shown));
     this.printer.record({ lines, ...shown, skipped, ...timing });
     if (before !== null) this.printer.note(describeEarlierRun(before, isResumed));
     if (before === null && counts.duplicate > 0) {

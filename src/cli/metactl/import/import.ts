@@ -192,6 +192,7 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
     { concurrency, failFast },
     {
       onRejected: (line, error) => report.addRejection(line, error),
+      onSkipped: (line, record) => report.addSkipped(line, record),
       onFailed: (line) => (failedLine = line),
       onProgress: (settled, counts) =>
         progress.update(settled, Math.max(input.total, settled), noteOf(counts)),

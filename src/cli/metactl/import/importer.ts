@@ -1,4 +1,5 @@
 import { MetadError } from '@metad/contract';
+import { isBeingDeleted, recordKeyOf } from '@metad/kinds';
 import { isPermanentRejection, isTransientError, UsageError } from '../../errors.js';
 import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
 import {
@@ -27,6 +28,8 @@ export interface LineRejection {
 interface ImportEvents {
   /** Called when a line is permanently rejected. The import continues unless `failFast` is set. */
   onRejected(line: ImportLine, error: LineRejection): void;
+  /** Called with a line that is not sent, because the record that it names was being deleted. */
+  onSkipped(line: ImportLine, record: string): void;
   /** Called with the line whose error stops the import. */
   onFailed(line: ImportLine): void;
   onProgress(settled: number, counts: ImportCounts): void;
@@ -42,7 +45,7 @@ interface InputHashes {
 
 interface Pending extends InputHashes {
   readonly number: number;
-  outcome: keyof ImportCounts | 'empty' | null;
+  outcome: keyof ImportCounts | 'unsent' | null;
   next: Pending | null;
 }
 
@@ -154,8 +157,14 @@ export class Importer {
     this.tail = this.tail.next = pending;
     const { command, code = 'INVALID_LINE', fault } = line;
     if (command === null) {
-      if (fault === null) this.settle(pending, 'empty');
+      if (fault === null) this.settle(pending, 'unsent');
       else this.reject(line, pending, { code, message: fault });
+      return;
+    }
+    const deleted = 'deletingAt' in command.data ? await this.findDeletedRecord(command) : null;
+    if (deleted !== null) {
+      this.events.onSkipped(line, deleted);
+      this.settle(pending, 'unsent');
       return;
     }
     const path = await resolveCommandRecordPath(command, this.kinds);
@@ -176,6 +185,17 @@ export class Importer {
       this.savedAt = performance.now();
       await this.events.onState(this.state(false));
     }
+  }
+
+  /** Returns the name of the record if a line would recreate one that was being deleted. */
+  private async findDeletedRecord(content: ImportCommand | ImportRecord): Promise<string | null> {
+    const isCommand = 'command' in content;
+    const kind = await (isCommand
+      ? this.kinds.ofCommand(content.command)
+      : this.kinds.find(content.kind));
+    if (kind === null || !isBeingDeleted(kind, content.data)) return null;
+    if (isCommand && kind.commands[content.command] !== 'put') return null;
+    return `${kind.kind} ${recordKeyOf(kind, content.data)}`;
   }
 
   /** Sends one line. Never throws: an error either counts as a rejection or stops the import. */
@@ -215,12 +235,12 @@ export class Importer {
     this.events.onFailed(line);
   }
 
-  private settle(pending: Pending, outcome: keyof ImportCounts | 'empty'): void {
+  private settle(pending: Pending, outcome: keyof ImportCounts | 'unsent'): void {
     pending.outcome = outcome;
-    if (outcome !== 'empty') this.counts[outcome] += 1;
+    if (outcome !== 'unsent') this.counts[outcome] += 1;
     this.settled += 1;
     for (let next = this.head.next; next?.outcome; next = next.next) {
-      if (next.outcome !== 'empty') this.savedCounts[next.outcome] += 1;
+      if (next.outcome !== 'unsent') this.savedCounts[next.outcome] += 1;
       this.head.next = null;
       this.head = next;
     }

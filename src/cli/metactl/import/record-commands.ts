@@ -5,6 +5,7 @@ import {
   findRecordCreationCommand,
   isImplicitlyEmpty,
   valueAtPath,
+  withoutManagedFields,
   type KindDeclaration,
 } from '@metad/kinds';
 
@@ -50,7 +51,7 @@ export function commandsToRecreateRecord(
   kind: KindDeclaration,
   record: ExportedRecord,
 ): RecordCommands {
-  const data = withoutDefaults(kind, record.data);
+  const data = withoutDefaults(kind, withoutManagedFields(kind, record.data));
   return {
     transitions: transitionCommands(kind, data),
     writes: writeCommands(kind, data),

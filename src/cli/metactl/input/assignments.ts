@@ -1,6 +1,9 @@
-import { fieldAtPath, type KindDeclaration } from '@metad/kinds';
+import { isObject } from '@metad/foundation';
+import { fieldAtPath, type ComparisonOperator, type KindDeclaration } from '@metad/kinds';
 import { parseJsonText } from '../../../files/json-file.js';
 import { UsageError } from '../../errors.js';
+import { findFieldDeclaration } from './coerce-field-types.js';
+import { FieldTextError, parseFieldText } from './field-text.js';
 
 /**
  * Parses the arguments of `--set`, `--where` and `--expect` into an object. Accepts `key=value` for
@@ -55,10 +58,46 @@ function parseJson(flag: string, text: string, raw: string): unknown {
   }
 }
 
+export const COMPARISONS: Readonly<Record<string, ComparisonOperator>> = {
+  '<': 'lt',
+  '<=': 'lte',
+  '>': 'gt',
+  '>=': 'gte',
+  '!=': 'ne',
+};
+const COMPARISON = /^([A-Za-z]\w*(?:\.\w+)*)(!=|<=|>=|<|>)([^]*)$/;
+
+/** Adds a comparison such as `freeCpu>=5` to the preconditions. */
+function addComparison(
+  expectation: Record<string, unknown>,
+  text: string,
+  kind: KindDeclaration | null,
+): void {
+  const fail = (reason: string): never => {
+    throw new UsageError(`--expect ${text}: ${reason}`);
+  };
+  const [, path = '', symbol = '', given = ''] = COMPARISON.exec(text) ?? [];
+  const operator = COMPARISONS[symbol] as ComparisonOperator;
+  const guessed = { type: given.includes(':') ? 'time' : 'number' } as const;
+  const field = kind === null ? guessed : findFieldDeclaration(kind, path);
+  if (field === undefined || !['integer', 'number', 'time'].includes(field.type)) {
+    return fail(`${kind?.kind} has no number or time field ${path}`);
+  }
+  const others = Object.hasOwn(expectation, path) ? expectation[path] : {};
+  if (!isObject(others) || operator in others)
+    return fail(`another condition already tests ${path}`);
+  try {
+    expectation[path] = { ...others, [operator]: parseFieldText(field, given) };
+  } catch (error) {
+    if (!(error instanceof FieldTextError)) throw error;
+    fail(error.message);
+  }
+}
+
 /**
- * Parses command preconditions such as `--expect version=7`, `--expect absent` and `--expect
- * node=node-a`. A nested field of `kind` keeps its path as its name, so that `issuer.name=ca` tests
- * one member and not the whole object.
+ * Parses command preconditions such as `version=7`, `absent`, `node=node-a` and `freeCpu>=5`. A
+ * nested field of `kind` keeps its path as its name, so that `issuer.name=ca` tests one member and
+ * not the whole object.
  */
 export function parseCommandPreconditions(
   texts: readonly string[],
@@ -67,7 +106,11 @@ export function parseCommandPreconditions(
   const written = texts.map((text) => (/^(absent|exists)$/.test(text) ? `${text}:=true` : text));
   const expectation: Record<string, unknown> = {};
   const isFieldPath = (path: string) => kind !== null && fieldAtPath(kind, path) !== undefined;
-  for (const text of written) assign(expectation, '--expect', text, isFieldPath);
+  const comparisons = written.filter((text) => COMPARISON.test(text));
+  for (const text of written) {
+    if (!comparisons.includes(text)) assign(expectation, '--expect', text, isFieldPath);
+  }
+  for (const text of comparisons) addComparison(expectation, text, kind);
   const { version } = expectation;
   if (typeof version === 'string') {
     if (!/^\d+$/.test(version))

@@ -7,7 +7,7 @@ import { stringListFlag, booleanFlag } from '../flags.js';
 import type { Printer } from '../output/printer.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { parseKindDeclarations, type KindDeclarationWithLocations } from './declaration-file.js';
-import { sortKindsParentsFirst } from './parents-first.js';
+import { findPrerequisites, sortDeclarations } from './declaration-order.js';
 
 /** A kind declaration together with the name of its source file. */
 export interface KindSource extends KindDeclarationWithLocations {
@@ -42,7 +42,7 @@ const APPLY_FLAGS = {
 export const applyKinds = subcommandWithRequestTimeout(
   APPLY_FLAGS,
   async (session, { file: files = [], dryRun }) => {
-    const sources = sourcesIn(files);
+    const sources = await sortDeclarations(sourcesIn(files), session.kinds);
     if (dryRun === true || sources.length > 1) {
       const planned = await planKinds(session, sources);
       if (dryRun === true) {
@@ -63,17 +63,15 @@ export const applyKinds = subcommandWithRequestTimeout(
 export const diffKinds = subcommandWithRequestTimeout(
   { file: FILES },
   async (session, { file: files = [] }) => {
-    const planned = await planKinds(session, sourcesIn(files));
+    const sources = await sortDeclarations(sourcesIn(files), session.kinds);
+    const planned = await planKinds(session, sources);
     printKindOutcomes(session.printer, planned, 'would be ');
     if (planned.some(({ outcome }) => outcome !== 'unchanged'))
       process.exitCode = EXIT_CODES.degraded;
   },
 );
 
-/**
- * Reads the declarations from files, with parent kinds first. Throws a `UsageError` that lists
- * every syntax error.
- */
+/** Reads the declarations from files. Throws a `UsageError` that lists every syntax error. */
 function sourcesIn(files: readonly string[]): readonly KindSource[] {
   const faults: string[] = [];
   const sources = files.flatMap((path) => {
@@ -89,7 +87,7 @@ function sourcesIn(files: readonly string[]): readonly KindSource[] {
     throw new UsageError(['the input is not valid YAML', ...faults].join('\n'));
   if (sources.length === 0)
     throw new UsageError(`no kind declaration was found in ${files.join(', ')}`);
-  return sortKindsParentsFirst(sources);
+  return sources;
 }
 
 function textOf(path: string): string {
@@ -116,16 +114,22 @@ export async function planKinds(
    * invalid.
    */
   const coming = new Map<unknown, boolean>();
+  const changing: KindSource[] = [];
   for (const source of sources) {
     const parent = coming.get(source.parent?.kind);
     // Skip this kind, because the declaration of its parent kind is invalid and must be fixed
     // first.
-    if (parent === false) continue;
+    if (parent === false) {
+      coming.set(source.kind, false);
+      continue;
+    }
     try {
-      const one = await (parent === true
+      const prerequisites = findPrerequisites(source, changing);
+      const one = await (parent === true && prerequisites.length === 0
         ? validateLocally(session, source, sources)
-        : submit(session, source, true));
+        : submit(session, source, true, prerequisites));
       planned.push(one);
+      if (one.outcome !== 'unchanged') changing.push(source);
       if (one.outcome === 'created') coming.set(source.kind, true);
     } catch (error) {
       faults.push(...formatValidationErrors(error, source));
@@ -146,7 +150,13 @@ const submit = (
   session: MetactlSession,
   { written }: KindSource,
   dryRun: boolean,
-): Promise<KindOutcome> => session.admin('_any', 'kind', 'apply', { written, dryRun });
+  prerequisites: readonly KindSource[] = [],
+): Promise<KindOutcome> =>
+  session.admin('_any', 'kind', 'apply', {
+    written,
+    dryRun,
+    ...(prerequisites.length > 0 && { assume: prerequisites.map((each) => each.written) }),
+  });
 
 /**
  * Validates a kind declaration in metactl instead of on the server. Used when the parent kind is

@@ -1,4 +1,5 @@
 import { MetadError } from '@metad/contract';
+import { managedFieldNames, type KindDeclaration } from '@metad/kinds';
 import { CliRejectedError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { BACKUP_BEFORE_CHANGE_FLAGS, backUpBeforeChange } from '../cluster/backup-first.js';
@@ -39,6 +40,8 @@ export const showKind = subcommandWithRequestTimeout({}, async (session, _values
     return;
   }
   printer.text(formatDeclaration(shown['written'] ?? shown['declaration']));
+  const managed = managedFieldNames(shown['declaration'] as KindDeclaration);
+  if (managed.length > 0) printer.note(`the managed fields of this kind are ${managed.join(', ')}`);
   if (shown['written'] === null)
     printer.note('this kind is built into the server; it was not created with kind apply');
   if (shown['next'] === null) printer.note('this kind is being removed');
@@ -57,6 +60,13 @@ const REMOVE_FLAGS = {
 export const removeKind = subcommandWithRequestTimeout(
   REMOVE_FLAGS,
   async (session, { withRecords, yes, ...first }, kind) => {
+    const declaration = withRecords && (await session.kinds.findIfPermitted(kind));
+    if (declaration?.finalizers !== undefined) {
+      session.printer.note(
+        `warning: the records are deleted at once, and no finalizer runs (${declaration.finalizers.join(', ')}); ` +
+          'to clean up, delete the records first',
+      );
+    }
     if (withRecords === true && yes !== true) {
       await confirm(`Remove the kind ${kind} and its records in every namespace?`);
     }

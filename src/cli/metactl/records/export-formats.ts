@@ -1,4 +1,10 @@
-import { fieldPaths, recordDataFieldNames, valueAtPath, type KindDeclaration } from '@metad/kinds';
+import {
+  fieldPaths,
+  isBeingDeleted,
+  recordDataFieldNames,
+  valueAtPath,
+  type KindDeclaration,
+} from '@metad/kinds';
 import { UsageError } from '../../errors.js';
 import { commandsToRecreateRecord, type ExportedRecord } from '../import/record-commands.js';
 import { findFieldDeclaration } from '../input/coerce-field-types.js';
@@ -15,7 +21,8 @@ export const formatRecordLine = (record: object): string => `${stringifyPrintabl
 /**
  * Formats a record as the commands that recreate it. An ownership with a TTL is claimed for the time
  * that it has left at `now`. If no ordinary commands can give a new record its enum values, the
- * record is written as in the `records` format, which an import accepts in the same file.
+ * record is written as in the `records` format, which an import accepts in the same file. The same
+ * applies to a record that is being deleted, so that the import skips it with all its steps.
  */
 export function formatCommandLines(kind: KindDeclaration, record: RecordItem, now: Date): string {
   const { namespace } = record;
@@ -28,7 +35,7 @@ export function formatCommandLines(kind: KindDeclaration, record: RecordItem, no
       `${kind.kind} cannot be exported as commands: the kind has no put or merge command`,
     );
   }
-  if (transitions === null) return formatRecordLine(record);
+  if (transitions === null || isBeingDeleted(kind, record.data)) return formatRecordLine(record);
   // Each later transition expects the one before it, so that it cannot move an existing record back.
   const steps = transitions.map((step, at, all) => {
     const before = all[at - 1];

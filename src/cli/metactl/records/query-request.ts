@@ -98,12 +98,13 @@ export async function* fetchQueryPages(
   query: string,
   request: object,
   wanted = Infinity,
+  namespace?: string,
 ): AsyncGenerator<Required<Pick<QueryReply, 'items'>> & { readonly isLast: boolean }> {
   let cursor: string | undefined;
   let left = wanted;
   do {
     const limit = Math.min(left, DEFAULT_API_LIMITS.pageItemsMax);
-    const reply = await session.query(query, { ...request, limit, cursor });
+    const reply = await session.query(query, { ...request, limit, cursor }, namespace);
     const { items = [] } = reply;
     left -= items.length;
     cursor = reply.cursor;

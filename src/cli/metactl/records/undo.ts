@@ -52,7 +52,7 @@ const COLUMNS = [
       data === null ? 'none' : formatFieldsAsKeyValuePairs(data as OutputTableRow);
     return markColumnToTruncateFirst({ title, of: said });
   }),
-  ...['conflict', 'owner'].map((name) => markColumnToTruncateFirst(fieldColumn(name))),
+  ...['conflict', 'owner', 'note'].map((name) => markColumnToTruncateFirst(fieldColumn(name))),
 ];
 
 function show({ printer }: MetactlSession, rows: readonly UndoReportRow[]): void {
@@ -91,6 +91,16 @@ export const undoChanges = subcommandWithRequestTimeout(
     } else {
       const records = buildUndoReport(plan, refused);
       printer.value({ since, isApplied: apply === true, count, conflicts, records });
+    }
+    if (plan.keptStatuses > 0) {
+      printer.note(
+        `the status of ${plan.keptStatuses} reconciled records has changed, and is not reverted`,
+      );
+    }
+    if (refused.length > 0 && plan.rounds.flat().some(({ finalizers }) => finalizers)) {
+      printer.note(
+        'a record holds its parent and its capacity until it is cleaned up; repeat the undo then',
+      );
     }
     if (apply && conflicts > 0) process.exitCode = EXIT_CODES.rejected;
   },

@@ -4,25 +4,18 @@ import {
   BUILT_IN_DECLARATIONS,
   fieldAtPath,
   fieldOfFilter,
-  type ComparisonOperator,
   type FieldDeclaration,
   type KindDeclaration,
 } from '@metad/kinds';
 import { parseJsonText } from '../../../files/json-file.js';
 import { UsageError } from '../../errors.js';
+import { COMPARISONS } from '../input/assignments.js';
 import { isPermissionDeniedError } from '../session/kind-declaration-resolver.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 
 type Filter = Record<string, unknown>;
 
 const CONDITION = /^([A-Za-z_][\w-]*(?:\.[^.=:<>!\s]+)*)(:=|==|!=|<=|>=|=|<|>)([^]*)$/;
-const COMPARISONS: Readonly<Record<string, ComparisonOperator>> = {
-  '<': 'lt',
-  '<=': 'lte',
-  '>': 'gt',
-  '>=': 'gte',
-  '!=': 'ne',
-};
 const FORBIDDEN_NAMES = new Set(['__proto__', 'constructor', 'prototype']);
 /** The parameters of `Browse`, the counts and `Catchup` that hold a whole filter. */
 const FILTER_PARAMETERS = new Set(['where', 'filter']);

@@ -21,7 +21,7 @@ const FLAGS = {
   namespace: NAMESPACE_FLAG,
   set: keyValueFlag('data fields of the command, as key=value, labels.zone=eu or key:=json'),
   file: stringFlag('<path>', 'read the data from a JSON file, or - for stdin', 'f'),
-  expect: keyValueFlag('preconditions, such as version=7, absent, exists or node=node-a'),
+  expect: keyValueFlag("preconditions, such as version=7, absent, exists, node=node-a or 'cpu>=5'"),
   dryRun: booleanFlag('show the outcome without applying the command'),
   timeout: timeoutFlag(
     `timeout of the command, including retries (default: ${defaultCommandTimeoutMs})`,

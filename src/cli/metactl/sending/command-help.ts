@@ -36,6 +36,7 @@ const EFFECTS: Readonly<Record<CommandVerb, string>> = {
   merge: 'creates or changes',
   patch: 'changes',
   delete: 'deletes',
+  finalize: 'removes a finalizer from',
   claim: 'claims the ownership of',
   transfer: 'transfers the ownership of',
   release: 'releases the ownership of',

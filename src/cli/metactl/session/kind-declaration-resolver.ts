@@ -28,7 +28,7 @@ const builtIn = (kind: string): KindDeclaration | undefined =>
  * Matches the command names of user-defined record kinds and captures the kind. For example,
  * `PutGpuPool` is a command of the kind `gpu-pool`.
  */
-const NAMED_AFTER = /^(?:Put|Patch|Delete|Claim|Transfer|Release)([A-Z].*)$/;
+const NAMED_AFTER = /^(?:Put|Patch|Delete|Finalize|Claim|Transfer|Release)([A-Z].*)$/;
 const kindIn = (name: string): string =>
   name.replace(/(?<!^)[A-Z]/g, (letter) => `-${letter}`).toLowerCase();
 
@@ -69,7 +69,12 @@ export class KindDeclarationResolver {
     const known = BUILT_IN.find(({ commands }) => Object.hasOwn(commands, command));
     const [, name] = NAMED_AFTER.exec(command) ?? [];
     if (known !== undefined || name === undefined) return known ?? null;
-    return this.applied(kindIn(name)).catch((error: unknown) => {
+    return this.findIfPermitted(kindIn(name));
+  }
+
+  /** Returns a custom kind, or null if it is unknown or the user may not read declarations. */
+  findIfPermitted(kind: string): Promise<KindDeclaration | null> {
+    return this.applied(kind).catch((error: unknown) => {
       if (isPermissionDeniedError(error)) return null;
       throw error;
     });

@@ -1,6 +1,6 @@
 import { hasReservedIdentityPrefix } from '@metad/contract';
 import { z } from 'zod';
-import { lockKindDeclaration, type KindDeclaration } from '../../index.js';
+import { lockKindDeclaration, managedFieldNames, type KindDeclaration } from '../../index.js';
 import { nonEmptyTextSchema } from '../../rules/fields.js';
 import {
   defineListQuery,
@@ -35,7 +35,8 @@ interface ChangedParams {
  *
  * The `actor` parameter restricts the query to changes made by one user or service. The result
  * field `other` then reports the latest change that someone else made to the record afterwards.
- * `other` ignores changes that only restored the record's original value.
+ * `other` ignores changes that only restored the record's original value. With `actor`, a change of
+ * only managed fields or a reconciled status counts neither as that actor's nor as someone else's.
  */
 export const buildChangedRecordsQuery = (kinds: readonly KindDeclaration[]): QueryDefinition =>
   defineListQuery<ChangedParams>({
@@ -79,6 +80,28 @@ const CHANGE = `c.kind, c.namespace, c.record_id, c.index, c.step, c.type, c.ver
 const SAME = 'c.kind = r.kind AND c.namespace = r.namespace AND c.record_id = r.record_id';
 const FIRST = '(first.index, first.step)';
 
+/**
+ * Returns a function that builds the SQL for the desired state in a history row, as text. The state
+ * is null from the beginning of a deletion, so the end of the deletion is no further change.
+ */
+function desiredStateSql(
+  managed: readonly KindDeclaration[],
+  bind: BindSqlParameter,
+): (row: string) => string {
+  if (managed.length === 0) return (row) => `${row}.record::text`;
+  const ignored = managed.map((kind) => [
+    kind.kind,
+    [...managedFieldNames(kind), ...(kind.reconciled ? ['status'] : [])],
+  ]);
+  const ignoredByKind = `${bind(JSON.stringify(Object.fromEntries(ignored)))}::text::jsonb`;
+  return (row) => {
+    const [names, record] = [`(${ignoredByKind} -> ${row}.kind)`, `${row}.record::jsonb`];
+    return `(CASE WHEN ${names} IS NULL THEN ${row}.record::text
+      WHEN ${names} ? 'deletingAt' AND ${record} ? 'deletingAt' THEN NULL
+      ELSE (${record} - ARRAY(SELECT jsonb_array_elements_text(${names})))::text END)`;
+  };
+}
+
 function changedRecords(
   kinds: readonly KindDeclaration[],
   { since, actor }: ChangedParams,
@@ -87,15 +110,25 @@ function changedRecords(
   const omitted = [lockKindDeclaration, ...kinds.filter(({ history }) => history === false)];
   const by = actor === undefined ? null : bind(actor);
   const name = actor !== undefined && hasReservedIdentityPrefix(actor) ? 'c.proved_by' : 'c.actor';
-  const isMeant = `c.changed_at > ${bind(new Date(since))}${by ? ` AND ${name} = ${by}` : ''}`;
+  const managed = by ? kinds.filter((kind) => managedFieldNames(kind).length > 0) : [];
+  const stateOf = desiredStateSql(managed, bind);
+  let isMeant = `c.changed_at > ${bind(new Date(since))}${by ? ` AND ${name} = ${by}` : ''}`;
+  if (managed.length > 0) {
+    isMeant += ` AND (c.kind <> ALL (${bind(managed.map(({ kind }) => kind))}::text[]) OR (
+      SELECT p.record::text IS DISTINCT FROM c.record::text
+        AND ${stateOf('p')} IS NOT DISTINCT FROM ${stateOf('c')}
+      FROM change p WHERE p.kind = c.kind AND p.namespace = c.namespace
+        AND p.record_id = c.record_id AND (p.index, p.step) < (c.index, c.step)
+      ORDER BY p.index DESC, p.step DESC LIMIT 1) IS NOT TRUE)`;
+  }
   const newest = 'ORDER BY c.index DESC, c.step DESC LIMIT 1';
   const others = `SELECT * FROM (
-      SELECT ${CHANGE}, lag(c.record::text) OVER (ORDER BY c.index, c.step) AS previous
+      SELECT ${CHANGE}, lag(${stateOf('c')}) OVER (ORDER BY c.index, c.step) AS previous
       FROM change c WHERE ${SAME} AND (c.index, c.step) >= ${FIRST}
     ) c
     WHERE (c.index, c.step) > ${FIRST} AND ${name} IS DISTINCT FROM ${by}
-      AND c.record::text IS DISTINCT FROM c.previous
-      AND c.record::text IS DISTINCT FROM before.record::text ${newest}`;
+      AND ${stateOf('c')} IS DISTINCT FROM c.previous
+      AND ${stateOf('c')} IS DISTINCT FROM ${stateOf('before')} ${newest}`;
   return `(SELECT r.namespace, r.kind, r.record_id, row_to_json(first) AS first,
       row_to_json(before) AS before, row_to_json(now) AS now, row_to_json(other) AS other
     FROM (SELECT DISTINCT c.namespace, c.kind, c.record_id FROM change c

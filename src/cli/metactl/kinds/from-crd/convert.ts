@@ -13,6 +13,7 @@ export interface ConversionOptions {
   readonly key?: readonly string[] | undefined;
   /** Paths to index, in addition to those that the schema suggests. */
   readonly index?: readonly string[] | undefined;
+  readonly reconciled?: true | undefined;
 }
 
 export interface Conversion {
@@ -46,6 +47,11 @@ function convertSchema(
   earlier: readonly KindDeclaration[],
 ): Conversion {
   const losses = [...source.losses];
+  if (source.hasStatusSubresource === true && options.reconciled !== true) {
+    const reason =
+      'The status subresource: apply overwrites status unless you pass --reconciled (recommended)';
+    losses.push({ reason, path: '' });
+  }
   const names = kindNames(source, options.kind, earlier, losses);
   const converted = convertFields(source);
   losses.push(...converted.losses);
@@ -55,6 +61,7 @@ function convertSchema(
     ...names,
     about: summaryOf(converted.schema['description']) ?? `Records of the kind ${names.kind}`,
     key,
+    ...(options.reconciled && { reconciled: true }),
     fields: withinFieldLimit(fields, losses),
   };
   losses.push(...repairDraft(declaration, earlier));

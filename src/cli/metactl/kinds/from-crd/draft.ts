@@ -12,6 +12,7 @@ export interface DraftKind {
   plural?: string;
   about: string;
   key: readonly string[];
+  reconciled?: true;
   fields: Record<string, DraftField>;
   indexes?: string[];
 }

@@ -3,7 +3,7 @@ import { FILE_BYTES_MAX, pathOrStdin, readTextFile } from '../../../../files/tex
 import { parseYamlDocuments } from '../../../../files/yaml-file.js';
 import { UsageError } from '../../../errors.js';
 import { offlineSubcommand } from '../../action.js';
-import { stringFlag, stringListFlag, type FlagValues } from '../../flags.js';
+import { booleanFlag, stringFlag, stringListFlag, type FlagValues } from '../../flags.js';
 import { formatDeclaration } from '../declaration-text.js';
 import { convertSchemas } from './convert.js';
 import { reportLines } from './report.js';
@@ -24,6 +24,7 @@ const FLAGS = {
   kind: stringFlag('<name>', 'name of the kind (default: derived from the schema)'),
   key: stringListFlag('<fields...>', 'top-level fields that identify a record (default: name)'),
   index: stringListFlag('<paths...>', 'also index these fields, such as status.notAfter'),
+  reconciled: booleanFlag('declare the kind as reconciled, so that apply keeps the stored status'),
 };
 
 /**

@@ -8,6 +8,7 @@ import { listAt, objectAt, type Schema } from './schema-resolver.js';
 export interface SchemaSource {
   readonly schema: Schema;
   readonly isCrd: boolean;
+  readonly hasStatusSubresource?: boolean;
   /** The kind's name as it appears in the CRD or JSON Schema, such as `HTTPRoute`. */
   readonly name: string;
   readonly plural?: string;
@@ -77,6 +78,7 @@ export function crdSource(document: unknown, wantedVersion: string | undefined):
   return {
     schema,
     isCrd: true,
+    hasStatusSubresource: objectAt(version['subresources'])['status'] !== undefined,
     name,
     ...(plural !== undefined && { plural }),
     qualifier: textAt(spec['group'])?.split('.')[0] ?? 'custom',
@@ -102,8 +104,7 @@ function crdLosses(spec: Schema, version: Schema, versions: readonly Schema[]): 
     add(`Only version ${String(version['name'])} is converted, not ${others.join(', ')}`);
   }
   if (spec['scope'] === 'Cluster') add('The scope is not Cluster: every record has a namespace');
-  const { status, scale } = objectAt(version['subresources']);
-  if (status !== undefined) add('There is no status subresource: status is an ordinary field');
+  const { scale } = objectAt(version['subresources']);
   if (scale !== undefined) add('There is no scale subresource');
   const { properties } = objectAt(objectAt(version['schema'])['openAPIV3Schema']);
   if ('properties' in objectAt(objectAt(properties)['metadata'])) {

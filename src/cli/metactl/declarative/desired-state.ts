@@ -1,0 +1,40 @@
+// `apply`, `edit` and `undo` compare and write only the desired state of a record. The managed
+// fields belong to metad, and the status of a reconciled record belongs to its reconciler.
+import type { CommandPrecondition, RecordBody } from '@metad/contract';
+import {
+  desiredStateOf,
+  managedFieldNames,
+  withoutManagedFields,
+  type KindDeclaration,
+} from '@metad/kinds';
+import type { RecordData } from './documents.js';
+
+export const hasManagedFields = (kind: KindDeclaration): boolean =>
+  managedFieldNames(kind).length > 0;
+
+/** Returns the part of `data` that may replace a stored record. A new record gets its status too. */
+export const writableData = (
+  kind: KindDeclaration,
+  data: RecordData,
+  stored: RecordBody | null,
+): RecordData => (stored === null ? withoutManagedFields(kind, data) : desiredStateOf(kind, data));
+
+/**
+ * Returns a precondition that holds until the desired state of a record changes. The version does
+ * not serve for a kind with managed fields: a busy parent gets a new one faster than a retry can
+ * read it.
+ */
+export function expectSameDesiredState(
+  kind: KindDeclaration,
+  stored: RecordBody | null,
+): CommandPrecondition {
+  if (stored === null) return { absent: true };
+  const { version, data } = stored;
+  if (!hasManagedFields(kind)) return { version };
+  if (kind.reconciled === true) {
+    // A record lacks its generation until it is rewritten after a change of its kind.
+    return data['generation'] === undefined ? { version } : { generation: data['generation'] };
+  }
+  const values = Object.keys(kind.fields).map((name) => [name, data[name] ?? null] as const);
+  return withoutManagedFields(kind, Object.fromEntries(values));
+}
