@@ -532,3 +532,30 @@ describe('the state file', () => {
     await expect(run(TENANTS)).rejects.toThrow(/belongs to other/);
   });
 });
+
+it('leaves managed fields to metad and the status to the reconciler', async () => {
+  const fields = {
+    cpu: { type: 'integer', min: 0 },
+    freeCpu: { type: 'integer', remainderOf: 'cpu' },
+    status: { type: 'text', optional: true },
+  };
+  const written = { kind: 'app', about: 'An application', key: ['name'], fields };
+  await target.close();
+  target = new MirrorTarget([
+    parseKindDeclaration({ ...written, reconciled: true, finalizers: ['cloud'] }, []),
+  ]);
+  const rules = [app('/a/{name}')];
+  store.put('/a/web', '{"cpu":4,"freeCpu":1,"generation":99}');
+  expect((await run(rules)).rejected()).toEqual([]);
+  await command('PatchApp', { name: 'web', status: 'up' });
+  expect(await verify(rules)).toEqual([]);
+  store.put('/a/web', '{"cpu":5}');
+  await run(rules);
+  expect(await apps()).toMatchObject({ web: { cpu: 5, freeCpu: 5, status: 'up' } });
+
+  await command('DeleteApp', { name: 'web' });
+  expect(await verify(rules)).toMatchObject([{ detail: expect.stringContaining('being deleted') }]);
+  await command('FinalizeApp', { name: 'web', finalizer: 'cloud' });
+  await run(rules);
+  expect(await verify(rules)).toEqual([]);
+});

@@ -6,7 +6,12 @@ import { planUndo } from './plan.js';
 import { buildUndoReport } from './report.js';
 import type { ChangedRecord } from './changed-record.js';
 
-const pool = { kind: 'pool', parent: { kind: 'resource', by: ['tenantId'] }, events: {} };
+const pool = {
+  kind: 'pool',
+  parent: { kind: 'resource', by: ['tenantId'] },
+  fields: {},
+  events: {},
+};
 const kinds = new Map<string, KindDeclaration>(
   [...BUILT_IN_DECLARATIONS, pool as unknown as KindDeclaration].map((one) => [one.kind, one]),
 );
@@ -84,6 +89,15 @@ describe('an undo plan', () => {
     const { rounds, conflicts } = planUndo([record], kinds);
     expect(rounds).toEqual([]);
     expect(conflicts.map((one) => one.reason)).toEqual(reason === null ? [] : [reason]);
+  });
+
+  it('does not revive a record that was already being deleted', () => {
+    const job = { kind: 'job', fields: {}, events: {}, finalizers: ['cloud'] } as never;
+    const plan = planUndo(
+      [changed(['job', 'a'], { deletingAt: at }, null)],
+      new Map([['job', job]]),
+    );
+    expect(plan).toMatchObject({ rounds: [], conflicts: [] });
   });
 
   it('reports the differing fields and the unchanged owner', () => {

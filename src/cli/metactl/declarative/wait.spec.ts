@@ -82,6 +82,7 @@ describe('parseWaitCondition', () => {
 
   it.each([
     ['phse=done', 'has no field phse'],
+    ['reconciled', 'site is not declared with reconciled: true'],
     ['phase=Done', 'must be one of new, done'],
     ['phase!=done', 'expected FIELD=VALUE'],
     ['phase==done', 'expected FIELD=VALUE'],

@@ -83,3 +83,29 @@ describe('the metactl command that the dashboard shows', () => {
     expect(formatMetactlCommand({ ...said, expect: { absent: true } })).toBe(line);
   });
 });
+
+describe('comparisons in --expect', () => {
+  const kind = {
+    kind: 'host',
+    fields: { cpu: { type: 'integer' }, at: { type: 'time' }, zone: { type: 'text' } },
+  } as never;
+
+  it.each([kind, null])('reads numbers and times, with or without the declaration', (known) => {
+    const at = '2027-01-01T00:00:00.000Z';
+    expect(parseCommandPreconditions(['cpu>=5', 'cpu!=7', `at<${at}`, 'zone=a>b'], known)).toEqual({
+      cpu: { gte: 5, ne: 7 },
+      at: { lt: at },
+      zone: 'a>b',
+    });
+  });
+
+  it.each([
+    ['zone>a', 'host has no number or time field zone'],
+    ['version>3', 'no number or time field version'],
+    ['cpu>many', 'is not a number'],
+    ['cpu>1 cpu=2', 'another condition already tests cpu'],
+    ['cpu>1 cpu>2', 'another condition already tests cpu'],
+  ])('rejects %s', (line, message) => {
+    expect(() => parseCommandPreconditions(line.split(' '), kind)).toThrow(message);
+  });
+});

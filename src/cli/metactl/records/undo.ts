@@ -94,7 +94,7 @@ export const undoChanges = subcommandWithRequestTimeout(
     }
     if (plan.keptStatuses > 0) {
       printer.note(
-        `the status of ${plan.keptStatuses} reconciled records has changed, and is not reverted`,
+        `the status of a reconciled record is not reverted; it differs in ${plan.keptStatuses} of the records`,
       );
     }
     if (refused.length > 0 && plan.rounds.flat().some(({ finalizers }) => finalizers)) {

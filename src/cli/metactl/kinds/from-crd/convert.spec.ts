@@ -330,3 +330,22 @@ describe('the conversion of a CRD', () => {
     expect(losses.map(({ path }) => path)).toEqual(['spec', 'status.gone']);
   });
 });
+
+describe('--reconciled', () => {
+  it('is recommended for a status subresource', () => {
+    const schema = { openAPIV3Schema: object({ status: string }) };
+    const source = crdSource(
+      crd('Pond', 'ponds', [{ name: 'v1', schema, subresources: { status: {} } }]),
+      undefined,
+    );
+    expect(convertSchemas([source], {}).flatMap(reportLines).join()).toContain('--reconciled');
+    expect(convertSchemas([source], { reconciled: true })).toMatchObject([
+      { declaration: { reconciled: true }, losses: [] },
+    ]);
+  });
+
+  it('renames a field that has a managed name', () => {
+    const { declaration } = convert(object({ generation: string }), { reconciled: true });
+    expect(Object.keys(declaration.fields)).toEqual(['generation2']);
+  });
+});
