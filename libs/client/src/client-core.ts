@@ -22,6 +22,7 @@ import { NatsRequester } from './wire/nats-requester.js';
 import { systemClock } from './wire/system-clock.js';
 import type { WireConnection } from './wire/wire-connection.js';
 
+export const timeoutMsDefault = 10_000;
 const attemptTimeoutMsDefault = 2_500;
 /** A client reports at most this many different warnings. */
 const warningsMax = 1_000;

@@ -81,6 +81,34 @@ export type {
   ShardWorker,
   ShardWorkerOptions,
 } from './coordination/shard-worker.js';
+export { KindHandle } from './kinds/kind-handle.js';
+export type { KindSteps } from './kinds/kind-steps.js';
+export type {
+  KindCacheOptions,
+  KindCommandOptions,
+  KindKey,
+  KindListFilter,
+  KindPage,
+  KindPatchData,
+  KindPrecondition,
+  KindPutData,
+  KindRecord,
+  KindReply,
+  KindWatch,
+  KindWatchFilter,
+  KindWatchMessage,
+} from './kinds/handle-types.js';
+export { isRuleViolation } from './kinds/rule-violation.js';
+export type { RuleViolation } from './kinds/rule-violation.js';
+export type { AnyKindDeclaration, ComparisonOf, ManagedByMetad } from '@metad/kinds';
+export {
+  instanceKindDeclaration as InstanceKind,
+  lockKindDeclaration as LockKind,
+  resourceKindDeclaration as ResourceKind,
+  routingTableKindDeclaration as RoutingTableKind,
+  shardMapKindDeclaration as ShardMapKind,
+  tenantKindDeclaration as TenantKind,
+} from '@metad/kinds';
 export type { BatchEntry, KindName } from './kinds/any-kind.js';
 export type {
   InstanceRecord,

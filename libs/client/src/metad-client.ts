@@ -5,12 +5,12 @@ import {
   type QueryReply,
   type AdminOperations,
 } from '@metad/contract';
-import type { KindDeclaration } from '@metad/kinds';
+import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
 import { noReplyError, type SerializedRequest } from './call/call.js';
 import type { ClientStatistics } from './call/call-statistics.js';
 import { SessionPositions } from './call/session-positions.js';
 import { uuidV7 } from './call/uuid-v7.js';
-import { ClientCore } from './client-core.js';
+import { ClientCore, timeoutMsDefault } from './client-core.js';
 import type {
   ClientOptions,
   CommandOptions,
@@ -61,6 +61,8 @@ import { checkCloseTimeout } from './coordination/open-handles.js';
 import type { KindRecords, RecordOfKind } from './kinds/catalog.js';
 import type { BatchEntry } from './kinds/any-kind.js';
 import type { QueryReplyOf, CommandDataOf, QueryItemOf, QueryParamsOf } from './kinds/catalog.js';
+import { KindHandle } from './kinds/kind-handle.js';
+import { isParsedDeclaration } from './kinds/kind-names.js';
 import { updateRecord } from './kinds/update-record.js';
 import { openConnection, type OpenConnectionOptions } from './wire/open-connection.js';
 import { readReply } from './wire/reply.js';
@@ -70,7 +72,6 @@ import type { RecordFilter, WatchOptions } from './watch/watch-types.js';
 import { createWatchTransport } from './watch/watch-wire.js';
 import type { WireConnection } from './wire/wire-connection.js';
 
-const timeoutMsDefault = 10_000;
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
@@ -127,6 +128,20 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   }
 
   /**
+   * Returns typed access to the records of one kind. The declaration is a built-in one such as
+   * `TenantKind`, one that `metactl kind types` generated, or the result of `defineKind`.
+   */
+  kind<const D extends AnyKindDeclaration>(declaration: D): KindHandle<D> {
+    const handle = new KindHandle(
+      this as unknown as MetadClient,
+      declaration,
+      (client, update, options) => updateRecord(this.core, client, update, options),
+    );
+    if (isParsedDeclaration(declaration)) this.core.points.add(declaration);
+    return handle;
+  }
+
+  /**
    * Sends a command and returns the reply. Throws a MetadError on failure. If the error code is
    * OUTCOME_UNKNOWN, the command may have taken effect. With any other code, the command had no
    * effect.
@@ -175,7 +190,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     const declaration = core.findKind(kind) ?? (await this.fetchKind(kind, timeoutMs));
     const update = { kind: declaration, id, change: change as (data: Fields) => unknown };
     const client = this as unknown as MetadClient;
-    return updateRecord(core, client, update, { ...options, timeoutMs });
+    return updateRecord(core, client, update, options);
   }
 
   /** Runs a query. Throws a MetadError on failure. */

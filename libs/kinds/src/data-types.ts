@@ -40,7 +40,8 @@ type ItemOf<F> = F extends { readonly of: infer Of }
     ? { readonly type: Of }
     : Of
   : { readonly type: 'text' };
-type Flat<T> = { [N in keyof T]: T[N] };
+/** The intersection with `{}` makes compiler errors show the members instead of the declaration. */
+type Flat<T> = { [N in keyof T]: T[N] } & {};
 type FieldsOf<K extends KindDeclaration> = K['fields'];
 
 type NamesOf<Fields, Shape> = {
@@ -55,15 +56,32 @@ type Defaulted<Fields> = NamesOf<
   | { readonly type: 'labels' }
   | { readonly type: 'list'; readonly min?: 0 }
 >;
+type Managed<Fields> = NamesOf<Fields, { readonly managed: true }>;
 type Omissible<Fields, U extends Usage> =
-  Optional<Fields> | (U extends 'record' ? never : Defaulted<Fields>);
+  Optional<Fields> | (U extends 'record' ? never : Defaulted<Fields> | Managed<Fields>);
+
+/** The type of a managed field in a patch. No value has this type. */
+export interface ManagedByMetad {
+  readonly managedByMetad: never;
+}
 
 /** Type of an object with the given fields. */
 type MembersOf<Fields, U extends Usage> = {
   readonly [N in Exclude<keyof Fields, Omissible<Fields, U>>]: ValueOf<Fields[N], U>;
 } & {
-  readonly [N in Omissible<Fields, U>]?: ValueOf<Fields[N], U> | (U extends 'patch' ? null : never);
+  readonly [N in Omissible<Fields, U>]?: U extends 'patch'
+    ? N extends Exclude<Managed<Fields>, 'observedGeneration'>
+      ? ManagedByMetad
+      : ValueOf<Fields[N], U> | null
+    : ValueOf<Fields[N], U>;
 };
+
+/** Makes the managed fields of kind `K` optional in `Data`. */
+export type WithOptionalManagedFields<K extends KindDeclaration, Data> = [
+  Managed<FieldsOf<K>>,
+] extends [never]
+  ? Data
+  : Flat<Omit<Data, Managed<FieldsOf<K>>> & Partial<Data>>;
 
 interface Ttl {
   readonly ttlMs: number;
@@ -115,17 +133,27 @@ interface OptionalTtl {
   readonly ttlMs?: number | null;
 }
 
+/** The names of a kind's finalizers. */
+export type FinalizerOf<K extends KindDeclaration> = K extends {
+  readonly finalizers: readonly (infer Name)[];
+}
+  ? Name
+  : string;
+
 interface Verbs<K extends KindDeclaration> {
   merge: MergeDataOf<K>;
   patch: PatchDataOf<K>;
   put: PutCommandDataOf<K>;
   delete: RecordKeyFieldsOf<K>;
-  finalize: RecordKeyFieldsOf<K> & { readonly finalizer: string };
+  finalize: RecordKeyFieldsOf<K> & { readonly finalizer: FinalizerOf<K> };
   claim: RecordKeyFieldsOf<K> & { readonly owner: string } & OptionalTtl;
   transfer: RecordKeyFieldsOf<K> & { readonly from: string; readonly to: string } & OptionalTtl;
   release: RecordKeyFieldsOf<K> & { readonly owner: string };
   rule: never;
 }
+
+/** Type of the data of a kind's command with the verb `V`. */
+export type VerbDataOf<K extends KindDeclaration, V extends CommandVerb> = Flat<Verbs<K>[V]>;
 
 /** Maps the name of each declared command of a kind to the type of its data. */
 export type CommandDataByName<K extends KindDeclaration> = {
@@ -207,10 +235,10 @@ type ByOwner<K extends KindDeclaration> = K extends { readonly owner: true } ? '
 type ScalarFilters<K extends KindDeclaration> =
   AllButLast<K['key']> | ByOwner<K> | Together<K> | Exclude<Indexed<K>, Collections<K>>;
 /** Names of the filters that look for an entry. The filter of a nested field is the field's path. */
-type CollectionFilters<
-  K extends KindDeclaration,
-  N = Extract<Indexed<K>, Collections<K>>,
-> = N extends `${string}.${string}` ? N : Singular<N>;
+type CollectionFilters<K extends KindDeclaration> = CollectionFilter<
+  Extract<Indexed<K>, Collections<K>>
+>;
+type CollectionFilter<Path> = Path extends `${string}.${string}` ? Path : Singular<Path>;
 
 /** Type of the equality filters of a kind's list query, with every value written as a string. */
 export type ListQueryFiltersOf<K extends KindDeclaration> = {
@@ -249,3 +277,79 @@ export type ListQueryParamsOf<K extends KindDeclaration> = {
     },
     ScalarFilters<K> | CollectionFilters<K>
   >;
+
+// The types below are exact: unlike `ListQueryParamsOf`, they accept no string in place of a number
+// or an enum value.
+
+type Scalar = { readonly type: 'text' | 'id' | 'time' | 'boolean' | 'integer' | 'number' | 'enum' };
+
+/** The declaration of a field, a key field or the owner. */
+type OperandAt<K extends KindDeclaration, Path> = Path extends K['key'][number] | 'owner'
+  ? { readonly type: Path extends NumberedOf<K> ? 'integer' : 'id' }
+  : FieldAt<K, Path>;
+type Operand<F> = F extends { readonly type: 'time' } ? string | Date : ValueOf<F, 'put'>;
+type OneOrMore<T> = T | readonly T[];
+
+type FieldFilter<F> = F extends { readonly type: 'labels' }
+  ? OneOrMore<string | Labels>
+  : F extends { readonly type: 'list' }
+    ? OneOrMore<Operand<Extract<ItemOf<F>, Scalar>>>
+    : Operand<F> | ComparisonOf<Operand<F>>;
+
+type FieldFilters<K extends KindDeclaration, Path extends string> = {
+  readonly [P in Path as P extends Collections<K> ? CollectionFilter<P> : P]?: FieldFilter<
+    OperandAt<K, P>
+  >;
+};
+
+type ListFilters<K extends KindDeclaration> = FieldFilters<K, ScalarFilters<K> | Indexed<K>>;
+type WatchFilters<K extends KindDeclaration> = FieldFilters<
+  K,
+  K['key'][number] | ByOwner<K> | PathsWith<K, Scalar> | Collections<K>
+>;
+
+type Selector<K extends KindDeclaration> = [
+  NamesOf<FieldsOf<K>, { readonly type: 'labels' }>,
+] extends [never]
+  ? unknown
+  : 'selector' extends keyof WatchFilters<K>
+    ? { readonly 'label-selector'?: string }
+    : { readonly selector?: string };
+
+type Sortable<K extends KindDeclaration> =
+  AllButLast<K['key']> | ByOwner<K> | Exclude<Indexed<K>, Collections<K>>;
+
+/** The filters of a list on indexed fields, its label selector and its order. */
+export type ListFilterOf<K extends KindDeclaration> = Flat<
+  ListFilters<K> &
+    Selector<K> & {
+      readonly [
+        N in 'sort' extends keyof ListFilters<K> ? 'sort-by' : 'sort'
+      ]?: `${'' | '-'}${Sortable<K>}`;
+    }
+>;
+
+/** The filter of a watch or cache, whose fields need no index. */
+export type WatchFilterOf<K extends KindDeclaration> = Flat<
+  WatchFilters<K> & Selector<K> & { readonly id?: string }
+>;
+
+type FieldPrecondition<F> = F extends { readonly type: 'integer' | 'number' | 'time' }
+  ? Operand<F> | ComparisonOf<Operand<F>> | null
+  : Operand<F> | null;
+
+/** The preconditions (`expect`) of a command. Null requires a field to be absent. */
+export type PreconditionOf<K extends KindDeclaration> = Flat<
+  {
+    readonly [P in K['key'][number] | PathsWith<K, unknown>]?: FieldPrecondition<OperandAt<K, P>>;
+  } & {
+    readonly version?: number;
+    readonly absent?: true;
+    readonly exists?: true;
+  } & (K extends { readonly owner: true }
+      ? { readonly owner?: string | null; readonly fence?: number | null }
+      : unknown) &
+    (K extends { readonly owner: true } | { readonly ttl: true }
+      ? { readonly ttlMs?: number | null }
+      : unknown)
+>;

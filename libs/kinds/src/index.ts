@@ -69,7 +69,15 @@ export type {
   RecordKeyFieldsOf,
   PutCommandDataOf,
   RecordDataOf,
+  FinalizerOf,
+  ListFilterOf,
+  ManagedByMetad,
+  PreconditionOf,
+  VerbDataOf,
+  WatchFilterOf,
+  WithOptionalManagedFields,
 } from './data-types.js';
+export type { AnyKindDeclaration, CustomCommandDataOf, DeclarationOf } from './submitted-kind.js';
 export {
   filterableFields,
   filterNameOf,

@@ -49,14 +49,17 @@ export function partitionKeyOf(
 }
 
 /** Returns a record's key: the values of its key fields, joined with slashes. */
-export function recordKeyOf({ key }: KindDeclaration, data: Data): string {
+export function recordKeyOf({ key }: Pick<KindDeclaration, 'key'>, data: Data): string {
   let id = `${data[key[0]] as string}`;
   for (let at = 1; at < key.length; at += 1) id += `/${data[key[at] as string] as string}`;
   return id;
 }
 
 /** Splits a record id into its key fields. Returns null if the id is not valid for the kind. */
-export function keyFieldsOf({ key, numbered = {} }: KindDeclaration, id: string): Data | null {
+export function keyFieldsOf(
+  { key, numbered = {} }: Pick<KindDeclaration, 'key' | 'numbered'>,
+  id: string,
+): Data | null {
   const parts = id.split('/');
   if (parts.length !== key.length || parts.includes('')) return null;
   const fields = key.map((name, at) => {

@@ -5,6 +5,16 @@ import { checkJsonValues, type FieldPath } from './json-value.js';
 const CONDITION_PATH = /^(expect|params|filter|request)\./;
 const STEP_CONDITION_PATH = /^data\.commands\.\d+\.(expect\..*)/;
 
+const advice = 'give it a value or omit the property';
+
+function throwUndefined(path: FieldPath): never {
+  throw invalidFieldError(path.join('.'), `is undefined; ${advice}`);
+}
+
+/** Throws INVALID_ARGUMENT if a property at any depth is undefined. */
+export const rejectUndefined = (conditions: object): void =>
+  checkJsonValues(conditions, throwUndefined);
+
 /**
  * Serializes requests. JSON omits an undefined property, so a condition or filter with one would
  * match more than its author wrote. Such a request is rejected in strict mode, and otherwise sent
@@ -37,8 +47,7 @@ export class RequestSerializer {
     const field = path.join('.');
     const stepField = name === 'Batch' ? STEP_CONDITION_PATH.exec(field)?.[1] : undefined;
     if (stepField === undefined && !CONDITION_PATH.test(field)) return;
-    const advice = 'give it a value or omit the property';
-    if (this.isStrict) throw invalidFieldError(field, `is undefined; ${advice}`);
+    if (this.isStrict) throwUndefined(path);
     const message = `${name}: ${field} is undefined and is ignored; ${advice}. The client option strict: true rejects such calls.`;
     this.warnOnce({ code: 'UNDEFINED_CONDITION', message }, `${name} ${stepField ?? field}`);
   }

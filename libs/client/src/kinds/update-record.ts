@@ -1,12 +1,13 @@
 import { invalidFieldError, MetadError, type RecordBody } from '@metad/contract';
 import { isObject } from '@metad/foundation';
-import { createMergePatch, keyFieldsOf, queryNames, type KindDeclaration } from '@metad/kinds';
+import { createMergePatch, queryNames } from '@metad/kinds';
 import { retryBackoffMs } from '../call/backoff.js';
 import { waitOrAbort } from '../call/abort.js';
 import { checkJsonValues } from '../call/json-value.js';
-import type { ClientCore } from '../client-core.js';
+import { timeoutMsDefault, type ClientCore } from '../client-core.js';
 import type { CommandOptions, QueryOptions, UpdateOptions } from '../client-options.js';
 import type { CommandReply } from '../compat/record-types.js';
+import { findCommand, toKeyFields, type RecordUpdate } from './kind-names.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
@@ -14,12 +15,6 @@ type Data = Readonly<Record<string, unknown>>;
 interface RecordAccess {
   query(name: string, params: Data, options: QueryOptions): Promise<{ readonly item?: unknown }>;
   command(name: string, data: Data, options: CommandOptions): Promise<CommandReply>;
-}
-
-interface RecordUpdate {
-  readonly kind: KindDeclaration;
-  readonly id: string;
-  readonly change: (data: Data, record: RecordBody) => unknown;
 }
 
 /**
@@ -30,18 +25,13 @@ export async function updateRecord(
   core: ClientCore,
   client: RecordAccess,
   { kind, id, change }: RecordUpdate,
-  options: UpdateOptions & { readonly timeoutMs: number },
+  options: UpdateOptions,
 ): Promise<CommandReply> {
   const { clock, random, backoff } = core;
-  const { timeoutMs, signal } = options;
-  const command = findWriteCommand(kind);
-  const key = keyFieldsOf(kind, id);
-  if (key === null) {
-    throw invalidFieldError(
-      'id',
-      `must have the form ${kind.key.map((name) => `<${name}>`).join('/')}`,
-    );
-  }
+  const { timeoutMs = core.options.timeoutMs ?? timeoutMsDefault, signal } = options;
+  // A put is preferred, because it ignores managed fields and can store null inside a `json` field.
+  const command = findCommand(kind, ['put', 'merge', 'patch'], 'writes a whole record');
+  const key = toKeyFields(kind, id);
   const dueAt = clock.monotonic() + timeoutMs;
   for (let attempt = 1; ; attempt += 1) {
     const { item } = await client.query(queryNames(kind).get, key, {
@@ -65,19 +55,6 @@ export async function updateRecord(
       await waitOrAbort(clock, waitMs, signal);
     }
   }
-}
-
-/** Prefers a `put` command, because a merge patch cannot store null inside a `json` field. */
-function findWriteCommand({ kind, commands }: KindDeclaration): string {
-  for (const verb of ['put', 'merge', 'patch']) {
-    const name = Object.keys(commands).find((command) => commands[command] === verb);
-    if (name !== undefined) return name;
-  }
-  const names = Object.keys(commands).join(', ');
-  throw invalidFieldError(
-    'kind',
-    `${kind} has no command that writes a whole record; use ${names}`,
-  );
 }
 
 /** Returns all of the new data, as a `merge` command requires, with null for each removal. */

@@ -1,5 +1,7 @@
 export {
   MetadataClientModule,
+  getKindToken,
+  InjectKind,
   InjectMetadataClient,
   METADATA_CLIENT,
 } from './metadata-client.module.js';

@@ -6,6 +6,7 @@ import {
   type ModuleMetadata,
   type OnApplicationShutdown,
 } from '@nestjs/common';
+import type { AnyKindDeclaration } from '@metad/kinds';
 import type { ClientOptions } from '../client-options.js';
 import { MetadClient } from '../metad-client.js';
 import type { OpenConnectionOptions } from '../wire/open-connection.js';
@@ -40,6 +41,17 @@ export const METADATA_CLIENT = Symbol('MetadClient');
 export const InjectMetadataClient = (): ParameterDecorator & PropertyDecorator =>
   Inject(METADATA_CLIENT);
 
+/** Returns the injection token behind `@InjectKind(declaration)`. Tests can override it. */
+export const getKindToken = ({ kind }: AnyKindDeclaration): string => `KindHandle<${kind}>`;
+
+/** Injects a `KindHandle` that `MetadataClientModule.forFeature` provides. */
+export const InjectKind = (
+  declaration: AnyKindDeclaration,
+): ParameterDecorator & PropertyDecorator => Inject(getKindToken(declaration));
+
+@Module({})
+class KindHandlesModule {}
+
 /**
  * Provides a metad client to a Nest application, and closes it on shutdown. By default the
  * application starts even if the broker is unreachable; see `waitForConnection`.
@@ -67,6 +79,16 @@ export class MetadataClientModule implements OnApplicationShutdown {
     // A local variable named `exports` would shadow the CommonJS `exports` object in the compiled
     // package, so the module definition sets that property directly.
     return { ...module, providers: [provider], exports: [METADATA_CLIENT] };
+  }
+
+  /** Provides the handles of these kinds for `@InjectKind`. The client must be global. */
+  static forFeature(kinds: readonly AnyKindDeclaration[]): DynamicModule {
+    const providers = kinds.map((kind): FactoryProvider => ({
+      provide: getKindToken(kind),
+      inject: [METADATA_CLIENT],
+      useFactory: (client: MetadClient) => client.kind(kind),
+    }));
+    return { module: KindHandlesModule, providers, exports: kinds.map(getKindToken) };
   }
 
   /**

@@ -12,18 +12,21 @@ type Kinds = ReadonlyMap<string, KindDeclaration>;
  * request to an arbitrary node, which validates and forwards it.
  */
 export class PartitionKeyHashResolver {
-  private readonly byCommand: Kinds;
+  private readonly byCommand = new Map<string, KindDeclaration>();
   /**
    * Maps the name of each single-record query to its record kind. Only these queries can be routed
    * to one partition.
    */
-  private readonly byQuery: Kinds;
+  private readonly byQuery = new Map<string, KindDeclaration>();
 
   constructor(kinds: readonly KindDeclaration[]) {
-    const byName = (names: (kind: KindDeclaration) => readonly string[]): Kinds =>
-      new Map(kinds.flatMap((kind) => names(kind).map((name) => [name, kind] as const)));
-    this.byCommand = byName(({ commands }) => Object.keys(commands));
-    this.byQuery = byName((kind) => [queryNames(kind).get, ...(kind.lookUps ?? [])]);
+    for (const kind of kinds) this.add(kind);
+  }
+
+  add(kind: KindDeclaration): void {
+    for (const name of Object.keys(kind.commands)) this.byCommand.set(name, kind);
+    for (const name of [queryNames(kind).get, ...(kind.lookUps ?? [])])
+      this.byQuery.set(name, kind);
   }
 
   /**

@@ -10,10 +10,11 @@ import type {
 import type { z } from 'zod';
 import type {
   CommandDataByName,
+  CustomCommandDataOf,
+  DeclarationOf,
   EventDataByName,
-  KindDeclaration,
-  PutCommandDataOf,
   RecordDataOf,
+  WithOptionalManagedFields,
 } from '../index.js';
 import type { kindDeclarationSchema } from '../rules/dynamic/declaration-schema.js';
 
@@ -29,78 +30,10 @@ type Fields = NonNullable<CustomKind['fields']>;
  */
 export const defineKind = <const K extends CustomKind>(kind: K): K => kind;
 
-type Pascal<S extends string> = S extends `${infer First}-${infer Rest}`
-  ? `${Capitalize<First>}${Pascal<Rest>}`
-  : Capitalize<S>;
 type As<T, U> = T extends U ? T : never;
 
-interface Verbs {
-  readonly Put: 'put';
-  readonly Patch: 'patch';
-  readonly Delete: 'delete';
-}
-interface OwnerVerbs {
-  readonly Claim: 'claim';
-  readonly Transfer: 'transfer';
-  readonly Release: 'release';
-}
-interface Effects {
-  readonly Changed: 'put';
-  readonly Deleted: 'delete';
-}
-interface OwnerEffects {
-  readonly Claimed: 'claim';
-  readonly Renewed: 'renew';
-  readonly Transferred: 'transfer';
-  readonly Released: 'release';
-  readonly Abandoned: 'lapse';
-}
-type Owned<K, T> = K extends { readonly owner: true } ? T : unknown;
-
-/**
- * Maps field declarations to the type that they have after validation, in which every list field
- * has a maximum length (`max`). Validation fills in a default if the declaration omits `max`.
- */
-type Sized<F> = { readonly [N in keyof F]: SizedField<F[N]> };
-type SizedField<F> = F extends { readonly type: 'object'; readonly fields: infer Nested }
-  ? Omit<F, 'fields'> & { readonly fields: Sized<Nested> }
-  : (F extends { readonly of: infer Item extends object }
-      ? Omit<F, 'of'> & { readonly of: SizedField<Item> }
-      : F) &
-      (F extends { readonly type: 'list' } ? { readonly max: number } : unknown);
-
-/**
- * Type of a custom kind's declaration after validation has added the generated commands, events and
- * partition key.
- */
-type Completed<K extends CustomKind, F = K['fields']> = As<
-  {
-    readonly kind: K['kind'];
-    readonly about: string;
-    readonly key: K['key'];
-    readonly partitionKey: string;
-    readonly fields: F extends Fields ? Omit<Sized<F>, K['key'][number]> : Record<never, never>;
-    readonly numbered: Pick<K['fields'], Extract<keyof K['fields'], K['key'][number]>>;
-    readonly commands: {
-      readonly [
-        V in keyof (Verbs & Owned<K, OwnerVerbs>) & string as `${V}${Pascal<K['kind']>}`
-      ]: (Verbs & OwnerVerbs)[V & keyof (Verbs & OwnerVerbs)];
-    };
-    readonly events: {
-      readonly [
-        E in keyof (Effects & Owned<K, OwnerEffects>) & string as `${Pascal<K['kind']>}${E}`
-      ]: (Effects & OwnerEffects)[E & keyof (Effects & OwnerEffects)];
-    };
-  } & (K extends { readonly ttl: 'required' }
-    ? { readonly ttl: true }
-    : K extends { readonly ttl: 'optional' }
-      ? { readonly ttl: 'optional' }
-      : unknown),
-  KindDeclaration
->;
-
 /** Type of the data in a record of kind `K`. */
-export type RecordOf<K extends CustomKind> = RecordDataOf<Completed<K>>;
+export type RecordOf<K extends CustomKind> = RecordDataOf<DeclarationOf<K>>;
 
 /**
  * Additional commands that an application defines for a custom kind. Maps each command name to the
@@ -110,7 +43,7 @@ export type CustomCommands = Readonly<Record<string, Fields>>;
 
 type Named<T> = { [N in keyof T & string]: RecordCommand<N, T[N]> }[keyof T & string];
 type OwnData<K extends CustomKind, C extends CustomCommands> = {
-  [N in keyof C]: PutCommandDataOf<Completed<Omit<K, 'ttl'> & { ttl?: never }, C[N]>>;
+  [N in keyof C]: CustomCommandDataOf<K, C[N]>;
 };
 
 /**
@@ -118,7 +51,7 @@ type OwnData<K extends CustomKind, C extends CustomCommands> = {
  * that the application defines.
  */
 export type CommandOf<K extends CustomKind, C extends CustomCommands = Record<never, never>> =
-  Named<CommandDataByName<Completed<K>>> | Named<OwnData<K, C>>;
+  Named<CommandDataByName<DeclarationOf<K>>> | Named<OwnData<K, C>>;
 
 type Happened<T> = { [N in keyof T & string]: DomainEvent<N, As<T[N], JsonRecordData>> }[keyof T &
   string];
@@ -127,8 +60,14 @@ type Happened<T> = { [N in keyof T & string]: DomainEvent<N, As<T[N], JsonRecord
  * updated record as its data.
  */
 export type EventOf<K extends CustomKind, E extends string = never> =
-  | Happened<EventDataByName<Completed<K>>>
+  | Happened<EventDataByName<DeclarationOf<K>>>
   | (E extends E ? DomainEvent<E, As<RecordOf<K>, JsonRecordData>> : never);
+
+/** An event as rules return it. metad sets the managed fields afterwards. */
+type DecidedEvent<K extends CustomKind, Event> =
+  Event extends DomainEvent<infer Type, infer Data>
+    ? DomainEvent<Type, As<WithOptionalManagedFields<DeclarationOf<K>, Data>, JsonRecordData>>
+    : never;
 
 /**
  * Business rules of a custom kind that its declaration cannot express. The rules must be pure and
@@ -156,7 +95,7 @@ export interface KindRules<
     state: RecordState<As<RecordOf<K>, JsonRecordData>>,
     command: CommandOf<K, C>,
     context: DecideContext,
-  ): Decision<EventOf<K, NoInfer<E>>> | null;
+  ): Decision<DecidedEvent<K, EventOf<K, NoInfer<E>>>> | null;
   /** Validates the record that any command would produce. Returns a rejection, or null if valid. */
   check?(record: RecordOf<K>): Rejection | null;
 }

@@ -85,6 +85,11 @@ function takenBy(
   switch (verb) {
     case 'delete':
       return { properties: {}, required: [] };
+    case 'finalize':
+      return {
+        properties: { finalizer: { type: 'string', enum: kind.finalizers } },
+        required: ['finalizer'],
+      };
     case 'claim':
       return { properties: { owner: NAME, ...owned }, required: ['owner'] };
     case 'transfer':

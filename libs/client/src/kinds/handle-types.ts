@@ -1,0 +1,127 @@
+// The arguments and results of a `KindHandle`. `K` is the type of the kind's declaration.
+import type { CommandReply, QueryReply, RecordBody } from '@metad/contract';
+import type {
+  AnyKindDeclaration,
+  CommandDataByName,
+  CommandVerb,
+  CustomCommandDataOf,
+  DeclarationOf,
+  FinalizerOf,
+  ListFilterOf,
+  PreconditionOf,
+  RecordDataOf,
+  RoutingTableData,
+  ShardMapData,
+  VerbDataOf,
+  WatchFilterOf,
+} from '@metad/kinds';
+import type { CommandOptions } from '../client-options.js';
+import type { CacheOptions } from '../watch/record-cache.js';
+import type { ChangeMessage, SnapshotMessage, WatchMessage } from '../watch/watch-types.js';
+import type { Watch } from '../watch/watch.js';
+import type { CommandDataOf } from './catalog.js';
+
+/** The data of the built-in kinds whose declarations do not list their fields. */
+interface UndeclaredData {
+  'shard-map': ShardMapData;
+  'routing-table': RoutingTableData;
+}
+
+export type KindRecord<K extends AnyKindDeclaration> = RecordBody<
+  K['kind'] extends keyof UndeclaredData
+    ? UndeclaredData[K['kind']]
+    : RecordDataOf<DeclarationOf<K>>
+>;
+
+/** A record's id, or an object with its key fields, such as the record's data. */
+export type KindKey<K extends AnyKindDeclaration> = VerbDataOf<DeclarationOf<K>, 'delete'> | string;
+
+/** The argument of a method for which the kind has no command. No value has this type. */
+interface KindHasNoCommandTo<Verb> {
+  readonly kindHasNoCommandTo: [Verb, never];
+}
+
+type CommandsOf<K extends AnyKindDeclaration> = DeclarationOf<K>['commands'];
+type IfVerb<
+  K extends AnyKindDeclaration,
+  Verb extends CommandVerb,
+  Then,
+  Else = KindHasNoCommandTo<Verb>,
+> = Verb extends CommandsOf<K>[keyof CommandsOf<K>] ? Then : Else;
+type WriteData<K extends AnyKindDeclaration, Verb extends CommandVerb> = IfVerb<
+  K,
+  Verb,
+  VerbDataOf<DeclarationOf<K>, Verb>,
+  IfVerb<K, 'merge', VerbDataOf<DeclarationOf<K>, 'merge'>, KindHasNoCommandTo<Verb>>
+>;
+
+export type KindPutData<K extends AnyKindDeclaration> = WriteData<K, 'put'>;
+export type KindPatchData<K extends AnyKindDeclaration> = WriteData<K, 'patch'>;
+/** The compiler does not report unknown properties in a function's result, so this type does. */
+export type KindUpdateData<K extends AnyKindDeclaration, Data> = Data & {
+  readonly [Name in Exclude<keyof Data, keyof KindPutData<K>>]: never;
+};
+export type KindDeleteKey<K extends AnyKindDeclaration> = IfVerb<K, 'delete', KindKey<K>>;
+export type KindFinalizer<K extends AnyKindDeclaration> = IfVerb<
+  K,
+  'finalize',
+  FinalizerOf<DeclarationOf<K>>
+>;
+
+type CustomCommands<K extends AnyKindDeclaration> = K extends {
+  readonly rules: { readonly commands?: infer C };
+}
+  ? { [Name in keyof C]: CustomCommandDataOf<K, C[Name]> }
+  : unknown;
+type TypedCommands<K extends AnyKindDeclaration> = CommandDataByName<DeclarationOf<K>> &
+  CustomCommands<K>;
+
+export type KindCommandName<K extends AnyKindDeclaration> = Extract<
+  keyof CommandsOf<K> | keyof CustomCommands<K>,
+  string
+>;
+export type KindCommandData<
+  K extends AnyKindDeclaration,
+  Name extends string,
+> = Name extends keyof TypedCommands<K> ? TypedCommands<K>[Name] : CommandDataOf<Name>;
+
+export type KindPrecondition<K extends AnyKindDeclaration> = PreconditionOf<DeclarationOf<K>>;
+export type KindListFilter<K extends AnyKindDeclaration> = ListFilterOf<DeclarationOf<K>>;
+export type KindWatchFilter<K extends AnyKindDeclaration> = WatchFilterOf<DeclarationOf<K>>;
+
+export interface KindStepOptions<K extends AnyKindDeclaration> {
+  readonly expect?: KindPrecondition<K>;
+}
+
+export interface KindCommandOptions<K extends AnyKindDeclaration>
+  extends Omit<CommandOptions, 'expect'>, KindStepOptions<K> {}
+
+export interface KindCacheOptions<K extends AnyKindDeclaration> extends Omit<
+  CacheOptions<KindRecord<K>>,
+  'filter'
+> {
+  readonly filter?: KindWatchFilter<K>;
+}
+
+export interface KindReply<K extends AnyKindDeclaration> extends Omit<CommandReply, 'record'> {
+  /** The record after the command. Null if the record does not exist or the reply is brief. */
+  readonly record: KindRecord<K> | null;
+}
+
+export interface KindPage<K extends AnyKindDeclaration> extends Pick<
+  QueryReply,
+  'position' | 'lagMs' | 'cursor'
+> {
+  readonly items: readonly KindRecord<K>[];
+}
+
+export type KindWatchMessage<K extends AnyKindDeclaration> =
+  | Exclude<WatchMessage, SnapshotMessage | ChangeMessage>
+  | (Omit<SnapshotMessage, 'record'> & { readonly record: KindRecord<K> })
+  | (Omit<ChangeMessage, 'record' | 'before'> & {
+      readonly record: KindRecord<K> | null;
+      readonly before?: KindRecord<K>;
+    });
+
+export interface KindWatch<K extends AnyKindDeclaration>
+  extends Pick<Watch, 'standing' | 'close'>, AsyncIterable<KindWatchMessage<K>> {}

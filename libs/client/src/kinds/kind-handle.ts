@@ -1,0 +1,186 @@
+import { DEFAULT_API_LIMITS } from '@metad/contract';
+import { queryNames, type AnyKindDeclaration } from '@metad/kinds';
+import { rejectUndefined } from '../call/request-serializer.js';
+import type { CommandOptions, QueryOptions, UpdateOptions } from '../client-options.js';
+import type { MetadClient } from '../metad-client.js';
+import type { RecordCache } from '../watch/record-cache.js';
+import type { RecordFilter, WatchOptions } from '../watch/watch-types.js';
+import type { BatchEntry, KindName } from './any-kind.js';
+import type {
+  KindCacheOptions,
+  KindCommandData,
+  KindCommandName,
+  KindCommandOptions,
+  KindDeleteKey,
+  KindFinalizer,
+  KindKey,
+  KindListFilter,
+  KindPage,
+  KindPatchData,
+  KindPutData,
+  KindRecord,
+  KindReply,
+  KindUpdateData,
+  KindWatch,
+  KindWatchFilter,
+} from './handle-types.js';
+import { kindNamesOf, toKeyFields, type KindNames, type RecordUpdate } from './kind-names.js';
+import { KindSteps } from './kind-steps.js';
+
+type Data = Readonly<Record<string, unknown>>;
+type LookupOptions = Omit<QueryOptions, 'limit' | 'cursor'>;
+type ListOptions = Omit<QueryOptions, 'cursor'>;
+type UpdateRecord = (
+  client: MetadClient,
+  update: RecordUpdate,
+  options: UpdateOptions,
+) => Promise<unknown>;
+
+/**
+ * Typed access to the records of one kind, in the namespace and session of the client whose `kind`
+ * method created it. An undefined property in a key, a filter or `expect` is always
+ * INVALID_ARGUMENT, whatever the client's option `strict`.
+ */
+export class KindHandle<K extends AnyKindDeclaration> {
+  readonly steps: KindSteps<K>;
+  private readonly kind: KindNames;
+  private readonly queries: { readonly get: string; readonly list: string };
+
+  constructor(
+    private readonly client: MetadClient,
+    readonly declaration: K,
+    private readonly updateRecord: UpdateRecord,
+  ) {
+    this.kind = kindNamesOf(declaration);
+    this.queries = queryNames(this.kind);
+    this.steps = new KindSteps(this.kind);
+  }
+
+  /** Returns the handle of the same kind in another namespace. */
+  in(namespace: string): KindHandle<K> {
+    return this.client.in(namespace).kind(this.declaration);
+  }
+
+  /** Returns a record. Throws NOT_FOUND if it does not exist. */
+  async get(key: KindKey<K>, options?: LookupOptions): Promise<KindRecord<K>> {
+    const reply = await this.client.query(this.queries.get, toKeyFields(this.kind, key), options);
+    return reply.item as KindRecord<K>;
+  }
+
+  /** Returns a record, or null if it does not exist. */
+  async find(key: KindKey<K>, options?: LookupOptions): Promise<KindRecord<K> | null> {
+    const reply = await this.client.find(this.queries.get, toKeyFields(this.kind, key), options);
+    return reply && (reply.item as KindRecord<K>);
+  }
+
+  /** Returns all matching records, or the first `limit`, from as many pages as necessary. */
+  async list(filter?: KindListFilter<K>, options?: ListOptions): Promise<KindRecord<K>[]> {
+    const records: KindRecord<K>[] = [];
+    for await (const record of this.each(filter, options)) records.push(record);
+    return records;
+  }
+
+  /** Iterates over the records that `list` would return, and holds only one page in memory. */
+  async *each(
+    filter?: KindListFilter<K>,
+    options: ListOptions = {},
+  ): AsyncGenerator<KindRecord<K>, void, void> {
+    let remaining = options.limit ?? Infinity;
+    let cursor: string | undefined;
+    do {
+      const limit = Math.min(remaining, DEFAULT_API_LIMITS.pageItemsMax);
+      const page = await this.page(filter, {
+        ...options,
+        limit,
+        ...(cursor !== undefined && { cursor }),
+      });
+      yield* page.items;
+      remaining -= page.items.length;
+      cursor = page.cursor;
+    } while (cursor !== undefined && remaining > 0);
+  }
+
+  /** Returns one page of a list, with a `cursor` if more records may follow. */
+  async page(filter?: KindListFilter<K>, options?: QueryOptions): Promise<KindPage<K>> {
+    return (await this.client.query(
+      this.queries.list,
+      checkFilter(filter),
+      options,
+    )) as KindPage<K>;
+  }
+
+  /** Creates or replaces a record. Tenants and resources keep the fields that `data` omits. */
+  async put(data: KindPutData<K>, options?: KindCommandOptions<K>): Promise<KindReply<K>> {
+    return this.send(this.steps.put(data, options), options);
+  }
+
+  /** Changes the given fields of an existing record. Null removes a field. */
+  async patch(data: KindPatchData<K>, options?: KindCommandOptions<K>): Promise<KindReply<K>> {
+    return this.send(this.steps.patch(data, options), options);
+  }
+
+  /** Writes the result of `change`, and retries after a conflict. See `MetadClient.update`. */
+  update<Data extends KindPutData<K>>(
+    key: KindKey<K>,
+    change: (
+      data: KindRecord<K>['data'],
+      record: KindRecord<K>,
+    ) => KindUpdateData<K, Data> | Promise<KindUpdateData<K, Data>>,
+    options: UpdateOptions = {},
+  ): Promise<KindReply<K>> {
+    const update = { kind: this.kind, id: key, change: change as RecordUpdate['change'] };
+    return this.updateRecord(this.client, update, options) as Promise<KindReply<K>>;
+  }
+
+  /** Deletes a record or, if the kind has finalizers, begins its deletion. */
+  async delete(key: KindDeleteKey<K>, options?: KindCommandOptions<K>): Promise<KindReply<K>> {
+    return this.send(this.steps.delete(key, options), options);
+  }
+
+  /** Removes a finalizer from a record that is being deleted. The last one deletes the record. */
+  async finalize(
+    key: KindKey<K>,
+    finalizer: KindFinalizer<K>,
+    options?: KindCommandOptions<K>,
+  ): Promise<KindReply<K>> {
+    return this.send(this.steps.finalize(key, finalizer, options), options);
+  }
+
+  /** Sends any command of the kind, such as a claim or a command of its TypeScript rules. */
+  async command<Name extends KindCommandName<K>>(
+    name: Name,
+    data: KindCommandData<K, Name>,
+    options?: KindCommandOptions<K>,
+  ): Promise<KindReply<K>> {
+    return this.send(this.steps.command(name, data, options), options);
+  }
+
+  /** Opens a stream of the kind's events. See `MetadClient.watch`. */
+  watch(filter?: KindWatchFilter<K>, options?: WatchOptions): KindWatch<K> {
+    const watch = this.client.watch({ ...checkFilter(filter), kind: this.kind.kind }, options);
+    return watch as unknown as KindWatch<K>;
+  }
+
+  /** Returns a local copy of the kind's records. See `MetadClient.cache`. */
+  cache(options: KindCacheOptions<K> = {}): RecordCache<KindRecord<K>> {
+    checkFilter(options.filter);
+    const cache = this.client.cache(this.kind.kind as KindName, options as object);
+    return cache as unknown as RecordCache<KindRecord<K>>;
+  }
+
+  private send(
+    { command, data, expect }: BatchEntry,
+    options: Omit<CommandOptions, 'expect'> | undefined,
+  ): Promise<KindReply<K>> {
+    const reply = this.client.command(command, data as Data, {
+      ...options,
+      ...(expect && { expect }),
+    });
+    return reply as Promise<KindReply<K>>;
+  }
+}
+
+function checkFilter(filter: object = {}): RecordFilter {
+  rejectUndefined({ filter });
+  return filter as RecordFilter;
+}

@@ -1,0 +1,84 @@
+import { invalidFieldError, type RecordBody } from '@metad/contract';
+import { isObject } from '@metad/foundation';
+import {
+  keyFieldsOf,
+  toPascalCase,
+  type AnyKindDeclaration,
+  type CommandVerb,
+  type KindDeclaration,
+} from '@metad/kinds';
+
+type Data = Readonly<Record<string, unknown>>;
+
+/** The part of a declaration that names a kind's commands, queries and records. */
+export type KindNames = Pick<KindDeclaration, 'kind' | 'plural' | 'key' | 'numbered' | 'commands'>;
+
+/** Describes a change that is computed from a record's current data. */
+export interface RecordUpdate {
+  readonly kind: KindNames;
+  readonly id: string | object;
+  readonly change: (data: Data, record: RecordBody) => unknown;
+}
+
+export const isParsedDeclaration = (kind: AnyKindDeclaration): kind is KindDeclaration =>
+  'partitionKey' in kind;
+
+/**
+ * Returns the names that a declaration defines. The result of `defineKind` is not parsed for this,
+ * because parsing needs the declaration of the parent kind and the server's validators.
+ */
+export function kindNamesOf(declaration: AnyKindDeclaration): KindNames {
+  const given: unknown = declaration;
+  if (!isObject(given) || typeof given['kind'] !== 'string' || !Array.isArray(given['key'])) {
+    throw invalidFieldError(
+      'kind',
+      'must be a declaration, such as one that metactl kind types generates',
+    );
+  }
+  if (isParsedDeclaration(declaration)) return declaration;
+  const { kind, plural, key, fields = {} } = declaration;
+  const verbs: CommandVerb[] = ['put', 'patch', 'delete'];
+  if (given['finalizers'] !== undefined) verbs.push('finalize');
+  const integers = key.filter((name) => fields[name]?.type === 'integer');
+  return {
+    kind,
+    ...(plural !== undefined && { plural }),
+    key: key as KindNames['key'],
+    numbered: Object.fromEntries(integers.map((name) => [name, { type: 'integer', min: 0 }])),
+    commands: Object.fromEntries(verbs.map((verb) => [toPascalCase(`${verb}-${kind}`), verb])),
+  };
+}
+
+/** Returns the name of the command for the first of the verbs that the kind has. */
+export function findCommand(
+  { kind, commands }: KindNames,
+  verbs: readonly CommandVerb[],
+  purpose: string,
+): string {
+  const names = Object.keys(commands);
+  for (const verb of verbs) {
+    const name = names.find((command) => commands[command] === verb);
+    if (name !== undefined) return name;
+  }
+  throw invalidFieldError(
+    'kind',
+    `${kind} has no command that ${purpose}; use ${names.join(', ')}`,
+  );
+}
+
+/** Returns the key fields in a record's id, or in an object that may have other fields too. */
+export function toKeyFields(kind: KindNames, key: unknown): Data {
+  if (isObject(key)) {
+    const missing = kind.key.find((name) => !['string', 'number'].includes(typeof key[name]));
+    if (missing !== undefined) {
+      throw invalidFieldError(`key.${missing}`, 'is required, and must be a string or a number');
+    }
+    return Object.fromEntries(kind.key.map((name) => [name, key[name]]));
+  }
+  const fields = typeof key === 'string' ? keyFieldsOf(kind, key) : null;
+  if (fields !== null) return fields;
+  throw invalidFieldError(
+    'id',
+    `must have the form ${kind.key.map((name) => `<${name}>`).join('/')}`,
+  );
+}

@@ -1,0 +1,106 @@
+// Derives the type of a parsed declaration from a declaration that an application wrote in
+// TypeScript. The client's public types include this file, so it must not refer to zod.
+import type { PutCommandDataOf } from './data-types.js';
+import type { KindDeclaration } from './declaration.js';
+import type { DELETION_FIELDS, GENERATION_FIELDS } from './managed-fields.js';
+
+/** A declaration either as an application wrote it, or as metad parsed it. */
+export interface AnyKindDeclaration {
+  readonly kind: string;
+  readonly plural?: string | undefined;
+  readonly key: readonly string[];
+  readonly fields?: Readonly<Record<string, { readonly type: string }>> | undefined;
+}
+
+/** The parsed form of the declaration `K`, which is `K` itself if it is already parsed. */
+export type DeclarationOf<K extends AnyKindDeclaration> = K extends KindDeclaration
+  ? K
+  : Completed<K>;
+
+/** Type of the data of a command that an application defines with the fields `F`. */
+export type CustomCommandDataOf<K extends AnyKindDeclaration, F> = PutCommandDataOf<
+  Completed<Pick<K, 'kind' | 'key' | 'fields'>, F>
+>;
+
+type Pascal<S extends string> = S extends `${infer First}-${infer Rest}`
+  ? `${Capitalize<First>}${Pascal<Rest>}`
+  : Capitalize<S>;
+type As<T, U> = T extends U ? T : never;
+/** Adds `T` to an intersection if `K` has the given shape. */
+type If<K, Shape, T = Shape> = K extends Shape ? T : unknown;
+
+type Owned = { readonly owner: true };
+type Reconciled = { readonly reconciled: true };
+type Finalized = { readonly finalizers: readonly string[] };
+
+type Verbs<K> =
+  | 'put'
+  | 'patch'
+  | 'delete'
+  | (K extends Finalized ? 'finalize' : never)
+  | (K extends Owned ? 'claim' | 'transfer' | 'release' : never);
+
+type Effects<K> = { Changed: 'put'; Deleted: 'delete' } & If<
+  K,
+  Owned,
+  {
+    Claimed: 'claim';
+    Renewed: 'renew';
+    Transferred: 'transfer';
+    Released: 'release';
+    Abandoned: 'lapse';
+  }
+>;
+
+type IndexOf<K> = K extends { readonly indexes: readonly (infer Index)[] } ? Index : never;
+
+type ParsedFields<F, Indexed, Prefix extends string = ''> = {
+  readonly [N in keyof F]: ParsedField<F[N], Indexed, `${Prefix}${N & string}`>;
+};
+
+/** Parsing removes options that are false, and adds `index`, `managed` and the `max` of a list. */
+type ParsedField<F, Indexed = never, Path extends string = ''> = {
+  readonly [
+    O in keyof F as [O, F[O]] extends ['optional' | 'immutable', false] ? never : O
+  ]: O extends 'fields'
+    ? ParsedFields<F[O], Indexed, `${Path}.`>
+    : [O, F[O]] extends ['of', object]
+      ? ParsedField<F[O]>
+      : F[O];
+} & If<F, { readonly type: 'list' }, { readonly max: number }> &
+  If<F, { readonly remainderOf: string }, { readonly managed: true }> &
+  If<Path, Indexed, { readonly index: true }>;
+
+type IntegerKeyFields<F, Key> = {
+  readonly [N in keyof F & Key as F[N] extends { readonly type: 'integer' } ? N : never]: {
+    readonly type: 'integer';
+    readonly min: number;
+  };
+};
+
+type Completed<K extends AnyKindDeclaration, F = K['fields']> = As<
+  {
+    readonly kind: K['kind'];
+    readonly about: string;
+    readonly key: K['key'];
+    readonly partitionKey: string;
+    readonly fields: (F extends object
+      ? Omit<ParsedFields<F, IndexOf<K>>, K['key'][number]>
+      : Record<never, never>) &
+      If<K, Reconciled, ParsedFields<typeof GENERATION_FIELDS, IndexOf<K>>> &
+      If<K, Finalized, ParsedFields<typeof DELETION_FIELDS, IndexOf<K>>>;
+    readonly numbered: IntegerKeyFields<K['fields'], K['key'][number]>;
+    readonly commands: { readonly [V in Verbs<K> as `${Capitalize<V>}${Pascal<K['kind']>}`]: V };
+    readonly events: {
+      readonly [E in keyof Effects<K> & string as `${Pascal<K['kind']>}${E}`]: Effects<K>[E];
+    };
+  } & If<K, Owned> &
+    If<K, Reconciled> &
+    If<K, { readonly ttl: 'optional' }> &
+    If<K, { readonly ttl: 'required' }, { readonly ttl: true }> &
+    (K extends Finalized ? Pick<K, 'finalizers'> : unknown) &
+    (IndexOf<K> extends string
+      ? unknown
+      : { readonly indexes: readonly Exclude<IndexOf<K>, string>[] }),
+  KindDeclaration
+>;
