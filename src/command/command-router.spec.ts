@@ -90,3 +90,17 @@ describe('a check step', () => {
     );
   });
 });
+
+describe('a comparison in expect', () => {
+  const condition = { port: { gte: 1024 } };
+  const check = { command: 'check', data: { kind: 'instance', id: 's/i' }, expect: condition };
+
+  it.each([
+    ['DeregisterInstance', { data: { service: 's', instanceId: 'i' }, expect: condition }],
+    ['Batch', { data: { commands: [check] } }],
+  ])('of %s requires level 4', (command, request) => {
+    const route = (level) => routerAt(level).route('prod', command, { commandId: 'c', ...request });
+    expect(() => route(3)).toThrow('a comparison in expect requires feature level 4');
+    expect(route(4)).toMatchObject({ partition: 3 });
+  });
+});

@@ -12,6 +12,7 @@ import {
   CHECK_STEP_FEATURE_LEVEL,
   CHECK_STEP_NAME,
   checkValuesAtLevel,
+  expectsComparison,
   expectsOwnershipTtl,
   validateCommand,
   validateSetRecordCommand,
@@ -19,6 +20,7 @@ import {
   type ValidatedCommand,
   type PartitionRouting,
 } from '@metad/kinds/rules';
+import { MANAGED_FIELDS_FEATURE_LEVEL } from '@metad/kinds';
 
 /**
  * First feature level at which a precondition may name the time to live of an ownership. Nodes that
@@ -111,6 +113,13 @@ export class CommandRouter {
         'ttlMs' in (commands[at]?.expect ?? {}) && expectsOwnershipTtl(registered.kind.declaration),
     );
     if (namesTtl) this.requireLevel(EXPECTED_OWNERSHIP_TTL_FEATURE_LEVEL, 'expect.ttlMs');
+    if (this.directory.cluster().featureLevel >= MANAGED_FIELDS_FEATURE_LEVEL) return;
+    const compares = steps.some(({ registered: { kind } }, at) =>
+      Object.entries(commands[at]?.expect ?? {}).some(([path, wanted]) =>
+        expectsComparison(kind.declaration, path, wanted),
+      ),
+    );
+    if (compares) this.requireLevel(MANAGED_FIELDS_FEATURE_LEVEL, 'a comparison in expect');
   }
 
   private requireLevel(level: number, feature: string): void {

@@ -6,7 +6,7 @@ export const MachineKind = defineKind({
   about: 'A machine and its capacity',
   key: ['machine'],
   fields: {
-    machine: { type: 'id' },
+    machine: { type: 'id', pattern: '^m' },
     cpu: { type: 'integer', min: 0, optional: false },
     freeCpu: { type: 'integer', remainderOf: 'cpu' },
     state: { type: 'enum', values: ['ready', 'draining'], default: 'ready' },

@@ -19,6 +19,7 @@ import type {
   AdminOptions,
 } from './client-options.js';
 import { addQueryReplyGetters, addRecordGetters } from './compat/record-getters.js';
+import { withComparisonHint } from './compat/comparison-hint.js';
 import type { CommandReply } from './compat/record-types.js';
 import type { Leader } from './coordination/claim.js';
 import type { CoordinationContext } from './coordination/context.js';
@@ -65,7 +66,7 @@ import { KindHandle } from './kinds/kind-handle.js';
 import { isParsedDeclaration } from './kinds/kind-names.js';
 import { updateRecord } from './kinds/update-record.js';
 import { openConnection, type OpenConnectionOptions } from './wire/open-connection.js';
-import { readReply } from './wire/reply.js';
+import { readReply, type ParsedReplyBody } from './wire/reply.js';
 import { RecordCache, type CacheOptions } from './watch/record-cache.js';
 import { Watch } from './watch/watch.js';
 import type { RecordFilter, WatchOptions } from './watch/watch-types.js';
@@ -151,7 +152,13 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     data: CommandDataOf<Name, K>,
     options: CommandOptions = {},
   ): Promise<CommandReply> {
-    const reply = await this.core.caller.run(this.commandCall(name, data, options));
+    const call = this.commandCall(name, data, options);
+    let reply: ParsedReplyBody;
+    try {
+      reply = await this.core.caller.run(call);
+    } catch (error) {
+      throw withComparisonHint(error, call.payload);
+    }
     const { position } = reply;
     // A dry run writes nothing, so later read-your-writes queries need not wait for its position.
     const wrote = options.dryRun !== true && typeof position === 'string' && position !== '';

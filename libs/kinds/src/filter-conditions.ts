@@ -19,6 +19,15 @@ type Data = Readonly<Record<string, unknown>>;
 export const COMPARISON_OPERATORS = ['lt', 'lte', 'gt', 'gte', 'ne'] as const;
 export type ComparisonOperator = (typeof COMPARISON_OPERATORS)[number];
 
+/** Returns true if a value has the form of a comparison with numbers or strings. */
+export function isComparison(value: unknown): boolean {
+  const bounds = typeof value === 'object' && value !== null ? Object.entries(value) : [];
+  const isBound = ([name, bound]: [string, unknown]): boolean =>
+    COMPARISON_OPERATORS.includes(name as ComparisonOperator) &&
+    (typeof bound === 'number' || typeof bound === 'string');
+  return bounds.length > 0 && bounds.every(isBound);
+}
+
 /** One test of the field at `path`. A record matches a filter if it passes all of the tests. */
 export type FilterCondition = { readonly path: string } & (
   | { readonly operator: 'eq' | 'contains' | ComparisonOperator; readonly value: unknown }

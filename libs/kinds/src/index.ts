@@ -124,6 +124,7 @@ export {
   COMPARISON_OPERATORS,
   fieldOfFilter,
   hasSelectorSyntax,
+  isComparison,
   isFilterableField,
   isSelectorParameter,
   parseFilter,

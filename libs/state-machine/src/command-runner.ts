@@ -147,7 +147,12 @@ export class CommandRunner {
     if (expect === null) return null;
     const isRich = execution.context.level >= RICH_VALUES_FEATURE_LEVEL;
     const wanted = isRich ? normalizePreconditions(kind, expect) : expect;
-    return checkCommandPreconditions(wanted, this.shown(record, execution));
+    return checkCommandPreconditions(
+      wanted,
+      this.shown(record, execution),
+      kind,
+      execution.context.level,
+    );
   }
 
   /** Returns a record as preconditions and replies see it: with its defaults from level 3 on. */

@@ -139,7 +139,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
       ],
       [
         'types [kinds...]',
-        'generate TypeScript types or JSON Schema for applied kinds',
+        'generate TypeScript types or JSON Schema for applied kinds or for files',
         from(() => import('./kinds/types.js'), 'generateKindTypes'),
       ],
     ],

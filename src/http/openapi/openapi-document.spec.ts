@@ -121,3 +121,52 @@ describe('the API documentation page', () => {
     });
   });
 });
+
+describe('the OpenAPI document of a kind with managed fields', () => {
+  const kinds = new KnownKinds();
+  applyTestKind(kinds, {
+    kind: 'host',
+    about: 'Hosts',
+    key: ['name'],
+    reconciled: true,
+    finalizers: ['cloud'],
+    fields: {
+      name: { type: 'id', pattern: '^h' },
+      cpu: { type: 'integer', min: 0 },
+      freeCpu: { type: 'integer', remainderOf: 'cpu' },
+    },
+  });
+  const all = openApiDocument(kinds.now, '0').components.schemas;
+
+  it('has them in records, as read-only in puts, and not in patches', () => {
+    expect(all.HostRecordData.required).toEqual(['name', 'cpu', 'freeCpu', 'generation']);
+    expect(all.PutHostData).toMatchObject({
+      required: ['name', 'cpu'],
+      properties: { name: { pattern: '^h' }, freeCpu: { readOnly: true } },
+    });
+    expect(Object.keys(all.PatchHostData.properties)).toEqual([
+      'name',
+      'cpu',
+      'observedGeneration',
+    ]);
+  });
+
+  it('has the command that removes a finalizer', () => {
+    expect(all.FinalizeHostData).toMatchObject({
+      required: ['name', 'finalizer'],
+      properties: { finalizer: { enum: ['cloud'] } },
+    });
+  });
+
+  it('keeps the types of conditions that also take comparisons', () => {
+    expect(all.HostExpectation.properties).toMatchObject({
+      cpu: {
+        type: 'integer',
+        minimum: 0,
+        nullable: true,
+        description: expect.stringContaining('gte'),
+      },
+      deletingAt: { type: 'string', nullable: true },
+    });
+  });
+});

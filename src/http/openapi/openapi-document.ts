@@ -20,7 +20,7 @@ import {
   createPathItem,
   WATCH_AND_ADMIN_OPENAPI_PATHS,
 } from './operations.js';
-import { OpenApiSchemaRegistry } from './openapi-schema-registry.js';
+import { joinPreconditionSchemas, OpenApiSchemaRegistry } from './openapi-schema-registry.js';
 import { commandEnvelopeSchema, queryOptionsSchema } from '@metad/contract/requests';
 import type { AdminOperation } from '../../admin/admin-operation.js';
 import { ADMIN_REPLY_SCHEMAS } from '../../admin/reply-schemas.js';
@@ -109,7 +109,10 @@ class DescribedKinds {
     const { declaration, commands, expectation } = kind;
     const name = typeNameOf(kind.kind);
     const record = schemas.add(`${name}Record`, this.recordOf(kind));
-    const expect = schemas.add(`${name}Expectation`, schemas.of(expectation));
+    const expect = schemas.add(
+      `${name}Expectation`,
+      schemas.of(expectation, joinPreconditionSchemas),
+    );
     const reply = schemas.add(`${name}CommandReply`, commandReplySchema({ allOf: [record] }));
     for (const command of commands) {
       const verb = declaration.commands[command.name] ?? 'rule';

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { JsonSchema } from '@metad/kinds';
+import { COMPARISON_OPERATORS, type JsonSchema } from '@metad/kinds';
 import { z } from 'zod';
 
 type Join = (one: JsonSchema, other: JsonSchema) => JsonSchema;
@@ -77,6 +77,16 @@ export class OpenApiSchemaRegistry {
     const isSchema = word === 'items' || word === 'additionalProperties';
     return isSchema && typeof value === 'object' ? this.portable(value as JsonSchema, join) : value;
   }
+}
+
+/**
+ * Joins the alternatives of a precondition. A field that also takes a comparison keeps the type of
+ * its value, because generated clients would otherwise lose that type.
+ */
+export function joinPreconditionSchemas(one: JsonSchema, other: JsonSchema): JsonSchema {
+  if (!isDeepStrictEqual(Object.keys(other['properties'] ?? {}), COMPARISON_OPERATORS))
+    return mergeSchemas(one, other);
+  return { ...one, description: 'The server also accepts a comparison such as {"gte": value}.' };
 }
 
 /** Merges two schemas into one that accepts every value that either of them accepts. */

@@ -3,8 +3,9 @@ import { Injectable, Module } from '@nestjs/common';
 import { Test } from '@nestjs/testing';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '../metad-client.js';
-import { MemoryBroker, type MemoryConnection } from '../testing/index.js';
-import { InjectMetadataClient, MetadataClientModule } from './index.js';
+import { MemoryBroker, MemoryMetad, type MemoryConnection } from '../testing/index.js';
+import { TenantKind, type KindHandle } from '../index.js';
+import { InjectKind, InjectMetadataClient, MetadataClientModule } from './index.js';
 
 @Injectable()
 class Placement {
@@ -40,6 +41,23 @@ describe('the Nest module', () => {
     const { item } = await client.query('GetTenant', { tenantId: 'acme' });
     expect(item).toEqual({ cell: 'eu' });
     await module.close();
+  });
+
+  it('provides the handle of a kind to a feature module', async () => {
+    @Injectable()
+    class Signup {
+      constructor(@InjectKind(TenantKind) readonly tenants: KindHandle<typeof TenantKind>) {}
+    }
+    @Module({ imports: [MetadataClientModule.forFeature([TenantKind])], providers: [Signup] })
+    class SignupModule {}
+
+    const memory = new MemoryMetad();
+    const root = MetadataClientModule.forRoot({ namespace: 'prod', ...memory.wire });
+    const module = await Test.createTestingModule({ imports: [root, SignupModule] }).compile();
+    const { record } = await module.get(Signup).tenants.put({ tenantId: 'acme', cell: 'eu' });
+    expect(record).toMatchObject({ namespace: 'prod', id: 'acme' });
+    await module.close();
+    await memory.close();
   });
 
   it('takes its options from a factory with dependencies', async () => {

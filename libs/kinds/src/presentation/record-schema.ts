@@ -116,13 +116,17 @@ const orNone = (schema: JsonSchema): JsonSchema => ({ anyOf: [schema, { type: 'n
 
 /** Returns the schemas of an object's members, and the names of those that a whole object has. */
 function membersOf(fields: KindDeclaration['fields'], usage: Usage) {
-  const members = Object.entries(fields);
+  const members = Object.entries(fields).filter(
+    ([name, { managed }]) => usage !== 'patch' || managed !== true || name === 'observedGeneration',
+  );
   const properties = members.map(([name, field]) => {
     const schema = fieldSchema(field, usage);
     return [name, usage === 'patch' && isOptionalField(field) ? orNone(schema) : schema] as const;
   });
   const isRequired = (field: FieldDeclaration): boolean =>
-    !isOptionalField(field) || (usage === 'record' && fieldDefaultValue(field) !== null);
+    usage === 'record'
+      ? field.optional !== true || fieldDefaultValue(field) !== null
+      : !isOptionalField(field) && field.managed !== true;
   return {
     properties: Object.fromEntries(properties),
     required: members.filter(([, field]) => isRequired(field)).map(([name]) => name),
@@ -133,6 +137,8 @@ function fieldSchema(field: FieldDeclaration, usage: Usage): JsonSchema {
   return {
     ...valueSchema(field, usage),
     ...(field.about !== undefined && { description: field.about }),
+    // A put ignores managed fields.
+    ...(field.managed === true && usage === 'put' && { readOnly: true }),
     // A patch that omits a field keeps the stored value, so the default does not apply.
     ...(field.default !== undefined && usage === 'put' && { default: field.default }),
   };
@@ -165,8 +171,12 @@ function valueSchema(field: FieldDeclaration, usage: Usage): JsonSchema {
   switch (field.type) {
     case 'text':
       return textSchema(field);
-    case 'id':
-      return ID;
+    case 'id': {
+      const { pattern } = field;
+      return pattern !== undefined && isPortablePattern(pattern)
+        ? { ...ID, allOf: [{ ...TEXT, pattern }] }
+        : ID;
+    }
     case 'time':
       return TIME;
     case 'boolean':

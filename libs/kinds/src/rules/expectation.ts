@@ -1,6 +1,14 @@
-import { fieldAtPath, fieldPaths, keyFieldDeclaration, type KindDeclaration } from '../index.js';
+import {
+  fieldAtPath,
+  fieldPaths,
+  isComparison,
+  keyFieldDeclaration,
+  type FieldDeclaration,
+  type KindDeclaration,
+} from '../index.js';
 import type { JsonRecordData } from '@metad/eventsourcing';
 import { z } from 'zod';
+import { comparableSchema } from './comparison-schema.js';
 import { nonEmptyTextSchema, ttlMsSchema } from './fields.js';
 import { fieldSchema } from './field-rules.js';
 import { normalizeFieldValue } from './field-values.js';
@@ -14,6 +22,29 @@ const orNone = (schema: z.ZodType): z.ZodType => schema.nullable().optional();
 export const expectsOwnershipTtl = ({ owner, ttl }: KindDeclaration): boolean =>
   owner === true && ttl === undefined;
 
+/** The types that a precondition can compare. A bound may lie outside a field's own range. */
+const BOUNDS: Partial<Record<FieldDeclaration['type'], FieldDeclaration>> = {
+  integer: { type: 'integer' },
+  number: { type: 'number' },
+  time: { type: 'time' },
+};
+
+function expectedSchema(field: FieldDeclaration): z.ZodType {
+  const value = fieldSchema(field, 'expected');
+  const bound = BOUNDS[field.type];
+  return bound === undefined ? value : comparableSchema(value, fieldSchema(bound, 'expected'));
+}
+
+/**
+ * Returns true if a precondition is a comparison such as `{gte: 5}`. For a field that is neither a
+ * number nor a time, such an object is the expected value.
+ */
+export function expectsComparison(kind: KindDeclaration, path: string, wanted: unknown): boolean {
+  if (typeof wanted !== 'object') return false;
+  const { type } = fieldAtPath(kind, path) ?? keyFieldDeclaration(kind, path);
+  return type in BOUNDS && isComparison(wanted);
+}
+
 /**
  * Builds the schema of a command's preconditions (`expect`). A precondition that can never hold is
  * rejected as invalid input. Otherwise it would be reported as a conflict, and the client would
@@ -26,7 +57,7 @@ export function buildPreconditionSchema(
   const { key, owner, ttl } = kind;
   const keyFields = key.map((name) => [name, keyFieldDeclaration(kind, name)] as const);
   const declared = [...keyFields, ...fieldPaths(kind)].map(([name, field]) => {
-    return [name, orNone(fieldSchema(field, 'expected'))] as const;
+    return [name, orNone(expectedSchema(field))] as const;
   });
   const shape = {
     version: version.optional(),

@@ -68,6 +68,6 @@ export type {
   RejectedKindDeclarationChange,
   RawKindDeclaration,
 } from './dynamic/active-kinds.js';
-export { expectsOwnershipTtl, normalizePreconditions } from './expectation.js';
+export { expectsComparison, expectsOwnershipTtl, normalizePreconditions } from './expectation.js';
 export { shardsMax } from './shard-map/shard-map.commands.js';
 export { markChangesWithoutHistory, markRecordsWithoutHistory } from './without-history.js';

@@ -49,6 +49,8 @@ function level2Errors(fields: Fields, data: unknown, path: string, isPatch: bool
     if (field.type !== 'time' && field.type !== 'json') return [];
     const value = data[name];
     if (value === undefined || value === null) return [];
+    // A comparison in `expect` has its own feature level.
+    if (field.type === 'time' && isObject(value)) return [];
     const mayRemove = isPatch && field.type === 'json' && isOptionalField(field);
     const schema = mayRemove ? level2JsonPatchSchema : fieldSchema(field, 'level2');
     return collectFieldErrors(schema, value, `${path}.${name}`);

@@ -1,20 +1,33 @@
 import { rejection, isJsonEqual } from '@metad/eventsourcing';
 import type { Rejection, StoredRecord, JsonRecordData } from '@metad/eventsourcing';
-import { valueAtPath } from '@metad/kinds';
+import {
+  buildRecordPredicate,
+  MANAGED_FIELDS_FEATURE_LEVEL,
+  valueAtPath,
+  type KindDeclaration,
+} from '@metad/kinds';
+import { expectsComparison } from '@metad/kinds/rules';
 
 /**
  * Checks a command's preconditions (`expect`) against the current record. Returns null if all of
  * them hold, and a rejection otherwise. The preconditions `owner` and `fence` are compared with the
  * record's owner and fencing token, and `ttlMs` with the time to live of the record or else of its
  * ownership. A precondition of null requires the field to be absent. A precondition may name a
- * field of a nested object by its path, such as `issuer.name`.
+ * field of a nested object by its path, such as `issuer.name`. A comparison means the same as in a
+ * filter.
  */
 export function checkCommandPreconditions(
   expect: JsonRecordData,
   record: StoredRecord | null,
+  kind: KindDeclaration,
+  level: number,
 ): Rejection | null {
   for (const name in expect) {
     const wanted = expect[name];
+    const compares = level >= MANAGED_FIELDS_FEATURE_LEVEL && expectsComparison(kind, name, wanted);
+    if (compares && record !== null && buildRecordPredicate(kind, { [name]: wanted })(record))
+      continue;
+    // A comparison that does not hold is reported like any other unequal value.
     const refusal = checkOne(name, wanted, record);
     if (refusal !== null) return refusal;
   }

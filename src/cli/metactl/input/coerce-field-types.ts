@@ -1,5 +1,11 @@
 import { isObject } from '@metad/foundation';
-import { itemDeclaration, type FieldDeclaration, type KindDeclaration } from '@metad/kinds';
+import {
+  isComparison,
+  isScalarField,
+  itemDeclaration,
+  type FieldDeclaration,
+  type KindDeclaration,
+} from '@metad/kinds';
 import { FieldTextError, parseFieldText } from './field-text.js';
 
 type Data = Readonly<Record<string, unknown>>;
@@ -46,6 +52,7 @@ const mapMembers = (data: Data, declarationOf: (name: string) => FieldDeclaratio
 /** Converts one value to the type of its field, by the rules of `coerceFieldTypes`. */
 export function coerceValue(field: FieldDeclaration | undefined, value: unknown): unknown {
   if (field === undefined || field.type === 'json') return value;
+  if (isScalarField(field) && isComparison(value)) return mapMembers(value as Data, () => field);
   if (isObject(value)) {
     const members = mapMembers(value, (name) => memberDeclaration(field, name));
     const names = Object.keys(members);

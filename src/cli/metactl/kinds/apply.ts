@@ -182,7 +182,7 @@ const rejectionError = (faults: readonly string[]): CliRejectedError =>
  * Formats each validation error with its file, line, column and field. Rethrows errors that are not
  * about the declaration.
  */
-function formatValidationErrors(error: unknown, source: KindSource): readonly string[] {
+export function formatValidationErrors(error: unknown, source: KindSource): readonly string[] {
   const faults = error instanceof MetadError ? error.details['faults'] : undefined;
   if (!Array.isArray(faults)) throw error;
   return (faults as readonly FieldError[]).map(({ field, reason }) => {

@@ -1,7 +1,12 @@
-import { describe, expect, it } from '@jest/globals';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, jest } from '@jest/globals';
 import { parseKindDeclaration } from '@metad/kinds/rules';
 import { z } from 'zod';
 import { generateJsonSchema } from './json-schema.js';
+import { Printer } from '../output/printer.js';
+import { generateKindTypes } from './types.js';
 
 const pool = parseKindDeclaration(
   {
@@ -57,5 +62,81 @@ describe('the JSON Schema of applied kinds', () => {
     ['ListGpuPools', { spec: 8 }, false],
   ])('validates %s as the server does', (name, data, isRight) => {
     expect(takes(name, data)).toBe(isRight);
+  });
+});
+
+const host = {
+  kind: 'host',
+  about: 'Hosts',
+  key: ['name'],
+  reconciled: true,
+  finalizers: ['cloud'],
+  fields: {
+    name: { type: 'id', pattern: '^h' },
+    cpu: { type: 'integer', min: 0 },
+    freeCpu: { type: 'integer', remainderOf: 'cpu' },
+  },
+};
+
+describe('the JSON Schema of a kind with managed fields', () => {
+  const { $defs: definitions } = generateJsonSchema([parseKindDeclaration(host, [])]);
+
+  it.each([
+    ['PutHost', { cpu: 1 }, true],
+    ['PutHost', { cpu: 1, freeCpu: 1, generation: 3 }, true],
+    ['PutHost', { cpu: 1, name: 'x' }, false],
+    ['PutHost', { cpu: 1, name: 'h/1' }, false],
+    ['PatchHost', { observedGeneration: 3 }, true],
+    ['PatchHost', { freeCpu: 1 }, false],
+    ['FinalizeHost', { finalizer: 'cloud' }, true],
+    ['FinalizeHost', { finalizer: 'clod' }, false],
+  ])('validates %s with %j', (name, data, isValid) => {
+    expect(z.fromJSONSchema(definitions[name]).safeParse({ name: 'h1', ...data }).success).toBe(
+      isValid,
+    );
+  });
+});
+
+describe('kind types -f', () => {
+  const parent = JSON.stringify(host);
+  const child = 'kind: disk\nabout: Disks\nkey: [name, disk]\nparent: { kind: host, by: [name] }\n';
+  const record = 'kind: host\ndata: { name: h1, cpu: 1 }\n';
+
+  async function generate(texts, ...names) {
+    const folder = mkdtempSync(join(tmpdir(), 'metad-types-'));
+    const printed = jest.spyOn(Printer.prototype, 'text').mockImplementation(() => {});
+    try {
+      texts.forEach((text, at) => writeFileSync(join(folder, `${at}.yaml`), text));
+      await generateKindTypes.run(names, { file: [folder] });
+      return printed.mock.calls.join('');
+    } finally {
+      printed.mockRestore();
+      rmSync(folder, { recursive: true });
+    }
+  }
+
+  it('reads parents first, and skips records', async () => {
+    const code = await generate([child, record, parent]);
+    expect(code).toContain('kinds = [HostKind, DiskKind]');
+    expect(code).toContain('"FinalizeHost": "finalize"');
+  });
+
+  it('generates only the named kinds', async () => {
+    expect(await generate([child, parent], 'disk')).toContain('kinds = [DiskKind]');
+    await expect(generate([parent], 'disk')).rejects.toThrow('do not declare disk, only host');
+  });
+
+  it.each([
+    [[record], /no kind declaration was found/],
+    [['kind: a\nkey: [b\n'], /0\.yaml:\d+:\d+ /],
+    [[child], /0\.yaml:4:\d+ {2}parent\.kind {2}host is not declared in these files/],
+    [[child.replace('host', 'disk')], /0\.yaml:4:.*its own ancestor/],
+    [[parent, parent], /1\.yaml:1:.*host is also declared at .*0\.yaml:1/],
+    [
+      [child, parent.replace('Of":"cpu', 'Of":"gpu')],
+      /invalid\n.*1\.yaml:1:.*freeCpu\.remainderOf.*$/,
+    ],
+  ])('locates the error in invalid input (%#)', async (texts, message) => {
+    await expect(generate(texts)).rejects.toThrow(message);
   });
 });

@@ -1,27 +1,68 @@
 import { BUILT_IN_DECLARATIONS, isLockKind, type KindDeclaration } from '@metad/kinds';
 import { UsageError } from '../../errors.js';
-import { subcommandWithRequestTimeout } from '../action.js';
-import { enumFlag } from '../flags.js';
+import {
+  offlineSubcommand,
+  subcommandWithRequestTimeout,
+  type SubcommandAction,
+} from '../action.js';
+import { booleanFlag, enumFlag, stringListFlag, type FlagValues } from '../flags.js';
+import type { Printer } from '../output/printer.js';
 import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
 
 const LANGUAGES = ['typescript', 'json-schema'] as const;
 const FLAGS = {
+  file: {
+    ...stringListFlag('<paths...>', 'read files, folders or - (stdin) instead of the cluster'),
+    short: 'f',
+  },
+  recursive: { ...booleanFlag('also read the subfolders of a folder'), short: 'R' },
   language: enumFlag('<name>', 'output language: typescript (default) or json-schema', LANGUAGES),
 };
 
-/**
- * Generates types for the record kinds that were created with `metactl kind apply`. Example:
- * `metactl kind types > src/metad-kinds.ts`.
- */
-export const generateKindTypes = subcommandWithRequestTimeout(
+const fromCluster = subcommandWithRequestTimeout(
   FLAGS,
-  async ({ kinds, printer }, { language }, ...words) => {
-    const chosen = await chosenKinds(kinds, words);
-    if (language === 'json-schema') {
-      printer.value((await import('./json-schema.js')).generateJsonSchema(chosen));
-    } else printer.text((await import('./typescript.js')).generateTypeScript(chosen).trimEnd());
+  async ({ kinds, printer }, { language }, ...names) =>
+    printTypes(printer, language, await chosenKinds(kinds, names)),
+);
+
+const fromFiles = offlineSubcommand(
+  FLAGS,
+  async (printer, { file = [], recursive, language }, ...names) => {
+    const { readKindFiles } = await import('./kind-files.js');
+    const kinds = readKindFiles(file, recursive);
+    const missing = names.find((name) => !kinds.some(({ kind }) => kind === name));
+    if (missing !== undefined) {
+      throw new UsageError(
+        `the files do not declare ${missing}, only ${kinds.map(({ kind }) => kind).join(', ')}`,
+      );
+    }
+    await printTypes(
+      printer,
+      language,
+      kinds.filter(({ kind }) => names.length === 0 || names.includes(kind)),
+    );
   },
 );
+
+/** `metactl kind types -f kinds/ > src/metad-kinds.ts`. Without `-f`, it reads the applied kinds. */
+export const generateKindTypes: SubcommandAction = {
+  flags: fromCluster.flags,
+  run(args, values: FlagValues<typeof FLAGS>) {
+    if (values.file !== undefined) return fromFiles.run(args, values);
+    if (values.recursive === true) throw new UsageError('--recursive needs --file');
+    return fromCluster.run(args, values);
+  },
+};
+
+async function printTypes(
+  printer: Printer,
+  language: string | undefined,
+  kinds: readonly KindDeclaration[],
+): Promise<void> {
+  if (language === 'json-schema') {
+    printer.value((await import('./json-schema.js')).generateJsonSchema(kinds));
+  } else printer.text((await import('./typescript.js')).generateTypeScript(kinds).trimEnd());
+}
 
 async function chosenKinds(
   kinds: KindDeclarationResolver,

@@ -3,7 +3,6 @@ import { DEFAULT_API_LIMITS } from '@metad/contract';
 import { isObject, memoizeByObject } from '@metad/foundation';
 import { z } from 'zod';
 import {
-  COMPARISON_OPERATORS,
   fieldAtPath,
   hasSelectorSyntax,
   isFilterableField,
@@ -15,6 +14,7 @@ import {
   type FieldDeclaration,
   type KindDeclaration,
 } from '../../index.js';
+import { comparableSchema, oneOf } from '../../rules/comparison-schema.js';
 import { validationRulesForField } from '../../rules/field-rules.js';
 import {
   labelsPatchSchema,
@@ -39,19 +39,6 @@ export const selectorSchema = z
   .string('must be one string, with commas between its requirements')
   .superRefine(checkSelector)
   .describe('A Kubernetes label selector, such as tier=web,zone in (a,b),!legacy.');
-
-/**
- * Combines schemas for differently shaped values. `pick` returns the position of the schema that
- * suits a value's shape, and an invalid value is reported with the first error of that schema.
- */
-const oneOf = (schemas: readonly z.ZodType[], pick: (value: unknown) => number | string) =>
-  z.union(schemas, {
-    error: (issue) => {
-      const picked = pick(issue.input);
-      if (typeof picked === 'string') return picked;
-      return issue.code === 'invalid_union' ? issue.errors[picked]?.[0]?.message : undefined;
-    },
-  });
 
 const labelForm = 'must be "name=value", "name" or an object of valid label names and values';
 const labelTextSchema = nonEmptyTextSchema.superRefine((wanted, context) => {
@@ -94,21 +81,6 @@ function boundSchema(field: FieldDeclaration): z.ZodType {
   const { type } = field;
   if (type === 'text' || type === 'id') return textBoundSchema;
   return scalarSchema(type === 'integer' || type === 'number' ? { type } : field);
-}
-
-/** Returns the schema of a filter on a scalar field: a value, or a comparison such as `{lt: 5}`. */
-function comparableSchema(value: z.ZodType, bound: z.ZodType): z.ZodType {
-  const form = `must be a value, or an object with some of ${COMPARISON_OPERATORS.join(', ')}`;
-  const shape = COMPARISON_OPERATORS.map(
-    (operator) => [operator, (operator === 'ne' ? value : bound).optional()] as const,
-  );
-  const comparison = z
-    .strictObject(Object.fromEntries(shape), form)
-    .refine((given) => Object.values(given).some((one) => one !== undefined), form);
-  return oneOf([value, comparison], (given) => {
-    if (Array.isArray(given)) return 'must be given once, because the field has only one value';
-    return isObject(given) ? 1 : 0;
-  });
 }
 
 function declarationOf(kind: KindDeclaration, path: string): FieldDeclaration | undefined {

@@ -1,0 +1,26 @@
+import { MetadError, type FieldError } from '@metad/contract';
+import { isComparison } from '@metad/kinds';
+
+interface Request {
+  readonly expect?: Readonly<Record<string, unknown>>;
+  readonly data: { readonly commands?: readonly Request[] };
+}
+
+const CONDITION_PATH = /^(?:data\.commands\.(\d+)\.)?expect\.(.+)$/;
+
+/**
+ * Explains the rejection of a comparison in `expect`, which a node before release 0.4 reports as a
+ * value of the wrong type. Returns any other error unchanged.
+ */
+export function withComparisonHint(error: unknown, payload: string): unknown {
+  if (!(error instanceof MetadError) || !Array.isArray(error.details['faults'])) return error;
+  const request = JSON.parse(payload) as Request;
+  const namesComparison = (error.details['faults'] as FieldError[]).some(({ field }) => {
+    const [, at, path = ''] = CONDITION_PATH.exec(field) ?? [];
+    const step = at === undefined ? request : request.data.commands?.[Number(at)];
+    return isComparison(step?.expect?.[path]);
+  });
+  if (!namesComparison) return error;
+  const hint = 'expect compares only number and time fields, and only from metad 0.4 on';
+  return new MetadError(error.code, `${error.message} (${hint})`, error.details);
+}

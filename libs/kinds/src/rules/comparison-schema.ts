@@ -1,0 +1,32 @@
+// The schema of comparisons, which filters and preconditions share.
+import { isObject } from '@metad/foundation';
+import { z } from 'zod';
+import { COMPARISON_OPERATORS } from '../index.js';
+
+/**
+ * Combines schemas for differently shaped values. `pick` returns the position of the schema that
+ * suits a value's shape, and an invalid value is reported with the first error of that schema.
+ */
+export const oneOf = (schemas: readonly z.ZodType[], pick: (value: unknown) => number | string) =>
+  z.union(schemas, {
+    error: (issue) => {
+      const picked = pick(issue.input);
+      if (typeof picked === 'string') return picked;
+      return issue.code === 'invalid_union' ? issue.errors[picked]?.[0]?.message : undefined;
+    },
+  });
+
+/** Returns the schema of a test of a scalar field: a value, or a comparison such as `{lt: 5}`. */
+export function comparableSchema(value: z.ZodType, bound: z.ZodType): z.ZodType {
+  const form = `must be a value, or an object with some of ${COMPARISON_OPERATORS.join(', ')}`;
+  const shape = COMPARISON_OPERATORS.map(
+    (operator) => [operator, (operator === 'ne' ? value : bound).optional()] as const,
+  );
+  const comparison = z
+    .strictObject(Object.fromEntries(shape), form)
+    .refine((given) => Object.values(given).some((one) => one !== undefined), form);
+  return oneOf([value, comparison], (given) => {
+    if (Array.isArray(given)) return 'must be given once, because the field has only one value';
+    return isObject(given) ? 1 : 0;
+  });
+}
