@@ -6,7 +6,12 @@ import { planUndo } from './plan.js';
 import { buildUndoReport } from './report.js';
 import type { ChangedRecord } from './changed-record.js';
 
-const pool = { kind: 'pool', parent: { kind: 'resource', by: ['tenantId'] }, events: {} };
+const pool = {
+  kind: 'pool',
+  parent: { kind: 'resource', by: ['tenantId'] },
+  fields: {},
+  events: {},
+};
 const kinds = new Map<string, KindDeclaration>(
   [...BUILT_IN_DECLARATIONS, pool as unknown as KindDeclaration].map((one) => [one.kind, one]),
 );
@@ -86,6 +91,15 @@ describe('an undo plan', () => {
     expect(conflicts.map((one) => one.reason)).toEqual(reason === null ? [] : [reason]);
   });
 
+  it('does not revive a record that was already being deleted', () => {
+    const job = { kind: 'job', fields: {}, events: {}, finalizers: ['cloud'] } as never;
+    const plan = planUndo(
+      [changed(['job', 'a'], { deletingAt: at }, null)],
+      new Map([['job', job]]),
+    );
+    expect(plan).toMatchObject({ rounds: [], conflicts: [] });
+  });
+
   it('reports the differing fields and the unchanged owner', () => {
     const [was, is] = [
       { node: 'n1', labels: {} },
@@ -103,7 +117,10 @@ describe('an undo plan', () => {
 });
 
 describe('executing an undo', () => {
-  const records = ['a', 'b', 'c'].map((id) => changed(['tenant', id], {}, { cell: id }));
+  const records = ['a', 'b', 'c'].map((id) => ({
+    ...changed(['tenant', id], {}, { cell: id }),
+    expect: { version: 7 },
+  }));
 
   it('retries records that other records blocked, and reports the conflicts', async () => {
     const done: string[] = [];
@@ -120,7 +137,7 @@ describe('executing an undo', () => {
 
   it('gives up on permanent rejections, and starts nothing after a fatal error', async () => {
     const refusal = new MetadError('RULE_VIOLATED', 'taken', { rule: 'unique' });
-    const [first] = records as [ChangedRecord];
+    const first = records[0]!;
     const conflicts = await executeUndoPlan({ rounds: [[first]] }, async () => refusal);
     expect(conflicts).toEqual([{ record: first, reason: 'taken' }]);
     const many = Array.from({ length: 40 }, () => first);

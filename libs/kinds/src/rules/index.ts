@@ -45,15 +45,21 @@ export {
   isInFinalRewrite,
 } from './dynamic/active-kinds.js';
 export {
+  capacityKindNames,
+  changesCapacity,
   diffKindDeclarations,
+  managedNameErrors,
+  removedFinalizers,
   isStricterKindDeclaration,
   HISTORY_RESUMED_ERROR,
   immutablePropertyErrors,
   needsFinalRewrite,
   replacesDefault,
 } from './dynamic/kind-changes.js';
+export { fieldsWithOption, unknownRemainderErrors } from './dynamic/managed-field-errors.js';
 export { withoutRemovedDefaults } from './removed-fields.js';
 export {
+  findLevel4DeclarationFeature,
   findRichDeclarationFeature,
   RICH_DECLARATIONS_FEATURE_LEVEL,
 } from './dynamic/declaration-level.js';
@@ -67,7 +73,7 @@ export type {
   RejectedKindDeclarationChange,
   RawKindDeclaration,
 } from './dynamic/active-kinds.js';
-export { expectsOwnershipTtl, normalizePreconditions } from './expectation.js';
+export { expectsComparison, expectsOwnershipTtl, normalizePreconditions } from './expectation.js';
 export { shardsMax } from './shard-map/shard-map.commands.js';
 export { markChangesWithoutHistory, markRecordsWithoutHistory } from './without-history.js';
 export { amountIn, consumingFields, remainderFields } from './declared/capacity-fields.js';
