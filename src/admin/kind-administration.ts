@@ -14,6 +14,7 @@ import { decideKindCommand, type KindDeclarationCommand } from '@metad/state-mac
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import {
   diffKindDeclarations,
+  usesManagedFields,
   type ActiveKinds,
   type DynamicKind,
   type RecordBlockingKindChange,
@@ -157,7 +158,18 @@ export class KindAdministration {
     const about = { kind, changes, ...(isChecked && { checksRecords: true }) };
     if (dryRun) return { ...about, outcome, generation: before.generation, dryRun };
     const isSettled = await this.waitUntilSettled(kind, await this.change(command));
-    return { ...about, outcome: isSettled ? outcome : 'changing', ...(await this.waitForNodes()) };
+    const nodes = await this.waitForNodes();
+    if (isSettled) return { ...about, outcome, ...nodes };
+    const now = this.kinds.now.registry.kind(kind);
+    const isManaged = [before.registry.kind(kind), now, now?.next].some(
+      (one) => one && usesManagedFields(one.declaration),
+    );
+    return {
+      ...about,
+      outcome: 'changing',
+      ...(isManaged && { usesManagedFields: true }),
+      ...nodes,
+    };
   }
 
   /**
@@ -235,7 +247,7 @@ export class KindAdministration {
     const refused = applied &&
       rejection && {
         ...rejection,
-        records: await this.records.existing(applied.kind, rejection.records),
+        records: await this.existing(applied.kind, rejection.records),
       };
     return {
       applied: applied !== null,
@@ -243,6 +255,20 @@ export class KindAdministration {
       generation: applied?.generation ?? 0,
       ...(refused && { refused }),
     };
+  }
+
+  /** Returns the blocking records that still exist, of the changed kind and of its parent kind. */
+  private async existing(
+    changed: string,
+    records: readonly RecordBlockingKindChange[],
+  ): Promise<RecordBlockingKindChange[]> {
+    const found = [...new Set(records.map(({ kind }) => kind))].map((kind) =>
+      this.records.existing(
+        kind ?? changed,
+        records.filter((one) => one.kind === kind),
+      ),
+    );
+    return (await Promise.all(found)).flat();
   }
 
   /**

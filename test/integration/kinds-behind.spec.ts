@@ -138,7 +138,7 @@ describe('a node that was stalled while a kind changed', () => {
       silent,
     );
     node.consensus = consensus;
-    node.check = new KindRecordValidator(consensus, machines, propagator, directory, clock);
+    node.check = new KindRecordValidator(consensus, machines, propagator, directory, clock, silent);
     const allLocal = {
       runOnReplica: (_id: number, _ask: unknown, local: () => unknown) => local(),
     };

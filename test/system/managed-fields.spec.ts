@@ -16,9 +16,25 @@ const main = fileURLToPath(new URL('../../dist/src/main.js', import.meta.url));
 
 const cpu = { type: 'integer', min: 0 };
 const plainMachine = { kind: 'machine', about: 'Machines', key: ['machine'], fields: { cpu } };
-const machine = { ...plainMachine, fields: { cpu, freeCpu: { type: 'integer', remainderOf: 'cpu' } }, indexes: ['freeCpu'] };
-const plainJob = { kind: 'job', about: 'Jobs', key: ['machine', 'name'], parent: { kind: 'machine', by: ['machine'], required: true }, fields: { cpu } };
-const job = { ...plainJob, fields: { cpu: { ...cpu, consumes: 'freeCpu' } }, reconciled: true, finalizers: ['cloud'], indexes: ['deletingAt', 'finalizers'] };
+const machine = {
+  ...plainMachine,
+  fields: { cpu, freeCpu: { type: 'integer', remainderOf: 'cpu' } },
+  indexes: ['freeCpu'],
+};
+const plainJob = {
+  kind: 'job',
+  about: 'Jobs',
+  key: ['machine', 'name'],
+  parent: { kind: 'machine', by: ['machine'], required: true },
+  fields: { cpu },
+};
+const job = {
+  ...plainJob,
+  fields: { cpu: { ...cpu, consumes: 'freeCpu' } },
+  reconciled: true,
+  finalizers: ['cloud'],
+  indexes: ['deletingAt', 'finalizers'],
+};
 
 let cluster: TestCluster;
 
@@ -41,8 +57,10 @@ function apply(...kinds: object[]) {
   return run('kind', 'apply', '-f', file);
 }
 
-const send = (name: string, data: object) => cluster.request(`cmd.prod.${name}`, { commandId: randomUUID(), data });
-const command = async (name: string, data: object) => expect((await send(name, data)).error).toBeUndefined();
+const send = (name: string, data: object) =>
+  cluster.request(`cmd.prod.${name}`, { commandId: randomUUID(), data });
+const command = async (name: string, data: object) =>
+  expect((await send(name, data)).error).toBeUndefined();
 const get = async (kind: string, id: string) => (await metactl('get', kind, id)).item;
 
 const expectEventually = (read: () => Promise<unknown>, expected: Record<string, unknown>[]) =>
@@ -50,11 +68,15 @@ const expectEventually = (read: () => Promise<unknown>, expected: Record<string,
     expect(await read()).toMatchObject(expected);
     return true;
   });
-const expectRows = (sql: string, rows: Record<string, unknown>[]) => expectEventually(() => cluster.rows('n1', sql), rows);
+const expectRows = (sql: string, rows: Record<string, unknown>[]) =>
+  expectEventually(() => cluster.rows('n1', sql), rows);
 
 async function expectReadModel(): Promise<void> {
   for (const suffix of ['', "_as_of('2999-01-01Z')"]) {
-    await expectRows(`SELECT free_cpu::int FROM machine${suffix} ORDER BY machine`, [{ free_cpu: 3 }, { free_cpu: 0 }]);
+    await expectRows(`SELECT free_cpu::int FROM machine${suffix} ORDER BY machine`, [
+      { free_cpu: 3 },
+      { free_cpu: 0 },
+    ]);
     await expectRows(
       `SELECT name, finalizers, deleting_at IS NOT NULL AS deleting, generation = observed_generation AS done
         FROM job${suffix} ORDER BY name`,
@@ -62,13 +84,21 @@ async function expectReadModel(): Promise<void> {
         { name: 'x', finalizers: null, deleting: false, done: true },
         { name: 'y', finalizers: ['cloud'], deleting: true, done: null },
         { name: 'z', finalizers: null, deleting: false, done: null },
-      ]);
+      ],
+    );
   }
   await expectRows(
     `SELECT (record ->> 'freeCpu')::int AS free FROM change WHERE kind = 'machine' AND id = 'a' ORDER BY version`,
-    [null, 8, 5, 3].map((free) => ({ free })));
-  await expectEventually(() => metactl('list', 'machines', '--where', 'freeCpu>=1'), [await get('machine', 'a')]);
-  await expectEventually(() => metactl('list', 'jobs', '--where', 'finalizer=cloud'), [await get('job', 'b/y')]);
+    [null, 8, 5, 3].map((free) => ({ free })),
+  );
+  await expectEventually(
+    () => metactl('list', 'machines', '--where', 'freeCpu>=1'),
+    [await get('machine', 'a')],
+  );
+  await expectEventually(
+    () => metactl('list', 'jobs', '--where', 'finalizer=cloud'),
+    [await get('job', 'b/y')],
+  );
 }
 
 describe('kinds that have records', () => {
@@ -81,7 +111,10 @@ describe('kinds that have records', () => {
   });
 
   it('do not begin to consume while a parent would be overcommitted', async () => {
-    expect(await apply(machine, job)).toMatchObject({ code: 4, err: expect.stringContaining('machine b would have freeCpu -1') });
+    expect(await apply(machine, job)).toMatchObject({
+      code: 4,
+      err: expect.stringContaining('machine b would have freeCpu -1'),
+    });
     expect((await get('machine', 'b')).data.freeCpu).toBe(8);
     expect((await metactl('kind', 'show', 'job')).refused.records).toMatchObject([{ id: 'b' }]);
   });
@@ -97,12 +130,20 @@ describe('kinds that have records', () => {
 
   it("show a child's command to the watchers of its parent", async () => {
     const { url: servers, cluster: name } = cluster.broker;
-    const client = await MetadClient.connect({ servers, cluster: name, namespace: 'prod', timeoutMs: patienceMs });
+    const client = await MetadClient.connect({
+      servers,
+      cluster: name,
+      namespace: 'prod',
+      timeoutMs: patienceMs,
+    });
     try {
       const caches = [client.cache('machine'), client.cache('job')];
       for (const cache of caches) await cache.ready();
       await command('PutJob', { machine: 'a', name: 'z', cpu: 2 });
-      await expectEventually(async () => [caches[0]!.get('a'), caches[1]!.get('a/z')], [{ data: { freeCpu: 3 } }, { data: { cpu: 2 } }]);
+      await expectEventually(
+        async () => [caches[0]!.get('a'), caches[1]!.get('a/z')],
+        [{ data: { freeCpu: 3 } }, { data: { cpu: 2 } }],
+      );
     } finally {
       await client.close();
     }
@@ -135,18 +176,21 @@ describe('kinds that have records', () => {
     await cluster.start('n1');
     await cluster.settled();
     await expectReadModel();
-    expect((await send('PutJob', { machine: 'a', name: 'big', cpu: 4 })).error).toMatchObject({ details: { rule: 'capacity', available: 3 } });
+    expect((await send('PutJob', { machine: 'a', name: 'big', cpu: 4 })).error).toMatchObject({
+      details: { rule: 'capacity', available: 3 },
+    });
     expect((await apply(plainJob)).err).toMatch(/b\/y.*owes the finalizer cloud/);
   });
 
   it('lose the fields and their columns again', async () => {
     await command('FinalizeJob', { machine: 'b', name: 'y', finalizer: 'cloud' });
-    for (const kind of [plainJob, plainMachine]) expect(await apply(kind)).toMatchObject({ code: 0 });
+    expect(await apply(plainMachine, plainJob)).toMatchObject({ code: 0 });
     expect((await get('machine', 'a')).data).toEqual({ machine: 'a', cpu: 8 });
     expect((await get('job', 'a/x')).data).toEqual({ machine: 'a', name: 'x', cpu: 3 });
     await expectRows(
       `SELECT DISTINCT (to_jsonb(j) || to_jsonb(m)) ?| '{free_cpu,generation,finalizers}' AS managed FROM job j, machine m`,
-      [{ managed: false }]);
+      [{ managed: false }],
+    );
     expect(await metactl('dead-letter', 'list')).toEqual([]);
   });
 });

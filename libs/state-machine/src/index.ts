@@ -63,8 +63,12 @@ export type { NodeNamespaceUsage } from './records/namespace-usage.js';
 export type { NamespaceRecordUsage } from './records/kind-namespace-pairs.js';
 export { CONTINUOUS_LEASES_FEATURE_LEVEL, LEASE_GRACE_MS } from './records/lease-schedule.js';
 export {
+  findBlockingRecords,
   findConstraintViolations,
+  findOutdatedRecords,
   findRecordsLackingDefaults,
+  managedFieldViolation,
+  parentWithRemainders,
 } from './records/constraint-violations.js';
 export { decideKindCommand } from './system/kind-rules.js';
 export { decideSystemCommand, newestBackupTime } from './system/system-rules.js';

@@ -11,6 +11,7 @@ import {
   decodeStateMachineEntry,
   encodeJsonLogEntry,
   findConstraintViolations,
+  findOutdatedRecords,
   type KindDeclarationCommand,
   type SystemCommand,
 } from '@metad/state-machine';
@@ -173,7 +174,7 @@ async function restore(backup: string, moment: number | null) {
       expect(user.records.checkConstraints(record, false)).toBeNull();
     }
   }
-  return { kinds, notes, records: users.map(describeRecords) };
+  return { kinds, notes, records: users.map(describeRecords), users };
 }
 
 const size = { type: 'integer', max: 100 };
@@ -239,6 +240,82 @@ describe.each(SKEWS)('a restore to any moment, with the clock offsets %j,', (off
     cluster.settle('pool');
     cluster.settle('pool', (at, id) => cluster.send(at, 'PatchPool', { pool: id }));
     await expectRecordsOfEachMoment(cluster, from);
+  });
+});
+
+describe('a restore during a change of managed fields', () => {
+  const withFree = { ...pool, fields: { size, free: { type: 'integer', remainderOf: 'size' } } };
+  const parent = { kind: 'pool', by: ['pool'], required: true };
+  const job = { kind: 'job', about: 'Jobs', key: ['pool', 'name'], parent, fields: { size } };
+  const consuming = { ...job, fields: { size: { ...size, min: 0, consumes: 'free' } } };
+  const reconciled = { ...job, reconciled: true };
+
+  function withJobs(written: Record<string, unknown>, amount = 10) {
+    const cluster = new SkewedCluster([0, 0, 0]);
+    for (const log of cluster.users) log.level = 4;
+    for (const one of [withFree, written]) cluster.change({ type: 'ApplyKind', written: one });
+    for (const at of [1, 2]) {
+      cluster.send(at, 'PutPool', { pool: 'p', size: 50 });
+      cluster.send(at, 'PutJob', { pool: 'p', name: 'j', size: at === 1 ? amount : 10 });
+    }
+    return cluster;
+  }
+
+  function changeJobs(cluster: SkewedCluster, written: Record<string, unknown>): void {
+    cluster.change({ type: 'ApplyKind', written });
+    cluster.settle('job');
+    for (const at of [1, 2]) cluster.send(at, 'PatchJob', { pool: 'p', name: 'j' });
+    for (const at of [1, 2]) cluster.send(at, 'PatchPool', { pool: 'p' });
+    cluster.settle('job');
+  }
+
+  it.each<[string, Record<string, unknown>, Record<string, unknown>]>([
+    ['begins to consume', job, consuming],
+    ['stops consuming', consuming, job],
+    ['gains generations', job, reconciled],
+    ['loses generations', reconciled, job],
+  ])('finishes the rewrite of a kind that %s, wherever one log ends', async (_name, from, to) => {
+    const cluster = withJobs(from);
+    const { entries } = cluster.users[0]!;
+    const first = entries.length;
+    changeJobs(cluster, to);
+    for (let end = first; end <= entries.length; end += 1) {
+      const { kinds, notes, users } = await restore(await cluster.backUp({ 1: end }), null);
+      expect([kinds.applied[1]?.written, notes]).toEqual([to, []]);
+      const finished = kinds.applied.filter(({ next }) => next === undefined);
+      if (end === first) expect(finished).toHaveLength(1);
+      if (end === entries.length) expect(finished).toHaveLength(2);
+      for (const { kind } of finished) {
+        const outdated = users.flatMap((user) => [
+          ...findOutdatedRecords(user.records, user.kinds.registry.kind(kind)!),
+        ]);
+        expect(outdated.filter((found) => found !== null)).toEqual([]);
+      }
+    }
+  });
+
+  it('cancels consumption that overcommits a restored parent, and rewrites the others', async () => {
+    const cluster = withJobs(job, 60);
+    const end = cluster.users[0]!.entries.length;
+    cluster.send(1, 'PatchPool', { pool: 'p', size: 60 });
+    changeJobs(cluster, consuming);
+    const { kinds, notes } = await restore(await cluster.backUp({ 1: end }), null);
+    expect(kinds.applied.map(({ written, next }) => [written, next])).toEqual([
+      [withFree, withFree],
+      [job, undefined],
+    ]);
+    expect(notes).toEqual([expect.stringMatching(/kind job .* was cancelled/)]);
+  });
+
+  it('keeps a finalizer that a restored record owes', async () => {
+    const cluster = withJobs({ ...reconciled, finalizers: ['cloud'] });
+    cluster.send(1, 'DeleteJob', { pool: 'p', name: 'j' });
+    const end = cluster.users[0]!.entries.length;
+    cluster.send(1, 'FinalizeJob', { pool: 'p', name: 'j', finalizer: 'cloud' });
+    cluster.change({ type: 'ApplyKind', written: reconciled });
+    cluster.settle('job');
+    const { kinds } = await restore(await cluster.backUp({ 1: end }), null);
+    expect(kinds.applied[1]?.written).toMatchObject({ finalizers: ['cloud'] });
   });
 });
 

@@ -5,13 +5,23 @@ import {
   immutablePropertyErrors,
   isInFinalRewrite,
   isStricterKindDeclaration,
+  managedNameErrors,
   replacesDefault,
+  unknownRemainderErrors,
+  usesManagedFields,
   withoutRemovedDefaults,
   type DynamicKind,
   type DynamicKindSet,
+  type KindDefinition,
   type KindRegistry,
 } from '@metad/kinds/rules';
-import { PartitionStateMachine } from '@metad/state-machine';
+import {
+  findConstraintViolations,
+  findOutdatedRecords,
+  managedFieldViolation,
+  parentWithRemainders,
+  PartitionStateMachine,
+} from '@metad/state-machine';
 import type { PartitionId } from '@metad/foundation';
 import type { SnapshotStore } from '@metad/raft';
 import { RestoreRefused } from './restore-time.js';
@@ -75,6 +85,8 @@ interface Holder {
  *
  * - A pending change is cancelled, so that the restored cluster does not go on to delete records.
  * - A finished change is reverted if some partition has records that do not fit it.
+ * - A kind whose records have outdated managed fields repeats the last step of a change, in which
+ *   the restored cluster rewrites them.
  * - If no declaration fits all records, `resolve` throws; see `retryUntilKindsAgree`.
  */
 export class RestoredKindsResolver {
@@ -82,6 +94,7 @@ export class RestoredKindsResolver {
   readonly notes: string[] = [];
   private newest: DynamicKindSet;
   private readonly holders = new Map<string, Holder[]>();
+  private readonly partitions = new Map<PartitionId, ActiveKinds>();
 
   constructor(
     system: DynamicKindSet,
@@ -95,6 +108,7 @@ export class RestoredKindsResolver {
   /** Records the kinds of a restored user partition. */
   add(partition: PartitionId, { kinds, records }: PartitionStateMachine): void {
     if (kinds.generation > this.newest.generation) this.newest = kinds;
+    this.partitions.set(partition, kinds);
     for (const declared of kinds.applied) {
       const [record] = records.records(declared.kind);
       if (record === undefined) continue;
@@ -106,6 +120,62 @@ export class RestoredKindsResolver {
 
   /** Returns the kinds of the restored cluster. Call it after all partitions have been added. */
   async resolve(): Promise<DynamicKindSet> {
+    const kinds = await this.chooseAll();
+    const outdated = await this.findKindsToRewrite(kinds);
+    if (outdated.size === 0) return kinds;
+    const generation = kinds.generation + 1;
+    const applied = kinds.applied.map((one) => {
+      const { kind, written, since } = one;
+      return outdated.has(kind) ? { kind, written, since, generation, next: written } : one;
+    });
+    return this.kindSetOf(generation, applied);
+  }
+
+  private kindSetOf(generation: number, applied: readonly DynamicKind[]): DynamicKindSet {
+    const { removedWithoutHistory } = this.newest;
+    return { generation, applied, ...(removedWithoutHistory && { removedWithoutHistory }) };
+  }
+
+  /**
+   * Returns the kinds whose last step must be repeated for all managed fields to be up to date.
+   * Throws if the chosen declarations, each of which fits by itself, overcommit a parent together.
+   */
+  private async findKindsToRewrite(chosen: DynamicKindSet): Promise<Set<string>> {
+    const names = new Set<string>();
+    for (const [partition, before] of this.partitions) {
+      const { registry } = before.following(chosen);
+      const isManaged = (name: string): boolean =>
+        [before.registry.kind(name), registry.kind(name)].some(
+          (one) => one && usesManagedFields(one.declaration),
+        );
+      const mayBeOutdated = [...before.applied, ...chosen.applied].some(
+        ({ kind }) =>
+          isManaged(kind) ||
+          isManaged(before.registry.kind(kind)?.declaration.parent?.kind ?? kind),
+      );
+      if (registry === before.registry || !mayBeOutdated) continue;
+      const { records } = await this.load(partition);
+      records.setKinds(registry);
+      for (const kind of registry.kinds.filter((one) => isManaged(one.kind))) {
+        if (violatesManagedFields(records, kind)) throw new KindsConflict(this.newest.generation);
+        const own = chosen.applied.find((one) => one.kind === kind.kind);
+        const hasRemovedFields =
+          own !== undefined && findsAny(findConstraintViolations(records, kind));
+        if (!hasRemovedFields && !findsAny(findOutdatedRecords(records, kind))) continue;
+        // A compiled-in kind has no changes of its own, but the last step of a child rewrites it.
+        const rewriter =
+          own ??
+          chosen.applied.find(
+            (one) => registry.kind(one.kind)?.declaration.parent?.kind === kind.kind,
+          );
+        if (rewriter === undefined) throw new KindsConflict(this.newest.generation);
+        names.add(rewriter.kind);
+      }
+    }
+    return names;
+  }
+
+  private async chooseAll(): Promise<DynamicKindSet> {
     const { newest } = this;
     // Partitions adopt a declaration only if its generation is higher than their own.
     const generation = newest.generation + 1;
@@ -119,16 +189,20 @@ export class RestoredKindsResolver {
         const { kind, written, since, next } = one;
         const isLastStep = isInFinalRewrite(one);
         if (newest.applied.includes(one) && (next === undefined || isLastStep)) return one;
-        this.notes.push(
-          `a change to kind ${kind} had not finished at that time and was cancelled; repeat it if you still want it`,
-        );
+        const wanted = newest.applied.find((other) => other.kind === kind);
+        const isKept =
+          isLastStep && wanted?.next === undefined && isJsonEqual(wanted?.written, written);
+        if (!isKept)
+          this.notes.push(
+            `a change to kind ${kind} had not finished at that time and was cancelled; repeat it if you still want it`,
+          );
         // The last step of a change only rewrites records to match `written`, so it is resumed.
         return isLastStep
           ? { kind, written, since, generation, next: written }
           : { kind, written, since, generation, refused: CANCELLED };
       });
-    if (this.notes.length === 0) return newest;
-    const kinds = { generation, applied };
+    if (applied.every((one) => newest.applied.includes(one))) return newest;
+    const kinds = this.kindSetOf(generation, applied);
     if (!this.isCoherent(kinds)) throw new KindsConflict(newest.generation);
     return kinds;
   }
@@ -170,6 +244,7 @@ export class RestoredKindsResolver {
     const definition = registry?.kind(kind);
     if (!registry || !definition?.next) return false;
     const [before, after] = [definition.declaration, definition.next.declaration];
+    if (managedNameErrors(before, after).length > 0) return false;
     const mayReject =
       isInFinalRewrite(declared) ||
       isStricterKindDeclaration(before, after) ||
@@ -177,6 +252,8 @@ export class RestoredKindsResolver {
     if (!mayReject) return true;
     const { records } = await this.load(partition);
     records.setKinds(registry);
+    const affected = [definition, parentWithRemainders(registry, definition)];
+    if (affected.some((one) => one !== null && violatesManagedFields(records, one))) return false;
     // A restore rewrites no records, so a record must not depend on a default that the candidate
     // replaces, nor store a field that the candidate removes.
     const withDefaults = replacesDefault(before, after) ? createFieldDefaultsApplier(before) : null;
@@ -201,16 +278,34 @@ export class RestoredKindsResolver {
 
   /**
    * Returns true if declarations from different generations can be used together: their names do
-   * not collide, and every child kind has a parent kind whose records do not expire.
+   * not collide, and every child kind has a parent kind whose records do not expire and have the
+   * remainders that the child consumes.
    */
   private isCoherent(kinds: DynamicKindSet): boolean {
     const registry = compile(ActiveKinds.only(this.builtIn), kinds);
     if (registry === null) return false;
     return kinds.applied.every(({ kind }) => {
-      const parent = registry.kind(kind)?.declaration.parent;
-      return parent === undefined || registry.kind(parent.kind)?.declaration.ttl === undefined;
+      const child = registry.kind(kind)?.declaration;
+      const parent = child?.parent && registry.kind(child.parent.kind)?.declaration;
+      if (child === undefined || parent === undefined) return true;
+      return parent.ttl === undefined && unknownRemainderErrors(child, parent).length === 0;
     });
   }
+}
+
+function violatesManagedFields(
+  records: PartitionStateMachine['records'],
+  kind: KindDefinition,
+): boolean {
+  for (const record of records.records(kind.kind)) {
+    if (managedFieldViolation(records, kind, record) !== null) return true;
+  }
+  return false;
+}
+
+function findsAny(scan: Iterable<object | null>): boolean {
+  for (const found of scan) if (found !== null) return true;
+  return false;
 }
 
 /** Returns the registry of `kinds`, or null if one of the declarations is invalid among the others. */

@@ -29,6 +29,7 @@ class Partition {
     { propagate: () => null } as never,
     { cluster: () => ({ featureLevel: 3 }) } as never,
     { now: () => this.log.now, monotonic: () => 0 } as never,
+    { warn: () => undefined } as never,
   );
 
   constructor(fields: object, ...records: object[]) {

@@ -5,8 +5,12 @@ import { MetadError } from '@metad/contract';
 import { asPartitionId, type Clock, type PartitionId } from '@metad/foundation';
 import {
   encodeCommandLogEntry,
+  findBlockingRecords,
   findConstraintViolations,
+  findOutdatedRecords,
   findRecordsLackingDefaults,
+  parentWithRemainders,
+  type ApplyResult,
   type PartitionStateMachine,
 } from '@metad/state-machine';
 import { keyFieldsOf, type CommandVerb } from '@metad/kinds';
@@ -17,7 +21,8 @@ import {
   type KindDefinition,
   type RecordBlockingKindChange,
 } from '@metad/kinds/rules';
-import { CLOCK } from '../../common/tokens.js';
+import type { Logger } from '../../common/logger.js';
+import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { PartitionDirectory } from '../partition-directory.js';
@@ -33,6 +38,11 @@ const recordsPerTurn = 500;
 const answerMs = 500;
 const reportedRecordsMax = 10;
 const commandsAtOnce = 256;
+/** Pause after a rejected rewrite. Every attempt adds entries to the log. */
+const rewriteRetryMs = 5_000;
+
+/** The result of the commands for a list of records. `unfinished` means that some did not commit. */
+type CommandsResult = 'applied' | 'rejected' | 'unfinished';
 
 interface Replica {
   readonly partition: PartitionId;
@@ -70,12 +80,16 @@ export interface KindRecordValidationResult {
  */
 @Injectable()
 export class KindRecordValidator {
+  /** The time at which a rejected rewrite is repeated, by partition and kind. */
+  private readonly retryAt = new Map<string, number>();
+
   constructor(
     private readonly consensus: ConsensusService,
     private readonly machines: PartitionStateMachines,
     private readonly propagator: KindsPropagator,
     private readonly directory: PartitionDirectory,
     @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) private readonly logger: Logger,
   ) {}
 
   /**
@@ -95,17 +109,18 @@ export class KindRecordValidator {
       const replica = { partition, machine };
       const kind = await this.changing(replica, question);
       if (kind === null) continue;
-      const found = await collect(findConstraintViolations(machine.records, kind));
       const applied = machine.kinds.find(kind.kind);
       if (applied !== null && isInFinalRewrite(applied)) {
-        if (await this.finishChange(replica, kind, found)) partitions.push(partition);
+        if (await this.finishChange(replica, kind)) partitions.push(partition);
       } else if (applied?.withRecords === true) {
+        const found = await collect(findConstraintViolations(machine.records, kind));
         const reason = `the kind ${kind.kind} is removed with its records`;
         await this.proposeForEach(replica, kind, found, 'delete', reason);
         // A deletion may have failed. The partition therefore counts as done only when a later
         // check finds no records of the kind.
         if (found.length === 0) partitions.push(partition);
       } else {
+        const found = await collect(findBlockingRecords(machine, kind));
         const blocking = found.length > 0 ? found : await this.preserveDefaults(replica, kind);
         if (blocking === null) break;
         count += blocking.length;
@@ -136,21 +151,38 @@ export class KindRecordValidator {
     return kinds.find(kind)?.generation === generation ? kinds.registry.kind(kind) : null;
   }
 
+  /** Performs the last step of a change, and returns true once it is complete. */
+  private async finishChange(replica: Replica, kind: KindDefinition): Promise<boolean> {
+    const name = `${replica.partition}/${kind.kind}`;
+    if (this.clock.monotonic() < (this.retryAt.get(name) ?? -Infinity)) return false;
+    this.retryAt.delete(name);
+    for (const rewrite of this.finalRewrites(replica, kind)) {
+      const result = await rewrite;
+      if (result === 'rejected') this.retryAt.set(name, this.clock.monotonic() + rewriteRetryMs);
+      if (result !== 'applied') return false;
+    }
+    return true;
+  }
+
   /**
-   * Performs the last step of a change, and returns true once it is complete. A patch that names
-   * only the key drops the fields that the kind no longer declares, and stores all defaults. No
+   * Starts the rewrites of the last step, one at a time. A patch that names only the key drops the
+   * fields that the kind no longer declares, stores all defaults and computes the managed fields. No
    * write can undo that, so the records need no second check.
    */
-  private async finishChange(
+  private *finalRewrites(
     replica: Replica,
     kind: KindDefinition,
-    withRemovedFields: readonly RecordBlockingKindChange[],
-  ): Promise<boolean> {
-    const reason = `a field was removed from the kind ${kind.kind}`;
-    const isDone = await this.proposeForEach(replica, kind, withRemovedFields, 'patch', reason);
-    const mayGainDefaults =
-      this.directory.cluster().featureLevel >= RICH_DECLARATIONS_FEATURE_LEVEL;
-    return isDone && (!mayGainDefaults || (await this.storeDefaults(replica, kind)));
+  ): Generator<Promise<CommandsResult>> {
+    const { records, kinds } = replica.machine;
+    const removal = `a field was removed from the kind ${kind.kind}`;
+    yield this.rewrite(replica, kind, findConstraintViolations(records, kind), removal);
+    if (this.directory.cluster().featureLevel >= RICH_DECLARATIONS_FEATURE_LEVEL) {
+      yield this.storeDefaults(replica, kind);
+    }
+    const reason = `the kind ${kind.kind} was changed`;
+    for (const one of [kind, parentWithRemainders(kinds.registry, kind)]) {
+      if (one !== null) yield this.rewrite(replica, one, findOutdatedRecords(records, one), reason);
+    }
   }
 
   /**
@@ -162,20 +194,27 @@ export class KindRecordValidator {
     kind: KindDefinition,
   ): Promise<readonly RecordBlockingKindChange[] | null> {
     if (!kind.next || !replacesDefault(kind.declaration, kind.next.declaration)) return [];
-    if (!(await this.storeDefaults(replica, kind))) return null;
+    if ((await this.storeDefaults(replica, kind)) === 'unfinished') return null;
     return collect(findRecordsLackingDefaults(replica.machine.records, kind));
   }
 
-  private async storeDefaults(replica: Replica, kind: KindDefinition): Promise<boolean> {
-    const { records } = replica.machine;
-    const lacking = await collect(findRecordsLackingDefaults(records, kind));
-    const reason = `a default of the kind ${kind.kind} was changed`;
-    return this.proposeForEach(replica, kind, lacking, 'patch', reason);
+  private storeDefaults(replica: Replica, kind: KindDefinition): Promise<CommandsResult> {
+    const lacking = findRecordsLackingDefaults(replica.machine.records, kind);
+    return this.rewrite(replica, kind, lacking, `a default of the kind ${kind.kind} was changed`);
+  }
+
+  private async rewrite(
+    replica: Replica,
+    kind: KindDefinition,
+    scan: Iterable<RecordBlockingKindChange | null>,
+    reason: string,
+  ): Promise<CommandsResult> {
+    return this.proposeForEach(replica, kind, await collect(scan), 'patch', reason);
   }
 
   /**
    * Deletes or rewrites records with the kind's ordinary commands, so that history, projections and
-   * watchers see the changes. Returns true if all commands were applied within the time limit.
+   * watchers see the changes. Stops at the time limit.
    */
   private async proposeForEach(
     { partition, machine }: Replica,
@@ -183,10 +222,11 @@ export class KindRecordValidator {
     records: readonly RecordBlockingKindChange[],
     verb: Extract<CommandVerb, 'delete' | 'patch'>,
     reason: string,
-  ): Promise<boolean> {
+  ): Promise<CommandsResult> {
     const commands = Object.entries(declaration.commands);
     const [command = ''] = commands.find(([, one]) => one === verb) ?? [];
-    const propose = ({ namespace, id }: RecordBlockingKindChange): Promise<unknown> => {
+    const rejected: { namespace: string; id: string; rule: string }[] = [];
+    const propose = async ({ namespace, id }: RecordBlockingKindChange): Promise<void> => {
       const owner = machine.lookup(kind, namespace, id)?.ownership?.owner;
       const request = {
         commandId: randomUUID(),
@@ -197,16 +237,25 @@ export class KindRecordValidator {
       const stamp = createLogEntryHeaderFields(this.clock, this.directory.cluster().featureLevel);
       const body = Buffer.from(JSON.stringify(request));
       const entry = encodeCommandLogEntry({ ...stamp, namespace, command, body });
-      return this.consensus.propose(partition, entry);
+      const { outcome } = await this.consensus.propose<ApplyResult>(partition, entry);
+      // A record that was deleted since the scan needs no command.
+      if (outcome.accepted || outcome.rejection.code === 'NOT_FOUND') return;
+      rejected.push({ namespace, id, rule: outcome.rejection.rule });
     };
     const endsAt = this.clock.monotonic() + answerMs;
-    let isApplied = true;
+    let isCommitted = true;
     for (let at = 0; at < records.length; at += commandsAtOnce) {
-      if (this.clock.monotonic() >= endsAt) return false;
+      if (this.clock.monotonic() >= endsAt) return 'unfinished';
       const ends = await Promise.allSettled(records.slice(at, at + commandsAtOnce).map(propose));
-      isApplied &&= ends.every(({ status }) => status === 'fulfilled');
+      isCommitted &&= ends.every(({ status }) => status === 'fulfilled');
     }
-    return isApplied;
+    if (!isCommitted) return 'unfinished';
+    if (rejected.length === 0) return 'applied';
+    this.logger.warn(
+      { partition, kind, command, records: rejected.slice(0, reportedRecordsMax) },
+      'a command that a change to a kind needs was rejected; correct or delete the listed records',
+    );
+    return 'rejected';
   }
 }
 

@@ -107,7 +107,8 @@ describe('a TypeScript kind', () => {
   const cpu = { type: 'integer' };
   const lifecycle = { reconciled: true, finalizers: ['dns'] };
   const fingerprintOf = (more: object | null) =>
-    compileKinds(more ? [{ kind: 'pool', about: 'Pools', key: ['name'], ...more }] : []).fingerprint;
+    compileKinds(more ? [{ kind: 'pool', about: 'Pools', key: ['name'], ...more }] : [])
+      .fingerprint;
 
   async function upgrade(from: object | null, to: object) {
     const cluster = new Cluster(fingerprintOf(from));
@@ -123,14 +124,20 @@ describe('a TypeScript kind', () => {
     [{ fields: { cpu } }, { fields: { cpu, free: { ...cpu, remainderOf: 'cpu' } } }],
   ])('cannot change from %j to %j, and the old binary still starts', async (from, to) => {
     const cluster = await upgrade(from, to);
-    expect(cluster.of('n1')).toMatchObject({ mayDecide: false, fatal: expect.stringContaining('kind pool cannot change its options') });
+    expect(cluster.of('n1')).toMatchObject({
+      mayDecide: false,
+      fatal: expect.stringContaining('kind pool cannot change its options'),
+    });
     cluster.start('n1', fingerprintOf(from));
     await cluster.round();
     expect(cluster.of('n1')).toMatchObject({ mayDecide: true, fatal: null });
   });
 
   it.each([[null], [lifecycle]])('can have managed fields after %j', async (from) => {
-    const cluster = await upgrade(from, { ...lifecycle, fields: { cpu: { ...cpu, optional: true } } });
+    const cluster = await upgrade(from, {
+      ...lifecycle,
+      fields: { cpu: { ...cpu, optional: true } },
+    });
     expect(cluster.of('n1')).toMatchObject({ mayDecide: true, fatal: null });
   });
 });

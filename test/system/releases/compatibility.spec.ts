@@ -41,7 +41,11 @@ const leased = { tenantId: 'acme', resourceId: 'leased' };
 const transferred = { tenantId: 'acme', resourceId: 'transferred' };
 
 const hostKind = {
-  kind: 'host', about: 'Hosts', key: ['host'], reconciled: true, finalizers: ['cloud'],
+  kind: 'host',
+  about: 'Hosts',
+  key: ['host'],
+  reconciled: true,
+  finalizers: ['cloud'],
   fields: {
     host: { type: 'id', pattern: '^[a-z]+$' },
     cpu: { type: 'integer', min: 0 },
@@ -49,7 +53,9 @@ const hostKind = {
   },
 };
 const guestKind = {
-  kind: 'guest', about: 'Guests', key: ['host', 'name'],
+  kind: 'guest',
+  about: 'Guests',
+  key: ['host', 'name'],
   parent: { kind: 'host', by: ['host'], required: true },
   fields: { cpu: { type: 'integer', min: 0, consumes: 'freeCpu' } },
 };
@@ -392,9 +398,17 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
     });
 
     it('rejects managed fields and key patterns before the feature level is raised', async () => {
-      const { kind, about, key, fields: { host, ...capacity } } = hostKind;
+      const {
+        kind,
+        about,
+        key,
+        fields: { host, ...capacity },
+      } = hostKind;
       for (const options of [{ reconciled: true }, { fields: { host } }, { fields: capacity }]) {
-        writeFileSync(join(cluster.nodes.folder, 'host.json'), JSON.stringify({ kind, about, key, ...options }));
+        writeFileSync(
+          join(cluster.nodes.folder, 'host.json'),
+          JSON.stringify({ kind, about, key, ...options }),
+        );
         expect(await cluster.tryMetactl(currentBuild, 'kind apply -f host.json')).toMatchObject({
           code: 4,
           err: expect.stringContaining('requires feature level 4'),
@@ -478,25 +492,43 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
       const session = oldClient.newSession().in('managed');
       const key = { host: 'a' };
       const { record } = await session.command('PutHost', { ...key, cpu: 8 });
-      expect(await oldMetactl('cmd PutGuest -n managed --set host=a name=g cpu=3')).toMatchObject({ record: { id: 'a/g' } });
-      await expect(session.command('PutGuest', { ...key, name: 'big', cpu: 6 })).rejects.toMatchObject({ details: { rule: 'capacity' } });
+      expect(await oldMetactl('cmd PutGuest -n managed --set host=a name=g cpu=3')).toMatchObject({
+        record: { id: 'a/g' },
+      });
+      await expect(
+        session.command('PutGuest', { ...key, name: 'big', cpu: 6 }),
+      ).rejects.toMatchObject({ details: { rule: 'capacity' } });
 
       // A record that was read can be written back with its outdated managed fields.
       await session.command('PutHost', { ...record?.data, cpu: 9 });
       const item = { data: { cpu: 9, freeCpu: 6, generation: expect.any(Number) } };
-      expect(await session.query('GetHost', key, { consistency: 'session' })).toMatchObject({ item });
+      expect(await session.query('GetHost', key, { consistency: 'session' })).toMatchObject({
+        item,
+      });
       await eventually('the list has the remainder', async () => {
         expect(await oldMetactl('list hosts -n managed')).toMatchObject([item]);
         return true;
       });
-      for (const line of ['kind show host', 'kind types', 'get host a -n managed', 'export -n managed']) {
-        expect(await cluster.tryMetactl(release, line)).toMatchObject({ code: 0, out: expect.stringContaining('freeCpu') });
+      for (const line of [
+        'kind show host',
+        'kind types',
+        'get host a -n managed',
+        'export -n managed',
+      ]) {
+        expect(await cluster.tryMetactl(release, line)).toMatchObject({
+          code: 0,
+          out: expect.stringContaining('freeCpu'),
+        });
       }
 
       await session.command('DeleteGuest', { ...key, name: 'g' });
-      expect(await session.command('DeleteHost', key)).toMatchObject({ record: { data: { finalizers: ['cloud'] } } });
+      expect(await session.command('DeleteHost', key)).toMatchObject({
+        record: { data: { finalizers: ['cloud'] } },
+      });
       await session.command('FinalizeHost', { ...key, finalizer: 'cloud' });
-      await expect(session.query('GetHost', key, { consistency: 'session' })).rejects.toMatchObject({ code: 'NOT_FOUND' });
+      await expect(session.query('GetHost', key, { consistency: 'session' })).rejects.toMatchObject(
+        { code: 'NOT_FOUND' },
+      );
     });
 
     describe("the release's backup", () => {

@@ -36,6 +36,11 @@ export interface KindOutcome {
    * change takes effect.
    */
   readonly checksRecords?: boolean;
+  /**
+   * True if the outcome is `changing` and managed fields may be missing or outdated until the change
+   * has finished. Repeat the request to wait for that.
+   */
+  readonly usesManagedFields?: boolean;
   /** Nodes that have not confirmed the new declaration. */
   readonly silent?: readonly string[];
 }

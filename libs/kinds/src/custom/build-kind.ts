@@ -220,10 +220,20 @@ function decideBy(
     return decision;
   };
 
+  /** The application's rules must not hold up the rewrite that a change of a child kind needs. */
+  const isRewrite = ({ name, data }: RecordCommand): boolean =>
+    isManaged &&
+    declaration.commands[name] === 'patch' &&
+    Object.keys(data as JsonRecordData).length === declaration.key.length;
+
   return (state, command, context) => {
     try {
       const { name } = command;
-      if (name === SET_RECORD_COMMAND_NAME || declaration.commands[name] === 'finalize') {
+      if (
+        name === SET_RECORD_COMMAND_NAME ||
+        declaration.commands[name] === 'finalize' ||
+        isRewrite(command)
+      ) {
         return checked(plain.decide(state, command, context), state.value);
       }
       const data = normalizedData(command, state.value, context.level);

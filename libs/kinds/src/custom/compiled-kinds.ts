@@ -1,7 +1,7 @@
 import { hashContent } from '@metad/eventsourcing';
 import type { ProjectionDefinition } from '@metad/projection';
 import type { KindDeclaration } from '../index.js';
-import { BUILT_IN_KINDS, fieldsWithOption, KindRegistry } from '../rules/index.js';
+import { BUILT_IN_KINDS, consumingFields, KindRegistry, remainderFields } from '../rules/index.js';
 import type { CustomKindWithRules } from './custom-kind.js';
 import type { UntypedCustomProjection } from './custom-projection.js';
 import { buildCustomProjection } from './build-projection.js';
@@ -58,7 +58,9 @@ export function compileKinds(
   const fingerprint: Record<string, string> = Object.fromEntries(leftOut);
   for (const kind of kinds) {
     const others = definitions.map(({ declaration }): KindDeclaration => declaration);
-    const definition = withErrorPrefix(`kind ${kind.kind}`, () => buildCustomKind(kind, others, onFailure));
+    const definition = withErrorPrefix(`kind ${kind.kind}`, () =>
+      buildCustomKind(kind, others, onFailure),
+    );
     definitions.push(definition);
     fingerprint[kind.kind] = fingerprintOf(kind) + permanentOptionsSuffix(definition.declaration);
   }
@@ -86,25 +88,33 @@ const OPTIONS_SEPARATOR = ', options ';
  * first version or never. The declaration is not in the log, so old entries would replay to other
  * records and versions if these options changed. The text is stored and must keep its form.
  */
-function permanentOptionsSuffix({ reconciled, finalizers, fields }: KindDeclaration): string {
+function permanentOptionsSuffix(kind: KindDeclaration): string {
+  const { reconciled, finalizers } = kind;
   const options = [
     ...(reconciled ? ['reconciled'] : []),
     ...(finalizers ? [`finalizers ${finalizers.join(' ')}`] : []),
-    ...(['remainderOf', 'consumes'] as const).flatMap((option) =>
-      fieldsWithOption(fields, option).map(([name, target]) => `${name} ${option} ${target}`)),
+    ...remainderFields(kind).map(
+      ({ remainder, capacity }) => `${remainder} remainderOf ${capacity}`,
+    ),
+    ...consumingFields(kind).map(({ name, remainder }) => `${name} consumes ${remainder}`),
   ];
   return options.length === 0 ? '' : OPTIONS_SEPARATOR + options.sort().join('; ');
 }
 
 /** Returns the reason why the fingerprints `own` must not replace `agreed`, or null if they may. */
-export function findPermanentOptionChange(agreed: CompiledInKinds['fingerprint'], own: CompiledInKinds['fingerprint']): string | null {
+export function findPermanentOptionChange(
+  agreed: CompiledInKinds['fingerprint'],
+  own: CompiledInKinds['fingerprint'],
+): string | null {
   const optionsOf = (text: string): string => text.split(OPTIONS_SEPARATOR)[1] ?? 'none';
   for (const [kind, fingerprint] of Object.entries(agreed)) {
     if (!Object.hasOwn(own, kind) || fingerprint === LEFT_OUT || own[kind] === LEFT_OUT) continue;
     const [was, is] = [optionsOf(fingerprint), optionsOf(own[kind] as string)];
     if (was === is) continue;
-    return `the TypeScript kind ${kind} cannot change its options from (${was}) to (${is}); ` +
-      'keep the options of its first version, or define a kind with another name';
+    return (
+      `the TypeScript kind ${kind} cannot change its options from (${was}) to (${is}); ` +
+      'keep the options of its first version, or define a kind with another name'
+    );
   }
   return null;
 }

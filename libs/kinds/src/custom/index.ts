@@ -22,5 +22,9 @@ export type {
   ProjectedRecord,
 } from './custom-projection.js';
 export { buildCustomKind } from './build-kind.js';
-export { BUILT_IN_COMPILED_KINDS, compileKinds, findPermanentOptionChange } from './compiled-kinds.js';
+export {
+  BUILT_IN_COMPILED_KINDS,
+  compileKinds,
+  findPermanentOptionChange,
+} from './compiled-kinds.js';
 export type { CompiledInKinds } from './compiled-kinds.js';

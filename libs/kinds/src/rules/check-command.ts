@@ -14,6 +14,7 @@ import { isLockKind } from '../index.js';
 import { CHECK_STEP_NAME, findCheckStep } from './check-step.js';
 import type { PartitionRouting } from './kind.js';
 import type { KindRegistry, RegisteredCommand } from './kind-registry.js';
+import type { Fields } from './field-values.js';
 import { checkBatchPatternWork, patternWork } from './patterns.js';
 
 /**
@@ -165,8 +166,10 @@ function batchOf(request: { readonly data: Data; readonly expect?: unknown }): u
 /** Returns the cost of matching the strings in a step, which need not be valid, against patterns. */
 function patternWorkOfStep(registry: KindRegistry, step: unknown): number {
   if (!isObject(step) || typeof step['command'] !== 'string') return 0;
-  const fields = registry.command(step['command'])?.definition.fields;
-  return fields === undefined ? 0 : patternWork(fields, step['data']);
+  const registered = registry.command(step['command']);
+  const workOf = (fields: Fields | undefined): number =>
+    fields === undefined ? 0 : patternWork(fields, step['data']);
+  return workOf(registered?.definition.fields) + workOf(registered?.kind.declaration.keyPatterns);
 }
 
 function validateStep(

@@ -18,7 +18,13 @@ import {
   type FastValidator,
 } from './plain-data.js';
 import { fieldSchema, validationRulesForField } from './field-rules.js';
-import { hasPatterns, MAX_PATTERN_WORK, patternWork, TOO_MUCH_PATTERN_WORK } from './patterns.js';
+import {
+  fieldsWithKeyPatterns,
+  hasPatterns,
+  MAX_PATTERN_WORK,
+  patternWork,
+  TOO_MUCH_PATTERN_WORK,
+} from './patterns.js';
 
 interface FieldValidator {
   readonly schema: () => z.ZodType;
@@ -126,12 +132,13 @@ export function commandValidators(
   // Build the Zod schema lazily. It uses ten times as much memory as the rest of the command's
   // definition, and is needed only for data that fails the fast check.
   const validators = { plain: plainOf(taken), schema: memoizeFactory(() => schemaOf(kind, taken)) };
-  return hasPatterns(kind.fields) ? withPatternWorkLimit(kind, validators) : validators;
+  const fields = fieldsWithKeyPatterns(kind);
+  return hasPatterns(fields) ? withPatternWorkLimit(fields, validators) : validators;
 }
 
 /** Makes validators reject data that exceeds the limit on pattern work, before any matching. */
 function withPatternWorkLimit(
-  { fields }: KindDeclaration,
+  fields: KindDeclaration['fields'],
   { plain, schema }: RecordValidators,
 ): RecordValidators {
   const isWithinLimit: FastValidator = (data) => patternWork(fields, data) <= MAX_PATTERN_WORK;

@@ -49,14 +49,13 @@ export {
   changesCapacity,
   diffKindDeclarations,
   managedNameErrors,
-  removedFinalizers,
   isStricterKindDeclaration,
   HISTORY_RESUMED_ERROR,
   immutablePropertyErrors,
   needsFinalRewrite,
   replacesDefault,
 } from './dynamic/kind-changes.js';
-export { fieldsWithOption, unknownRemainderErrors } from './dynamic/managed-field-errors.js';
+export { unknownRemainderErrors } from './dynamic/managed-field-errors.js';
 export { withoutRemovedDefaults } from './removed-fields.js';
 export {
   findLevel4DeclarationFeature,

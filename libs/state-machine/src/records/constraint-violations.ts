@@ -1,16 +1,58 @@
-import type { JsonRecordData } from '@metad/eventsourcing';
-import type { KindDeclaration } from '@metad/kinds';
+import type { JsonRecordData, StoredRecord } from '@metad/eventsourcing';
+import { isBeingDeleted, type KindDeclaration } from '@metad/kinds';
 import {
+  changesCapacity,
   createFieldDefaultsApplier,
+  hasManagedFields,
+  needsFinalRewrite,
+  remainderFields,
   replacesDefault,
   withoutRemovedDefaults,
   type KindDefinition,
+  type KindRegistry,
   type RecordBlockingKindChange,
 } from '@metad/kinds/rules';
+import { findNegativeRemainder } from '../managed/capacity.js';
+import { hasOutdatedManagedFields, unmanagedBytesOf } from '../managed/managed-field-rules.js';
+import type { PartitionStateMachine } from '../partition-state-machine.js';
 import type { RecordStore } from './record-store.js';
 
+/** Yields an entry for each record that it finds, and null for every other record that it reads. */
+type Scan = Generator<RecordBlockingKindChange | null, void, void>;
+
 /**
- * Finds the records that block a pending change to their kind's declaration, or the kind's removal.
+ * Finds everything that blocks a pending change of a kind: invalid records, owed finalizers,
+ * overcommitted parents, and records that the last step of the change could not rewrite. The caller
+ * may pause the scan.
+ */
+export function* findBlockingRecords(
+  { records, kinds, settings }: Pick<PartitionStateMachine, 'records' | 'kinds' | 'settings'>,
+  kind: KindDefinition,
+): Scan {
+  const { declaration, next } = kind;
+  const reported = new Set<string>();
+  for (const found of findConstraintViolations(records, kind)) {
+    if (found !== null) reported.add(`${found.namespace}/${found.id}`);
+    yield found;
+  }
+  if (!next) return;
+  const rewrites = needsFinalRewrite(declaration, next.declaration);
+  if (!rewrites && declaration.finalizers === undefined) return;
+  const reasonOf = (owner: KindDefinition, record: StoredRecord): string | null =>
+    managedFieldViolation(records, owner, record) ??
+    (rewrites ? sizeViolation(owner, record, settings.recordBytesMax) : null);
+  yield* scan(records, kind, (record) =>
+    reported.has(`${record.namespace}/${record.key}`) ? null : reasonOf(kind, record),
+  );
+  const parent = parentWithRemainders(kinds.registry, kind);
+  if (parent === null || !changesCapacity(declaration, next.declaration)) return;
+  for (const found of scan(records, parent, (record) => reasonOf(parent, record))) {
+    yield found && { kind: parent.kind, ...found };
+  }
+}
+
+/**
+ * Finds the records that violate their kind's current or pending declaration, or block its removal.
  * Yields a violation for each such record, and null for every other record. The caller may pause
  * the scan safely, because new writes are already checked against the pending declaration.
  * A field that holds its default does not block its own removal.
@@ -18,7 +60,7 @@ import type { RecordStore } from './record-store.js';
 export function* findConstraintViolations(
   store: RecordStore,
   { kind, declaration, next }: KindDefinition,
-): Generator<RecordBlockingKindChange | null, void, void> {
+): Scan {
   // A default that the change replaces is stored first, so that default must be valid afterwards.
   const keepsDefaults = next && replacesDefault(declaration, next.declaration);
   const withDefaults = createFieldDefaultsApplier(declaration);
@@ -41,14 +83,72 @@ export function* findConstraintViolations(
  * Yields an entry for each such record, and null for every other record. The caller may pause the
  * scan safely, because every write stores all defaults.
  */
-export function* findRecordsLackingDefaults(
-  store: RecordStore,
-  { kind, declaration }: KindDefinition,
-): Generator<RecordBlockingKindChange | null, void, void> {
-  const withDefaults = createFieldDefaultsApplier(declaration);
+export function findRecordsLackingDefaults(store: RecordStore, kind: KindDefinition): Scan {
+  const withDefaults = createFieldDefaultsApplier(kind.declaration);
   const reason = 'does not store its default values, and could not be rewritten; put it again';
+  return scan(store, kind, ({ value }) => (withDefaults(value) === value ? null : reason));
+}
+
+/**
+ * Finds the records that lack a managed field or have an outdated remainder. The caller may pause the
+ * scan safely, because every write of a record's data computes all managed fields.
+ */
+export function* findOutdatedRecords(store: RecordStore, kind: KindDefinition): Scan {
+  if (!hasManagedFields(kind.declaration)) return;
+  yield* scan(store, kind, (record) =>
+    hasOutdatedManagedFields(store, kind, record) ? 'has outdated managed fields' : null,
+  );
+}
+
+/** Returns the parent kind if its records have remainders, which a change of `kind` may outdate. */
+export function parentWithRemainders(
+  registry: KindRegistry,
+  { declaration }: KindDefinition,
+): KindDefinition | null {
+  const parent = declaration.parent && registry.kind(declaration.parent.kind);
+  return parent && remainderFields(parent.declaration).length > 0 ? parent : null;
+}
+
+/**
+ * Returns the reason why no rewrite can give a record valid managed fields under the current and
+ * the pending declarations, or null if one can.
+ */
+export function managedFieldViolation(
+  store: RecordStore,
+  kind: KindDefinition,
+  record: StoredRecord,
+): string | null {
+  const name = `${record.kind} ${record.key}`;
+  const negative = findNegativeRemainder(store.consumed, kind, record);
+  if (negative !== null) return `${name} would have ${negative.field} ${negative.value}`;
+  if (!isBeingDeleted(kind.declaration, record.value)) return null;
+  const { finalizers = [] } = (kind.next ?? kind).declaration;
+  const owed = (record.value['finalizers'] as string[]).find((one) => !finalizers.includes(one));
+  return owed === undefined ? null : `${name} still owes the finalizer ${owed}`;
+}
+
+/** A rewrite stores all defaults, for which the record must have room. */
+function sizeViolation(
+  kind: KindDefinition,
+  record: StoredRecord,
+  bytesMax: number,
+): string | null {
+  const after = (kind.next ?? kind).declaration;
+  const kept = withoutRemovedDefaults(record.value, kind.declaration, after);
+  const value = createFieldDefaultsApplier(after)(kept);
+  if (value === kept || unmanagedBytesOf(kind, { ...record, value }) <= bytesMax) return null;
+  return `${record.kind} ${record.key} would exceed ${bytesMax} bytes with its default values (recordBytesMax)`;
+}
+
+/** Passes the newest version of each record to `reasonOf`, which may differ after a pause. */
+function* scan(
+  store: RecordStore,
+  { kind }: KindDefinition,
+  reasonOf: (record: StoredRecord) => string | null,
+): Scan {
   for (const { namespace, key: id } of store.records(kind)) {
-    const value = store.get(kind, namespace, id)?.value;
-    yield value === undefined || withDefaults(value) === value ? null : { namespace, id, reason };
+    const record = store.get(kind, namespace, id);
+    const reason = record && reasonOf(record);
+    yield reason === null ? null : { namespace, id, reason };
   }
 }

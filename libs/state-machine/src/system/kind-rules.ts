@@ -8,7 +8,7 @@ import { isJsonEqual } from '@metad/eventsourcing';
 import { MANAGED_FIELDS_FEATURE_LEVEL, type KindDeclaration } from '@metad/kinds';
 import {
   capacityKindNames,
-  fieldsWithOption,
+  consumingFields,
   isStricterKindDeclaration,
   HISTORY_RESUMED_ERROR,
   immutablePropertyErrors,
@@ -121,7 +121,11 @@ function applyKind(
   assertNoPendingChange(known);
   const before = declared.find((one) => one.kind === kind) as typeof after;
   assertNoPendingCapacityChange(state, [before, after]);
-  const faults = [...immutablePropertyErrors(before, after), ...parentTtlErrors(after, others), ...consumedRemainderErrors(after, others)];
+  const faults = [
+    ...immutablePropertyErrors(before, after),
+    ...parentTtlErrors(after, others),
+    ...consumedRemainderErrors(after, others),
+  ];
   if (faults.length > 0) throw invalidArgumentError(faults);
   const { since } = known;
   return isStricterKindDeclaration(before, after)
@@ -142,14 +146,20 @@ function parentTtlErrors(
 }
 
 /** Rejects the removal of a remainder that a child kind consumes. */
-const consumedRemainderErrors = ({ kind, fields }: KindDeclaration, others: readonly KindDeclaration[]): FieldError[] =>
-  others.filter(({ parent }) => parent?.kind === kind).flatMap((child) =>
-    fieldsWithOption(child.fields, 'consumes')
-      .filter(([, remainder]) => fields[remainder] === undefined)
-      .map(([name, remainder]) => ({
-        field: `fields.${remainder}`,
-        reason: `cannot be removed while the field ${name} of kind ${child.kind} consumes it`,
-      })));
+const consumedRemainderErrors = (
+  { kind, fields }: KindDeclaration,
+  others: readonly KindDeclaration[],
+): FieldError[] =>
+  others
+    .filter(({ parent }) => parent?.kind === kind)
+    .flatMap((child) =>
+      consumingFields(child)
+        .filter(({ remainder }) => fields[remainder] === undefined)
+        .map(({ name, remainder }) => ({
+          field: `fields.${remainder}`,
+          reason: `cannot be removed while the field ${name} of kind ${child.kind} consumes it`,
+        })),
+    );
 
 function removeKind(
   state: ActiveKinds,
@@ -169,7 +179,10 @@ function removeKind(
     const message = `cannot remove kind ${kind}: it is the parent of ${child.kind}; remove ${child.kind} first`;
     throw new MetadError('RULE_VIOLATED', message, { rule: 'kind-without-children' });
   }
-  assertNoPendingCapacityChange(state, state.declarations.filter((one) => one.kind === kind));
+  assertNoPendingCapacityChange(
+    state,
+    state.declarations.filter((one) => one.kind === kind),
+  );
   const { written, since } = known;
   const generation = state.generation + 1;
   const going = { kind, written, since, generation, next: null };
@@ -218,14 +231,19 @@ function assertNoPendingChange({ kind, next }: DynamicKind): void {
 }
 
 /**
- * Allows one pending change among the kinds that share remainders. Each change can be rejected by
- * itself, so the check of one must not rely on the outcome of another.
+ * Allows one pending change among the kinds that share remainders. A declaration is validated
+ * against those of its parent and children, which a pending change may or may not replace.
  */
-function assertNoPendingCapacityChange({ applied, registry }: ActiveKinds, declarations: readonly KindDeclaration[]): void {
+function assertNoPendingCapacityChange(
+  { applied, registry }: ActiveKinds,
+  declarations: readonly KindDeclaration[],
+): void {
   const affected = declarations.flatMap(capacityKindNames);
   for (const other of applied) {
     const definition = registry.kind(other.kind);
-    const names = [definition, definition?.next].flatMap((one) => one ? capacityKindNames(one.declaration) : []);
+    const names = [definition, definition?.next].flatMap((one) =>
+      one ? capacityKindNames(one.declaration) : [],
+    );
     if (names.some((name) => affected.includes(name))) assertNoPendingChange(other);
   }
 }

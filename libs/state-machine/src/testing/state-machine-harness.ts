@@ -28,8 +28,10 @@ import type { StateMachineSettings } from '../machine-settings.js';
 import type { ApplyResult } from '../outcome.js';
 import { PartitionStateMachine } from '../partition-state-machine.js';
 import {
-  findConstraintViolations,
+  findBlockingRecords,
+  findOutdatedRecords,
   findRecordsLackingDefaults,
+  parentWithRemainders,
 } from '../records/constraint-violations.js';
 import { decideKindCommand, type KindDeclarationCommand } from '../system/kind-rules.js';
 
@@ -116,13 +118,13 @@ export class StateMachineHarness {
       const { kind, next, generation } = applied;
       const definition = this.machine.kinds.registry.kind(kind);
       if (next === undefined || definition === null) continue;
-      const records = [...findConstraintViolations(this.machine.records, definition)].filter(
+      const records = [...findBlockingRecords(this.machine, definition)].filter(
         (one) => one !== null,
       );
-      const rewrite = (found: Iterable<RecordBlockingKindChange | null>): void => {
+      const rewrite = (found: Iterable<RecordBlockingKindChange | null>, of = definition): void => {
         for (const { namespace, id } of [...found].filter((one) => one !== null)) {
-          const key = keyFieldsOf(definition.declaration, id) ?? {};
-          this.send(`Patch${toPascalCase(kind)}`, key, { namespace });
+          const key = keyFieldsOf(of.declaration, id) ?? {};
+          this.send(`Patch${toPascalCase(of.kind)}`, key, { namespace });
         }
       };
       const isFinal = isInFinalRewrite(applied);
@@ -132,6 +134,12 @@ export class StateMachineHarness {
         : definition.next && replacesDefault(definition.declaration, definition.next.declaration);
       if (storesDefaults && records.length === 0) {
         rewrite(findRecordsLackingDefaults(this.machine.records, definition));
+      }
+      for (const one of [
+        definition,
+        parentWithRemainders(this.machine.kinds.registry, definition),
+      ]) {
+        if (isFinal && one !== null) rewrite(findOutdatedRecords(this.machine.records, one), one);
       }
       const refused =
         records.length === 0 ? null : { reason: 'records-fit', records, count: records.length };

@@ -142,9 +142,19 @@ export async function planKinds(
 
 /** Applies one declaration. Throws a `CliRejectedError` that locates each error in its file. */
 export const applyKind = (session: MetactlSession, source: KindSource): Promise<KindOutcome> =>
-  submit(session, source, false).catch((error: unknown) => {
+  submitAndWait(session, source).catch((error: unknown) => {
     throw rejectionError(formatValidationErrors(error, source));
   });
+
+/** Waits for managed fields to be rewritten, which can take longer than one request. */
+async function submitAndWait(session: MetactlSession, source: KindSource): Promise<KindOutcome> {
+  const first = await submit(session, source, false);
+  if (first.usesManagedFields !== true) return first;
+  session.printer.note(`waiting until the records of ${first.kind} are checked and rewritten`);
+  let reply = first;
+  while (reply.outcome === 'changing') reply = await submit(session, source, false);
+  return { ...reply, outcome: 'changed', changes: first.changes };
+}
 
 const submit = (
   session: MetactlSession,

@@ -3,7 +3,7 @@ import { memoizeByObject } from '@metad/foundation';
 import type { KindDeclaration } from '../../index.js';
 
 /** Lists a kind's remainders, each with the name of the field that holds its capacity. */
-export const remainderFields = memoizeByObject(({ fields }: KindDeclaration) =>
+export const remainderFields = memoizeByObject(({ fields }: Pick<KindDeclaration, 'fields'>) =>
   Object.entries(fields).flatMap(([remainder, field]) =>
     field.type === 'integer' && field.remainderOf !== undefined
       ? [{ remainder, capacity: field.remainderOf }]
@@ -12,7 +12,7 @@ export const remainderFields = memoizeByObject(({ fields }: KindDeclaration) =>
 );
 
 /** Lists a kind's consuming fields, each with the name of the parent's remainder. */
-export const consumingFields = memoizeByObject(({ fields }: KindDeclaration) =>
+export const consumingFields = memoizeByObject(({ fields }: Pick<KindDeclaration, 'fields'>) =>
   Object.entries(fields).flatMap(([name, field]) =>
     field.type === 'integer' && field.consumes !== undefined
       ? [{ name, remainder: field.consumes }]

@@ -3,7 +3,7 @@ import type { KindDeclaration } from '../../index.js';
 import { buildKindDefinition } from '../define-kind.js';
 import type { KindDefinition } from '../kind.js';
 import { KindRegistry } from '../kind-registry.js';
-import { findRichDeclarationFeature } from './declaration-level.js';
+import { findLevel4DeclarationFeature, findRichDeclarationFeature } from './declaration-level.js';
 import { withRecordValidation } from './record-validation.js';
 import { parseKindDeclaration } from './read-kind.js';
 
@@ -54,6 +54,8 @@ export interface RejectedKindDeclarationChange {
 }
 
 export interface RecordBlockingKindChange {
+  /** The record's kind, if the record is a parent and not of the kind that is being changed. */
+  readonly kind?: string;
   readonly namespace: string;
   readonly id: string;
   readonly reason: string;
@@ -232,6 +234,8 @@ function definitionOf(
   const made = (one: RawKindDeclaration): KindDefinition =>
     buildKindDefinition(parseKindDeclaration(one, others));
   if (!next) return withRecordValidation(made(written), next);
-  const isRich = [written, next].some((one) => findRichDeclarationFeature(one) !== null);
+  const isRich = [written, next].some(
+    (one) => (findRichDeclarationFeature(one) ?? findLevel4DeclarationFeature(one)) !== null,
+  );
   return withRecordValidation(made(written), made(next), isRich);
 }

@@ -12,7 +12,7 @@ import {
   type TextField,
 } from '../../index.js';
 import { textBytesMax } from '../fields.js';
-import { fieldsWithOption } from './managed-field-errors.js';
+import { consumingFields, remainderFields } from '../declared/capacity-fields.js';
 import type { DeclaredFields } from './read-fields.js';
 
 /** One field in two declarations of a kind. Only one of the declarations may lack the field. */
@@ -134,24 +134,30 @@ export const replacesDefault = (before: KindDeclaration, after: KindDeclaration)
   );
 
 /** Returns everything in a declaration that determines remainders, its own or its parent's. */
-const capacityOf = ({ fields }: KindDeclaration): object =>
-  Object.fromEntries([
-    ...fieldsWithOption(fields, 'remainderOf').map(([name, capacity]) => [name, [capacity, fields[capacity]?.default ?? 0]] as const),
-    ...fieldsWithOption(fields, 'consumes').map(([name, remainder]) => [name, [remainder, fields[name]?.default ?? 0]] as const),
+function capacityOf(kind: KindDeclaration): object {
+  const defaultOf = (name: string): unknown => kind.fields[name]?.default ?? 0;
+  return Object.fromEntries([
+    ...remainderFields(kind).map(
+      ({ remainder, capacity }) => [remainder, [capacity, defaultOf(capacity)]] as const,
+    ),
+    ...consumingFields(kind).map(
+      ({ name, remainder }) => [name, [remainder, defaultOf(name)]] as const,
+    ),
   ]);
+}
 
 /** Returns true if `after` may give records of the kind, or their parents, other remainders. */
 export const changesCapacity = (before: KindDeclaration, after: KindDeclaration): boolean =>
   !isJsonEqual(capacityOf(before), capacityOf(after));
 
 /** Returns the names of the kinds whose remainders depend on a declaration. */
-export const capacityKindNames = ({ kind, fields, parent }: KindDeclaration): string[] => [
-  ...(fieldsWithOption(fields, 'remainderOf').length > 0 ? [kind] : []),
-  ...(parent && fieldsWithOption(fields, 'consumes').length > 0 ? [parent.kind] : []),
+export const capacityKindNames = (kind: KindDeclaration): string[] => [
+  ...(remainderFields(kind).length > 0 ? [kind.kind] : []),
+  ...(kind.parent && consumingFields(kind).length > 0 ? [kind.parent.kind] : []),
 ];
 
-export const removedFinalizers = (before: KindDeclaration, after: KindDeclaration): string[] =>
-  (before.finalizers ?? []).filter((name) => !after.finalizers?.includes(name));
+const removesFinalizer = (before: KindDeclaration, after: KindDeclaration): boolean =>
+  (before.finalizers ?? []).some((name) => !after.finalizers?.includes(name));
 
 const changesManagedValues = (before: KindDeclaration, after: KindDeclaration): boolean =>
   before.reconciled !== after.reconciled || changesCapacity(before, after);
@@ -180,8 +186,10 @@ export const isStricterKindDeclaration = (
 ): boolean =>
   someField(before, after, (pair) => narrows(pair) || changesDefault(pair)) ||
   changesManagedValues(before, after) ||
-  removedFinalizers(before, after).length > 0 ||
-  Object.entries(after.keyPatterns ?? {}).some(([name, { pattern }]) => pattern !== before.keyPatterns?.[name]?.pattern) ||
+  removesFinalizer(before, after) ||
+  Object.entries(after.keyPatterns ?? {}).some(
+    ([name, { pattern }]) => pattern !== before.keyPatterns?.[name]?.pattern,
+  ) ||
   (before.owner === true && after.owner !== true) ||
   (before.ttl !== after.ttl && after.ttl !== 'optional') ||
   (after.parent?.required === true && before.parent?.required !== true) ||

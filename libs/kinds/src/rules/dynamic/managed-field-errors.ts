@@ -6,20 +6,11 @@ import { fieldAtPath } from '../../field-paths.js';
 import { DELETION_FIELDS, GENERATION_FIELDS } from '../../managed-fields.js';
 import { filterNameOf } from '../../names.js';
 import { columnNameForField } from '../../presentation/columns.js';
+import { consumingFields, remainderFields } from '../declared/capacity-fields.js';
 import type { ValidatedKindProperties } from './declaration-schema.js';
 import type { DeclaredFields } from './read-fields.js';
 
 type Properties = Omit<ValidatedKindProperties, 'fields'>;
-
-/** Returns the name of each field that has a capacity option, with the option's value. */
-export const fieldsWithOption = (
-  fields: DeclaredFields,
-  option: 'remainderOf' | 'consumes',
-): (readonly [name: string, target: string])[] =>
-  Object.entries(fields).flatMap(([name, field]) => {
-    const target = field.type === 'integer' ? field[option] : undefined;
-    return target === undefined ? [] : [[name, target] as const];
-  });
 
 /** Checks one declaration by itself. `fields` are the submitted fields that are not in the key. */
 export function* managedFieldErrors(
@@ -31,20 +22,20 @@ export function* managedFieldErrors(
   yield* finalizerErrors(kind);
   yield* remainderErrors(kind, fields);
   if (kind.parent?.required === true) return;
-  for (const [name] of fieldsWithOption(fields, 'consumes')) {
+  for (const { name } of consumingFields({ fields })) {
     yield { field: `fields.${name}.consumes`, reason: 'needs a parent with required: true' };
   }
 }
 
 /** Checks that every consuming field names a remainder of the parent kind. */
 export function unknownRemainderErrors(
-  { fields }: KindDeclaration,
+  child: KindDeclaration,
   parent: KindDeclaration,
 ): FieldError[] {
-  const known = fieldsWithOption(parent.fields, 'remainderOf').map(([name]) => name);
-  return fieldsWithOption(fields, 'consumes')
-    .filter(([, remainder]) => !known.includes(remainder))
-    .map(([name]) => ({
+  const known = remainderFields(parent).map(({ remainder }) => remainder);
+  return consumingFields(child)
+    .filter(({ remainder }) => !known.includes(remainder))
+    .map(({ name }) => ({
       field: `fields.${name}.consumes`,
       reason: `must name a field of ${parent.kind} that has remainderOf; it has ${known.join(', ') || 'none'}`,
     }));
@@ -90,11 +81,11 @@ function* remainderErrors(
   { ttl, reconciled }: Properties,
   fields: DeclaredFields,
 ): Generator<FieldError> {
-  const remainders = fieldsWithOption(fields, 'remainderOf');
+  const remainders = remainderFields({ fields });
   if (remainders.length > 0 && ttl !== undefined) {
     yield { field: 'ttl', reason: 'is not allowed in a kind that has a remainder' };
   }
-  for (const [name, target] of remainders) {
+  for (const { remainder: name, capacity: target } of remainders) {
     const field = `fields.${name}.remainderOf`;
     const capacity = fieldAtPath({ fields }, target);
     if (capacity?.type !== 'integer' || capacity.managed) {

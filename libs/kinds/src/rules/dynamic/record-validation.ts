@@ -1,4 +1,5 @@
 import { rejection, type Rejection, type StoredRecord } from '@metad/eventsourcing';
+import { withoutManagedFields } from '../../managed-fields.js';
 import { issuePath } from '../field-rules.js';
 import type { KindDefinition } from '../kind.js';
 import { withoutRemovedDefaults } from '../removed-fields.js';
@@ -24,13 +25,15 @@ export function withRecordValidation(
   const own = misfitOf(kind);
   if (next === undefined) return Object.assign(kind, { misfitOf: own });
   const following = next === null ? refuseNew : misfitOf(next);
-  const asChanged = (record: StoredRecord): StoredRecord =>
-    next !== null && ignoresRemovedDefaults
-      ? {
-          ...record,
-          value: withoutRemovedDefaults(record.value, kind.declaration, next.declaration),
-        }
-      : record;
+  const asChanged = (record: StoredRecord): StoredRecord => {
+    if (next === null) return record;
+    // Managed fields never block a change, because its last step adds, drops or computes them.
+    const data = withoutManagedFields(kind.declaration, record.value);
+    const value = ignoresRemovedDefaults
+      ? withoutRemovedDefaults(data, kind.declaration, next.declaration)
+      : data;
+    return { ...record, value };
+  };
   const both: RecordCheck = (record, isNew) =>
     own(record, isNew) ?? following(asChanged(record), isNew);
   return Object.assign(kind, { next, misfitOf: both });
