@@ -65,7 +65,7 @@ export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => 
     // The pages are folders of one project, so that the compiler loads the libraries once.
     beforeAll(() => {
       folder = packed().newFolder('@types/node');
-      const files: Record<string, string> = {};
+      const files = filesOf('docs/guides/custom-kinds.md');
       for (const [at, page] of PAGES.entries()) {
         for (const [name, code] of Object.entries(filesOf(page))) files[`${at}/${name}`] = code;
         files[`${at}/metad-kinds.ts`] = `export * from '../metad-kinds.js';`;
@@ -74,13 +74,16 @@ export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => 
     });
 
     // Every `console.log` of a page is followed by a comment with its output.
-    it.each(PAGES)('of %s compile and print what the page shows', (page) => {
-      const main = filesOf(page)['main.ts'] ?? '';
-      const shown = [...main.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)];
-      const program = `dist/${PAGES.indexOf(page)}/main.js`;
-      const printed = runIn(folder, process.execPath, [program], { NATS_URL: natsUrl() });
-      expect(printed.trimEnd().split('\n')).toEqual(shown.map(([, output]) => output));
-    });
+    it.each([...PAGES.map((page) => [page, 'main']), ['docs/guides/node-client.md', 'pools']])(
+      'of %s compile, and %s prints what the page shows',
+      (page, name) => {
+        const main = filesOf(page)[`${name}.ts`] ?? '';
+        const shown = [...main.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)];
+        const program = `dist/${PAGES.indexOf(page)}/${name}.js`;
+        const printed = runIn(folder, process.execPath, [program], { NATS_URL: natsUrl() });
+        expect(printed.trimEnd().split('\n')).toEqual(shown.map(([, output]) => output));
+      },
+    );
 
     it('of the Node client guide include a test that passes', () => {
       const report = runIn(folder, process.execPath, ['--test', 'dist/0/lease.test.js']);

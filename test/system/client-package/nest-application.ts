@@ -19,6 +19,7 @@ import { BillingModule } from './billing.module.js';
 import { CleanupModule } from './cleanup.module.js';
 import { NodeLoad } from './node-load.js';
 import { Placement } from './placement.js';
+import { PoolsModule } from './pools.module.js';
 import { ReportsModule } from './reports.module.js';
 import { SubscriptionsController } from './subscriptions.controller.js';
 
@@ -62,7 +63,7 @@ const copy = MetadataEventsModule.forRootAsync({
 });
 
 @Module({
-  imports: [AppModule, ReportsModule, ArrivalsModule, BillingModule, CleanupModule, copy, TypeOrmModule.forFeature([ResourceView])],
+  imports: [AppModule, ReportsModule, ArrivalsModule, BillingModule, CleanupModule, PoolsModule, copy, TypeOrmModule.forFeature([ResourceView])],
   controllers: [SubscriptionsController, TestController],
   providers: [NodeLoad, Placement, CopyRecords],
 })
