@@ -21,7 +21,6 @@ import {
   type ValidatedCommand,
   type PartitionRouting,
 } from '@metad/kinds/rules';
-import { MANAGED_FIELDS_FEATURE_LEVEL } from '@metad/kinds';
 
 /**
  * First feature level at which a precondition may name the time to live of an ownership. Nodes that
