@@ -3,10 +3,9 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { MetadClient } from '@metad/client';
 import { stringify } from 'yaml';
 import { TestCluster } from '../fixtures/cluster/test-cluster.js';
-import { eventually, patienceMs } from '../fixtures/eventually.js';
+import { eventually } from '../fixtures/eventually.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
 
 // Kinds with records gain managed fields, are rebuilt and restored, and lose the fields again. Each
@@ -88,7 +87,7 @@ async function expectReadModel(): Promise<void> {
     );
   }
   await expectRows(
-    `SELECT (record ->> 'freeCpu')::int AS free FROM change WHERE kind = 'machine' AND id = 'a' ORDER BY version`,
+    `SELECT (record ->> 'freeCpu')::int AS free FROM change WHERE kind = 'machine' AND record ->> 'machine' = 'a' ORDER BY version`,
     [null, 8, 5, 3].map((free) => ({ free })),
   );
   await expectEventually(
@@ -129,24 +128,15 @@ describe('kinds that have records', () => {
   });
 
   it("show a child's command to the watchers of its parent", async () => {
-    const { url: servers, cluster: name } = cluster.broker;
-    const client = await MetadClient.connect({
-      servers,
-      cluster: name,
-      namespace: 'prod',
-      timeoutMs: patienceMs,
-    });
-    try {
-      const caches = [client.cache('machine'), client.cache('job')];
-      for (const cache of caches) await cache.ready();
-      await command('PutJob', { machine: 'a', name: 'z', cpu: 2 });
-      await expectEventually(
-        async () => [caches[0]!.get('a'), caches[1]!.get('a/z')],
-        [{ data: { freeCpu: 3 } }, { data: { cpu: 2 } }],
-      );
-    } finally {
-      await client.close();
-    }
+    const { client } = cluster;
+    const caches = [client.cache('machine'), client.cache('job')];
+    for (const cache of caches) await cache.ready();
+    await command('PutJob', { machine: 'a', name: 'z', cpu: 2 });
+    await expectEventually(
+      async () => [caches[0]!.get('a'), caches[1]!.get('a/z')],
+      [{ data: { freeCpu: 3 } }, { data: { cpu: 2 } }],
+    );
+    for (const cache of caches) await cache.close();
   });
 
   it('have managed fields in SQL, in history and in lists', async () => {

@@ -511,13 +511,16 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
       });
       for (const line of [
         'kind show host',
-        'kind types',
+        'kind types host',
         'get host a -n managed',
         'export -n managed',
       ]) {
-        expect(await cluster.tryMetactl(release, line)).toMatchObject({
-          code: 0,
-          out: expect.stringContaining('freeCpu'),
+        await eventually(`${line} shows the remainder`, async () => {
+          expect(await cluster.tryMetactl(release, line)).toMatchObject({
+            code: 0,
+            out: expect.stringContaining('freeCpu'),
+          });
+          return true;
         });
       }
 
