@@ -216,6 +216,19 @@ describe('undo', () => {
     expect((await undo()).out).toContain('worker changed it');
   });
 
+  it('keeps a required status, as apply does', async () => {
+    const fields = { depth: { type: 'integer' }, status: { type: 'text' } };
+    const buoy = (depth) => ({ kind: 'buoy', id: 'b', data: { depth, status: 'new' } });
+    await apply(
+      { kind: 'buoy', about: 'A buoy', key: ['buoy'], reconciled: true, fields },
+      buoy(1),
+    );
+    await send('PatchBuoy', { buoy: 'b', status: 'afloat' });
+    await succeed(`apply -f ${input(buoy(2))} --actor ann`);
+    expect((await undo()).err).toContain('1 changed back');
+    expect((await get('buoy b')).data).toMatchObject({ depth: 1, status: 'afloat' });
+  });
+
   it('begins a deletion, and reverts one only when it has finished', async () => {
     await apply(voyage({ days: 1 }));
     await send('DeleteVoyage', { voyage: 'v' }, 'ann');

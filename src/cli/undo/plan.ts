@@ -1,7 +1,11 @@
 import { isJsonEqual } from '@metad/eventsourcing';
 import { desiredStateOf, isBeingDeleted, type KindDeclaration } from '@metad/kinds';
 import { capacityDemands, capacityPhaseOf } from '../metactl/declarative/capacity-demands.js';
-import { expectSameDesiredState, writableData } from '../metactl/declarative/desired-state.js';
+import {
+  expectSameDesiredState,
+  requiredStatusOf,
+  writableData,
+} from '../metactl/declarative/desired-state.js';
 import type { ChangedRecord, Revert } from './changed-record.js';
 
 /** A record that cannot be reverted, and the reason. */
@@ -75,10 +79,11 @@ function toRevert(record: ChangedRecord, kind: KindDeclaration): Revert {
   const [before = null, now = null] = [record.before, record.now].map((state) =>
     state !== null && isBeingDeleted(kind, state.data) ? null : state,
   );
+  const status = requiredStatusOf(kind, now);
   return {
     ...record,
-    before: before && { ...before, data: writableData(kind, before.data, now) },
-    now: now && { ...now, data: desiredStateOf(kind, now.data) },
+    before: before && { ...before, data: { ...writableData(kind, before.data, now), ...status } },
+    now: now && { ...now, data: { ...desiredStateOf(kind, now.data), ...status } },
     expect: expectSameDesiredState(kind, now),
     ...(before === null && kind.finalizers && { finalizers: kind.finalizers }),
   };

@@ -8,6 +8,7 @@ import type { ChangedRecord } from './changed-record.js';
 
 const pool = {
   kind: 'pool',
+  key: ['tenantId', 'pool'],
   parent: { kind: 'resource', by: ['tenantId'] },
   fields: {},
   events: {},

@@ -1,6 +1,7 @@
 import { MetadError, type KindOutcome } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import { isBeingDeleted, valueAtPath, type KindDeclaration } from '@metad/kinds';
+import { hasManagedFields } from '@metad/kinds/rules';
 import { CliRejectedError } from '../../errors.js';
 import { parseKindSource, planKinds, type KindSource } from '../kinds/apply.js';
 import { sortDeclarations } from '../kinds/declaration-order.js';
@@ -12,7 +13,6 @@ import {
   resolveDesiredRecord,
   type DesiredRecord,
 } from './desired-record.js';
-import { hasManagedFields } from './desired-state.js';
 import { DocumentError, formatProblems, type Documents, type RecordDocument } from './documents.js';
 import { predictChange } from './predict-change.js';
 import { StaleVersionError, type PlannedChange, type RecordWriter } from './record-writer.js';

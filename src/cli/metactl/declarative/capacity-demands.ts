@@ -1,6 +1,7 @@
 // Each write of `apply` and `undo` must fit by itself, so the writes that release capacity must
 // precede those that take it.
 import { recordKeyOf, type KindDeclaration } from '@metad/kinds';
+import { consumingFields, remainderFields } from '@metad/kinds/rules';
 import type { RecordData } from './documents.js';
 
 /** The amount by which a write lowers a remainder. A negative amount releases capacity. */
@@ -24,18 +25,22 @@ export function capacityDemands(
   after: RecordData,
 ): CapacityDemand[] {
   const growthOf = (name: string): number => Number(after[name] ?? 0) - Number(before?.[name] ?? 0);
-  const demands: CapacityDemand[] = [];
-  for (const [name, declaration] of Object.entries(kind.fields)) {
-    if (declaration.type !== 'integer') continue;
-    const { remainderOf, consumes } = declaration;
-    if (remainderOf !== undefined) {
-      const own = { kind: kind.kind, id: recordKeyOf(kind, after) };
-      demands.push({ ...own, remainder: name, field: remainderOf, amount: -growthOf(remainderOf) });
-    } else if (consumes !== undefined && kind.parent !== undefined) {
-      const parent = { kind: kind.parent.kind, id: parentIdOf(kind, after) };
-      demands.push({ ...parent, remainder: consumes, field: name, amount: growthOf(name) });
-    }
-  }
+  const own = { kind: kind.kind, id: recordKeyOf(kind, after) };
+  const parent = { kind: kind.parent?.kind ?? '', id: parentIdOf(kind, after) };
+  const demands = [
+    ...remainderFields(kind).map(({ remainder, capacity: field }) => ({
+      ...own,
+      remainder,
+      field,
+      amount: -growthOf(field),
+    })),
+    ...consumingFields(kind).map(({ remainder, name: field }) => ({
+      ...parent,
+      remainder,
+      field,
+      amount: growthOf(field),
+    })),
+  ];
   return demands.filter(({ amount }) => amount !== 0);
 }
 

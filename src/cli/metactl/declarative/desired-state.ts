@@ -3,14 +3,12 @@
 import type { CommandPrecondition, RecordBody } from '@metad/contract';
 import {
   desiredStateOf,
-  managedFieldNames,
+  isOptionalField,
   withoutManagedFields,
   type KindDeclaration,
 } from '@metad/kinds';
+import { hasManagedFields } from '@metad/kinds/rules';
 import type { RecordData } from './documents.js';
-
-export const hasManagedFields = (kind: KindDeclaration): boolean =>
-  managedFieldNames(kind).length > 0;
 
 /** Returns the part of `data` that may replace a stored record. A new record gets its status too. */
 export const writableData = (
@@ -18,6 +16,13 @@ export const writableData = (
   data: RecordData,
   stored: RecordBody | null,
 ): RecordData => (stored === null ? withoutManagedFields(kind, data) : desiredStateOf(kind, data));
+
+/** Returns the stored status if a command must repeat it, because the field is required. */
+export function requiredStatusOf(kind: KindDeclaration, stored: RecordBody | null): RecordData {
+  const { status } = kind.fields;
+  const isRequired = kind.reconciled === true && status !== undefined && !isOptionalField(status);
+  return isRequired && stored !== null ? { status: stored.data['status'] } : {};
+}
 
 /**
  * Returns a precondition that holds until the desired state of a record changes. The version does

@@ -8,13 +8,13 @@ import {
 } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import { desiredStateOf } from '@metad/kinds';
-import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS, hasManagedFields } from '@metad/kinds/rules';
 import type { FlagValues } from '../flags.js';
 import type { RecordCommand } from '../import/record-commands.js';
 import { historyMetadataOf, sendCommand, type HISTORY_FLAGS } from '../sending/send.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import type { DesiredRecord } from './desired-record.js';
-import { expectSameDesiredState, hasManagedFields, writableData } from './desired-state.js';
+import { expectSameDesiredState, requiredStatusOf, writableData } from './desired-state.js';
 import type { RecordData } from './documents.js';
 import { commandsToReplaceRecord, toAtomicCommand } from './replacement-commands.js';
 import { readStoredRecord } from './stored-record.js';
@@ -125,13 +125,11 @@ export class RecordWriter {
       throw withKeyErrorsInData(error);
     });
     const { kind } = desired;
+    const status = requiredStatusOf(kind, before);
+    const data = { ...writableData(kind, desired.data, before), ...status };
     const command = toAtomicCommand(
-      commandsToReplaceRecord(
-        kind,
-        before && desiredStateOf(kind, before.data),
-        writableData(kind, desired.data, before),
-      ),
-      expectSameDesiredState(kind, before),
+      commandsToReplaceRecord(kind, before && desiredStateOf(kind, before.data), data),
+      { ...expectSameDesiredState(kind, before), ...status },
     );
     const reply = await this.send(desired, command, { dryRun: true }).catch((error: unknown) => {
       // A stale version explains a violated rule better than the rule's own message does.
