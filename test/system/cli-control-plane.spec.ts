@@ -301,6 +301,11 @@ describe('kind', () => {
     expect((await apply(plain)).out).toMatch(/^kind ferry-load changed[^]*kind ferry changed/);
   });
 
+  it('leaves managed fields out of the help of a put', async () => {
+    expect((await succeed('cmd PutVoyage --help')).out).toMatch(/status.place .*\n$/);
+    expect((await succeed('cmd FinalizeVoyage --help')).out).toContain('removes a finalizer');
+  });
+
   it('shows a declaration that can be applied, and warns before a removal', async () => {
     const { out, err } = await succeed('kind show voyage');
     expect(err).toContain('generation, observedGeneration, deletingAt, finalizers');

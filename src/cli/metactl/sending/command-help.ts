@@ -74,7 +74,11 @@ export async function describeCommand(name: string, values: object): Promise<str
   const merges = verb === 'merge' || verb === 'patch';
   const omitted = merges ? ' An omitted field keeps its value.' : '';
   const shortForm = name === 'CreateShardMap' ? `\n\n${EQUAL_SHARDS_HELP}` : '';
-  return `${heading}${omitted}\n\nFields:\n${formatRows(fieldRows([schema], ''))}${shortForm}`;
+  // A put accepts managed fields, but ignores them.
+  const rows = fieldRows([schema], '').filter(
+    ([path]) => verb !== 'put' || kind.fields[path]?.managed !== true,
+  );
+  return `${heading}${omitted}\n\nFields:\n${formatRows(rows)}${shortForm}`;
 }
 
 const findKindOf = (name: string, kinds: readonly KindDeclaration[]): KindDeclaration | undefined =>
