@@ -1,12 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
+import { compileKinds } from '@metad/kinds/custom';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { CommandRouter } from './command-router.js';
 
 type Parts = ConstructorParameters<typeof CommandRouter>;
 
-const routerAt = (featureLevel: number): CommandRouter => {
+const routerAt = (featureLevel: number, registry = BUILT_IN_KINDS): CommandRouter => {
   const directory = { cluster: () => ({ featureLevel }), partitionOf: () => 3 };
-  const parts = [{ now: { registry: BUILT_IN_KINDS } }, directory];
+  const parts = [{ now: { registry } }, directory];
   return new CommandRouter(...(parts as unknown as Parts));
 };
 const setting = {
@@ -25,6 +26,20 @@ describe('SetRecord', () => {
 
   it('is not accepted as an ordinary command', () => {
     expect(() => routerAt(2).route('prod', 'SetRecord', setting)).toThrow(/no command SetRecord/);
+  });
+});
+
+describe('a TypeScript kind with managed fields', () => {
+  it('requires level 4', () => {
+    const { registry } = compileKinds([
+      { kind: 'job', about: 'Jobs', key: ['name'], reconciled: true },
+    ]);
+    const put = { commandId: 'c', data: { name: 'a' } };
+    const undo = { ...setting, data: { kind: 'job', id: 'a', data: null } };
+    const message = 'the kind job requires feature level 4';
+    expect(() => routerAt(3, registry).route('prod', 'PutJob', put)).toThrow(message);
+    expect(() => routerAt(3, registry).routeSetting(undo)).toThrow(message);
+    expect(routerAt(4, registry).route('prod', 'PutJob', put)).toMatchObject({ partition: 3 });
   });
 });
 

@@ -43,12 +43,52 @@ const MEANINGS: Readonly<Record<ErrorCode, string>> = {
   DEADLINE_EXCEEDED: "The command's deadline passed before it was applied.",
 };
 
+/** The rule, the code and the meaning of each rejection that managed fields can cause. */
+const MANAGED_FIELD_RULES: readonly (readonly [string, ErrorCode, string])[] = [
+  [
+    'capacity',
+    'RULE_VIOLATED',
+    'The command would lower the remainder `field` by `requested`, but only `available` is left.',
+  ],
+  [
+    'being-deleted',
+    'RULE_VIOLATED',
+    'The record, or the parent of a new record, is being deleted. `finalizers` lists the cleanups that it owes.',
+  ],
+  ['not-being-deleted', 'RULE_VIOLATED', '`Finalize…` was sent before `Delete…`.'],
+  [
+    'known-finalizer',
+    'INVALID_ARGUMENT',
+    'The kind has no such finalizer. `finalizers` lists the declared ones.',
+  ],
+  [
+    'removed-without-dependents',
+    'RULE_VIOLATED',
+    'The record still has children. `children` counts them by kind.',
+  ],
+  [
+    'finalizer-being-removed',
+    'RULE_VIOLATED',
+    'A pending change of the kind removes `finalizer`. Send a new `Delete…` when the change has finished.',
+  ],
+  [
+    'feature-level',
+    'RULE_VIOLATED',
+    'The kind needs feature level 4, and the cluster is at `featureLevel`.',
+  ],
+];
+
 export function errorsPage(): string {
   const rows = Object.entries(ERROR_CODES).map(([name, { status, retryable }]) => [
     String(status),
     code(name),
     retryable ? 'yes' : 'no',
     MEANINGS[name as ErrorCode],
+  ]);
+  const rules = MANAGED_FIELD_RULES.map(([rule, name, meaning]) => [
+    code(rule),
+    code(name),
+    meaning,
   ]);
   return `# Errors
 
@@ -63,5 +103,11 @@ retry the command with the same \`commandId\` to learn its outcome. \`retryable:
 same request may succeed later. [Limits](../limits.md) lists the error of each limit.
 
 ${table(['Status', 'Code', 'Retry', 'Meaning and `details`'], rows)}
+
+## Capacity and deletion
+
+Commands on kinds with [managed fields](protocol.md#managed-fields) can be rejected with these values of \`details.rule\`.
+
+${table(['Rule', 'Code', 'Meaning and `details`'], rules)}
 `;
 }

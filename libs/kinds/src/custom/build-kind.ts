@@ -76,10 +76,13 @@ const hasTraversedFields = someField(isTraversedField);
 
 /**
  * Makes a kind with nested or constrained fields validate each record that it writes. A valid patch
- * can still produce an invalid record, such as an object without a required field.
+ * can still produce an invalid record, such as an object without a required field. So can a put that
+ * creates a reconciled record without its required status.
  */
 const withMergeValidation = (kind: KindDefinition): KindDefinition =>
-  hasTraversedFields(kind.declaration.fields) ? withRecordValidation(kind) : kind;
+  hasTraversedFields(kind.declaration.fields) || kind.declaration.reconciled === true
+    ? withRecordValidation(kind)
+    : kind;
 
 /**
  * Fills in defaults for an application's rules. Fields that use nothing of feature level 3 are left

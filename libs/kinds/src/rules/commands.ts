@@ -85,7 +85,9 @@ function takenBy(
           const patch = fieldSchema(declared, 'patch');
           return may ? patch.nullable() : patch;
         };
-        return [field, { schema, plain, isOptional: may || verb === 'patch' }] as const;
+        // A put that omits the status of a reconciled record keeps the stored one.
+        const isKept = kind.reconciled === true && field === 'status' && whole === 'schema';
+        return [field, { schema, plain, isOptional: may || isKept || verb === 'patch' }] as const;
       });
       return { ...Object.fromEntries(fields), ...ttlTaken(kind, verb) };
     }
