@@ -170,6 +170,14 @@ describeWith(missingNatsServer(), 'the application of the Nest guide', () => {
     await eventually('the saga has run', () => outputOf('a', 'b').includes('saga ran'));
   });
 
+  it('lists a custom kind through an injected handle', async () => {
+    const pools = await eventually('a list', async () => {
+      const response = await request('a', 'pools/eu');
+      return response.ok && response.json();
+    });
+    expect(pools).toMatchObject([{ pool: 'p', size: 8 }]);
+  });
+
   it("reads metad's views, and answers 404 for a missing record", async () => {
     await cluster.settled();
     expect(await (await request('a', 'load/node-0')).json()).toBe(history.length / 3);

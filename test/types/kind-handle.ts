@@ -143,7 +143,8 @@ const rules = defineRules(WorkloadKind, {
   events: ['Resized'],
   decide({ value }, command) {
     void (value?.generation satisfies number | undefined);
-    if (command.name === 'FinalizeWorkload') void (command.data.finalizer satisfies 'cloud');
+    // @ts-expect-error Rules never receive this command.
+    if (command.name === 'FinalizeWorkload') return null;
     if (command.name !== 'Resize') return null;
     const { by, ...key } = command.data;
     return accept({ type: 'Resized', data: { ...key, cpu: by } });

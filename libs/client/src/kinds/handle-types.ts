@@ -76,10 +76,9 @@ type CustomCommands<K extends AnyKindDeclaration> = K extends {
 type TypedCommands<K extends AnyKindDeclaration> = CommandDataByName<DeclarationOf<K>> &
   CustomCommands<K>;
 
-export type KindCommandName<K extends AnyKindDeclaration> = Extract<
-  keyof CommandsOf<K> | keyof CustomCommands<K>,
-  string
->;
+/** The template makes compiler errors list the names. */
+export type KindCommandName<K extends AnyKindDeclaration> =
+  `${(keyof CommandsOf<K> | keyof CustomCommands<K>) & string}`;
 export type KindCommandData<
   K extends AnyKindDeclaration,
   Name extends string,

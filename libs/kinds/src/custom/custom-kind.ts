@@ -63,6 +63,11 @@ export type EventOf<K extends CustomKind, E extends string = never> =
   | Happened<EventDataByName<DeclarationOf<K>>>
   | (E extends E ? DomainEvent<E, As<RecordOf<K>, JsonRecordData>> : never);
 
+/** The command that removes a finalizer, which metad decides without an application's rules. */
+type FinalizeCommandOf<Commands> = {
+  [N in keyof Commands]: Commands[N] extends 'finalize' ? { readonly name: N } : never;
+}[keyof Commands];
+
 /** An event as rules return it. metad sets the managed fields afterwards. */
 type DecidedEvent<K extends CustomKind, Event> =
   Event extends DomainEvent<infer Type, infer Data>
@@ -93,7 +98,7 @@ export interface KindRules<
    */
   decide(
     state: RecordState<As<RecordOf<K>, JsonRecordData>>,
-    command: CommandOf<K, C>,
+    command: Exclude<CommandOf<K, C>, FinalizeCommandOf<DeclarationOf<K>['commands']>>,
     context: DecideContext,
   ): Decision<DecidedEvent<K, EventOf<K, NoInfer<E>>>> | null;
   /** Validates the record that any command would produce. Returns a rejection, or null if valid. */
