@@ -14,6 +14,8 @@ import { decideKindCommand, type KindDeclarationCommand } from '@metad/state-mac
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import {
   diffKindDeclarations,
+  usesManagedFields,
+  type ActiveKinds,
   type DynamicKind,
   type RecordBlockingKindChange,
   type RejectedKindDeclarationChange,
@@ -48,6 +50,8 @@ const leaderMs = 1_000;
 interface ApplyRequest {
   readonly written: Readonly<Record<string, unknown>>;
   readonly dryRun: boolean;
+  /** Declarations that a dry run treats as applied, such as a parent in the same file. */
+  readonly assume?: readonly ApplyRequest['written'][] | undefined;
 }
 
 interface RemoveRequest {
@@ -125,11 +129,20 @@ export class KindAdministration {
     }
   }
 
-  private async applyDeclaration({ written, dryRun }: ApplyRequest): Promise<KindOutcome> {
+  private async applyDeclaration({
+    written,
+    dryRun,
+    assume = [],
+  }: ApplyRequest): Promise<KindOutcome> {
     await this.leader.caughtUp();
     const command = { type: 'ApplyKind', written } as const;
     const before = this.kinds.now;
-    const after = decideKindCommand(before, command, this.directory.cluster().featureLevel);
+    const { featureLevel } = this.directory.cluster();
+    const assumed = assume.reduce<ActiveKinds>(
+      (kinds, each) => asIfApplied(kinds, each, featureLevel),
+      before,
+    );
+    const after = decideKindCommand(assumed, command, featureLevel);
     const kind = String(written['kind']);
     const table = kind.replaceAll('-', '_');
     if (this.application.projections.some(({ name }) => name === table)) {
@@ -145,7 +158,18 @@ export class KindAdministration {
     const about = { kind, changes, ...(isChecked && { checksRecords: true }) };
     if (dryRun) return { ...about, outcome, generation: before.generation, dryRun };
     const isSettled = await this.waitUntilSettled(kind, await this.change(command));
-    return { ...about, outcome: isSettled ? outcome : 'changing', ...(await this.waitForNodes()) };
+    const nodes = await this.waitForNodes();
+    if (isSettled) return { ...about, outcome, ...nodes };
+    const now = this.kinds.now.registry.kind(kind);
+    const isManaged = [before.registry.kind(kind), now, now?.next].some(
+      (one) => one && usesManagedFields(one.declaration),
+    );
+    return {
+      ...about,
+      outcome: 'changing',
+      ...(isManaged && { usesManagedFields: true }),
+      ...nodes,
+    };
   }
 
   /**
@@ -223,7 +247,7 @@ export class KindAdministration {
     const refused = applied &&
       rejection && {
         ...rejection,
-        records: await this.records.existing(applied.kind, rejection.records),
+        records: await this.existing(applied.kind, rejection.records),
       };
     return {
       applied: applied !== null,
@@ -231,6 +255,20 @@ export class KindAdministration {
       generation: applied?.generation ?? 0,
       ...(refused && { refused }),
     };
+  }
+
+  /** Returns the blocking records that still exist, of the changed kind and of its parent kind. */
+  private async existing(
+    changed: string,
+    records: readonly RecordBlockingKindChange[],
+  ): Promise<RecordBlockingKindChange[]> {
+    const found = [...new Set(records.map(({ kind }) => kind))].map((kind) =>
+      this.records.existing(
+        kind ?? changed,
+        records.filter((one) => one.kind === kind),
+      ),
+    );
+    return (await Promise.all(found)).flat();
   }
 
   /**
@@ -293,6 +331,24 @@ export class KindAdministration {
     }
     return true;
   }
+}
+
+/** Returns the kinds that result from a declaration if all records satisfy it. Changes nothing. */
+function asIfApplied(
+  before: ActiveKinds,
+  written: ApplyRequest['written'],
+  featureLevel: number,
+): ActiveKinds {
+  const kind = String(written['kind']);
+  let kinds = before.following(
+    decideKindCommand(before, { type: 'ApplyKind', written }, featureLevel),
+  );
+  for (let pending = kinds.find(kind); pending?.next !== undefined; pending = kinds.find(kind)) {
+    const { generation } = pending;
+    const settlement = { type: 'SettleKind', kind, generation, refused: null } as const;
+    kinds = kinds.following(decideKindCommand(kinds, settlement, featureLevel));
+  }
+  return kinds;
 }
 
 /**

@@ -18,7 +18,13 @@ import {
   type FastValidator,
 } from './plain-data.js';
 import { fieldSchema, validationRulesForField } from './field-rules.js';
-import { hasPatterns, MAX_PATTERN_WORK, patternWork, TOO_MUCH_PATTERN_WORK } from './patterns.js';
+import {
+  fieldsWithKeyPatterns,
+  hasPatterns,
+  MAX_PATTERN_WORK,
+  patternWork,
+  TOO_MUCH_PATTERN_WORK,
+} from './patterns.js';
 
 interface FieldValidator {
   readonly schema: () => z.ZodType;
@@ -36,6 +42,14 @@ const ttl: FieldValidator = {
   plain: createFastIntegerValidator(MIN_TTL_MS, MAX_TTL_MS),
 };
 const mayEnd = { ttlMs: { ...ttl, schema: () => ttlMsSchema.nullable(), isOptional: true } };
+const notPatchable: FieldValidator = {
+  schema: () => z.never('is managed by metad and cannot be patched'),
+  plain: () => false,
+  isOptional: true,
+};
+
+const isObservedGeneration = ({ reconciled }: KindDeclaration, field: string): boolean =>
+  reconciled === true && field === 'observedGeneration';
 
 function ttlTaken(
   { ttl: declared }: KindDeclaration,
@@ -60,14 +74,20 @@ function takenBy(
     case 'patch':
     case 'put': {
       const fields = Object.entries(kind.fields).map(([field, declared]) => {
+        const isManaged = declared.managed === true;
+        if (isManaged && verb !== 'put' && !isObservedGeneration(kind, field)) {
+          return [field, notPatchable] as const;
+        }
         const { plain } = validationRulesForField(declared);
-        const may = isOptionalField(declared);
+        const may = isManaged || isOptionalField(declared);
         const schema = (): z.ZodType => {
           if (verb === 'put') return fieldSchema(declared, whole);
           const patch = fieldSchema(declared, 'patch');
           return may ? patch.nullable() : patch;
         };
-        return [field, { schema, plain, isOptional: may || verb === 'patch' }] as const;
+        // A put that omits the status of a reconciled record keeps the stored one.
+        const isKept = kind.reconciled === true && field === 'status' && whole === 'schema';
+        return [field, { schema, plain, isOptional: may || isKept || verb === 'patch' }] as const;
       });
       return { ...Object.fromEntries(fields), ...ttlTaken(kind, verb) };
     }
@@ -114,12 +134,13 @@ export function commandValidators(
   // Build the Zod schema lazily. It uses ten times as much memory as the rest of the command's
   // definition, and is needed only for data that fails the fast check.
   const validators = { plain: plainOf(taken), schema: memoizeFactory(() => schemaOf(kind, taken)) };
-  return hasPatterns(kind.fields) ? withPatternWorkLimit(kind, validators) : validators;
+  const fields = fieldsWithKeyPatterns(kind);
+  return hasPatterns(fields) ? withPatternWorkLimit(fields, validators) : validators;
 }
 
 /** Makes validators reject data that exceeds the limit on pattern work, before any matching. */
 function withPatternWorkLimit(
-  { fields }: KindDeclaration,
+  fields: KindDeclaration['fields'],
   { plain, schema }: RecordValidators,
 ): RecordValidators {
   const isWithinLimit: FastValidator = (data) => patternWork(fields, data) <= MAX_PATTERN_WORK;

@@ -5,13 +5,16 @@ import {
   type FieldError,
 } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
-import type { KindDeclaration } from '@metad/kinds';
+import { MANAGED_FIELDS_FEATURE_LEVEL, type KindDeclaration } from '@metad/kinds';
 import {
+  capacityKindNames,
+  consumingFields,
   isStricterKindDeclaration,
   HISTORY_RESUMED_ERROR,
   immutablePropertyErrors,
   isInFinalRewrite,
   needsFinalRewrite,
+  findLevel4DeclarationFeature,
   findRichDeclarationFeature,
   RICH_DECLARATIONS_FEATURE_LEVEL,
   parseKindDeclaration,
@@ -27,6 +30,12 @@ import { FEATURE_LEVELS, featureLevelError } from '../feature-level.js';
 const kindsMax = 200;
 /** Number of removed kinds without history whose names are remembered. The oldest is forgotten. */
 const removedWithoutHistoryMax = 1_000;
+
+/** The highest level comes first, so that an error names the level that suffices. */
+const FEATURES_BY_LEVEL = [
+  [MANAGED_FIELDS_FEATURE_LEVEL, findLevel4DeclarationFeature],
+  [RICH_DECLARATIONS_FEATURE_LEVEL, findRichDeclarationFeature],
+] as const;
 
 /**
  * A command that creates, changes or removes a dynamic kind (a record type declared at run time).
@@ -90,12 +99,10 @@ function applyKind(
   const others = declared.filter(({ kind }) => known === undefined || kind !== name);
   const isSame = known !== undefined && isJsonEqual(known.next ?? known.written, written);
   const after = (isSame ? parseKindDeclaration : parseNewKindDeclaration)(written, others);
-  if (featureLevel < RICH_DECLARATIONS_FEATURE_LEVEL) {
-    const feature = findRichDeclarationFeature(written);
-    if (feature !== null) {
-      const what = `${feature} of kind ${after.kind}`;
-      throw featureLevelError(what, RICH_DECLARATIONS_FEATURE_LEVEL, featureLevel);
-    }
+  for (const [level, findFeature] of FEATURES_BY_LEVEL) {
+    const feature = featureLevel < level ? findFeature(written) : null;
+    if (feature !== null)
+      throw featureLevelError(`${feature} of kind ${after.kind}`, level, featureLevel);
   }
   const generation = state.generation + 1;
   const { kind } = after;
@@ -107,12 +114,18 @@ function applyKind(
     if (after.history !== false && state.removedWithoutHistory?.includes(kind)) {
       throw invalidArgumentError([HISTORY_RESUMED_ERROR]);
     }
+    assertNoPendingCapacityChange(state, [after]);
     return becomes(state, { kind, written, since: generation, generation });
   }
   if (isSame && known.refused === undefined) return state;
   assertNoPendingChange(known);
   const before = declared.find((one) => one.kind === kind) as typeof after;
-  const faults = [...immutablePropertyErrors(before, after), ...parentTtlErrors(after, others)];
+  assertNoPendingCapacityChange(state, [before, after]);
+  const faults = [
+    ...immutablePropertyErrors(before, after),
+    ...parentTtlErrors(after, others),
+    ...consumedRemainderErrors(after, others),
+  ];
   if (faults.length > 0) throw invalidArgumentError(faults);
   const { since } = known;
   return isStricterKindDeclaration(before, after)
@@ -132,6 +145,22 @@ function parentTtlErrors(
   ];
 }
 
+/** Rejects the removal of a remainder that a child kind consumes. */
+const consumedRemainderErrors = (
+  { kind, fields }: KindDeclaration,
+  others: readonly KindDeclaration[],
+): FieldError[] =>
+  others
+    .filter(({ parent }) => parent?.kind === kind)
+    .flatMap((child) =>
+      consumingFields(child)
+        .filter(({ remainder }) => fields[remainder] === undefined)
+        .map(({ name, remainder }) => ({
+          field: `fields.${remainder}`,
+          reason: `cannot be removed while the field ${name} of kind ${child.kind} consumes it`,
+        })),
+    );
+
 function removeKind(
   state: ActiveKinds,
   { kind, withRecords }: CommandOf<'RemoveKind'>,
@@ -150,6 +179,10 @@ function removeKind(
     const message = `cannot remove kind ${kind}: it is the parent of ${child.kind}; remove ${child.kind} first`;
     throw new MetadError('RULE_VIOLATED', message, { rule: 'kind-without-children' });
   }
+  assertNoPendingCapacityChange(
+    state,
+    state.declarations.filter((one) => one.kind === kind),
+  );
   const { written, since } = known;
   const generation = state.generation + 1;
   const going = { kind, written, since, generation, next: null };
@@ -195,6 +228,24 @@ function assertNoPendingChange({ kind, next }: DynamicKind): void {
   if (next === undefined) return;
   const message = `another change to kind ${kind} is in progress; wait until it has finished`;
   throw new MetadError('RULE_VIOLATED', message, { rule: 'one-change-at-a-time', kind });
+}
+
+/**
+ * Allows one pending change among the kinds that share remainders. A declaration is validated
+ * against those of its parent and children, which a pending change may or may not replace.
+ */
+function assertNoPendingCapacityChange(
+  { applied, registry }: ActiveKinds,
+  declarations: readonly KindDeclaration[],
+): void {
+  const affected = declarations.flatMap(capacityKindNames);
+  for (const other of applied) {
+    const definition = registry.kind(other.kind);
+    const names = [definition, definition?.next].flatMap((one) =>
+      one ? capacityKindNames(one.declaration) : [],
+    );
+    if (names.some((name) => affected.includes(name))) assertNoPendingChange(other);
+  }
 }
 
 function becomes({ applied }: DynamicKindSet, now: DynamicKind): DynamicKindSet {

@@ -3,7 +3,7 @@ import type { KindDeclaration } from '../../index.js';
 import { buildKindDefinition } from '../define-kind.js';
 import type { KindDefinition } from '../kind.js';
 import { KindRegistry } from '../kind-registry.js';
-import { findRichDeclarationFeature } from './declaration-level.js';
+import { findLevel4DeclarationFeature, findRichDeclarationFeature } from './declaration-level.js';
 import { withRecordValidation } from './record-validation.js';
 import { parseKindDeclaration } from './read-kind.js';
 
@@ -35,10 +35,10 @@ export interface DynamicKind {
 }
 
 /**
- * Returns true during the last step of a change that removes a field with a default or gives a field
- * a default. The new declaration is in effect, and the change stays pending until the affected
- * records have been rewritten. The records are rewritten with ordinary commands, so replicas of
- * every release apply this step alike.
+ * Returns true during the last step of a change for which `needsFinalRewrite` holds. The new
+ * declaration is in effect, and the change stays pending until the affected records have been
+ * rewritten. The records are rewritten with ordinary commands, so replicas of every release apply
+ * this step alike.
  */
 export const isInFinalRewrite = ({ written, next }: DynamicKind): boolean =>
   next !== undefined && isJsonEqual(next, written);
@@ -54,6 +54,8 @@ export interface RejectedKindDeclarationChange {
 }
 
 export interface RecordBlockingKindChange {
+  /** The record's kind, if the record is a parent and not of the kind that is being changed. */
+  readonly kind?: string;
   readonly namespace: string;
   readonly id: string;
   readonly reason: string;
@@ -232,6 +234,8 @@ function definitionOf(
   const made = (one: RawKindDeclaration): KindDefinition =>
     buildKindDefinition(parseKindDeclaration(one, others));
   if (!next) return withRecordValidation(made(written), next);
-  const isRich = [written, next].some((one) => findRichDeclarationFeature(one) !== null);
+  const isRich = [written, next].some(
+    (one) => (findRichDeclarationFeature(one) ?? findLevel4DeclarationFeature(one)) !== null,
+  );
   return withRecordValidation(made(written), made(next), isRich);
 }
