@@ -45,13 +45,18 @@ export {
   isInFinalRewrite,
 } from './dynamic/active-kinds.js';
 export {
+  capacityKindNames,
+  changesCapacity,
   diffKindDeclarations,
+  managedNameErrors,
+  removedFinalizers,
   isStricterKindDeclaration,
   HISTORY_RESUMED_ERROR,
   immutablePropertyErrors,
   needsFinalRewrite,
   replacesDefault,
 } from './dynamic/kind-changes.js';
+export { fieldsWithOption, unknownRemainderErrors } from './dynamic/managed-field-errors.js';
 export { withoutRemovedDefaults } from './removed-fields.js';
 export {
   findLevel4DeclarationFeature,
@@ -71,3 +76,11 @@ export type {
 export { expectsComparison, expectsOwnershipTtl, normalizePreconditions } from './expectation.js';
 export { shardsMax } from './shard-map/shard-map.commands.js';
 export { markChangesWithoutHistory, markRecordsWithoutHistory } from './without-history.js';
+export { amountIn, consumingFields, remainderFields } from './declared/capacity-fields.js';
+export {
+  changesOnlyManagedFields,
+  hasManagedFields,
+  managedFieldsUpdate,
+  usesManagedFields,
+} from './declared/managed-values.js';
+export type { ManagedRecordState } from './declared/managed-values.js';
