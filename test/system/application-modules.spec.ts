@@ -6,8 +6,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ClientNats } from '@nestjs/microservices';
 import { lastValueFrom } from 'rxjs';
+import { describeManagedFields, KINDS_FILE } from '../contract/managed-fields.suite.js';
 import { eventually } from '../fixtures/eventually.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
+import { clientWay } from './conformance/ways/way.js';
 
 interface Line {
   readonly pid: number;
@@ -33,7 +35,7 @@ beforeAll(async () => {
     partitions: 3,
     database: true,
     program: join(import.meta.dirname, '../fixtures/application-node.mjs'),
-    env: { ...FREQUENT_SNAPSHOTS, APPLICATION_EVENTS: file },
+    env: { ...FREQUENT_SNAPSHOTS, APPLICATION_EVENTS: file, APPLICATION_KINDS: KINDS_FILE },
   });
 });
 afterAll(async () => {
@@ -239,6 +241,10 @@ describe("an application's global guards, interceptors and filters", () => {
     expect(error?.message).toContain('not JSON');
   });
 });
+
+describeManagedFields('in kinds that are defined in TypeScript', () =>
+  clientWay(cluster.broker, 'leader'),
+);
 
 describe("an application's controllers", () => {
   let client: ClientNats;

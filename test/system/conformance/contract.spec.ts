@@ -11,6 +11,7 @@ import { leaderListsChapter } from './checklist/leader-lists.js';
 import { listsChapter } from './checklist/lists.js';
 import { lookUpsChapter } from './checklist/look-ups.js';
 import { watchingChapter } from './checklist/watching.js';
+import { managedFieldsChapter } from './ways/managed-fields.js';
 import { waysChapter } from './ways/ways.js';
 
 // Exercises every name of the public contract on three real nodes. The final tests compare the
@@ -34,6 +35,7 @@ leaderListsChapter(here);
 watchingChapter(here);
 administrationChapter(here);
 doorsChapter(here);
+managedFieldsChapter(here);
 lostQuorumChapter(here);
 
 describe('the contract', () => {

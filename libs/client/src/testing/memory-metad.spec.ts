@@ -25,6 +25,14 @@ beforeEach(async () => {
 afterEach(() => memory.close());
 
 describe('MemoryMetad', () => {
+  it.each([
+    [{ finalizers: ['cloud'] }, /^kind job: .*finalizers.*reconciled/],
+    [{ rules: { version: 1 } }, /^kind job: .*rules.*only in a real node/],
+  ])('rejects a declaration with %j', (options, message) => {
+    const job = { kind: 'job', about: 'A job', key: ['name'], ...options };
+    expect(() => new MemoryMetad({ kinds: [job] })).toThrow(message);
+  });
+
   it('decides by the rules of the service', async () => {
     const { version } = await metad.command('AssignResource', { ...resource, node: 'n1' });
     await metad.command('AssignResource', { ...resource, node: 'n2' }, { expect: { version } });

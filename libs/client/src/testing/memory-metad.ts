@@ -9,11 +9,18 @@ import { decideCommand } from './double/decide-command.js';
 import { MemoryPartitions } from './double/memory-partitions.js';
 import { MemoryQueryHandler } from './double/memory-query-handler.js';
 import { MemoryWatchHandler } from './double/memory-watch-handler.js';
+import { parseKinds } from './double/parse-kinds.js';
 import { MemoryBroker, type MemoryConnection } from './memory-broker.js';
 
+/** A declaration in the form of a YAML file. */
+type UnparsedKind = Readonly<Record<string, unknown>> & { readonly partitionKey?: never };
+
 export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration> {
-  /** Kinds in addition to the built-in ones, in the same form as the client's `kinds` option. */
-  readonly kinds?: readonly K[];
+  /**
+   * Kinds in addition to the built-in ones, parents first: declarations that `metactl kind types`
+   * generated, the contents of YAML files, or results of `defineKind`.
+   */
+  readonly kinds?: readonly (K | UnparsedKind)[];
   /**
    * Number of partitions. Default 8, as in a real cluster. A batch of
    * commands is rejected if its records are in different partitions.
@@ -50,9 +57,9 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
 
   constructor(options: MemoryMetadOptions<K> = {}) {
     const { kinds = [], partitions = 8, strictBatches = false, now = new Date() } = options;
-    this.kinds = kinds;
+    this.kinds = parseKinds(kinds) as K[];
     this.strict = options.strict ?? false;
-    this.partitions = new MemoryPartitions(kinds, partitions, now.getTime());
+    this.partitions = new MemoryPartitions(this.kinds, partitions, now.getTime());
     const subjects = createNatsSubjectBuilders('metad.v1');
     const queries = new MemoryQueryHandler(this.partitions);
     const watches = new MemoryWatchHandler(this.partitions, (inbox, message) =>

@@ -73,6 +73,7 @@ export type {
   RawKindDeclaration,
 } from './dynamic/active-kinds.js';
 export { expectsComparison, expectsOwnershipTtl, normalizePreconditions } from './expectation.js';
+export { withRecordValidation } from './dynamic/record-validation.js';
 export { shardsMax } from './shard-map/shard-map.commands.js';
 export { markChangesWithoutHistory, markRecordsWithoutHistory } from './without-history.js';
 export { amountIn, consumingFields, remainderFields } from './declared/capacity-fields.js';

@@ -19,6 +19,8 @@ export interface Way {
   readonly client?: MetadClient;
   /** Number of automatic retries so far. Absent if the transport never retries. */
   retries?(): number;
+  /** Advances the clock of the test double. Absent if time passes by itself. */
+  advance?(ms: number): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -46,8 +48,11 @@ export async function clientWay(
 }
 
 /** Calls the in-memory test double for applications instead of a real service. */
-export const memoryWay = async (): Promise<Way> =>
-  through('the double in memory', await new MemoryMetad().client('prod'));
+export async function memoryWay(kinds: readonly Body[] = []): Promise<Way> {
+  const memory = new MemoryMetad({ kinds });
+  const way = through('the double in memory', await memory.client('prod'));
+  return { ...way, advance: (ms) => memory.advance(ms) };
+}
 
 function through(name: string, client: MetadClient): Way {
   return {

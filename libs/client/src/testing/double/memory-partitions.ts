@@ -14,7 +14,13 @@ import {
   type PartitionId,
 } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
-import { ActiveKinds, KindRegistry, buildKindDefinition, BUILT_IN_KINDS } from '@metad/kinds/rules';
+import {
+  ActiveKinds,
+  KindRegistry,
+  buildKindDefinition,
+  BUILT_IN_KINDS,
+  withRecordValidation,
+} from '@metad/kinds/rules';
 import { getPartitionKey, getPrefixPartitionKey, PartitionMap } from '@metad/contract';
 
 type Entry = Parameters<PartitionStateMachine['apply']>[0];
@@ -43,7 +49,7 @@ export class MemoryPartitions {
   ) {
     const registry = new KindRegistry([
       ...BUILT_IN_KINDS.kinds,
-      ...kinds.map((kind) => buildKindDefinition(kind)),
+      ...kinds.map((kind) => withRecordValidation(buildKindDefinition(kind))),
     ]);
     this.now = ActiveKinds.only(registry);
     this.map = PartitionMap.withEqualRanges(partitions);

@@ -1,0 +1,16 @@
+import { transformSync } from '@swc/core';
+import { readKindFiles } from '../../src/cli/metactl/kinds/kind-files.js';
+import { generateTypeScript } from '../../src/cli/metactl/kinds/typescript.js';
+import { memoryWay } from '../system/conformance/ways/way.js';
+import { describeManagedFields, KINDS, KINDS_FILE } from './managed-fields.suite.js';
+
+describeManagedFields('in MemoryMetad with kinds from YAML', () => memoryWay(KINDS));
+
+describeManagedFields('in MemoryMetad with generated kinds', async () => {
+  const { code } = transformSync(generateTypeScript(readKindFiles([KINDS_FILE])), {
+    swcrc: false,
+    jsc: { parser: { syntax: 'typescript' } },
+  });
+  const { kinds } = await import(`data:text/javascript,${encodeURIComponent(code)}`);
+  return memoryWay(kinds);
+});
