@@ -1,5 +1,7 @@
 import { seededRandom, type Random } from '@metad/foundation';
 import { KEYS } from './model.js';
+import type { Step } from './step.js';
+import { CAPACITY_STEPS } from './steps/capacity.js';
 import { STEPS } from './steps/index.js';
 
 /** The seeds that CI runs. Together they contain every step and every scenario. */
@@ -35,6 +37,8 @@ const randomStepsPerRound = 6;
 const insertionRate = 0.1;
 /** The probability that a random step overlaps the following steps. */
 const overlapRate = 0.4;
+/** The probability that a capacity step follows a random step that is not in the background. */
+const capacityRate = 0.25;
 
 /**
  * Generates rounds of random steps and a scenario. Each round ends with a check, because a later
@@ -42,9 +46,16 @@ const overlapRate = 0.4;
  */
 export function generateSequence(seed: number): string {
   const random = seededRandom(seed);
+  // Capacity steps have their own random numbers, so that they do not displace any other step.
+  const capacityRandom = seededRandom(seed + 6_000_000);
   const words: string[] = [];
   for (let round = 0; round < rounds; round += 1) {
-    words.push(...Array.from({ length: randomStepsPerRound }, () => randomStep(random)));
+    for (const word of Array.from({ length: randomStepsPerRound }, () => randomStep(random))) {
+      words.push(word);
+      if (!word.endsWith('&') && capacityRandom.fraction() < capacityRate) {
+        words.push(randomStep(capacityRandom, CAPACITY_STEPS));
+      }
+    }
     // The scenarios rotate, so that a few consecutive seeds contain all of them.
     const scenario = SCENARIOS[(seed + round * CI_SEEDS.length) % SCENARIOS.length];
     for (const word of scenario.replaceAll('KEY', pick(random, KEYS)).split(' ')) {
@@ -56,10 +67,11 @@ export function generateSequence(seed: number): string {
   return words.join(' ');
 }
 
-const WEIGHTED_STEPS = STEPS.flatMap((step) => Array.from({ length: step.weight }, () => step));
+const MAIN_STEPS = STEPS.filter((step) => !CAPACITY_STEPS.includes(step));
 
-function randomStep(random: Random): string {
-  const { name, choices, lane } = pick(random, WEIGHTED_STEPS);
+function randomStep(random: Random, steps: readonly Step[] = MAIN_STEPS): string {
+  const weighted = steps.flatMap((step) => Array.from({ length: step.weight }, () => step));
+  const { name, choices, lane } = pick(random, weighted);
   const argument = choices ? `:${pick(random, choices)}` : '';
   return `${name}${argument}${lane !== 'all' && random.fraction() < overlapRate ? '&' : ''}`;
 }

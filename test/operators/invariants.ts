@@ -8,6 +8,7 @@ import { runMetactl } from '../fixtures/cli/metactl.js';
 import { answerMs } from '../fixtures/cluster/replies.js';
 import { tablesHolding } from '../fixtures/marked-value.js';
 import { execute } from '../fixtures/test-database.js';
+import { checkRemainders, checkRestoredRemainders } from './capacity.js';
 import { countedGaps, loggedGaps } from './handler-gaps.js';
 import { allowedHistories, KEYS, recordsOf, splitKey } from './model.js';
 import { restoreInto } from './restore-into.js';
@@ -47,6 +48,7 @@ const INVARIANTS: readonly Invariant[] = [
       expect(Object.fromEntries(rows.map(({ key, text }) => [key, text]))).toEqual(expected);
     },
   },
+  { name: 'every remainder equals its capacity minus its children', check: checkRemainders },
   {
     name: "the retained history equals the model's",
     async check({ deployment, model }) {
@@ -83,6 +85,7 @@ const INVARIANTS: readonly Invariant[] = [
           .map(({ namespace, key, value }) => [`${namespace}/${key}`, value['text']]);
         const at = `${point.location} at ${new Date(point.moment).toISOString()}`;
         expect({ [at]: Object.fromEntries(found) }).toEqual({ [at]: recordsOf(point.state) });
+        checkRestoredRemainders(at, users, point.state.cpu);
         await rm(directory, { recursive: true });
       }
       deployment.changedBackups.clear();

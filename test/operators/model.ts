@@ -1,4 +1,5 @@
 import { pause } from '../fixtures/eventually.js';
+import { INITIAL_CPU, type CpuById } from './capacity.js';
 
 /** The records that the steps use, as `namespace/name`. All are of the custom kind `note`. */
 export const KEYS = ['prod/a', 'prod/b', 'prod/c', 'prod/d', 'staging/a', 'staging/b'];
@@ -27,6 +28,7 @@ export interface State {
   readonly erasedValues: string[];
   /** The optional fields that were added to the kind. */
   readonly addedFields: string[];
+  cpu: CpuById;
 }
 
 /** A moment that a backup has reported as restorable. */
@@ -45,7 +47,7 @@ interface Period {
 
 /** What the cluster and its backups must contain. */
 export class Model {
-  state: State = { changes: [], erasedValues: [], addedFields: [] };
+  state: State = { changes: [], erasedValues: [], addedFields: [], cpu: { ...INITIAL_CPU } };
   restorePoints: RestorePoint[] = [];
   /** The number of restores and recoveries so far. */
   incarnation = 0;

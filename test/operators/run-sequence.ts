@@ -7,6 +7,7 @@ import { findHealthFaults } from './invariants.js';
 import { Model } from './model.js';
 import { parseSequence, type StepCall } from './sequence.js';
 import type { World } from './step.js';
+import { setUpCapacity } from './steps/capacity.js';
 import { applyKind } from './steps/records.js';
 
 interface RunOptions {
@@ -43,6 +44,7 @@ export async function runSequence(sequence: string, options: RunOptions): Promis
   try {
     await perform('the setup', async () => {
       await deployment.startFounder(deployment.newName('n'));
+      await setUpCapacity(world);
       await applyKind(world, []);
       await deployment.settled();
     });

@@ -1,6 +1,7 @@
 import { checkInvariants } from '../invariants.js';
 import type { Step } from '../step.js';
 import { BACKUP_STEPS } from './backups.js';
+import { CAPACITY_STEPS } from './capacity.js';
 import { JOB_STEPS } from './jobs.js';
 import { MEMBER_STEPS } from './members.js';
 import { OUTAGE_STEPS } from './outages.js';
@@ -9,6 +10,7 @@ import { RETENTION_STEPS } from './retention.js';
 
 export const STEPS: readonly Step[] = [
   ...RECORD_STEPS,
+  ...CAPACITY_STEPS,
   ...RETENTION_STEPS,
   ...BACKUP_STEPS,
   ...JOB_STEPS,
