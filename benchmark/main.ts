@@ -2,6 +2,8 @@ import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { capacity } from './control-plane/capacity.js';
+import { reconciler } from './control-plane/reconciler.js';
 import { baseline } from './measures/baseline.js';
 import { measureMetadAlone } from './measures/commands.js';
 import { consensus } from './measures/consensus.js';
@@ -46,6 +48,8 @@ const usage = `usage: npm run bench -- <what> [options]
   import                  metactl import of 100,000 records, compared with puts to etcd
   restart <release>       CPU time of a restart with a million records, against a release
   own-kind                a dynamic kind compared with a built-in kind
+  capacity                reservations compared with plain puts, under many parents and under one
+  reconciler              the delay of a reconciler's calls, its initial pass and its restart
   backup                  throughput during a backup of a million records, and the restore time
   retention               disk use over ten retention periods
   trimming                throughput with a retention policy, compared with none
@@ -59,7 +63,7 @@ const usage = `usage: npm run bench -- <what> [options]
   versus etcd|zookeeper|jetstream|postgres|ceiling
                           the same comparison with a single system
   baseline <release>      this build against a release such as 0.3, in alternating rounds; baseline
-                          and restart also accept the path of another build's dist/src/main.js
+                          and restart also accept a commit, a built checkout or its dist/src/main.js
   consensus               Raft and its log without the service: 8, 1,024 and 10,000 partitions
   ceiling                 a minimal replication loop: the upper bound on this machine
   alone <peer>            one system alone, without a comparison
@@ -71,7 +75,7 @@ options
   --no-projections        metad without SQL
   --partitions N          user partitions of metad (8)
   --rounds N              rounds in versus (5), coordination and placement (3) and trimming (6),
-                          kills in failover and take-over (20)
+                          in capacity (5) and baseline (10), kills in failover and take-over (20)
   --node PATH             the \`node\` binary that runs metad (24 or newer, if available)`;
 
 type Measure = (options: VersusOptions, argument: string) => Promise<Report | FigureReport | null>;
@@ -91,6 +95,8 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   idle,
   growth,
   'own-kind': ownKind,
+  capacity,
+  reconciler,
   backup,
   retention,
   trimming,

@@ -1,5 +1,7 @@
-import { existsSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { packageRoot } from '../../test/cluster/process/metad-node.js';
 import {
   buildRelease,
   inPlaceReleases,
@@ -19,25 +21,35 @@ export async function buildsToCompare(
   return { current: undefined, baseline: await resolveProgram(program) };
 }
 
-/** Returns the script that a release name or a path refers to. A release is built if necessary. */
+/** Returns the script that a release, a path or a commit refers to. Commits are built if necessary. */
 async function resolveProgram(program: string): Promise<string> {
   const release = inPlaceReleases.find(({ name }) => name === program);
   if (release === undefined) {
-    if (program && existsSync(program)) return resolve(program);
-    const names = inPlaceReleases.map(({ name }) => name).join(', ');
-    throw new CannotStart(
-      `pass a release (${names}) or the path of another build's dist/src/main.js`,
-    );
+    if (program && existsSync(program)) return scriptAt(program);
+    return (await buildRelease(resolveCommit(program))).node;
   }
   const missing = missingHistory(release.commit);
   if (missing !== null) throw new CannotStart(`cannot build release ${release.name}: ${missing}`);
   return (await buildRelease(release.commit)).node;
 }
 
-/**
- * Compares this build with another one in alternating rounds. `program` is a release name or the
- * other build's `dist/src/main.js`. The results are printed and not saved.
- */
+function scriptAt(path: string): string {
+  const script = resolve(path, statSync(path).isDirectory() ? 'dist/src/main.js' : '');
+  if (existsSync(script)) return script;
+  throw new CannotStart(`${script} does not exist; run npm run build in ${path}`);
+}
+
+function resolveCommit(revision: string): string {
+  const args = ['rev-parse', '--verify', '--end-of-options', `${revision}^{commit}`];
+  const { status, stdout } = spawnSync('git', args, { cwd: packageRoot(), encoding: 'utf8' });
+  if (status === 0) return stdout.trim();
+  const names = inPlaceReleases.map(({ name }) => name).join(', ');
+  throw new CannotStart(
+    `pass a release (${names}), a commit, or the path of a built checkout or of its dist/src/main.js`,
+  );
+}
+
+/** Compares this build with another one in alternating rounds. The results are only printed. */
 export async function baseline(options: VersusOptions, program: string): Promise<void> {
   const builds = await buildsToCompare(program);
   await assertInstalled(['metad']);

@@ -114,6 +114,44 @@ export const SECTIONS: readonly Section[] = [
     figures: [['applied, of built-in', 'Throughput, relative to a built-in kind', '']],
   },
   {
+    what: 'capacity',
+    title: 'Reservations',
+    method:
+      'Each put changes the amount of one of 10,000 reservations, and therefore the indexed ' +
+      'remainder of its parent. Plain puts write the same keys in a kind without a parent, so with ' +
+      'one parent both loads use one partition. The cluster has tables, and 256 commands are ' +
+      'outstanding. The results are medians of five paired rounds of 2 s. The benchmark fails ' +
+      'unless every remainder then equals its capacity minus its children.',
+    figures: [
+      ['relative rate, many-parents', 'Rate under 1,000 parents, relative to plain puts', ''],
+      ['relative rate, one-parent', 'Rate under one parent, relative to plain puts', ''],
+    ],
+  },
+  {
+    what: 'reconciler',
+    title: 'Reconcilers',
+    method:
+      'The cluster has no tables, and the handler returns a status at once.\n\n' +
+      '- **Delay:** the median time from sending a put until the call starts, for 200 changes, one ' +
+      'at a time. The write latency is the median time until the replies to the same puts.\n' +
+      '- **Initial pass:** a new process with `concurrency: 256` wins the election, loads the ' +
+      'records and writes the status of each, which the benchmark then checks. Memory is the ' +
+      'growth of its heap after garbage collection.\n' +
+      '- **Restart:** another process repeats the pass over 100,000 reconciled records. Its ' +
+      'commands are counted in the log, which also holds those that change nothing.',
+    figures: [
+      ['delay of the call', 'Delay', 'ms'],
+      ['relative delay of the call', 'Delay, in write latencies', ''],
+      ['initial pass at 10000', 'Initial pass, 10,000 records', 's'],
+      ['initial pass at 100000', 'Initial pass, 100,000 records', 's'],
+      ['heap at 10000', 'Memory, 10,000 records', 'MB'],
+      ['heap at 100000', 'Memory, 100,000 records', 'MB'],
+      ['restart at 100000', 'Restart', 's'],
+      ['election entries of a restart at 100000', 'Restart, log entries of the election', ''],
+      ['other entries of a restart at 100000', 'Restart, other log entries', ''],
+    ],
+  },
+  {
     what: 'look-ups',
     title: 'Lookups by key',
     method:

@@ -32,23 +32,26 @@ export async function connectMetad(address: PeerAddress): Promise<PeerClient> {
   const written = benchRecords[kind as BenchKind];
   const partitionOf = owners(Number(partitions), kind as BenchKind, String(own));
   const { command, query } = leadersOf(requester, partitionOf);
+  const tenantsUsed = Math.min(Number(address.settings?.['tenants'] ?? tenants), tenants);
   const ids = commandIds();
   const brief = address.settings?.['replies'] === 'brief' ? '"brief":true,' : '';
   const put = (record: number, value: string, done: Done): void => {
-    const data = written.data(tenantOf(record), `r${record}`, nodeNameOfRecord(record), value);
+    const tenant = record % tenantsUsed;
+    const data = written.data(tenantOf(tenant), `r${record}`, nodeNameOfRecord(record), value);
     const body =
       `{"commandId":"${ids()}","namespace":"${own}","command":"${written.put}",` +
       `${brief}"data":${JSON.stringify(data)}}`;
-    command[record % tenants]?.ask(body, done);
+    command[tenant]?.ask(body, done);
   };
   return {
     insert: put,
     put,
     get: (record, done) => {
+      const tenant = record % tenantsUsed;
       const body =
         `{"namespace":"${own}","query":"${written.get}","consistency":"linearizable",` +
-        `"params":{"tenantId":"${tenantOf(record)}","resourceId":"r${record}"}}`;
-      query[record % tenants]?.ask(body, done);
+        `"params":{"tenantId":"${tenantOf(tenant)}","resourceId":"r${record}"}}`;
+      query[tenant]?.ask(body, done);
     },
     close: () => requester.close(),
   };

@@ -8,13 +8,14 @@ export interface BenchRecord {
   /** Returns the string that is hashed to find the record's partition. */
   readonly place: (tenant: string, namespace: string) => string;
   /** Returns the data of a put command. The command is not a no-op as long as `value` changes. */
-  data(tenantId: string, resourceId: string, node: string, value: string): object;
+  data(tenantId: string, resourceId: string, node: string, value: string): Record<string, unknown>;
 }
 
 /** The default namespace, used unless the peer address specifies another. */
 export const namespace = 'bench';
 
-const key = ['tenantId', 'resourceId'];
+const key = ['tenantId', 'resourceId'] as const;
+const itemFields = { node: { type: 'text' }, value: { type: 'text' } } as const;
 
 /** The benchmark's dynamic kinds, in the format that `metactl kind apply` takes. */
 export const declarations = {
@@ -22,7 +23,7 @@ export const declarations = {
     kind: 'item',
     about: 'A value at a place',
     key,
-    fields: { node: { type: 'text' }, value: { type: 'text' } },
+    fields: itemFields,
     indexes: ['node'],
   },
   rental: {
@@ -37,6 +38,45 @@ export const declarations = {
     indexes: ['node', 'type', 'labels'],
     owner: true,
   },
+  allowance: {
+    kind: 'allowance',
+    about: 'The capacity of a tenant',
+    key: ['tenantId'],
+    fields: { cpu: { type: 'integer', min: 0 }, freeCpu: { type: 'integer', remainderOf: 'cpu' } },
+    indexes: ['freeCpu'],
+  },
+  reservation: {
+    kind: 'reservation',
+    about: 'An item that consumes capacity',
+    key,
+    parent: { kind: 'allowance', by: ['tenantId'], required: true },
+    fields: { ...itemFields, cpu: { type: 'integer', min: 0, consumes: 'freeCpu' } },
+    indexes: ['node'],
+  },
+  workload: {
+    kind: 'workload',
+    about: 'An item that is reconciled',
+    key,
+    reconciled: true,
+    fields: {
+      ...itemFields,
+      status: { type: 'object', optional: true, fields: { node: { type: 'text' } } },
+    },
+  },
+} as const;
+
+const plain: BenchRecord['data'] = (tenantId, resourceId, node, value) => ({
+  tenantId,
+  resourceId,
+  node,
+  value,
+});
+
+let reservations = 0;
+/** Each put reserves another amount, so that it changes the parent too. */
+const reserving: BenchRecord['data'] = (tenantId, resourceId, node, value) => {
+  reservations += 1;
+  return { tenantId, resourceId, node, value, cpu: reservations };
 };
 
 const labelled: BenchRecord['data'] = (tenantId, resourceId, node, value) => ({
@@ -51,12 +91,19 @@ export const benchRecords = {
     put: 'PutItem',
     get: 'GetItem',
     place: (tenant: string, namespace: string) => `kinds/item/${namespace}/${tenant}`,
-    data: (tenantId: string, resourceId: string, node: string, value: string) => ({
-      tenantId,
-      resourceId,
-      node,
-      value,
-    }),
+    data: plain,
+  },
+  reservation: {
+    put: 'PutReservation',
+    get: 'GetReservation',
+    place: (tenant: string, namespace: string) => `kinds/allowance/${namespace}/${tenant}`,
+    data: reserving,
+  },
+  workload: {
+    put: 'PutWorkload',
+    get: 'GetWorkload',
+    place: (tenant: string, namespace: string) => `kinds/workload/${namespace}/${tenant}`,
+    data: plain,
   },
   resource: {
     put: 'AssignResource',
