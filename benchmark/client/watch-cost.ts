@@ -81,6 +81,7 @@ class Stage {
       configuration,
       new LifecycleHooks(),
       { expose: () => undefined },
+      { wait: () => Promise.resolve() },
     );
     connection.subscribe(subjects.watches, {
       callback: (_error, message) => {

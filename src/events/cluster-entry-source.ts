@@ -78,6 +78,11 @@ export class ClusterEntrySource implements AllPartitionsEntrySource, OnModuleDes
     if (remote.length > 0) await this.remote.refresh(remote);
   }
 
+  /** Records that `index` is committed. No replica supplies current records until it has applied it. */
+  raiseHead(partition: PartitionId, index: LogIndex): void {
+    this.remote.learn(partition, index, this.remote.horizon(partition));
+  }
+
   isReplayed(partition: PartitionId, after: LogIndex): boolean {
     return (this.isLocal(partition) ? this.local : this.remote).isReplayed(partition, after);
   }

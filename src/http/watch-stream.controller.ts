@@ -2,7 +2,7 @@ import { Controller, Get, Optional, Param, Query, Req, Res } from '@nestjs/commo
 import type { Request, Response } from 'express';
 import { invalidFieldError, MetadError } from '@metad/contract';
 import { isObject } from '@metad/foundation';
-import { isWatchFilterName } from '@metad/kinds/queries';
+import { isWatchFilterName, parseWatchConsistency } from '@metad/kinds/queries';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { rejectRepeatedJsonNames } from '../files/json-file.js';
@@ -17,6 +17,9 @@ import { EventStream } from './event-stream.js';
  * `from` is `now`, `snapshot` or a log position. `filter` holds a filter as JSON, and every other
  * parameter that names a field adds one condition to it. A reconnecting `EventSource` sends
  * `Last-Event-ID` and resumes without missing events.
+ *
+ * `consistency=linearizable` asks for a linearizable snapshot, unless a watched kind has a field
+ * named `consistency`. The name `read-consistency` is never ambiguous.
  */
 @Controller('api/v1/watch')
 export class WatchStreamController {
@@ -34,31 +37,32 @@ export class WatchStreamController {
     @Res() response: Response,
   ): Promise<void> {
     const stream = new EventStream(response, this.adapter);
-    const { from: start = 'now', filter, ...fields } = query;
+    const { from: start = 'now', filter, 'read-consistency': consistency, ...fields } = query;
     const from = request.header('last-event-id') ?? start;
     if (typeof from !== 'string') throw twice('from');
     const wanted = parseFilter(filter, fields);
-    const watcher = await this.watches
-      .open(namespace, wanted, from, stream)
-      .catch((error: unknown) => {
-        // Beside `filter`, unrelated parameters such as a cache buster are ignored. They are identified
-        // only now, because the rejected attempt has refreshed this node's kinds.
-        const isInvalid = error instanceof MetadError && error.code === 'INVALID_ARGUMENT';
-        if (!isInvalid || filter === undefined || !isObject(wanted)) throw error;
-        const kinds = this.knownKinds.now.declarationsWithLocks.filter(
-          ({ kind }) => kind === (wanted['kind'] ?? kind),
-        );
-        const conditions = Object.entries(fields).filter(
-          ([name]) => name === 'kind' || kinds.some((kind) => isWatchFilterName(kind, name)),
-        );
-        if (conditions.length === Object.keys(fields).length) throw error;
-        return this.watches.open(
-          namespace,
-          parseFilter(filter, Object.fromEntries(conditions)),
-          from,
-          stream,
-        );
-      });
+    const open = (conditions: unknown, level: unknown) =>
+      this.watches.open(namespace, conditions, from, stream, parseWatchConsistency(level));
+    const watcher = await open(wanted, consistency).catch((error: unknown) => {
+      // The parameters that are not conditions are identified only now, because the rejected attempt
+      // has refreshed this node's kinds.
+      const isInvalid = error instanceof MetadError && error.code === 'INVALID_ARGUMENT';
+      if (!isInvalid || !isObject(wanted)) throw error;
+      const kinds = this.knownKinds.now.declarationsWithLocks.filter(
+        ({ kind }) => kind === (wanted['kind'] ?? kind),
+      );
+      const isField = (name: string): boolean =>
+        name === 'kind' || kinds.some((kind) => isWatchFilterName(kind, name));
+      // Beside `filter`, unrelated parameters such as a cache buster are ignored.
+      const conditions = Object.entries(fields).filter(
+        ([name]) => isField(name) || (filter === undefined && name !== 'consistency'),
+      );
+      if (conditions.length === Object.keys(fields).length) throw error;
+      const level = isField('consistency') ? undefined : fields['consistency'];
+      const isUnrelated = filter !== undefined && level !== 'linearizable';
+      const remaining = parseFilter(filter, Object.fromEntries(conditions));
+      return open(remaining, consistency ?? (isUnrelated ? undefined : level));
+    });
     response.on('close', () => this.watches.close(watcher));
     // The client may have disconnected while the watch was being opened, before the `close`
     // listener was attached.

@@ -11,7 +11,11 @@ import {
 import type { PartitionId } from '@metad/foundation';
 import type { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
 import { z } from 'zod';
-import type { WatchFilter } from '@metad/kinds/queries';
+import {
+  parseWatchConsistency,
+  type WatchConsistency,
+  type WatchFilter,
+} from '@metad/kinds/queries';
 
 /** Where a watch starts: now, with a snapshot of the current records, or after a position. */
 export type WatchStartPosition = 'now' | 'snapshot' | ClusterLogPosition;
@@ -20,6 +24,7 @@ interface OpenWatch {
   readonly watchId: string;
   readonly filter: WatchFilter;
   readonly from: WatchStartPosition;
+  readonly consistency: WatchConsistency;
   readonly inbox: string;
 }
 
@@ -28,6 +33,7 @@ const openSchema = z.strictObject({
   watchId,
   filter: z.unknown().optional(),
   from: z.string().min(1).default('now'),
+  consistency: z.unknown().optional(),
   inbox: z.string(),
 });
 const closeSchema = z.strictObject({ close: watchId });
@@ -49,7 +55,7 @@ export function parseOpenWatchRequest(
   inboxes: ReplySubjectPolicy,
   parseFilter: (filter: unknown) => WatchFilter,
 ): OpenWatch {
-  const { watchId, inbox, filter, from } = parseWithSchema(openSchema, value);
+  const { watchId, inbox, filter, from, consistency } = parseWithSchema(openSchema, value);
   if (!inboxes.isClientInbox(inbox, namespace)) {
     throw invalidFieldError('inbox', `must be an inbox (${inboxes.describeAllowed(namespace)})`);
   }
@@ -58,6 +64,7 @@ export function parseOpenWatchRequest(
     inbox,
     filter: parseFilter(filter),
     from: parseWatchStart(from, incarnation),
+    consistency: parseWatchConsistency(consistency),
   };
 }
 

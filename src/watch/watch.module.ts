@@ -7,6 +7,7 @@ import { InboxDelivery } from './inbox-delivery.js';
 import { LocalRecordReader } from './local-record-reader.js';
 import { WatchSessions } from './session/watch-sessions.js';
 import { WatchConcurrencyLimits } from './session/watch-concurrency-limits.js';
+import { SnapshotBarrier } from './snapshot-barrier.js';
 import { WatchMessageEncoder } from './watch-message-encoder.js';
 import { WatchController } from './watch.controller.js';
 import { WatchService } from './watch.service.js';
@@ -28,6 +29,7 @@ import { WatchService } from './watch.service.js';
     EventConsumersLifecycle,
     InboxDelivery,
     LocalRecordReader,
+    SnapshotBarrier,
     WatchHub,
     WatchMessageEncoder,
     WatchService,

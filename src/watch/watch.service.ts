@@ -3,7 +3,7 @@ import { requireValidName } from '@metad/contract';
 import { resolveRequestNamespace } from '@metad/contract/requests';
 import { PeriodicTask, type Clock } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
-import type { WatchFilter } from '@metad/kinds/queries';
+import { partitionsForFilter, type WatchConsistency, type WatchFilter } from '@metad/kinds/queries';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
@@ -15,8 +15,14 @@ import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { LocalRecordReader } from './local-record-reader.js';
 import { watchMetrics } from './session/watch-metrics.js';
+import { SnapshotBarrier } from './snapshot-barrier.js';
 import type { WatchPartitionStatusSource, WatchSink } from './watch-ports.js';
-import { parseCloseWatchRequest, parseOpenWatchRequest, parseWatchStart } from './watch-request.js';
+import {
+  parseCloseWatchRequest,
+  parseOpenWatchRequest,
+  parseWatchStart,
+  type WatchStartPosition,
+} from './watch-request.js';
 import { WatchSessions } from './session/watch-sessions.js';
 import type { Watcher } from './session/watcher.js';
 
@@ -39,6 +45,7 @@ export class WatchService implements OnModuleInit {
     private readonly configuration: Pick<Configuration, 'node' | 'nats'>,
     private readonly hooks: LifecycleHooks,
     @Inject(MetricsRegistry) private readonly metrics: Pick<MetricsRegistry, 'expose'>,
+    @Inject(SnapshotBarrier) private readonly snapshotBarrier: Pick<SnapshotBarrier, 'wait'>,
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
   ) {
     this.places = new ReplySubjectPolicy(configuration.nats.inboxPrefix);
@@ -81,12 +88,18 @@ export class WatchService implements OnModuleInit {
   }
 
   /** Opens a watch that delivers its messages to the caller's sink. Throws MetadError. */
-  open(namespace: string, filter: unknown, from: string, sink: WatchSink): Promise<Watcher> {
+  open(
+    namespace: string,
+    filter: unknown,
+    from: string,
+    sink: WatchSink,
+    consistency?: WatchConsistency,
+  ): Promise<Watcher> {
     return this.kinds.withRefresh(async () => {
       requireValidName('namespace', namespace);
       const start = parseWatchStart(from, this.partitions.incarnation());
       const parsed = this.adapter.watchFilter(namespace, filter, this.kinds.known);
-      await this.sessions.prepare(parsed);
+      await this.prepare(parsed, start, consistency);
       return this.sessions.open(parsed, start, sink);
     });
   }
@@ -100,6 +113,17 @@ export class WatchService implements OnModuleInit {
     this.sessions.close(watcher);
   }
 
+  /** A watch that resumes takes no snapshot, and therefore needs no barrier and no leader. */
+  private async prepare(
+    filter: WatchFilter,
+    from: WatchStartPosition,
+    consistency: WatchConsistency,
+  ): Promise<void> {
+    await this.sessions.prepare(filter);
+    if (from !== 'snapshot' || consistency !== 'linearizable') return;
+    await this.snapshotBarrier.wait(partitionsForFilter(filter, this.partitions));
+  }
+
   private async openInbox(
     namespace: string,
     value: Readonly<Record<string, unknown>>,
@@ -109,8 +133,8 @@ export class WatchService implements OnModuleInit {
     const request = parseOpenWatchRequest(namespace, value, incarnation, this.places, (filter) =>
       this.adapter.watchFilter(namespace, filter, this.kinds.known),
     );
-    const { watchId, inbox, filter, from } = request;
-    await this.sessions.prepare(filter);
+    const { watchId, inbox, filter, from, consistency } = request;
+    await this.prepare(filter, from, consistency);
     const watcher = this.inboxDelivery.open(namespace, watchId, inbox, (sink) =>
       this.sessions.open(filter, from, sink),
     );

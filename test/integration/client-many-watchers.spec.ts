@@ -33,7 +33,12 @@ class WatchingNode {
     const configuration = { node: name, nats: { inboxPrefix: null } } as Configuration;
     const kinds = createStubKindsRefresher(stage.kinds);
     const parts = [stage.sessions, inboxDelivery, log, kinds, systemClock, configuration] as const;
-    const service = new WatchService(...parts, new LifecycleHooks(), { expose: () => undefined });
+    const service = new WatchService(
+      ...parts,
+      new LifecycleHooks(),
+      { expose: () => undefined },
+      { wait: () => Promise.resolve() },
+    );
     service.start();
     connection.subscribe(subjects.watches, {
       queue: 'metad',

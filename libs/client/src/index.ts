@@ -74,6 +74,18 @@ export type {
   Leadership,
   ObserveLeaderOptions,
 } from './coordination/election.js';
+export type {
+  FailingRecord,
+  KindReference,
+  ReconcileContext,
+  ReconcileHandler,
+  ReconcileResult,
+  ReconcilerCache,
+  ReconcilerOptions,
+  ReconcilerStatus,
+  ReconcilerWatch,
+  RunningReconciler,
+} from './reconcile/reconciler-types.js';
 export type { Registration, RegistrationOptions } from './coordination/registration.js';
 export type {
   ShardOwnership,

@@ -65,6 +65,13 @@ import type { QueryReplyOf, CommandDataOf, QueryItemOf, QueryParamsOf } from './
 import { KindHandle } from './kinds/kind-handle.js';
 import { isParsedDeclaration } from './kinds/kind-names.js';
 import { updateRecord } from './kinds/update-record.js';
+import { ReconcilerInstance } from './reconcile/reconciler-instance.js';
+import type {
+  KindReference,
+  ReconcileHandler,
+  ReconcilerOptions,
+  RunningReconciler,
+} from './reconcile/reconciler-types.js';
 import { openConnection, type OpenConnectionOptions } from './wire/open-connection.js';
 import { readReply, type ParsedReplyBody } from './wire/reply.js';
 import { RecordCache, type CacheOptions } from './watch/record-cache.js';
@@ -277,7 +284,8 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
       ...this.core.requestSerializer.normalizeFilter('cache', options.filter),
       kind,
     };
-    const watch = this.watch(filter, { from: 'snapshot', progress: true });
+    const { consistency } = options;
+    const watch = this.watch(filter, { from: 'snapshot', progress: true, consistency });
     const context = {
       clock: this.core.clock,
       declaration: this.core.findKind(kind),
@@ -352,6 +360,26 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
    */
   shards(options: ShardWorkerOptions, handler: ShardOwnershipHandler): ShardWorker {
     return startShardWorker(this.coordination(), options, handler);
+  }
+
+  /**
+   * Calls the handler for every record of a kind, and again whenever the record changes, while this
+   * instance leads the election `options.name`. Calls happen at least once, so the handler must be
+   * idempotent. Throws INVALID_ARGUMENT if the options do not suit the handler or the kind. If the
+   * kind's declaration must first be read from the cluster, `onError` receives the latter errors.
+   */
+  reconcile<const Kind extends KindReference, const Watched extends readonly KindReference[] = []>(
+    kind: Kind,
+    options: ReconcilerOptions<Kind, Watched, K>,
+    handler: ReconcileHandler<Kind, Kind | Watched[number], K>,
+  ): RunningReconciler {
+    const { timeoutMs = timeoutMsDefault } = this.core.options;
+    return new ReconcilerInstance(
+      { ...this.coordination(), fetchKind: (name) => this.fetchKind(name, timeoutMs) },
+      kind,
+      options as unknown as ReconcilerOptions,
+      handler as unknown as ReconcileHandler,
+    );
   }
 
   /**

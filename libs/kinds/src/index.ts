@@ -137,6 +137,7 @@ export {
 export type { ComparisonOperator, FilterCondition } from './filter-conditions.js';
 export { parseLabelSelector, SELECTOR_LIMITS } from './label-selector.js';
 export type { LabelRequirement } from './label-selector.js';
+export { buildFieldConverter } from './field-converter.js';
 export { toCanonicalTime } from './time-text.js';
 export { buildFieldReader, buildRecordPredicate, compareFieldValues } from './record-filter.js';
 export type { RecordPredicate } from './record-filter.js';

@@ -75,6 +75,10 @@ export const WATCH_AND_ADMIN_OPENAPI_PATHS = {
           'The kind of record to watch. Any other record field can also be given as a filter parameter.',
         ),
         inQuery('filter', 'The whole filter as a JSON object, instead of separate parameters'),
+        inQuery(
+          'read-consistency',
+          'With `linearizable`, the snapshot contains every acknowledged write',
+        ),
       ],
       responses: {
         200: {

@@ -36,7 +36,7 @@ export function reportError(
   else new Promise((resolve) => resolve(onError(error))).catch((next) => warn(toError(next)));
 }
 
-const toError = (thrown: unknown): Error =>
+export const toError = (thrown: unknown): Error =>
   typeof (thrown as Error | null | undefined)?.message === 'string'
     ? (thrown as Error)
     : new Error(String(thrown), { cause: thrown });

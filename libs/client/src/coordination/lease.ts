@@ -148,7 +148,7 @@ export class Lease implements Claim {
 export const describeKey = ({ group, name }: LockKey): string => `${group}/${name}`;
 
 /** Makes a signal call `check`, which may abort the signal, before every read of its state. */
-function checkBeforeReading(signal: AbortSignal, check: () => void): AbortSignal {
+export function checkBeforeReading(signal: AbortSignal, check: () => void): AbortSignal {
   for (const property of ['aborted', 'reason', 'throwIfAborted']) {
     const get = (): unknown => {
       check();

@@ -55,9 +55,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     this.partitions = new MemoryPartitions(kinds, partitions, now.getTime());
     const subjects = createNatsSubjectBuilders('metad.v1');
     const queries = new MemoryQueryHandler(this.partitions);
-    const watches = new MemoryWatchHandler(this.partitions, (inbox, message) =>
-      this.service.publish(inbox, JSON.stringify(message)),
-    );
+    const watches = new MemoryWatchHandler(this.partitions, this.service);
     this.serve(subjects.commands, (names, data) =>
       decideCommand(this.partitions, names, data, null, strictBatches),
     );

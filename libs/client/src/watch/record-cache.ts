@@ -7,7 +7,7 @@ import type { Cached } from '../compat/record-types.js';
 import type { Watch } from './watch.js';
 import { buildWatchFilterTest } from './record-filter.js';
 import { RequiredPosition } from './required-position.js';
-import type { ChangeMessage, RecordFilter, WatchMessage } from './watch-types.js';
+import type { ChangeMessage, RecordFilter, WatchMessage, WatchOptions } from './watch-types.js';
 
 /**
  * How long a cache waits for a lagging node to deliver the client's own writes before it loads
@@ -26,7 +26,7 @@ interface CacheContext {
   position(): string | undefined;
 }
 
-export interface CacheOptions<R extends RecordBody> {
+export interface CacheOptions<R extends RecordBody> extends Pick<WatchOptions, 'consistency'> {
   /** Caches only the records that match this watch filter. */
   readonly filter?: RecordFilter;
   /** Secondary indexes by name. Each function returns zero, one or several keys for a record. */
@@ -195,6 +195,11 @@ export class RecordCache<R extends RecordBody> {
   standing(): CacheStatus {
     const { live, heardMs, position } = this.watch.standing();
     return { ready: this.isReady, live, staleMs: this.isReady ? heardMs : null, position };
+  }
+
+  /** Resolves when the cache is no longer updated, because it was closed or its watch has failed. */
+  ended(): Promise<void> {
+    return this.running;
   }
 
   /** Closes the watch. The cached records remain readable but are no longer updated. */

@@ -85,6 +85,11 @@ export interface WatchOptions {
    * all matching records, and a log position delivers the events after that position.
    */
   readonly from?: string;
+  /**
+   * With `linearizable`, every snapshot contains all writes that were acknowledged, to any client,
+   * before the snapshot was requested. A snapshot then waits until each partition has a leader.
+   */
+  readonly consistency?: 'linearizable' | undefined;
   /** If true, the watch also yields `progress` messages, starting when it opens. Default false. */
   readonly progress?: boolean;
   readonly signal?: AbortSignal;

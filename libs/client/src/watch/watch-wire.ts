@@ -54,8 +54,17 @@ async function open(core: ClientCore, namespace: string, request: object) {
     : { kind: 'noResponders', reason: 'disconnected' };
   if (outcome.kind !== 'reply') throw noReplyError('query', subject, outcome, follower.failure);
   const reply = readReply(outcome.message.data);
-  if (reply instanceof MetadError) throw reply;
+  if (reply instanceof MetadError) throw explainMissingConsistency(reply, request);
   return reply;
+}
+
+/** Adds upgrade instructions to the error of a node that has no linearizable watches. */
+function explainMissingConsistency(error: MetadError, request: object): MetadError {
+  const faults = (error.details['faults'] ?? []) as readonly { readonly field: string }[];
+  const isValid = 'consistency' in request && request.consistency === 'linearizable';
+  if (!isValid || !faults.some(({ field }) => field === 'consistency')) return error;
+  const message = `linearizable watches, and the caches and reconcilers that use them, need metad 0.4; upgrade every node (${error.message})`;
+  return new MetadError(error.code, message, error.details);
 }
 
 /**

@@ -226,7 +226,14 @@ export class Watch implements AsyncIterable<WatchMessage> {
     const inbox = this.ports.subscribe((data, reply) => onMessage(data, reply));
     this.session = { id, inbox };
     const { from, filter } = this;
-    const reply = await this.ports.open({ watchId: id, filter, from, inbox: inbox.subject });
+    const { consistency } = this.options;
+    const reply = await this.ports.open({
+      watchId: id,
+      filter,
+      from,
+      inbox: inbox.subject,
+      ...(from === 'snapshot' && consistency !== undefined && { consistency }),
+    });
     // Ignore the reply if the watch was closed while the open request was in flight.
     if (this.session?.id !== id) return;
     this.opening = false;

@@ -21,12 +21,14 @@ export { HISTORY_START_EVENT_TYPE, requireKindWithHistory } from './search/histo
 export {
   changeMatchesFilter,
   isWatchFilterName,
+  parseWatchConsistency,
   parseWatchFilter,
   partitionsForFilter,
   changeMatchesFields,
   recordMatchesFilter,
   WatchFilter,
 } from './watch-filter.js';
+export type { WatchConsistency } from './watch-filter.js';
 export { databaseTimeToIsoString, toRecordMetadataColumn } from './record-columns.js';
 export type {
   BindSqlParameter,

@@ -125,6 +125,14 @@ export function parseWatchFilter(
   return new WatchFilter(namespace, { ...filter }, kinds);
 }
 
+export type WatchConsistency = 'linearizable' | undefined;
+
+/** Parses the consistency of a watch's snapshot. Throws INVALID_ARGUMENT. */
+export function parseWatchConsistency(value: unknown): WatchConsistency {
+  if (value === undefined || value === 'linearizable') return value;
+  throw invalidFieldError('consistency', 'must be linearizable, or be omitted');
+}
+
 /** Returns, in order, this node's partitions that can hold records which match the filter. */
 export function partitionsForFilter(
   { partitionKeys }: WatchFilter,

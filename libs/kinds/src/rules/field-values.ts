@@ -3,7 +3,13 @@
 // itself if nothing changes. A value of the wrong type is kept, because past versions of a record
 // may follow an earlier declaration.
 import { canonicalTime, type JsonRecordData } from '@metad/eventsourcing';
-import { isObject, memoizeByObject } from '@metad/foundation';
+import { memoizeByObject } from '@metad/foundation';
+import {
+  buildFieldConverter,
+  buildObjectConverter,
+  type Conversion,
+  type Convert,
+} from '../field-converter.js';
 import { fieldDefaultValue, itemDeclaration, type FieldDeclaration } from '../index.js';
 
 /** The declared fields of a kind, a command or a nested object. */
@@ -29,60 +35,11 @@ export const hasDefaults = someField((field) => fieldDefaultValue(field) !== nul
 /** Returns true if a field at any depth has the option `default`, which requires feature level 3. */
 export const hasDeclaredDefaults = someField((field) => field.default !== undefined);
 
-type Convert = (value: unknown) => unknown;
-
-/** Describes a conversion of all values of a record. */
-interface Conversion {
-  /** Returns the function that converts a field without nested fields, or null for no change. */
-  readonly scalar: (field: FieldDeclaration) => Convert | null;
-  readonly fillsDefaults: boolean;
-}
-
-/** Builds the function that converts a field's values. Returns null if no value can change. */
-function converterOf(field: FieldDeclaration, conversion: Conversion): Convert | null {
-  if (field.type === 'object') return objectConverter(field.fields, conversion);
-  if (field.type !== 'list' && field.type !== 'map') return conversion.scalar(field);
-  const convert = converterOf(itemDeclaration(field), conversion);
-  if (convert === null) return null;
-  if (field.type === 'list') {
-    return (list): unknown => {
-      if (!Array.isArray(list)) return list;
-      const items = list.map(convert);
-      return items.every((item, at) => item === list[at]) ? list : items;
-    };
-  }
-  return (map) => {
-    if (!isObject(map)) return map;
-    const entries = Object.entries(map).map(([key, item]) => [key, convert(item)] as const);
-    return entries.every(([key, item]) => item === map[key]) ? map : Object.fromEntries(entries);
-  };
-}
-
-function objectConverter(fields: Fields, conversion: Conversion): Convert | null {
-  const members = Object.entries(fields).flatMap(([name, field]) => {
-    const convert = converterOf(field, conversion);
-    const fallback = conversion.fillsDefaults ? (fieldDefaultValue(field) ?? undefined) : undefined;
-    return convert === null && fallback === undefined ? [] : [{ name, convert, fallback }];
-  });
-  if (members.length === 0) return null;
-  return (object) => {
-    if (!isObject(object)) return object;
-    let copy: Record<string, unknown> | null = null;
-    for (const { name, convert, fallback } of members) {
-      const given = object[name];
-      const filled = given === undefined ? fallback : given;
-      const value = convert === null ? filled : convert(filled);
-      if (value !== given) (copy ??= { ...object })[name] = value;
-    }
-    return copy ?? object;
-  };
-}
-
 function dataConverter(
   conversion: Conversion,
 ): (fields: Fields, data: JsonRecordData) => JsonRecordData {
   const converter = memoizeByObject(
-    (fields: Fields): Convert => objectConverter(fields, conversion) ?? ((data) => data),
+    (fields: Fields): Convert => buildObjectConverter(fields, conversion) ?? ((data) => data),
   );
   return (fields, data) => converter(fields)(data) as JsonRecordData;
 }
@@ -102,7 +59,7 @@ export const normalizeFieldValues = dataConverter({ scalar: timesOnly, fillsDefa
 
 const valueNormalizer = memoizeByObject(
   (field: FieldDeclaration): Convert =>
-    converterOf(field, { scalar: timesOnly, fillsDefaults: true }) ?? ((value) => value),
+    buildFieldConverter(field, { scalar: timesOnly, fillsDefaults: true }) ?? ((value) => value),
 );
 
 /** Returns the stored form of one field's value. */

@@ -3,7 +3,7 @@ import type { ElectionOptions } from '../../coordination/election.js';
 import type { ShardWorkerOptions } from '../../coordination/shard-worker.js';
 import type { MetadClient } from '../../metad-client.js';
 
-interface NamespaceOption {
+export interface NamespaceOption {
   /** Overrides the namespace of `MetadataClientModule`. */
   readonly namespace?: string;
 }
@@ -15,7 +15,7 @@ export type ShardHandlerOptions = ShardWorkerOptions & NamespaceOption;
  * The options of a decorator, or a function that computes them from the decorated provider when the
  * application starts. The function can read the provider's injected configuration.
  */
-type OptionsSource<Provider, Options> = Options | ((provider: Provider) => Options);
+export type OptionsSource<Provider, Options> = Options | ((provider: Provider) => Options);
 
 /** What `MetadataCoordinationModule` supplies to start one decorated method. */
 interface HandlerContext {
@@ -25,7 +25,7 @@ interface HandlerContext {
   readonly onError: (error: Error) => void;
 }
 
-/** An election or a shard worker. */
+/** An election, a shard worker or a reconciler. */
 export interface RunningHandler {
   close(): Promise<void>;
 }

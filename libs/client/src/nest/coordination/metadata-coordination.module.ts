@@ -8,21 +8,25 @@ import {
 import { DiscoveryModule, DiscoveryService, MetadataScanner } from '@nestjs/core';
 import type { MetadClient } from '../../metad-client.js';
 import { METADATA_CLIENT } from '../metadata-client.module.js';
-import { handlerStartersOf, type HandlerStarter, type RunningHandler } from './decorators.js';
+import { handlerStartersOf, type RunningHandler } from './decorators.js';
+import { ReconcilerRegistry } from './reconciler-registry.js';
+import { reconcilerStarterOf } from './reconciler.decorator.js';
 
-interface DecoratedMethod {
-  readonly provider: object;
-  readonly method: string;
-  /** True if Nest creates the provider once, and not per request or per consumer. */
-  readonly isSingleton: boolean;
-  readonly start: HandlerStarter;
+/** A decorated method or class. */
+interface Decorated {
+  readonly name: string;
+  readonly start: (onError: (error: Error, id?: string) => void) => RunningHandler;
 }
 
 /**
- * Runs the methods that are decorated with `@OnElected` or `@ShardHandler`, from the start of the
- * application until its shutdown.
+ * Runs the methods that are decorated with `@OnElected` or `@ShardHandler`, and the providers that
+ * are decorated with `@Reconciler`, from the start of the application until its shutdown.
  */
-@Module({ imports: [DiscoveryModule] })
+@Module({
+  imports: [DiscoveryModule],
+  providers: [ReconcilerRegistry],
+  exports: [ReconcilerRegistry],
+})
 export class MetadataCoordinationModule implements OnApplicationBootstrap, OnModuleDestroy {
   private readonly running: RunningHandler[] = [];
 
@@ -30,13 +34,17 @@ export class MetadataCoordinationModule implements OnApplicationBootstrap, OnMod
     @Inject(METADATA_CLIENT) private readonly client: MetadClient,
     @Inject(DiscoveryService) private readonly discovery: DiscoveryService,
     @Inject(MetadataScanner) private readonly scanner: MetadataScanner,
+    @Inject(ReconcilerRegistry) private readonly reconcilerRegistry: ReconcilerRegistry,
   ) {}
 
   async onApplicationBootstrap(): Promise<void> {
-    for (const decorated of this.findDecoratedMethods()) {
-      const name = `${decorated.provider.constructor.name}.${decorated.method}`;
+    for (const { name, start, isSingleton } of this.findDecorated()) {
+      const logger = new Logger(name);
+      const logError = ({ message, stack }: Error, id?: string): void =>
+        logger.error(id === undefined ? message : `${id}: ${message}`, stack);
       try {
-        this.running.push(this.start(decorated, new Logger(name)));
+        if (!isSingleton) throw new Error('the class must not be request-scoped or transient');
+        this.running.push(start(logError));
       } catch (cause) {
         await this.onModuleDestroy();
         throw new Error(`cannot start ${name}: ${(cause as Error).message}`, { cause });
@@ -52,34 +60,41 @@ export class MetadataCoordinationModule implements OnApplicationBootstrap, OnMod
     await Promise.all(this.running.splice(0).map((each) => each.close()));
   }
 
-  private start(decorated: DecoratedMethod, logger: Logger): RunningHandler {
-    const { provider, method, isSingleton, start } = decorated;
-    if (!isSingleton) {
-      throw new Error('the class must not be request-scoped or transient');
-    }
-    const methods = provider as Record<string, (argument: object) => unknown>;
-    return start({
-      client: this.client,
-      provider,
-      handler: async (argument) => void (await methods[method]?.(argument)),
-      onError: (error) => logger.error(error.message, error.stack),
-    });
-  }
-
-  private *findDecoratedMethods(): Generator<DecoratedMethod> {
+  /** `isSingleton` is true if Nest creates the provider once, and not per request or consumer. */
+  private *findDecorated(): Generator<Decorated & { readonly isSingleton: boolean }> {
     // A provider that has aliases (`useExisting`) is listed several times.
     const seen = new Set<object>();
     for (const wrapper of [...this.discovery.getProviders(), ...this.discovery.getControllers()]) {
       const provider: unknown = wrapper.instance;
       if (typeof provider !== 'object' || provider === null || seen.has(provider)) continue;
       seen.add(provider);
-      const prototype = Object.getPrototypeOf(provider) as object;
       const isSingleton = wrapper.isDependencyTreeStatic() && !wrapper.isTransient;
-      for (const method of this.scanner.getAllMethodNames(prototype)) {
-        for (const start of handlerStartersOf(prototype, method)) {
-          yield { provider, method, isSingleton, start };
-        }
+      for (const decorated of this.decoratedIn(provider)) yield { ...decorated, isSingleton };
+    }
+  }
+
+  private *decoratedIn(provider: object): Generator<Decorated> {
+    const { client } = this;
+    const prototype = Object.getPrototypeOf(provider) as object;
+    const methods = provider as Record<string, (argument: object) => unknown>;
+    for (const method of this.scanner.getAllMethodNames(prototype)) {
+      const handler = async (argument: object) => void (await methods[method]?.(argument));
+      for (const start of handlerStartersOf(prototype, method)) {
+        yield {
+          name: `${provider.constructor.name}.${method}`,
+          start: (onError) => start({ client, provider, handler, onError }),
+        };
       }
     }
+    const startReconciler = reconcilerStarterOf(provider);
+    if (startReconciler === undefined) return;
+    yield {
+      name: provider.constructor.name,
+      start: (onError) => {
+        const reconciler = startReconciler(client, provider, onError);
+        this.reconcilerRegistry.add(provider, reconciler);
+        return reconciler;
+      },
+    };
   }
 }

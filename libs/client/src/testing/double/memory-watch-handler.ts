@@ -11,14 +11,15 @@ import { formatIsoTime, type AppliedEntry } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import {
   changeMatchesFilter,
+  parseWatchConsistency,
   parseWatchFilter,
   partitionsForFilter,
   recordMatchesFilter,
   type WatchFilter,
 } from '@metad/kinds/queries';
+import type { WireConnection } from '../../wire/wire-connection.js';
+import { MemoryInbox } from './memory-inbox.js';
 import type { MemoryPartitions } from './memory-partitions.js';
-
-type Send = (inbox: string, message: object) => void;
 
 /**
  * A server-side watch of the in-memory test cluster. It sends the record changes that match a
@@ -104,7 +105,7 @@ export class MemoryWatchHandler {
 
   constructor(
     private readonly partitions: MemoryPartitions,
-    private readonly send: Send,
+    private readonly connection: WireConnection,
   ) {}
 
   /**
@@ -121,21 +122,24 @@ export class MemoryWatchHandler {
       this.open.delete(close);
       return { closed: close };
     }
+    // Every snapshot is linearizable here, because each partition has only one replica.
+    parseWatchConsistency(value['consistency']);
     const isBeginning = from === 'now' || from === 'snapshot' || from === undefined;
     const history = { incarnation: state.incarnation, partitions: state.partitions() };
     const indexes = isBeginning
       ? null
       : validateLogPosition(history, parseLogPosition(from, 'from'), 'from');
-    const watch = new MemoryWatch(state, parseWatchFilter(namespace, filter, state), (message) =>
-      this.send(inbox ?? '', message),
-    );
+    const parsed = parseWatchFilter(namespace, filter, state);
+    const memoryInbox = new MemoryInbox(this.connection, inbox ?? '');
+    const watch = new MemoryWatch(state, parsed, (message) => memoryInbox.send(message));
     const position = watch.position();
     if (indexes !== null) watch.replay(indexes);
     if (from === 'snapshot') watch.snapshot();
-    this.open.set(
-      watchId ?? '',
-      state.onApplied((entry) => watch.sendChanges(entry)),
-    );
+    const stopListening = state.onApplied((entry) => watch.sendChanges(entry));
+    this.open.set(watchId ?? '', () => {
+      stopListening();
+      memoryInbox.close();
+    });
     return {
       watchId,
       node: 'memory',

@@ -1,0 +1,51 @@
+import 'reflect-metadata';
+import type { MetadClient } from '../../metad-client.js';
+import type {
+  KindReference,
+  ReconcileHandler,
+  ReconcilerOptions,
+  RunningReconciler,
+} from '../../reconcile/reconciler-types.js';
+import type { NamespaceOption, OptionsSource } from './decorators.js';
+
+export type ReconcilerDecoratorOptions<
+  Kind = string,
+  Watched extends readonly unknown[] = readonly string[],
+> = ReconcilerOptions<Kind, Watched> & NamespaceOption;
+
+type ReconcilerStarter = (
+  client: MetadClient,
+  provider: object,
+  onError: ReconcilerOptions['onError'],
+) => RunningReconciler;
+
+const RECONCILER_STARTER = Symbol('metad:reconciler-starter');
+
+/** Marks a provider whose methods `reconcile` and `finalize` are a handler of `MetadClient.reconcile`. */
+export function Reconciler<
+  const Kind extends KindReference,
+  const Watched extends readonly KindReference[] = [],
+  Provider = never,
+>(
+  kind: Kind,
+  source: OptionsSource<Provider, ReconcilerDecoratorOptions<Kind, Watched>>,
+): (target: abstract new (...args: never[]) => ReconcileHandler<Kind>) => void {
+  const starter: ReconcilerStarter = (client, provider, onError) => {
+    const { namespace, ...options } =
+      typeof source === 'function' ? source(provider as Provider) : source;
+    return (namespace === undefined ? client : client.in(namespace)).reconcile<Kind, Watched>(
+      kind,
+      { ...options, onError: options.onError ?? onError },
+      provider as ReconcileHandler<Kind, Kind | Watched[number]>,
+    );
+  };
+  return ({ name, prototype }) => {
+    if (Reflect.hasOwnMetadata(RECONCILER_STARTER, prototype as object)) {
+      throw new TypeError(`${name} must not have more than one @Reconciler decorator`);
+    }
+    Reflect.defineMetadata(RECONCILER_STARTER, starter, prototype as object);
+  };
+}
+
+export const reconcilerStarterOf = (provider: object): ReconcilerStarter | undefined =>
+  Reflect.getMetadata(RECONCILER_STARTER, provider) as ReconcilerStarter | undefined;

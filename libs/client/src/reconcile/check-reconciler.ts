@@ -1,0 +1,76 @@
+import { ALL_NAMESPACES } from '@metad/contract';
+import { isObject } from '@metad/foundation';
+import {
+  checkArgument,
+  checkOptions,
+  checks,
+  id,
+  integer,
+  optional,
+  type Check,
+} from '../coordination/check-options.js';
+import { timerMsMax } from '../coordination/lease.js';
+import type { KindReference, ReconcileHandler, ReconcilerOptions } from './reconciler-types.js';
+
+export const concurrencyMax = 1_024;
+
+export const nameOfKind = (kind: KindReference): string =>
+  typeof kind === 'string' ? kind : kind.kind;
+
+/** Throws INVALID_ARGUMENT, naming the argument of `reconcile`, unless the condition holds. */
+export function requireArgument(holds: boolean, name: string, problem: string): void {
+  checkArgument('reconcile', name, holds, () => (holds ? null : problem));
+}
+
+const kindCheck: Check = (value) =>
+  id()(isObject(value) ? value['kind'] : value) && 'must be the name or the declaration of a kind';
+
+const indexesCheck = optional((value) =>
+  isObject(value) && Object.values(value).every((index) => typeof index === 'function')
+    ? null
+    : 'must be an object of functions',
+);
+
+const optionChecks: Record<keyof ReconcilerOptions, Check> = {
+  name: checks.lockName,
+  finalizer: optional(id()),
+  concurrency: optional(integer(1, concurrencyMax)),
+  ttlMs: checks.ttlMs,
+  resyncMs: optional(integer(1, timerMsMax)),
+  timeoutMs: optional(integer(1, timerMsMax)),
+  statusFields: optional((value) =>
+    Array.isArray(value) && value.length > 0 && value.every((name) => typeof name === 'string')
+      ? null
+      : 'must be a non-empty array of names',
+  ),
+  observes: optional((value) => (typeof value === 'boolean' ? null : 'must be a boolean')),
+  indexes: indexesCheck,
+  watches: optional((value) => (Array.isArray(value) ? null : 'must be an array')),
+  onError: checks.onError,
+};
+
+/** Makes the checks that need no declaration; `ReconciledKind` makes the others. */
+export function checkReconciler(
+  namespace: string,
+  kind: KindReference,
+  options: ReconcilerOptions,
+  handler: ReconcileHandler,
+): void {
+  requireArgument(namespace !== ALL_NAMESPACES, 'namespace', 'must be a single namespace');
+  checkArgument('reconcile', 'kind', kind, kindCheck);
+  checkOptions('reconcile', options, optionChecks);
+  for (const [at, watch] of (options.watches ?? []).entries()) {
+    const watchChecks = { kind: kindCheck, map: checks.handler, indexes: indexesCheck };
+    checkOptions(`reconcile: watches[${at}]`, watch, watchChecks);
+  }
+  const methods: unknown = handler;
+  const { reconcile, finalize } = isObject(methods) ? methods : ({} as Record<string, unknown>);
+  requireArgument(typeof reconcile === 'function', 'handler', 'must have the method reconcile');
+  if (options.finalizer === undefined) {
+    const problem = 'is required, because the handler has the method finalize';
+    requireArgument(finalize === undefined, 'finalizer', problem);
+  } else {
+    const problem = 'must have the method finalize, because the option finalizer is set';
+    requireArgument(typeof finalize === 'function', 'handler', problem);
+  }
+}

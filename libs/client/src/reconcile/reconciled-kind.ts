@@ -1,0 +1,114 @@
+import type { RecordBody } from '@metad/contract';
+import { awaitsReconciliation, isBeingDeleted, type KindDeclaration } from '@metad/kinds';
+import type { BatchEntry } from '../kinds/any-kind.js';
+import { findCommand, kindNamesOf, toKeyFields, type KindNames } from '../kinds/kind-names.js';
+import { requireArgument } from './check-reconciler.js';
+import type { ReconcileResult, ReconcilerOptions } from './reconciler-types.js';
+import { StatusPatcher } from './status-patcher.js';
+
+type Data = Readonly<Record<string, unknown>>;
+
+/** A command that records the result of a call. */
+export interface ResultWrite {
+  readonly command: string;
+  readonly data: Data;
+  readonly expect: Data;
+  readonly isFinalization: boolean;
+}
+
+/** Decides which call a record needs, and which commands record the call's result. */
+export class ReconciledKind {
+  readonly name: string;
+  readonly hasGenerations: boolean;
+  private readonly names: KindNames;
+  private readonly statusPatcher: StatusPatcher | undefined;
+
+  /** Throws INVALID_ARGUMENT if the options do not suit the kind. */
+  constructor(
+    private readonly declaration: KindDeclaration,
+    private readonly options: ReconcilerOptions,
+  ) {
+    this.names = kindNamesOf(declaration);
+    // The result of `defineKind` may have no `fields`.
+    const { kind, reconciled, finalizers = [], fields = {} } = declaration;
+    const { finalizer, statusFields, observes } = options;
+    const { status } = fields;
+    this.name = kind;
+    this.hasGenerations = reconciled === true;
+    requireArgument(
+      finalizer === undefined || finalizers.includes(finalizer),
+      'finalizer',
+      `is ${finalizer}, but the finalizers of ${kind} are: ${finalizers.join(', ') || 'none'}`,
+    );
+    requireArgument(
+      observes !== true || this.hasGenerations,
+      'observes',
+      `is true, but ${kind} is not declared with reconciled: true`,
+    );
+    requireArgument(
+      statusFields === undefined || status !== undefined,
+      'statusFields',
+      `is set, but ${kind} has no field status`,
+    );
+    this.statusPatcher = status && new StatusPatcher(status, statusFields);
+  }
+
+  /** Returns the record's generation. In a kind without generations, the version takes its place. */
+  generationOf({ data, version }: RecordBody): unknown {
+    return this.hasGenerations ? data['generation'] : version;
+  }
+
+  /** Returns null for a record that is being deleted and does not owe this reconciler's cleanup. */
+  methodFor({ data }: RecordBody): 'reconcile' | 'finalize' | null {
+    if (!isBeingDeleted(this.declaration, data)) return 'reconcile';
+    const owed = (data['finalizers'] ?? []) as readonly unknown[];
+    return owed.includes(this.options.finalizer) ? 'finalize' : null;
+  }
+
+  isUnfinished({ data }: RecordBody): boolean {
+    return awaitsReconciliation(this.declaration, data);
+  }
+
+  unchangedStep(id: string, record: RecordBody): BatchEntry {
+    return { command: 'check', data: { kind: this.name, id }, expect: this.precondition(record) };
+  }
+
+  writesFor(record: RecordBody, { status, requeueAfterMs }: ReconcileResult): ResultWrite[] {
+    const { finalizer, observes = true } = this.options;
+    const finished = requeueAfterMs === undefined ? this.methodFor(record) : null;
+    const statusPatch = status === undefined ? undefined : this.statusPatch(record, status);
+    const isObserved = finished === 'reconcile' && observes && this.isUnfinished(record);
+    const changes = {
+      ...(statusPatch !== undefined && { status: statusPatch }),
+      ...(isObserved && { observedGeneration: this.generationOf(record) }),
+    };
+    return [
+      ...(Object.keys(changes).length > 0 ? [this.write('patch', record, changes)] : []),
+      ...(finished === 'finalize' ? [this.write('finalize', record, { finalizer })] : []),
+    ];
+  }
+
+  private statusPatch({ data }: RecordBody, status: unknown): unknown {
+    const problem = `was returned, but ${this.name} has no such field`;
+    requireArgument(this.statusPatcher !== undefined, 'status', problem);
+    return this.statusPatcher?.patch(data['status'], status);
+  }
+
+  private write(verb: 'patch' | 'finalize', record: RecordBody, fields: Data): ResultWrite {
+    return {
+      command: findCommand(this.names, [verb], `can ${verb} a record`),
+      data: { ...toKeyFields(this.names, record.data), ...fields },
+      expect: this.precondition(record),
+      isFinalization: verb === 'finalize',
+    };
+  }
+
+  private precondition(record: RecordBody): Data {
+    if (!this.hasGenerations) return { version: record.version };
+    const generation = this.generationOf(record);
+    if (generation !== undefined) return { generation };
+    throw new Error(
+      `the record has no generation; apply the declaration of ${this.name} with reconciled: true`,
+    );
+  }
+}

@@ -1,0 +1,97 @@
+import type { RecordBody } from '@metad/contract';
+import type { KindName } from '../kinds/any-kind.js';
+import type { MetadClient } from '../metad-client.js';
+import type { CacheOptions, RecordCache } from '../watch/record-cache.js';
+import { nameOfKind } from './check-reconciler.js';
+import type { KindReference, ReconcilerOptions, ReconcilerWatch } from './reconciler-types.js';
+
+type Changed = RecordBody | null;
+
+interface CacheListener {
+  /** Called when a record of the reconciled kind has changed. */
+  onChange(record: Changed, before: Changed): void;
+  /** Called with each id that the `map` of a watch returns. */
+  onMapped(id: string): void;
+  onError(error: unknown): void;
+}
+
+/** The caches of the reconciled kind and of the watched kinds, one for each kind. */
+export class ReconcilerCaches {
+  readonly reconciled: RecordCache<RecordBody>;
+  private readonly byKind = new Map<string, RecordCache<RecordBody>>();
+  private isReporting = false;
+
+  constructor(
+    client: MetadClient,
+    reconciledKind: string,
+    { watches = [], indexes }: ReconcilerOptions,
+    private readonly listener: CacheListener,
+  ) {
+    for (const kind of new Set([reconciledKind, ...watches.map((one) => nameOfKind(one.kind))])) {
+      const watchesOfKind = watches.filter((watch) => nameOfKind(watch.kind) === kind);
+      const ownIndexes = { ...(kind === reconciledKind && indexes) };
+      const options: CacheOptions<RecordBody> = {
+        consistency: 'linearizable',
+        indexes: watchesOfKind.reduce((all, watch) => ({ ...all, ...watch.indexes }), ownIndexes),
+        onChange: (record, before) => {
+          if (!this.isReporting) return;
+          if (kind === reconciledKind) listener.onChange(record, before);
+          for (const watch of watchesOfKind) this.map(watch, record, before);
+        },
+        onError: (error) => listener.onError(error),
+      };
+      const cache: unknown = client.cache(kind as KindName, options);
+      this.byKind.set(kind, cache as RecordCache<RecordBody>);
+    }
+    this.reconciled = this.get(reconciledKind);
+  }
+
+  /** True while every cache is loaded and receives changes. */
+  get isLive(): boolean {
+    return this.isReporting && this.all().every((cache) => cache.standing().live);
+  }
+
+  get(kind: KindReference): RecordCache<RecordBody> {
+    const cache = this.byKind.get(nameOfKind(kind));
+    if (cache !== undefined) return cache;
+    throw new Error(`the reconciler has no cache of ${nameOfKind(kind)}; add the kind to watches`);
+  }
+
+  async ready(): Promise<void> {
+    await Promise.all(this.all().map((cache) => cache.ready()));
+  }
+
+  /** Passes all later changes to the listener. The initial pass covers the earlier ones. */
+  startReporting(): void {
+    this.isReporting = true;
+  }
+
+  /** Resolves with the kind of the first cache that is closed or fails permanently. */
+  firstEnded(): Promise<string> {
+    return Promise.race([...this.byKind].map(([kind, cache]) => cache.ended().then(() => kind)));
+  }
+
+  async close(): Promise<void> {
+    this.isReporting = false;
+    await Promise.all(this.all().map((cache) => cache.close()));
+  }
+
+  private all(): RecordCache<RecordBody>[] {
+    return [...this.byKind.values()];
+  }
+
+  private map(watch: ReconcilerWatch, record: Changed, before: Changed): void {
+    const invalid = (): Error =>
+      new TypeError(`the map of ${nameOfKind(watch.kind)} must return an array of ids`);
+    try {
+      const ids: unknown = watch.map(record, before, this.reconciled);
+      if (typeof ids !== 'object' || ids === null || !(Symbol.iterator in ids)) throw invalid();
+      for (const id of ids as Iterable<unknown>) {
+        if (typeof id !== 'string') throw invalid();
+        this.listener.onMapped(id);
+      }
+    } catch (error) {
+      this.listener.onError(error);
+    }
+  }
+}

@@ -1,0 +1,146 @@
+import { randomBytes } from 'node:crypto';
+import { hostname } from 'node:os';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import type { KindDeclaration } from '@metad/kinds';
+import { waitOrAbort } from '../call/abort.js';
+import { retryBackoffMs } from '../call/backoff.js';
+import type { ClientCore } from '../client-core.js';
+import { errorBackoff } from '../coordination/contender.js';
+import type { CoordinationContext } from '../coordination/context.js';
+import type { Election } from '../coordination/election.js';
+import { isTransient, reportError, toError } from '../coordination/errors.js';
+import { isParsedDeclaration } from '../kinds/kind-names.js';
+import { checkReconciler, nameOfKind, requireArgument } from './check-reconciler.js';
+import { ReconcileLoop } from './reconcile-loop.js';
+import { ReconciledKind } from './reconciled-kind.js';
+import type {
+  KindReference,
+  ReconcileHandler,
+  ReconcilerOptions,
+  ReconcilerStatus,
+  RunningReconciler,
+} from './reconciler-types.js';
+
+/** The real time between two checks of `idle()`. */
+const idlePollMs = 2;
+const STANDBY = { isLeader: false, queued: 0, running: 0, oldestWaitMs: 0, failing: [] } as const;
+
+/** The open reconcilers of each client. */
+const instancesByClient = new WeakMap<ClientCore, Set<ReconcilerInstance>>();
+
+interface ReconcilerContext extends CoordinationContext {
+  /** Reads a kind's declaration from the cluster. */
+  fetchKind(kind: string): Promise<KindDeclaration>;
+}
+
+/** Competes in a reconciler's election, and runs a `ReconcileLoop` whenever it leads. */
+export class ReconcilerInstance implements RunningReconciler {
+  /** The owner label, by which `idle()` tells this instance from the others in its process. */
+  private readonly owner = `${hostname()}:${process.pid}:${randomBytes(4).toString('hex')}`;
+  private readonly closing = new AbortController();
+  private readonly forget: () => void;
+  private election: Election | null = null;
+  private loop: ReconcileLoop | null = null;
+  /** The error of the latest attempt to start working. */
+  private startError: Error | null = null;
+
+  constructor(
+    private readonly context: ReconcilerContext,
+    private readonly kind: KindReference,
+    private readonly options: ReconcilerOptions,
+    private readonly handler: ReconcileHandler,
+  ) {
+    const { client, core } = context;
+    checkReconciler(client.namespace, kind, options, handler);
+    const instances = instancesByClient.get(core) ?? new Set();
+    for (const other of instances) this.checkNameAgainst(other);
+    const declaration = typeof kind === 'string' ? core.findKind(kind) : (kind as KindDeclaration);
+    if (declaration !== undefined) this.compete(declaration);
+    this.forget = core.handles.add(() => this.close());
+    instancesByClient.set(core, instances.add(this));
+    if (declaration === undefined) void this.fetchKindAndCompete(nameOfKind(kind));
+  }
+
+  status(): ReconcilerStatus {
+    return this.loop?.status() ?? STANDBY;
+  }
+
+  async idle(): Promise<void> {
+    for (;;) {
+      // `MemoryMetad` delivers all changes of a completed write before the next turn.
+      await nextTurn();
+      if (await this.isIdle()) return;
+      await sleep(idlePollMs);
+    }
+  }
+
+  async close(): Promise<void> {
+    this.closing.abort();
+    this.forget();
+    instancesByClient.get(this.context.core)?.delete(this);
+    await this.election?.close();
+  }
+
+  /** Of two reconcilers that share an election but not a kind, one would never work. */
+  private checkNameAgainst({ context, kind, options }: ReconcilerInstance): void {
+    if (context.client.namespace !== this.context.client.namespace) return;
+    requireArgument(
+      options.name !== this.options.name || nameOfKind(kind) === nameOfKind(this.kind),
+      'name',
+      `is already used by a reconciler of ${nameOfKind(kind)}`,
+    );
+  }
+
+  private async isIdle(): Promise<boolean> {
+    if (this.loop !== null) return this.loop.isIdle;
+    if (this.closing.signal.aborted) return true;
+    if (this.startError !== null) throw this.startError;
+    if (this.election === null) return false;
+    const leader = await this.context.client.leader(this.options.name);
+    return leader !== null && !leader.owner.startsWith(`${this.owner}#`);
+  }
+
+  /** Keeps trying after any error, because the right declaration may be applied later. */
+  private async fetchKindAndCompete(kind: string): Promise<void> {
+    const { clock, random } = this.context.core;
+    const { signal } = this.closing;
+    for (let attempt = 1; !signal.aborted; attempt += 1) {
+      try {
+        const declaration = await this.context.fetchKind(kind);
+        if (!signal.aborted) this.compete(declaration);
+        return;
+      } catch (error) {
+        if (signal.aborted) return;
+        this.startError = toError(error);
+        this.report(error);
+        const delayMs = retryBackoffMs(errorBackoff, attempt, random, errorBackoff.baseMs);
+        // The wait rejects only when the reconciler is closed, which also ends the loop.
+        await waitOrAbort(clock, delayMs, signal).catch(() => {});
+      }
+    }
+  }
+
+  private compete(declaration: KindDeclaration): void {
+    const { context, options, handler, owner } = this;
+    const { name, ttlMs } = options;
+    const kind = new ReconciledKind(declaration, options);
+    if (isParsedDeclaration(declaration)) context.core.points.add(declaration);
+    const definition = { kind, options, handler, report: this.report.bind(this) };
+    const onError = (error: Error): void => {
+      this.startError = isTransient(error) ? null : error;
+      this.report(error);
+    };
+    this.startError = null;
+    this.election = context.client.elect(name, { ttlMs, owner, onError }, async (leadership) => {
+      this.startError = null;
+      this.loop = new ReconcileLoop(context, definition, leadership);
+      await this.loop.run().finally(() => (this.loop = null));
+    });
+  }
+
+  private report(thrown: unknown, id?: string): void {
+    const { name, onError } = this.options;
+    const subject = id === undefined ? `reconciler ${name}` : `reconciler ${name}: ${id}`;
+    reportError(subject, thrown, onError && ((error) => onError(error, id)));
+  }
+}

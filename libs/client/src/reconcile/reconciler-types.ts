@@ -1,0 +1,153 @@
+// The public types of `MetadClient.reconcile`. `Kind` is the name or the declaration of the
+// reconciled kind, and `K` is the union of the declarations in the client's option `kinds`.
+import type { RecordBody } from '@metad/contract';
+import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
+import type { BatchEntry } from '../kinds/any-kind.js';
+import type { RecordOfKind } from '../kinds/catalog.js';
+import type { KindFinalizer, KindPutData, KindRecord } from '../kinds/handle-types.js';
+import type { CacheOptions, RecordCache } from '../watch/record-cache.js';
+
+/** The name or the declaration of a kind. */
+export type KindReference = string | AnyKindDeclaration;
+
+type RecordFor<Kind, K extends KindDeclaration> = Kind extends AnyKindDeclaration
+  ? KindRecord<Kind>
+  : string extends Kind
+    ? RecordBody
+    : RecordOfKind<Kind & string, K>;
+
+type StatusIn<Data> = 'status' extends keyof Data ? Data['status' & keyof Data] : never;
+type DeclaredStatus<Kind, K extends KindDeclaration> = StatusIn<
+  Kind extends AnyKindDeclaration ? KindPutData<Kind> : RecordFor<Kind, K>['data']
+>;
+/** Every member is optional, because a reconciler with `statusFields` returns only its own. */
+type Members<Status> = Status extends object
+  ? { readonly [Name in keyof Status]?: Status[Name] | undefined }
+  : Status;
+type MemberName<Status> = unknown extends Status ? string : keyof NonNullable<Status> & string;
+
+/** The reading methods of a cache that a reconciler maintains. */
+export type ReconcilerCache<Kind = string, K extends KindDeclaration = KindDeclaration> = Pick<
+  RecordCache<RecordFor<Kind, K>>,
+  'get' | 'by' | 'all' | 'size'
+>;
+
+/** Queues records of the reconciled kind when records of the kind `Watched` change. */
+export interface ReconcilerWatch<
+  Kind = string,
+  Watched = string,
+  K extends KindDeclaration = KindDeclaration,
+> {
+  readonly kind: Watched;
+  /** Secondary indexes of the watched kind's cache. */
+  readonly indexes?: CacheOptions<RecordFor<Watched, K>>['indexes'];
+  /**
+   * Returns the ids of the records to queue. `record` is null after a deletion, `before` is null
+   * after a creation, and `cache` holds the reconciled kind.
+   */
+  readonly map: (
+    record: RecordFor<Watched, K> | null,
+    before: RecordFor<Watched, K> | null,
+    cache: ReconcilerCache<Kind, K>,
+  ) => Iterable<string> & object;
+}
+
+export interface ReconcilerOptions<
+  Kind = string,
+  Watched extends readonly unknown[] = readonly string[],
+  K extends KindDeclaration = KindDeclaration,
+> {
+  /** The name of the election. Of all instances with this name in a namespace, one works. */
+  readonly name: string;
+  /** The kind's finalizer whose cleanup the handler's `finalize` performs. */
+  readonly finalizer?: (Kind extends AnyKindDeclaration ? KindFinalizer<Kind> : string) | undefined;
+  /** Maximum number of calls that run at the same time. Default 8. */
+  readonly concurrency?: number | undefined;
+  /** The time to live of the leadership, as in `elect`. */
+  readonly ttlMs?: number | undefined;
+  /** The longest time after a successful call until the record is queued again. Default 10 minutes. */
+  readonly resyncMs?: number | undefined;
+  /** Time after which a call's signal aborts and the call counts as failed. Default: no limit. */
+  readonly timeoutMs?: number | undefined;
+  /** The members of `status` that this reconciler writes. Default: the whole status. */
+  readonly statusFields?: readonly MemberName<DeclaredStatus<Kind, K>>[] | undefined;
+  /** False for a secondary reconciler, which does not write `observedGeneration`. Default true. */
+  readonly observes?: boolean | undefined;
+  /** Secondary indexes of the reconciled kind's cache. */
+  readonly indexes?: CacheOptions<RecordFor<Kind, K>>['indexes'];
+  readonly watches?: { readonly [At in keyof Watched]: ReconcilerWatch<Kind, Watched[At], K> };
+  /** Receives every error, and the id of its record if it has one. Default: a process warning. */
+  readonly onError?: ((error: Error, id?: string) => void) | undefined;
+}
+
+export interface ReconcileContext<
+  Cached = KindReference,
+  K extends KindDeclaration = KindDeclaration,
+> {
+  /** Aborts when the leadership ends, the reconciler is closed, or `timeoutMs` has passed. */
+  readonly signal: AbortSignal;
+  /** A number that is higher than the fence of every earlier leader. */
+  readonly fence: number;
+  /** A step that fails its batch unless the record still has the generation of this call. */
+  readonly unchanged: BatchEntry;
+  /** Returns the cache of the reconciled kind or of a watched kind. */
+  readonly cache: <Kind extends Cached>(kind: Kind) => ReconcilerCache<Kind, K>;
+}
+
+export interface ReconcileResult<Kind = string, K extends KindDeclaration = KindDeclaration> {
+  /** Replaces the stored status. If it is omitted, the stored status is kept. */
+  readonly status?: Members<DeclaredStatus<Kind, K>> | undefined;
+  /** Marks the work as unfinished, and asks for another call after this time. */
+  readonly requeueAfterMs?: number | undefined;
+}
+
+type Returned<Result> = Result | void | Promise<Result | void>;
+
+/** The application's part of a reconciler. Both methods must be idempotent. */
+export interface ReconcileHandler<
+  Kind = string,
+  Cached = KindReference,
+  K extends KindDeclaration = KindDeclaration,
+> {
+  /** Makes the outside world match a record. */
+  reconcile(
+    record: RecordFor<Kind, K>,
+    context: ReconcileContext<Cached, K>,
+  ): Returned<ReconcileResult<Kind, K>>;
+  /** Cleans up after a record that is being deleted. `reconcile` may never have seen the record. */
+  finalize?(
+    record: RecordFor<Kind, K>,
+    context: ReconcileContext<Cached, K>,
+  ): Returned<ReconcileResult<Kind, K>>;
+}
+
+export interface FailingRecord {
+  readonly id: string;
+  /** The error of the latest attempt. */
+  readonly error: Error;
+  /** Number of consecutive failures since the record last changed. */
+  readonly failures: number;
+}
+
+export interface ReconcilerStatus {
+  readonly isLeader: boolean;
+  /** Number of records that are due and wait for their call to start. */
+  readonly queued: number;
+  readonly running: number;
+  /** The longest time for which a queued record has waited, or 0 if none is queued. */
+  readonly oldestWaitMs: number;
+  readonly failing: readonly FailingRecord[];
+}
+
+/** One instance of a reconciler. */
+export interface RunningReconciler {
+  status(): ReconcilerStatus;
+  /**
+   * Resolves when no call is running or due, which is also the case while another instance leads.
+   * Rejects if the reconciler cannot start. With `MemoryMetad`, this covers every completed write;
+   * a real cluster may not have delivered such a write yet.
+   */
+  idle(): Promise<void>;
+  /** Aborts the running calls, waits for them, and gives up the leadership. See `Election.close`. */
+  close(): Promise<void>;
+}

@@ -1,0 +1,91 @@
+import { MetadError, type RecordBody } from '@metad/contract';
+import { uuidV7 } from '../call/uuid-v7.js';
+import type { CoordinationContext } from '../coordination/context.js';
+import { isTransient } from '../coordination/errors.js';
+import type { ReconciledKind, ResultWrite } from './reconciled-kind.js';
+
+/** The writes for one generation of a record. */
+interface Progress {
+  readonly generation: unknown;
+  readonly unsent: ResultWrite[];
+  /** The id of the first unsent write, while an attempt to send it may have taken effect. */
+  commandId: string | null;
+  /** The record's version after the latest status write. */
+  version: number;
+  isFinalized: boolean;
+}
+
+export const isConflict = (error: unknown): boolean =>
+  error instanceof MetadError && ['PRECONDITION_FAILED', 'VERSION_CONFLICT'].includes(error.code);
+
+/**
+ * Writes the results of calls, and remembers each write until the cache shows it. Every write
+ * expects a generation, so a cached record with a later generation is newer than the write.
+ */
+export class ResultWriter {
+  private readonly progress = new Map<string, Progress>();
+
+  constructor(
+    private readonly context: CoordinationContext,
+    private readonly kind: ReconciledKind,
+    private readonly signal: AbortSignal,
+  ) {}
+
+  /** Returns true if a write has failed, and must be repeated before the record's next call. */
+  hasUnsent(id: string): boolean {
+    return (this.progress.get(id)?.unsent.length ?? 0) > 0;
+  }
+
+  /** Returns true if the record's version is the result of the latest status write. */
+  hasWritten(id: string, record: RecordBody): boolean {
+    return this.progress.get(id)?.version === record.version;
+  }
+
+  /** Returns true if the cache did not show an acknowledged write when `observe` was last called. */
+  isAheadOfCache(id: string): boolean {
+    return this.progress.get(id)?.unsent.length === 0;
+  }
+
+  /** Forgets the writes that the cached record shows or makes obsolete. */
+  observe(id: string, cached: RecordBody | null): void {
+    const progress = this.progress.get(id);
+    if (progress === undefined) return;
+    const { generation, unsent, version, isFinalized } = progress;
+    const isDone =
+      cached === null ||
+      this.kind.generationOf(cached) !== generation ||
+      this.kind.methodFor(cached) === null ||
+      (unsent.length === 0 && !isFinalized && cached.version >= version);
+    if (isDone) this.progress.delete(id);
+  }
+
+  add(id: string, generation: unknown, unsent: ResultWrite[]): void {
+    this.progress.set(id, { generation, unsent, commandId: null, version: 0, isFinalized: false });
+  }
+
+  /**
+   * Sends the record's unsent writes. After an error, a write stays unsent if it is a finalization
+   * or the error is transient. A conflict is no error, because its cause queues the record again.
+   */
+  async send(id: string): Promise<void> {
+    const { client, core } = this.context;
+    const progress = this.progress.get(id);
+    if (progress === undefined) return;
+    for (const { command, data, expect, isFinalization } of [...progress.unsent]) {
+      const commandId = (progress.commandId ??= uuidV7(core.clock.now()));
+      try {
+        const options = { commandId, expect, brief: true, signal: this.signal };
+        progress.version = (await client.command(command, data, options)).version;
+      } catch (error) {
+        if (isTransient(error)) throw error;
+        progress.commandId = null;
+        if (!isFinalization || isConflict(error)) progress.unsent.length = 0;
+        if (isConflict(error)) return;
+        throw error;
+      }
+      progress.unsent.shift();
+      progress.commandId = null;
+      progress.isFinalized = isFinalization;
+    }
+  }
+}
