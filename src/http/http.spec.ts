@@ -38,8 +38,10 @@ const commandBus = {
     return { namespace, command, body: Buffer.from(request.read().body).toString() };
   },
 };
+let lastWatch;
 const watches = {
-  open: async (namespace: string, filter: object, from: string, sink: WatchSink) => {
+  open: async (namespace: string, filter: object, from: string, sink: WatchSink, consistency) => {
+    lastWatch = { filter, consistency };
     if (from.startsWith('m1.zz')) throw new MetadError('INCARNATION_CHANGED', 'another history');
     return node.watchOn(from, filter, namespace, sink);
   },
@@ -215,6 +217,34 @@ describe('a watch by HTTP', () => {
     expect(first).not.toContain('"id":"a"');
   });
 
+  it('takes `consistency` as an option, unless the kind has such a field', async () => {
+    const store = {
+      kind: 'store',
+      about: 'A store',
+      key: ['name'],
+      fields: { consistency: { type: 'text' } },
+    };
+    for (const kinds of [known, node.kinds]) applyTestKind(kinds, store);
+    const open = (query) =>
+      events(`/api/v1/watch/prod?from=snapshot&${query}`, 1).then(() => lastWatch);
+    const consistency = 'linearizable';
+    for (const query of ['kind=tenant', 'filter={"kind":"tenant"}&_=1']) {
+      expect(await open(`${query}&consistency=linearizable`)).toEqual({
+        filter: { kind: 'tenant' },
+        consistency,
+      });
+    }
+    for (const query of ['kind=store', 'filter={"kind":"store"}&_=1']) {
+      expect(await open(`${query}&consistency=linearizable`)).toEqual({
+        filter: { kind: 'store', consistency },
+      });
+    }
+    expect(await open('consistency=weak&read-consistency=linearizable')).toEqual({
+      filter: { consistency: 'weak' },
+      consistency,
+    });
+  });
+
   it('is refused with an error body', async () => {
     const response = await fetch(`${url}/api/v1/watch/prod?from=m1.zz.1.1`);
     expect(response.status).toBe(410);
@@ -227,6 +257,9 @@ describe('a watch by HTTP', () => {
     'filter={"node":"a"}&node=b',
     'filter={"node":"a","node":"b"}',
     'nod=a',
+    'nod=a&consistency=linearizable',
+    'kind=tenant&consistency=strong',
+    'read-consistency=strong',
     'filter={"nod":"a"}&_=1',
     'filter={}&selector=a in b&_=1',
   ])('is rejected instead of ignoring a condition of %s', async (query) => {

@@ -5,6 +5,7 @@ import { assigned, placed } from '../../test/fixtures/projection/applied-log.js'
 import { PlacedLog, type PlacedNode } from '../../test/fixtures/projection/placed-log.js';
 import { parseWatchFilter } from '@metad/kinds/queries';
 import { ReadEventsQuery } from '../query/queries.js';
+import { SnapshotBarrier } from './snapshot-barrier.js';
 import { FakeWatchLog } from './testing/fake-watch-log.js';
 import { WatchTestNode, type TestWatchConsumer } from './testing/watched-node.js';
 
@@ -72,6 +73,35 @@ describe('a watch on a node without replicas', () => {
     await expect(open('now')).rejects.toMatchObject({ code: 'NO_LEADER' });
     const catchup = node.catchup.execute(new ReadEventsQuery('prod', { params: { after: 'now' } }));
     await expect(cluster.finish(catchup)).rejects.toMatchObject({ code: 'NO_LEADER' });
+  });
+});
+
+describe.each([
+  ['with a lagging replica', 0],
+  ['whose first choice of replica lags', 3],
+] as const)('a snapshot on a node %s', (_, at) => {
+  it('has an acknowledged write only after the barrier', async () => {
+    const cluster = new PlacedLog(2);
+    const [lagging] = cluster.nodes;
+    const { node } = serveWatches(cluster, cluster.nodes[at]);
+    lagging.isLagging = true;
+    lagging.hasLeader = () => true;
+    cluster.append(two, placed('zeta', 'c1'));
+    const snapshot = async () => {
+      const consumer = node.watch('snapshot');
+      await cluster.run();
+      return consumer.all('snapshot', 'record');
+    };
+    expect(await snapshot()).toHaveLength(0);
+    const consensus = {
+      readIndex: async (partition) => cluster.log.head(partition),
+      reach: async () => {
+        lagging.isLagging = false;
+        lagging.applyAll();
+      },
+    };
+    await new SnapshotBarrier(consensus, cluster.nodes[at].source).wait([one, two]);
+    expect(await snapshot()).toHaveLength(1);
   });
 });
 

@@ -67,6 +67,7 @@ import { isParsedDeclaration } from './kinds/kind-names.js';
 import { updateRecord } from './kinds/update-record.js';
 import { ReconcilerInstance } from './reconcile/reconciler-instance.js';
 import type {
+  HandlerArgument,
   KindReference,
   ReconcileHandler,
   ReconcilerOptions,
@@ -371,7 +372,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   reconcile<const Kind extends KindReference, const Watched extends readonly KindReference[] = []>(
     kind: Kind,
     options: ReconcilerOptions<Kind, Watched, K>,
-    handler: ReconcileHandler<Kind, Kind | Watched[number], K>,
+    handler: HandlerArgument<Kind, Kind | Watched[number], K>,
   ): RunningReconciler {
     const { timeoutMs = timeoutMsDefault } = this.core.options;
     return new ReconcilerInstance(

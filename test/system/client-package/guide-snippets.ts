@@ -30,8 +30,9 @@ export function gpuPoolYaml(): string {
   return /gpu-pool\.yaml <<'END'\n(.*?)^END$/ms.exec(guide)?.[1] ?? '';
 }
 
-/** The output of `metactl kind types` for that kind. */
-const generatedKinds = () => generateTypeScript([parseKindDeclaration(parse(gpuPoolYaml()), [])]);
+/** The output of `metactl kind types` for a declaration. */
+const generatedKinds = (yaml = gpuPoolYaml()) =>
+  generateTypeScript([parseKindDeclaration(parse(yaml), [])]);
 
 /** Writes the files into a project and compiles them to `dist`. Throws on a compiler error. */
 export function build(
@@ -56,6 +57,7 @@ const PAGES = [
   'libs/client/README.md',
   'docs/guides/locks-and-elections.md',
   'docs/guides/discovery.md',
+  'docs/guides/reconcilers.md',
 ];
 
 export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => string): void {
@@ -68,7 +70,10 @@ export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => 
       const files = filesOf('docs/guides/custom-kinds.md');
       for (const [at, page] of PAGES.entries()) {
         for (const [name, code] of Object.entries(filesOf(page))) files[`${at}/${name}`] = code;
-        files[`${at}/metad-kinds.ts`] = `export * from '../metad-kinds.js';`;
+        const [, ownKind] = /^```yaml\n(# kinds\/.*?)^```$/ms.exec(read(page)) ?? [];
+        files[`${at}/metad-kinds.ts`] = ownKind
+          ? generatedKinds(ownKind)
+          : `export * from '../metad-kinds.js';`;
       }
       build(folder, 'module', files);
     });

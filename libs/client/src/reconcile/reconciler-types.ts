@@ -121,6 +121,16 @@ export interface ReconcileHandler<
   ): Returned<ReconcileResult<Kind, K>>;
 }
 
+/**
+ * The handler as an argument. The conditional type makes the compiler infer the kind before it reads
+ * the handler. Otherwise it would widen an enum value in a returned status to `string`.
+ */
+export type HandlerArgument<Kind, Cached, K extends KindDeclaration> = [Kind] extends [
+  KindReference,
+]
+  ? ReconcileHandler<Kind, Cached, K>
+  : never;
+
 export interface FailingRecord {
   readonly id: string;
   /** The error of the latest attempt. */

@@ -6,7 +6,13 @@ import { eventually } from '../../../../../test/fixtures/eventually.js';
 import type { MetadClient } from '../../metad-client.js';
 import { MemoryMetad } from '../../testing/index.js';
 import { InjectMetadataClient, MetadataClientModule } from '../index.js';
-import { MetadataCoordinationModule, OnElected, ShardHandler } from './index.js';
+import {
+  MetadataCoordinationModule,
+  OnElected,
+  Reconciler,
+  ReconcilerRegistry,
+  ShardHandler,
+} from './index.js';
 
 let memory: MemoryMetad;
 let client: MetadClient;
@@ -53,6 +59,44 @@ class Scheduler {
     await this.metad.command('AssignResource', { tenantId: 't', resourceId: 'r', node: 'stopped' });
   }
 }
+
+describe('@Reconciler', () => {
+  @Reconciler('tenant', (self: Greeter) => ({ name: 'greeter', namespace: self.namespace }))
+  class Greeter {
+    readonly seen = new Set<string>();
+
+    constructor(@Inject('NAMESPACE') readonly namespace: string) {}
+
+    reconcile({ id }) {
+      this.seen.add(id);
+      if (id === 'bad') throw new Error('boom');
+    }
+  }
+  const namespace = { provide: 'NAMESPACE', useValue: 'test' };
+
+  it('runs a provider until the shutdown, and logs its errors', async () => {
+    const logged = jest.spyOn(Logger.prototype, 'error').mockImplementation(() => {});
+    const application = await start([Greeter, namespace]);
+    for (const tenantId of ['acme', 'bad']) {
+      await client.in('test').command('PlaceTenant', { tenantId, cell: 'c' });
+    }
+    await application.get(ReconcilerRegistry).get(Greeter).idle();
+    expect(application.get(Greeter).seen).toEqual(new Set(['acme', 'bad']));
+    expect(logged).toHaveBeenCalledWith('bad: boom', expect.any(String));
+    await application.close();
+    expect(await client.in('test').leader('greeter')).toBeNull();
+  });
+
+  it('fails the start of an application with a mistake', async () => {
+    @Reconciler('tenant', { name: 'cleaner', finalizer: 'cloud' })
+    class Cleaner {
+      reconcile() {}
+    }
+    await expect(start([Cleaner])).rejects.toThrow(/cannot start Cleaner: .* method finalize/);
+    const scoped = { provide: Greeter, useClass: Greeter, scope: Scope.REQUEST };
+    await expect(start([scoped, namespace])).rejects.toThrow('must not be request-scoped');
+  });
+});
 
 describe('@OnElected', () => {
   it('runs in one application, which stops the method before its client closes', async () => {

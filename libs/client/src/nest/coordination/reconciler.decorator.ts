@@ -36,7 +36,7 @@ export function Reconciler<
     return (namespace === undefined ? client : client.in(namespace)).reconcile<Kind, Watched>(
       kind,
       { ...options, onError: options.onError ?? onError },
-      provider as ReconcileHandler<Kind, Kind | Watched[number]>,
+      provider as never,
     );
   };
   return ({ name, prototype }) => {

@@ -1,0 +1,594 @@
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { seededRandom } from '@metad/foundation';
+import { parseKindDeclaration } from '@metad/kinds/rules';
+import { MetadClient, MetadError } from '../index.js';
+import { ManualClock, MemoryMetad } from '../testing/index.js';
+
+const text = { type: 'text', optional: true };
+const status = {
+  type: 'object',
+  optional: true,
+  fields: { address: text, reason: text, dns: text, extra: { type: 'json', optional: true } },
+};
+const fields = { cpu: { type: 'integer', default: 1 }, status };
+const declare = (kind, options, others: any[] = []) =>
+  parseKindDeclaration({ kind, about: kind, key: ['name'], fields, ...options }, others);
+const workload = declare('workload', { reconciled: true, finalizers: ['cloud', 'dns'] });
+const withDefaults = { at: { type: 'time' }, tags: { type: 'list' }, cpu: fields.cpu };
+const kinds = [
+  workload,
+  declare('machine', {}),
+  declare('job', { reconciled: true, fields: { status: { ...status, fields: withDefaults } } }),
+  declare(
+    'disk',
+    { key: ['name', 'disk'], parent: { kind: 'workload', by: ['name'], required: true } },
+    [workload],
+  ),
+];
+
+let memory: MemoryMetad;
+let user: MetadClient;
+let clock: ManualClock;
+let workers: Worker[];
+let gates: (() => void)[];
+
+/** A reconciler on its own client, whose messages a test can inspect, delay and lose. */
+class Worker {
+  client!: MetadClient;
+  connection: any;
+  reconciler!: ReturnType<MetadClient['reconcile']>;
+  calls: string[] = [];
+  errors: string[] = [];
+  sent: any[] = [];
+  /** While this is an array, it collects the deliveries of changes instead of making them. */
+  heldChanges: (() => void)[] | null = null;
+  losesReplies = false;
+
+  async connect(options = {}) {
+    const connection: any = (this.connection = memory.wire.connection);
+    const [publish, subscribe] = [connection.publish, connection.subscribe].map((method) =>
+      method.bind(connection),
+    );
+    connection.publish = (subject, payload, publishOptions) => {
+      const body = JSON.parse(payload || '{}');
+      this.sent.push(body);
+      const isLost = this.losesReplies && body.command === 'PatchWorkload';
+      publish(subject, payload, isLost ? {} : publishOptions);
+    };
+    connection.subscribe = (subject, { callback }) =>
+      subscribe(subject, {
+        callback: (error, message) => {
+          const deliver = () => callback(error, message);
+          const isChange = Buffer.from(message.data).includes('"event":"change"');
+          if (isChange && this.heldChanges) this.heldChanges.push(deliver);
+          else deliver();
+        },
+      });
+    const random = seededRandom(1);
+    this.client = await MetadClient.over(connection, {
+      namespace: 'prod',
+      kinds,
+      clock,
+      random,
+      routing: 'any',
+      ...options,
+    });
+    workers.push(this);
+    return this;
+  }
+
+  async start({ kind = 'workload', reconcile, finalize, ...options }: any = {}) {
+    const logged = (prefix, method) => (record, context) => {
+      this.calls.push(prefix + record.id);
+      return method?.(record, context);
+    };
+    const onError = (error, id) => this.errors.push(`${id}: ${error.message}`);
+    this.reconciler = this.client.reconcile(
+      kind as string,
+      { name: 'provisioner', onError, ...options },
+      {
+        reconcile: logged('', reconcile),
+        ...(options.finalizer && { finalize: logged('finalize ', finalize) }),
+      },
+    );
+    await settle();
+    return this;
+  }
+
+  get writes() {
+    return this.sent.filter(({ command }) => /^(Patch|Finalize)/.test(command));
+  }
+
+  releaseChanges() {
+    for (const deliver of this.heldChanges!) deliver();
+    this.heldChanges = null;
+  }
+
+  idle = () => this.reconciler.idle();
+  status = () => this.reconciler.status();
+}
+
+const start = async (options?) => (await new Worker().connect()).start(options);
+const settle = () => clock.advance(0);
+const put = (name, data = {}) => user.command('PutWorkload', { name, ...data });
+const remove = (name) => user.command('DeleteWorkload', { name });
+const finalize = (name, finalizer) => user.command('FinalizeWorkload', { name, finalizer });
+const read = async (name) => ((await user.find('GetWorkload', { name }))?.item as any)?.data;
+const touchMachine = (cpu) => user.command('PutMachine', { name: 'm', cpu });
+const wakesA = [{ kind: 'machine', map: () => ['a'] }];
+const fail = () => Promise.reject(new Error('boom'));
+
+function gate(result?) {
+  let open!: () => void;
+  const opened = new Promise((resolve) => (open = () => resolve(result)));
+  gates.push(open);
+  return { open, wait: jest.fn((..._args: any[]) => opened) };
+}
+
+beforeEach(async () => {
+  memory = new MemoryMetad({ kinds, partitions: 2 });
+  user = await memory.client('prod');
+  clock = new ManualClock();
+  workers = [];
+  gates = [];
+  await put('a');
+});
+afterEach(async () => {
+  for (const open of gates) open();
+  await Promise.all(workers.map(({ client }) => client.close()));
+  await memory.close();
+});
+
+describe('leadership', () => {
+  it('belongs to one instance, whose successor calls every record and writes nothing', async () => {
+    const fences: number[] = [];
+    const reconcile = (_, { fence }) => (fences.push(fence), { status: { address: 'x' } });
+    const [first, second] = [await start({ reconcile }), await start({ reconcile })];
+    await second.idle();
+    expect([first.status().isLeader, second.status().isLeader]).toEqual([true, false]);
+    expect([first.calls, second.calls]).toEqual([['a'], []]);
+    await first.reconciler.close();
+    await second.idle();
+    expect([second.calls, second.writes]).toEqual([['a'], []]);
+    expect(fences[1]).toBeGreaterThan(fences[0]!);
+  });
+
+  it('begins with linearizable caches', async () => {
+    const { sent } = await start({ watches: wakesA });
+    const opened = sent.filter(({ watchId }) => watchId);
+    expect(opened.map(({ consistency }) => consistency)).toEqual(['linearizable', 'linearizable']);
+  });
+
+  it('aborts a call when it is lost, and discards the result', async () => {
+    const { wait, open } = gate({ status: { address: 'late' } });
+    const worker = await start({ reconcile: wait, ttlMs: 3_000 });
+    await memory.advance(3_001);
+    await clock.advance(3_000);
+    expect(wait.mock.calls[0]![1].signal.aborted).toBe(true);
+    expect(worker.status()).toMatchObject({ isLeader: false, running: 1 });
+    await start();
+    open();
+    await worker.idle();
+    expect(worker.writes).toEqual([]);
+  });
+
+  it('is given up on close only after the running calls', async () => {
+    const { wait, open } = gate();
+    const closed = (await start({ reconcile: wait })).reconciler.close();
+    await settle();
+    expect(await user.leader('provisioner')).not.toBeNull();
+    open();
+    await closed;
+    expect(await user.leader('provisioner')).toBeNull();
+  });
+
+  it('can be ended by a handler', async () => {
+    const worker = await start({
+      reconcile: ({ id }) => (id === 'b' ? worker.reconciler.close() : undefined),
+    });
+    await put('b');
+    await worker.idle();
+    expect(await user.leader('provisioner')).toBeNull();
+  });
+
+  it('starts again after a watch has failed', async () => {
+    const worker = await start();
+    worker.connection.forbidden.add('metad.v1.watch.prod');
+    worker.connection.cut();
+    worker.connection.restore();
+    await expect(worker.idle()).rejects.toThrow('the watch of workload ended');
+    worker.connection.forbidden.clear();
+    await clock.advance(1_000);
+    expect(worker.calls).toEqual(['a', 'a']);
+  });
+});
+
+describe('the queue', () => {
+  it('takes a record when its generation changes, and not when its status does', async () => {
+    let count = 0;
+    const worker = await start({ reconcile: () => ({ status: { address: `${++count}` } }) });
+    await put('a', { status: { reason: 'edited' } }).then(worker.idle);
+    expect(count).toBe(1);
+    await put('a', { cpu: 2 }).then(worker.idle);
+    expect((await read('a')).status).toEqual({ address: '2' });
+  });
+
+  it('takes every change but its own in a kind that is not reconciled', async () => {
+    let count = 0;
+    const worker = await start({
+      kind: 'machine',
+      reconcile: () => ({ status: { address: `${++count}` } }),
+    });
+    const { version } = await touchMachine(1);
+    await worker.idle();
+    await user.command('PatchMachine', { name: 'm', status: { reason: 'edited' } });
+    await worker.idle();
+    await user.command('DeleteMachine', { name: 'm' });
+    await worker.idle();
+    expect([worker.calls, worker.errors]).toEqual([['m', 'm'], []]);
+    expect(worker.writes[0].expect).toEqual({ version });
+  });
+
+  it('causes one more call for the changes during a call', async () => {
+    const { wait, open } = gate();
+    const worker = await start({ reconcile: wait });
+    for (const cpu of [2, 3, 4]) await put('a', { cpu });
+    await settle();
+    expect(worker.calls).toEqual(['a']);
+    open();
+    await worker.idle();
+    expect(wait.mock.calls.map(([{ data }]) => data.cpu)).toEqual([1, 4]);
+    expect(worker.writes).toHaveLength(1);
+  });
+
+  it('holds an id once, and puts changed records before the initial pass', async () => {
+    for (const name of ['b', 'c', 'd']) {
+      await user.command('PatchWorkload', { name, observedGeneration: (await put(name)).version });
+    }
+    const { wait, open } = gate();
+    const worker = await start({ reconcile: wait, concurrency: 1 });
+    await clock.advance(700);
+    await put('new');
+    for (const cpu of [2, 3]) await put('d', { cpu });
+    await remove('c');
+    await settle();
+    expect(worker.status()).toEqual({
+      isLeader: true,
+      queued: 3,
+      running: 1,
+      oldestWaitMs: 700,
+      failing: [],
+    });
+    open();
+    await worker.idle();
+    expect(worker.calls).toEqual(['a', 'new', 'd', 'b']);
+  });
+
+  it("waits until the cache shows the reconciler's last write", async () => {
+    const seen: unknown[] = [];
+    const worker = await new Worker().connect();
+    worker.heldChanges = [];
+    await worker.start({
+      reconcile: ({ data }) => (
+        seen.push(data.status),
+        data.status ? {} : { status: { address: 'x' }, requeueAfterMs: 0 }
+      ),
+    });
+    await clock.advance(1_000);
+    worker.releaseChanges();
+    await worker.idle();
+    expect(seen).toEqual([undefined, { address: 'x' }]);
+  });
+
+  it('learns the outcome of a write before the next call', async () => {
+    const worker = await new Worker().connect({ timeoutMs: 500 });
+    Object.assign(worker, { heldChanges: [], losesReplies: true });
+    await worker.start();
+    await clock.advance(2_000);
+    expect(worker.status().failing).toMatchObject([{ error: { code: 'OUTCOME_UNKNOWN' } }]);
+    worker.losesReplies = false;
+    await clock.advance(5_000);
+    expect(worker.calls).toEqual(['a']);
+    worker.releaseChanges();
+    await worker.idle();
+    expect(new Set(worker.writes.map(({ commandId }) => commandId)).size).toBe(1);
+    expect(worker.status().failing).toEqual([]);
+  });
+
+  it('spreads resyncs over ten minutes', async () => {
+    for (let at = 1; at < 20; at += 1) await put(`w${at}`);
+    const times = new Set();
+    const worker = await start({ reconcile: () => void times.add(clock.now()), ttlMs: 3_600_000 });
+    await clock.advance(300_000);
+    expect(worker.calls.splice(0)).toHaveLength(20);
+    await clock.advance(300_000);
+    expect([new Set(worker.calls).size, times.size, worker.writes.length]).toEqual([20, 21, 20]);
+  });
+
+  it('passes over 9,000 records without a timer for each, and lets the event loop run', async () => {
+    for (let at = 0; at < 90; at += 1) {
+      await user.batch(
+        Array.from({ length: 100 }, (_, disk) => ({
+          command: 'PutDisk',
+          data: { name: 'a', disk: `${at}-${disk}` },
+        })),
+      );
+    }
+    const after = jest.spyOn(clock, 'after');
+    const worker = await start({ kind: 'disk' });
+    expect(worker.calls.length).toBeLessThan(1_000);
+    await worker.idle();
+    expect(worker.calls).toHaveLength(9_000);
+    expect(after.mock.calls.length).toBeLessThan(50);
+  });
+});
+
+describe('watches', () => {
+  it('map creations, changes, reloads and deletions, and supply caches', async () => {
+    await put('b', { cpu: 2 });
+    const mapped: unknown[] = [];
+    const seen: unknown[] = [];
+    const map = (record, before, cache) => {
+      mapped.push([before?.data.cpu, record?.data.cpu]);
+      return [...cache.by('cpu', '2').map(({ id }) => id), 'missing'];
+    };
+    const worker = await new Worker().connect();
+    const watch = jest.spyOn(worker.client, 'watch');
+    await worker.start({
+      indexes: { cpu: ({ data }) => `${data.cpu}` },
+      watches: [{ kind: 'machine', map, indexes: { all: () => 'all' } }],
+      reconcile: (_, { cache }) => void seen.push(cache('machine').by('all', 'all')[0]?.data.cpu),
+    });
+    for (const cpu of [1, 2]) await touchMachine(cpu).then(worker.idle);
+    worker.heldChanges = [];
+    await touchMachine(3);
+    worker.heldChanges = null;
+    (watch.mock.results[1]!.value as any).reload('TEST');
+    await worker.idle();
+    expect(worker.sent.findLast(({ watchId }) => watchId).consistency).toBe('linearizable');
+    await user.command('DeleteMachine', { name: 'm' }).then(worker.idle);
+    expect(mapped).toEqual([
+      [undefined, 1],
+      [1, 2],
+      [2, 3],
+      [3, undefined],
+    ]);
+    expect(worker.calls.slice(2)).toEqual(['b', 'b', 'b', 'b']);
+    expect(seen.slice(2)).toEqual([1, 2, 3, undefined]);
+  });
+
+  it('keep working beside a map that fails', async () => {
+    const worker = await start({ watches: [{ kind: 'machine', map: () => 'a' }, ...wakesA] });
+    await touchMachine(1).then(worker.idle);
+    expect(worker.errors).toEqual(['undefined: the map of machine must return an array of ids']);
+    expect(worker.calls).toEqual(['a', 'a']);
+  });
+});
+
+describe('the result of a call', () => {
+  it('replaces the status, and completes the generation unless it asks for another call', async () => {
+    const results = [
+      { status: { reason: 'booting', extra: { one: 1, two: 2 } }, requeueAfterMs: 500 },
+      { status: { address: 'x', dns: undefined, extra: { two: 2 } } },
+    ];
+    const worker = await start({ reconcile: () => results.shift() });
+    await clock.advance(499);
+    const { generation, ...waiting } = await read('a');
+    expect([waiting.status.reason, waiting.observedGeneration]).toEqual(['booting', undefined]);
+    await clock.advance(1);
+    expect(worker.writes).toMatchObject([
+      {},
+      { data: { observedGeneration: generation }, expect: { generation } },
+    ]);
+    await put('a', { cpu: 2 }).then(worker.idle);
+    const done = await read('a');
+    expect(done.status).toEqual({ address: 'x', extra: { two: 2 } });
+    expect(done.observedGeneration).toBe(done.generation);
+  });
+
+  it('is not written again because of defaults or the form of a time', async () => {
+    await user.command('PutJob', { name: 'j' });
+    const reconcile = () => ({ status: { at: '2030-01-01T01:00:00+01:00' } });
+    const worker = await start({ kind: 'job', reconcile, resyncMs: 100 });
+    await clock.advance(100);
+    expect([worker.calls.length, worker.writes.length, worker.errors]).toEqual([2, 1, []]);
+  });
+
+  it('may be the modified status of the record', async () => {
+    await put('a', { status: { address: 'old' } });
+    await start({
+      reconcile: ({ data }) => ({ status: Object.assign(data.status, { address: 'new' }) }),
+    });
+    expect((await read('a')).status).toEqual({ address: 'new' });
+  });
+
+  it('leaves the status fields of another reconciler alone', async () => {
+    await put('a', { status: { reason: 'old' } });
+    await start({
+      name: 'dns',
+      statusFields: ['dns'],
+      observes: false,
+      reconcile: () => ({ status: { dns: 'd' } }),
+    });
+    expect(await read('a')).not.toHaveProperty('observedGeneration');
+    await start({
+      statusFields: ['address', 'reason'],
+      reconcile: () => ({ status: { address: 'x' } }),
+    });
+    expect((await read('a')).status).toEqual({ address: 'x', dns: 'd' });
+  });
+
+  it('and its step `unchanged` miss a record that was created again', async () => {
+    const { wait, open } = gate({ status: { address: 'x' } });
+    const worker = await start({ reconcile: wait });
+    const { unchanged } = wait.mock.calls[0]![1];
+    await user.batch([unchanged]);
+    worker.heldChanges = [];
+    await remove('a');
+    for (const name of ['cloud', 'dns']) await finalize('a', name);
+    await put('a');
+    await expect(user.batch([unchanged])).rejects.toMatchObject({ code: 'PRECONDITION_FAILED' });
+    open();
+    await settle();
+    expect([worker.writes.length, (await read('a')).status]).toEqual([1, undefined]);
+    worker.releaseChanges();
+    await worker.idle();
+    expect([(await read('a')).status, worker.errors]).toEqual([{ address: 'x' }, []]);
+  });
+
+  it.each([
+    [() => ({ address: 'x' }), {}, 'address is not an option'],
+    [() => ({ requeueAfterMs: NaN }), {}, 'requeueAfterMs must be a finite number'],
+    [() => ({ status: { adress: 'x' } }), {}, 'status.adress'],
+    [() => ({ status: { dns: 'x' } }), { statusFields: ['reason'] }, 'dns is not in statusFields'],
+    [(_, { cache }) => cache('machine'), {}, 'add the kind to watches'],
+  ])('is an error for %s', async (reconcile, options, message) => {
+    const worker = await start({ reconcile, ...options });
+    expect(worker.errors).toEqual([expect.stringContaining(message)]);
+    await clock.advance(100);
+    expect(worker.calls).toEqual(['a', 'a']);
+    expect(await read('a')).not.toHaveProperty('observedGeneration');
+  });
+});
+
+describe('a deletion', () => {
+  it('gets finalize while the record owes the finalizer', async () => {
+    await remove('a');
+    const results = [{ status: { reason: 'stopping' }, requeueAfterMs: 50 }];
+    const cloud = await start({
+      finalizer: 'cloud',
+      finalize: () => results.shift(),
+      resyncMs: 99,
+    });
+    const observer = await start({ name: 'observer' });
+    const { generation, ...data } = await read('a');
+    expect(data).toMatchObject({ finalizers: ['cloud', 'dns'], status: { reason: 'stopping' } });
+    await clock.advance(1_000);
+    expect([cloud.calls, observer.calls]).toEqual([['finalize a', 'finalize a'], []]);
+    expect(cloud.writes[1]).toMatchObject({ command: 'FinalizeWorkload', expect: { generation } });
+    await start({ name: 'dns', finalizer: 'dns' });
+    expect(await read('a')).toBeUndefined();
+  });
+
+  it('repeats only the command while the record has children', async () => {
+    await user.command('PutDisk', { name: 'a', disk: 'd' });
+    await remove('a');
+    await finalize('a', 'dns');
+    const worker = await start({ finalizer: 'cloud' });
+    await clock.advance(10_000);
+    expect(worker.writes.length).toBeLessThan(10);
+    expect(worker.status().failing).toMatchObject([{ id: 'a', error: { code: 'RULE_VIOLATED' } }]);
+    await user.command('DeleteDisk', { name: 'a', disk: 'd' });
+    await clock.advance(30_000);
+    expect([await read('a'), worker.calls, worker.errors]).toEqual([undefined, ['finalize a'], []]);
+    expect(worker.status().failing).toEqual([]);
+  });
+});
+
+describe('an error', () => {
+  it('delays only its record, from 100 ms to five minutes, until the record changes', async () => {
+    const times: number[] = [];
+    const reconcile = ({ data }) => (data.cpu === 1 ? (times.push(clock.now()), fail()) : {});
+    const worker = await start({ reconcile, concurrency: 1, ttlMs: 3_600_000, resyncMs: 100_000 });
+    await put('b', { cpu: 2 }).then(worker.idle);
+    expect([worker.calls, worker.errors]).toEqual([['a', 'b'], ['a: boom']]);
+    await clock.advance(1_100_000);
+    for (let at = 0; at < 14; at += 1) {
+      const share = (times[at + 1]! - times[at]!) / Math.min(100 * 2 ** at, 300_000);
+      expect(share).toBeGreaterThan(0.5);
+      expect(share).toBeLessThan(1);
+    }
+    expect(worker.status().failing).toEqual([
+      { id: 'a', error: new Error('boom'), failures: times.length },
+    ]);
+    await put('a', { cpu: 2 }).then(worker.idle);
+    expect(worker.status().failing).toEqual([]);
+    expect(await read('a')).toHaveProperty('observedGeneration');
+  });
+
+  it('is a timeout, whose call keeps its record and counts as unfinished', async () => {
+    await remove('a');
+    const { wait, open } = gate();
+    const worker = await start({ finalizer: 'cloud', finalize: wait, timeoutMs: 200 });
+    await clock.advance(5_000);
+    expect(wait.mock.calls.map(([, { signal }]) => signal.reason.name)).toEqual(['TimeoutError']);
+    expect(worker.errors).toEqual(['a: finalize did not finish within 200 ms (timeoutMs)']);
+    open();
+    await worker.idle();
+    expect(worker.writes).toEqual([]);
+    await clock.advance(100);
+    expect((await read('a')).finalizers).toEqual(['dns']);
+  });
+});
+
+describe('the start', () => {
+  const reconcile = () => {};
+
+  it.each([
+    [
+      'workload',
+      { finalizer: 'clod' },
+      { finalize: fail },
+      'finalizers of workload are: cloud, dns',
+    ],
+    ['workload', { finalizer: 'cloud' }, {}, 'handler must have the method finalize'],
+    ['workload', {}, { finalize: fail }, 'finalizer is required'],
+    ['workload', {}, { reconcile: undefined }, 'handler must have the method reconcile'],
+    ['workload', { statusFields: ['adress'] }, {}, 'statusFields names adress'],
+    ['workload', { concurrency: 0 }, {}, 'concurrency must be an integer'],
+    ['workload', { resync: 1 }, {}, 'resync is not an option'],
+    ['workload', { watches: [{ kind: 'machine' }] }, {}, 'watches[0]: map must be a function'],
+    ['tenant', { statusFields: ['a'] }, {}, 'tenant has no field status'],
+    ['machine', { observes: true }, {}, 'machine is not declared with reconciled'],
+    [undefined, {}, {}, 'kind must be the name or the declaration'],
+  ] as any[][])('rejects %s with %j', (kind, options, handler, message) => {
+    expect(() =>
+      user.reconcile(kind as string, { name: 'r', ...options }, { reconcile, ...handler }),
+    ).toThrow(message);
+  });
+
+  it('rejects all namespaces, and one name for two kinds', () => {
+    const run = (client, kind) => () => client.reconcile(kind, { name: 'r' }, { reconcile });
+    expect(run(user.in('_all'), 'job')).toThrow('must be a single namespace');
+    run(user, 'job')();
+    run(user.in('test'), 'machine')();
+    expect(run(user, 'machine')).toThrow('name is already used by a reconciler of job');
+  });
+
+  it('waits for a declaration from the cluster', async () => {
+    const worker = await new Worker().connect({ kinds: [] });
+    jest
+      .spyOn(worker.client, 'admin')
+      .mockRejectedValueOnce(new MetadError('UNKNOWN_KIND', 'no such kind'))
+      .mockResolvedValue({ declaration: workload } as never);
+    await worker.start();
+    await expect(worker.idle()).rejects.toThrow('no such kind');
+    await clock.advance(1_000);
+    expect([worker.calls, worker.errors.length]).toEqual([['a'], 1]);
+  });
+
+  it('fails idle() if a watched kind does not exist', async () => {
+    const worker = await start({ watches: [{ kind: 'machin', map: () => [] }] });
+    await expect(worker.idle()).rejects.toThrow('machin');
+  });
+});
+
+it("works with idle() and MemoryMetad's own clock, as in an application's test", async () => {
+  const seen: unknown[] = [];
+  const reconcile = async ({ data }) => {
+    await new Promise((resolve) => setTimeout(resolve, 1));
+    seen.push(data.cpu);
+    return { requeueAfterMs: 500_000 };
+  };
+  const client = await memory.client('prod');
+  const reconciler = client.reconcile('workload', { name: 'r', ttlMs: 3_600_000 }, { reconcile });
+  await reconciler.idle();
+  for (let cpu = 2; cpu <= 10; cpu += 1) {
+    await put('a', { cpu });
+    await reconciler.idle();
+    expect(seen).toHaveLength(cpu);
+  }
+  await memory.advance(500_000);
+  await reconciler.idle();
+  expect(seen).toHaveLength(11);
+});

@@ -1,0 +1,101 @@
+// Checks the types of reconcilers. This file is compiled but never run.
+import type { KindRecord, MetadClient, ReconcileContext, ReconcileResult } from '@metad/client';
+import { Reconciler } from '@metad/client/nest/coordination';
+import { defineKind } from '@metad/kinds/custom';
+import { MachineKind, ReservationKind, WorkloadKind } from './control-plane-kinds.js';
+
+declare const metad: MetadClient;
+const name = 'provisioner';
+const handler = { reconcile() {}, finalize() {} };
+
+metad.reconcile(
+  WorkloadKind,
+  {
+    name,
+    finalizer: 'cloud',
+    statusFields: ['address'],
+    indexes: { tenant: ({ data }) => data.tenantId },
+    watches: [
+      {
+        kind: MachineKind,
+        indexes: { state: ({ data }) => data.state },
+        map: (machine, _before, workloads) =>
+          [...workloads.all()]
+            .filter(({ data }) => data.cpu <= (machine?.data.freeCpu ?? 0))
+            .map(({ id }) => id),
+      },
+      // @ts-expect-error A tenant has no such field.
+      { kind: 'tenant', map: (tenant) => [tenant?.data.cel] },
+    ],
+  },
+  {
+    async reconcile({ data }, { cache, unchanged }) {
+      await metad.batch([unchanged]);
+      // @ts-expect-error The field is misspelt.
+      void data.cpus;
+      // @ts-expect-error The kind is not watched.
+      cache(ReservationKind);
+      if (data.generation > 1) return { requeueAfterMs: 1 };
+      return { status: { address: cache(MachineKind).get('m')?.data.machine } };
+    },
+    async finalize() {},
+  },
+);
+
+// @ts-expect-error The finalizer is misspelt.
+metad.reconcile(WorkloadKind, { name, finalizer: 'clod' }, handler);
+// @ts-expect-error The status field is misspelt.
+metad.reconcile(WorkloadKind, { name, statusFields: ['adress'] }, handler);
+// @ts-expect-error The status field is misspelt.
+metad.reconcile(WorkloadKind, { name }, { reconcile: async () => ({ status: { adress: '' } }) });
+// @ts-expect-error The status field has another type.
+metad.reconcile(WorkloadKind, { name }, { reconcile: () => ({ status: { address: 1 } }) });
+// @ts-expect-error A map returns several ids.
+metad.reconcile(WorkloadKind, { name, watches: [{ kind: 'tenant', map: () => 'a' }] }, handler);
+
+const JobKind = defineKind({
+  kind: 'job',
+  about: 'A job',
+  key: ['name'],
+  fields: {
+    status: { type: 'object', fields: { phase: { type: 'enum', values: ['new', 'done'] } } },
+  },
+});
+metad.reconcile(JobKind, { name }, { reconcile: async () => ({ status: { phase: 'done' } }) });
+metad.reconcile(
+  JobKind,
+  { name },
+  {
+    async reconcile({ id }) {
+      if (id === '') return;
+      return { status: { phase: 'done' } };
+    },
+  },
+);
+// @ts-expect-error The value is misspelt.
+metad.reconcile(JobKind, { name }, { reconcile: async () => ({ status: { phase: 'don' } }) });
+
+metad.reconcile(
+  'unknown',
+  { name, statusFields: ['any'] },
+  { reconcile: ({ data }) => ({ status: { any: data['thing'] } }) },
+);
+
+@Reconciler(WorkloadKind, {
+  name,
+  watches: [{ kind: MachineKind, map: (machine) => (machine ? [machine.data.state] : []) }],
+})
+export class Provisioner {
+  reconcile(
+    { id }: KindRecord<typeof WorkloadKind>,
+    { cache }: ReconcileContext,
+  ): ReconcileResult<typeof WorkloadKind> {
+    return { status: { address: cache(MachineKind).get(id)?.data.state } };
+  }
+}
+
+// @ts-expect-error The method takes another kind.
+@Reconciler(WorkloadKind, { name })
+export class OfAnotherKind {
+  reconcile(_machine: KindRecord<typeof MachineKind>): void {}
+}
