@@ -75,7 +75,9 @@ export interface ReconcilerOptions<
   readonly observes?: boolean | undefined;
   /** Secondary indexes of the reconciled kind's cache. */
   readonly indexes?: CacheOptions<RecordFor<Kind, K>>['indexes'];
-  readonly watches?: { readonly [At in keyof Watched]: ReconcilerWatch<Kind, Watched[At], K> };
+  // Without the empty tuple, TypeScript 5.1 does not infer the kind of each watch.
+  readonly watches?:
+    readonly [] | { readonly [At in keyof Watched]: ReconcilerWatch<Kind, Watched[At], K> };
   /** Receives every error, and the id of its record if it has one. Default: a process warning. */
   readonly onError?: ((error: Error, id?: string) => void) | undefined;
 }
