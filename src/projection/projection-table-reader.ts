@@ -64,15 +64,18 @@ export class ProjectionTableReader {
    * Runs a query and reads the checkpoints in the same statement, so that both are from the same
    * moment. Throws RESTORING if the database is unreachable, the rows come from a different log, or
    * the tables have lost data. Throws INVALID_ARGUMENT for a value that does not suit its column.
+   * `joined` names a second projection that the statement reads.
    */
   async select(
     projection: string,
     text: string,
     values: readonly unknown[],
+    joined?: string,
   ): Promise<QueryRowsWithPartitionCheckpoints> {
     const serving = this.mustServe();
     const { queries, processor, incarnation, onLoss, onSwitch } = serving;
     const version = readable(serving, projection);
+    if (joined !== undefined) readable(serving, joined);
     const isChanging = !version.matchesDeclaration || !serving.isSettled();
     const written = processor.durable(projection);
     const whole = withCheckpoints(text, values.length + 1);
@@ -86,6 +89,8 @@ export class ProjectionTableReader {
         );
       }
       const kind = classifyTableError(error);
+      // The error may concern the joined table, which must not stop this projection.
+      if (kind !== null && joined !== undefined) throw restoring(reason);
       if (kind !== null) version.fault ??= { kind, reason };
       else if (isMissingSchemaObjectError(error)) onLoss(reason);
       else return;

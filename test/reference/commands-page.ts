@@ -145,6 +145,10 @@ takes the filters of the kind's own list query. [Filters and sorting](filters.md
 The row without a field holds the total. \`orMore\` is set if the query stopped counting at its
 [limit](../limits.md#queries-and-watches).
 
+\`awaits\` selects the records that wait for reconciliation or for cleanup. It scans the records that
+the other filters select. \`Browse\` then adds \`waiting: { since, orEarlier? }\` to each record, and
+\`longestFirst\` sorts by that [time](../operations/dashboard.md#find-waiting-records).
+
 \`key\` of \`GetCommandOutcome\` is the [partition key](protocol.md#partition-of-a-record) of the
 command's record.
 `;

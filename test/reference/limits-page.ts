@@ -310,6 +310,15 @@ function readRows(): Row[] {
       `${sourceConstant(counts, 'facetsMax')}; ${sourceConstant(counts, 'valuesMax')}`,
       'The rest is omitted',
     ],
+    [
+      'Waiting records whose history `Browse` searches; changes of each',
+      ['searchedRecordsMax', 'searchedChangesMax']
+        .map((name) =>
+          count(sourceConstant('libs/kinds/src/queries/search/waiting-records.ts', name)),
+        )
+        .join('; '),
+      'The waiting time has `orEarlier`',
+    ],
     ['Characters in a label selector', count(SELECTOR_LIMITS.selectorLengthMax), INVALID],
     ['Comparisons in a label selector', count(SELECTOR_LIMITS.selectorTermsMax), INVALID],
     ['Entries in a filter on labels or on a list', count(DEFAULT_API_LIMITS.labelsMax), INVALID],

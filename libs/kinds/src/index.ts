@@ -102,6 +102,15 @@ export {
   findRecordCreationCommand,
   isImplicitlyEmpty,
 } from './presentation/record-command.js';
+export {
+  awaitableWorkOf,
+  AWAITED_WORK,
+  awaitedWorkOf,
+  capacityFieldsOf,
+  capacityUsageOf,
+  owedFinalizersOf,
+} from './presentation/managed-values.js';
+export type { AwaitedWork, CapacityFields, CapacityUsage } from './presentation/managed-values.js';
 export { createMergePatch } from './presentation/merge-patch.js';
 export { toNestedRecord } from './presentation/flat-record.js';
 export { formatMetactlCommand } from './presentation/command-line.js';

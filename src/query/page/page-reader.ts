@@ -71,7 +71,12 @@ export async function readPage(
   for (;;) {
     const wanted = Math.min(chunkRows, request.limit + 1 - items.length);
     const { text, values } = buildPageStatement(query, request, after, wanted, order);
-    const read = await (history ?? model).select(query.projection, text, values);
+    const read = await (history ?? model).select(
+      query.projection,
+      text,
+      values,
+      query.joinedProjection,
+    );
     if (last) history?.requireNoGapAfter(columnsOf(order, last), horizon);
     at = at ? lower(at, read.at) : read.at;
     for (const row of read.rows) {

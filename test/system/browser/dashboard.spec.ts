@@ -11,6 +11,7 @@ import { accessibilityFaults } from './accessibility.js';
 import { missingChromium, WatchedPage } from './browser.js';
 import { Door } from './door.js';
 import { actsChapter } from './acts.js';
+import { controlPlaneChapter } from './control-plane.js';
 import { dataViewsChapter } from './data-views.js';
 import { recordsChapter } from './records.js';
 import { fill, send, trickle } from './sample-records.js';
@@ -134,6 +135,7 @@ inBrowser('the page', () => {
 recordsChapter(inBrowser, () => ({ base, cluster, desk, picture }));
 actsChapter(inBrowser, () => ({ base, cluster, desk, picture }));
 dataViewsChapter(inBrowser, () => ({ base, cluster, desk, picture }));
+controlPlaneChapter(inBrowser, () => ({ base, cluster, desk, picture }));
 
 inBrowser('commands', () => {
   it('are listed with what refused them', async () => {

@@ -27,7 +27,7 @@ const certificate = {
 };
 
 /** Waits until the table lists exactly these ids, in this order. */
-const showsIds = (page: Page, ...ids: string[]) =>
+export const showsIds = (page: Page, ...ids: string[]) =>
   page.waitForFunction(
     (wanted) =>
       [...document.querySelectorAll('tbody th')].map((cell) => cell.textContent).join() === wanted,

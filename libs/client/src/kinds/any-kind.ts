@@ -24,6 +24,7 @@ interface Selection {
   readonly kind: KindName;
   readonly id?: string;
   readonly where?: Plain;
+  readonly awaits?: 'reconciliation' | 'cleanup';
 }
 
 export interface QueriesForAllRecordKinds {
@@ -54,7 +55,10 @@ export interface QueriesForAllRecordKinds {
     params: { readonly commandId: string; readonly key: string };
     item: Plain;
   };
-  Browse: { params: Selection & { readonly order?: string }; items: Plain };
+  Browse: {
+    params: Selection & { readonly order?: string; readonly longestFirst?: boolean };
+    items: Plain;
+  };
   Facets: { params: Selection; items: Plain };
-  CountBy: { params: { readonly kind: KindName; readonly field: string }; items: Plain };
+  CountBy: { params: Selection & { readonly field: string }; items: Plain };
 }

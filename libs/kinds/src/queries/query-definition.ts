@@ -73,6 +73,8 @@ export interface ListQuery<P = never> {
   readonly partitionKey?: PartitionKeyGetter<P>;
   /** Name of the projection whose checkpoint determines how fresh the rows are. */
   readonly projection: string;
+  /** Name of a second projection that the statement reads, however stale its rows are. */
+  readonly joinedProjection?: string;
   /** The SQL `FROM` item: a view name, or a subquery with an alias. */
   readonly from: string | ((params: P, bind: BindSqlParameter) => string);
   readonly columns: string;

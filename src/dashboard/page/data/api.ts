@@ -79,7 +79,7 @@ export async function runApiQuery<Reply>(namespace: string, name: string, body: 
 export interface CommandReply {
   readonly outcome: 'applied' | 'noop' | 'duplicate';
   readonly position: string;
-  readonly record: { readonly id: string } | null;
+  readonly record: Readonly<Record<string, unknown>> | null;
 }
 
 /**

@@ -15,6 +15,15 @@ export const UNKNOWN_VALUE_TEXT = '–';
 
 export const formatCount = (value: number): string => grouped.format(value);
 
+/** A number of records. With `orMore`, the server stopped counting at its limit. */
+export interface Total {
+  readonly count: number;
+  readonly orMore?: true;
+}
+
+export const formatTotal = ({ count, orMore }: Total): string =>
+  `${formatCount(count)}${orMore ? ' or more' : ''}`;
+
 /** Formats a rate with one decimal below 10 and none above: `0.4`, `12`, `1,204`. */
 export function formatRate(perSecond: number | null): string {
   if (perSecond === null) return UNKNOWN_VALUE_TEXT;

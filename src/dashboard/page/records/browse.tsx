@@ -1,5 +1,5 @@
 import { filterNameOf, type KindDeclaration } from '@metad/kinds';
-import { formatCount } from '../parts/format.js';
+import { formatCount, formatTotal } from '../parts/format.js';
 import { Pager, usePaging } from '../parts/pager.js';
 import {
   EmptyState,
@@ -10,6 +10,7 @@ import {
 } from '../parts/parts.js';
 import { StalenessNote } from './age.js';
 import { describeCondition, withCondition } from './conditions.js';
+import { LifecycleFilter } from './lifecycle.js';
 import {
   browseRecords,
   fetchFieldValueCounts,
@@ -35,6 +36,7 @@ export function RecordBrowser({ kind, search, place }: BrowseParts) {
   if (page.fault !== undefined) {
     return (
       <div class="block">
+        {search.awaits !== undefined && <LifecycleFilter {...{ kind, search, place }} />}
         <ActiveFilters {...search} />
         <ErrorBanner>{page.fault}</ErrorBanner>
       </div>
@@ -48,9 +50,12 @@ export function RecordBrowser({ kind, search, place }: BrowseParts) {
     <div class="browse" aria-busy={page.isWaiting}>
       <FacetList {...{ kind, search }} facets={facets.answer ?? []} />
       <div class="block">
+        {kind.reconciled && <LifecycleFilter {...{ kind, search, place }} />}
         <ActiveFilters {...search} />
         {items.length === 0 ? (
-          <EmptyState title={`No ${kind.kind} here`}>
+          <EmptyState
+            title={`No ${kind.kind} here${search.awaits ? ` awaits ${search.awaits}` : ''}`}
+          >
             Try removing filters or searching all namespaces.
           </EmptyState>
         ) : (
@@ -58,9 +63,7 @@ export function RecordBrowser({ kind, search, place }: BrowseParts) {
         )}
         <Pager label="Pages of records" paging={paging} next={cursor}>
           {items.length > 0 && `${formatCount(first + 1)}–${formatCount(first + items.length)}`}
-          {items.length > 0 &&
-            total &&
-            ` of ${formatCount(total.count)}${total.orMore ? ' or more' : ''}`}
+          {items.length > 0 && total && ` of ${formatTotal(total)}`}
           {items.length > 0 && ' · '}
           <StalenessNote lagMs={lagMs} />
         </Pager>

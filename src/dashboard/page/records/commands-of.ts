@@ -1,11 +1,13 @@
 import {
   fieldAtPath,
   formFieldsFromSchema,
+  isBeingDeleted,
+  owedFinalizersOf,
   type JsonSchema,
   type KindDeclaration,
 } from '@metad/kinds';
 import type { CommandVerb } from '@metad/kinds';
-import type { RecordBody } from './diff.js';
+import { dataOf, type RecordBody } from './diff.js';
 import type { DeclaredFormField } from './form-fields.js';
 
 /** A command that changes a single record, with the form fields for its data. */
@@ -23,11 +25,22 @@ interface OpenApi {
 export async function loadCommandForms(kind: KindDeclaration): Promise<readonly CommandForm[]> {
   const answer = await fetch('/openapi.json', { cache: 'no-cache' });
   const { components } = (await answer.json()) as OpenApi;
+  return buildCommandForms(kind, components.schemas);
+}
+
+/** Builds the forms from the schemas of the commands' data, leaving out the managed fields. */
+export function buildCommandForms(
+  kind: KindDeclaration,
+  schemas: OpenApi['components']['schemas'],
+): readonly CommandForm[] {
   return Object.entries(kind.commands).flatMap(([command, verb]) => {
     const setsFields = verb === 'put' || verb === 'merge' || verb === 'patch';
-    const fields = formFieldsFromSchema(components.schemas[`${command}Data`] ?? {}).map(
-      (field) => ({ ...field, declared: setsFields ? fieldAtPath(kind, field.name) : undefined }),
-    );
+    const fields = formFieldsFromSchema(schemas[`${command}Data`] ?? {})
+      .map((field) => ({
+        ...field,
+        declared: setsFields ? fieldAtPath(kind, field.name) : undefined,
+      }))
+      .filter(({ declared }) => declared?.managed !== true);
     // A command whose data lacks the record's key fields affects many records. The dashboard offers
     // no form for such a command.
     const isAboutOne = kind.key.every((name) => fields.some((field) => field.name === name));
@@ -40,6 +53,7 @@ export async function loadCommandForms(kind: KindDeclaration): Promise<readonly 
  * is null, returns the forms of the commands that create a record.
  */
 export function applicableCommandForms(
+  kind: KindDeclaration,
   forms: readonly CommandForm[],
   record: RecordBody | null,
 ): readonly CommandForm[] {
@@ -47,9 +61,38 @@ export function applicableCommandForms(
   // If the record kind has a command that updates individual fields, offer that command instead of
   // the command that replaces the whole record.
   const isPatched = forms.some(({ verb }) => verb === 'patch');
-  return forms.filter(({ verb }) => {
+  const applicable = forms.filter(({ verb }) => {
     if (record === null) return ['merge', 'put', 'rule'].includes(verb);
     if (verb === 'transfer' || verb === 'release') return isOwned;
     return verb !== 'put' || !isPatched;
   });
+  const data = dataOf(record);
+  return isBeingDeleted(kind, data)
+    ? applicable.flatMap((form) => formDuringDeletion(kind, form, data) ?? [])
+    : applicable.filter(({ verb }) => verb !== 'finalize');
+}
+
+/** Narrows a form to what a record that is being deleted accepts. Returns null if that is nothing. */
+function formDuringDeletion(
+  kind: KindDeclaration,
+  form: CommandForm,
+  data: RecordBody,
+): CommandForm | null {
+  switch (form.verb) {
+    case 'delete':
+      return null;
+    case 'patch': {
+      const fields = form.fields.filter(({ name }) => name === 'status' || kind.key.includes(name));
+      return fields.length > kind.key.length ? { ...form, fields } : null;
+    }
+    case 'finalize': {
+      const owed = { type: 'choice', choices: owedFinalizersOf(kind, data) } as const;
+      const fields = form.fields.map((one) =>
+        one.name === 'finalizer' ? { ...one, ...owed } : one,
+      );
+      return { ...form, fields };
+    }
+    default:
+      return form;
+  }
 }

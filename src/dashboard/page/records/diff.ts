@@ -10,6 +10,9 @@ export interface FieldChange {
 
 export type RecordBody = Readonly<Record<string, unknown>>;
 
+export const dataOf = (record: RecordBody | null): RecordBody =>
+  (record?.['data'] ?? {}) as RecordBody;
+
 /**
  * Metadata fields that are left out when two versions of a record are compared, so that the
  * comparison shows only meaningful changes.

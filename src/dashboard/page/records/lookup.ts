@@ -1,13 +1,16 @@
 import {
+  awaitedWorkOf,
   keyFieldsOf,
   queryNames,
   toNestedRecord,
   type instanceKindDeclaration,
+  type KindDeclaration,
   type RecordDataOf,
 } from '@metad/kinds';
 import { ApiError, runApiQuery } from '../data/api.js';
+import type { Total } from '../parts/format.js';
 import { toWhereParameter } from './conditions.js';
-import type { RecordBody } from './diff.js';
+import { dataOf, type RecordBody } from './diff.js';
 import { loadKindDeclaration } from './kinds.js';
 import type { RecordSearch } from './record-address.js';
 
@@ -62,20 +65,18 @@ const ask = <Item>(
  * The number of listed records in which a field has a given value. If `field` is null, the count is
  * the total number of listed records.
  */
-export interface FieldValueCount {
+export interface FieldValueCount extends Total {
   readonly field: string | null;
   readonly value: string | null;
-  readonly count: number;
   /** Number of distinct values of the field. */
   readonly values: number;
-  /** Set if the server stopped counting records at its limit. `count` is then a lower bound. */
-  readonly orMore?: true;
 }
 
-const selected = ({ kind, beginning, selector, where = {} }: RecordSearch): object => ({
+const selected = ({ kind, beginning, selector, awaits, where = {} }: RecordSearch): object => ({
   kind,
   id: beginning || undefined,
   selector: selector || undefined,
+  awaits,
   where: toWhereParameter(where),
 });
 
@@ -84,7 +85,8 @@ export async function browseRecords(
   cursor: string | undefined,
   limit = recordsPerPage,
 ): Promise<ListReply<RecordBody>> {
-  const params = { ...selected(search), sort: search.order || undefined };
+  const defaultOrder = search.awaits === undefined ? {} : { longestFirst: true };
+  const params = { ...selected(search), ...(search.order ? { sort: search.order } : defaultOrder) };
   return ask(search.namespace, 'Browse', params, { limit, cursor });
 }
 
@@ -115,6 +117,28 @@ export const fetchFieldValueCounts = async (
   search: RecordSearch,
 ): Promise<readonly FieldValueCount[]> =>
   (await ask<FieldValueCount>(search.namespace, 'Facets', selected(search))).items;
+
+export const countRecords = async (search: RecordSearch): Promise<Total> =>
+  (await fetchFieldValueCounts(search)).find(({ field }) => field === null) ?? { count: 0 };
+
+/** The time since which a record awaits reconciliation or cleanup. */
+export interface Wait {
+  readonly since: string;
+  /** Set if the wait may have begun before `since`. */
+  readonly orEarlier?: true;
+}
+
+/** Returns null if the record does not wait, or if the SQL table does not show that yet. */
+export async function fetchWait(kind: KindDeclaration, record: RecordBody): Promise<Wait | null> {
+  const awaits = awaitedWorkOf(kind, dataOf(record));
+  if (awaits === null) return null;
+  if (awaits === 'cleanup') return { since: dataOf(record)['deletingAt'] as string };
+  const { namespace, id } = record;
+  const params = { kind: kind.kind, id, awaits };
+  // Among the ids that begin with the record's id, its own is listed first.
+  const [first] = (await ask<RecordBody>(String(namespace), 'Browse', params, { limit: 1 })).items;
+  return first !== undefined && first['id'] === id ? (first['waiting'] as Wait) : null;
+}
 
 /**
  * Looks up one record and its change history. The queries allow stale reads (consistency `any`), so

@@ -34,7 +34,7 @@ export function RecordActions({ kind, namespace, record }: ActsParts) {
   if (whyNot !== null) return <p class="muted small">{whyNot}</p>;
   return (
     <div class="record-acts" role="group" aria-label="What can be done">
-      {applicableCommandForms(forms, record).map((form) => (
+      {applicableCommandForms(kind, forms, record).map((form) => (
         <Button
           key={form.command}
           onClick={() => openRecordDialog(form, { kind, namespace, record })}

@@ -15,14 +15,16 @@ export interface RecordSearch {
   readonly order?: string | undefined;
   /** A label selector, such as `tier=hot,zone in (a,b)`. */
   readonly selector?: string | undefined;
+  /** Lists only the records that await `reconciliation` or `cleanup`. */
+  readonly awaits?: string | undefined;
   readonly where?: Conditions;
 }
 
 /**
- * Names of the URL parameters for the id prefix, the sort order and the label selector. The leading
- * underscore keeps them distinct from record field names.
+ * Names of the URL parameters that are not conditions. The leading underscore keeps them distinct
+ * from record field names.
  */
-const [BEGINNING, ORDER, SELECTOR] = ['_id', '_order', '_selector'] as const;
+const [BEGINNING, ORDER, SELECTOR, AWAITS] = ['_id', '_order', '_selector', '_awaits'] as const;
 
 export const serviceUrlFragment = (namespace: string, service: string): string =>
   `#/services/${encodeURIComponent(namespace)}/${encodeURIComponent(service)}`;
@@ -33,7 +35,13 @@ export const serviceUrlFragment = (namespace: string, service: string): string =
  */
 export function recordSearchToUrlFragment(search: RecordSearch): string {
   const { kind, namespace, id, beginning = '', order = '', selector = '', where = {} } = search;
-  const said = { ...where, [BEGINNING]: beginning, [ORDER]: order, [SELECTOR]: selector };
+  const said = {
+    ...where,
+    [BEGINNING]: beginning,
+    [ORDER]: order,
+    [SELECTOR]: selector,
+    [AWAITS]: search.awaits ?? '',
+  };
   const pairs = id === '' ? Object.entries(said).filter(([, value]) => value !== '') : [];
   return ['#/records', ...[kind, namespace, id, ...pairs.flat()].map(encodeURIComponent)]
     .join('/')
@@ -46,8 +54,14 @@ export function parseRecordSearch(place: readonly string[]): RecordSearch | null
   if (kind === '') return null;
   const pairs = rest.flatMap((name, at) => (at % 2 === 0 ? [[name, rest[at + 1] ?? '']] : []));
   const said = Object.fromEntries(pairs) as Record<string, string>;
-  const { [BEGINNING]: beginning, [ORDER]: order, [SELECTOR]: selector, ...where } = said;
-  return { kind, namespace, id, beginning, order, selector, where };
+  const {
+    [BEGINNING]: beginning,
+    [ORDER]: order,
+    [SELECTOR]: selector,
+    [AWAITS]: awaits,
+    ...where
+  } = said;
+  return { kind, namespace, id, beginning, order, selector, awaits, where };
 }
 
 export function decodeUrlSegment(part: string): string {

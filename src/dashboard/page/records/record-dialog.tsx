@@ -6,7 +6,7 @@ import {
   isOptionalField,
 } from '@metad/kinds';
 import type { KindDeclaration } from '@metad/kinds';
-import { ApiError, newCommandId, sendCommand, type RequestFieldError } from '../data/api.js';
+import { ApiError, newCommandId, type RequestFieldError } from '../data/api.js';
 import { writeDeniedReason } from '../data/rights.js';
 import {
   errorMessageForDisplay,
@@ -16,7 +16,7 @@ import {
 } from '../dialogs/dialog.js';
 import { LabelledFormField, TruncatedText } from '../parts/parts.js';
 import type { CommandForm } from './commands-of.js';
-import type { RecordBody } from './diff.js';
+import { dataOf, type RecordBody } from './diff.js';
 import {
   formatInput,
   isBlankAmbiguous,
@@ -24,6 +24,7 @@ import {
   type DeclaredFormField,
 } from './form-fields.js';
 import { recordSearchToUrlFragment } from './record-address.js';
+import { describeOutcome, sendRecordCommand } from './send-record-command.js';
 
 interface Target {
   readonly kind: KindDeclaration;
@@ -37,6 +38,8 @@ const DOES = {
   patch: 'Only the fields that you edit are changed.',
   put: 'Replaces the whole record with these values.',
   delete: 'Deletes the record. Its history is kept.',
+  finalize:
+    'Marks a cleanup as done without running it, so what it would remove may be left behind. The last finalizer deletes the record.',
   claim: 'Assigns an owner to the record, or extends the current owner’s lease.',
   transfer: 'Transfers the record to a new owner.',
   release: 'Removes the record’s owner.',
@@ -45,12 +48,12 @@ const DOES = {
 
 /**
  * Opens a dialog with a form for a command. The command carries the displayed record version as a
- * precondition, so it fails if the record has changed in the meantime.
+ * precondition, so it fails if someone has edited the record in the meantime.
  */
 export function openRecordDialog({ command, verb, fields }: CommandForm, target: Target): void {
   const { kind, record } = target;
   const { owner, version } = record ?? {};
-  const current = (record?.['data'] ?? {}) as RecordBody;
+  const current = dataOf(record);
   // The commands that change the owner name the current owner in `owner` or `from`.
   const values: RecordBody = GUARDED.has(verb) ? current : { ...current, owner, from: owner };
   const shown = new Map(
@@ -83,7 +86,10 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
   let attempt = { text: '', commandId: '' };
   openDialog({
     title: commandLabel(command),
-    lead: DOES[verb],
+    lead:
+      verb === 'delete' && kind.finalizers !== undefined
+        ? `Begins the deletion, which cannot be canceled. The record remains until these cleanups are done: ${kind.finalizers.join(', ')}.`
+        : DOES[verb],
     content: (faults) => (
       <>
         <Inputs {...{ ...target, fields, shown, faults }} />
@@ -96,7 +102,7 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
       </>
     ),
     submit: commandLabel(command),
-    look: verb === 'delete' ? 'danger' : 'primary',
+    look: verb === 'delete' || verb === 'finalize' ? 'danger' : 'primary',
     whyNot: writeDeniedReason(target.namespace),
     line: (form) => {
       const { faults, ...said } = requestOf(form);
@@ -109,17 +115,14 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
       // Resubmitting the same data reuses the command id, so the command cannot run twice.
       if (attempt.text !== text) attempt = { text, commandId: newCommandId() };
       const { commandId } = attempt;
-      const isBound = Object.keys(expect).length > 0;
-      const body = { commandId, data, ...(isBound && { expect }) };
-      const reply = await sendCommand(namespace, command, body).catch((error: unknown) => {
+      const request = { namespace, command, commandId, data, expect };
+      const reply = await sendRecordCommand(kind, record, request).catch((error: unknown) => {
         // The server would answer the same command id with the same rejection, so use a new id for
         // the next attempt.
         if (error instanceof ApiError && error.status < 500) attempt = { text: '', commandId: '' };
         throw error;
       });
-      showNotification(
-        `${commandLabel(command)} – ${reply.outcome === 'noop' ? 'nothing to change' : 'done'}`,
-      );
+      showNotification(describeOutcome(kind, { command, verb }, reply));
       const id = recordKeyOf(kind, data);
       const address = recordSearchToUrlFragment({ kind: kind.kind, namespace, id });
       if (location.hash === address) window.dispatchEvent(new Event('hashchange'));
@@ -159,7 +162,7 @@ function Inputs({ kind, namespace, record, fields, shown, faults }: InputsParts)
       )}
       {fields.map((field) => {
         const { name, about, declared } = field;
-        const value = (record?.['data'] as RecordBody | undefined)?.[name];
+        const value = dataOf(record)[name];
         const text = shown.get(name) ?? '';
         if (record !== null && kind.key.includes(name)) {
           return <input type="hidden" name={name} value={text} />;

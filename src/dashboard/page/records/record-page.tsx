@@ -3,7 +3,9 @@ import type * as queries from '@metad/kinds/queries';
 import { useState } from 'preact/hooks';
 import { formatDateTime } from '../parts/format.js';
 import { PageSection, EmptyState, StatusBadge } from '../parts/parts.js';
+import { RecordCapacity } from './capacity.js';
 import type { RecordBody } from './diff.js';
+import { RecordLifecycle } from './lifecycle.js';
 import type { RecordLookupResult, RecordHistoryEntry } from './lookup.js';
 import { RecordActions } from './record-actions.js';
 import { recordSearchToUrlFragment, serviceUrlFragment } from './record-address.js';
@@ -66,6 +68,7 @@ export function RecordPage(parts: RecordPageParts) {
           </a>
         )}
         {isRemoved && <StatusBadge is={['bad', 'Removed']} />}
+        {!isRemoved && kind.reconciled && <RecordLifecycle {...{ kind, record }} />}
         <RecordActions {...{ kind, namespace }} record={isRemoved ? null : record} />
       </div>
       {isShardMap && <ShardMap map={record['data'] as ShardMapData} />}
@@ -81,6 +84,7 @@ export function RecordPage(parts: RecordPageParts) {
           />
         )}
         <div class="record-column">
+          <RecordCapacity {...{ kind, record }} />
           <RelatedRecords kind={kind} namespace={namespace} id={id} />
           <PageSection title="History" aside={changes.length > 1 && form}>
             {withoutHistory !== '' && (

@@ -1,13 +1,4 @@
-import {
-  fieldPaths,
-  filterableFields,
-  isLockKind,
-  isScalarField,
-  selectorFieldOf,
-  sortableFields,
-  valueAtPath,
-  type KindDeclaration,
-} from '@metad/kinds';
+import { capacityFieldsOf, sortableFields, valueAtPath, type KindDeclaration } from '@metad/kinds';
 import { useMemo } from 'preact/hooks';
 import { formatDateTime, formatDuration } from '../parts/format.js';
 import { TruncatedText } from '../parts/parts.js';
@@ -16,14 +7,16 @@ import {
   type ColumnSortState,
   type TableColumnDefinition,
 } from '../parts/table.js';
+import { remainderCell } from './capacity.js';
+import { columnPaths, columnsOfParts } from './column-paths.js';
 import { isListedInParts } from './conditions.js';
 import { formatValue, type RecordBody } from './diff.js';
+import { LifecycleBadge, WaitingTime } from './lifecycle.js';
+import type { Wait } from './lookup.js';
 import { recordSearchToUrlFragment, type RecordSearch } from './record-address.js';
 
 type Column = TableColumnDefinition<RecordBody>;
 
-/** Maximum number of fields that get a column, not counting those that a search always shows. */
-const fieldsShown = 6;
 /** Length up to which an id or a string is never shortened. */
 const wholeCharsMax = 48;
 /** Length up to which the summary of labels, a list or a map is never shortened. */
@@ -39,7 +32,7 @@ interface RecordTableProps {
 
 /** Shows one page of records. The headers of sortable columns are links that change the order. */
 export function RecordTable({ kind, search, items }: RecordTableProps) {
-  const { order = '', namespace } = search;
+  const { order = '', namespace, awaits } = search;
   const paths = isListedInParts(kind) ? columnsOfParts(kind, items[0]) : columnPaths(kind, search);
   // Keep the same table component while the columns are unchanged. A new component would recreate
   // the header, and a clicked sort link would lose the keyboard focus.
@@ -48,9 +41,9 @@ export function RecordTable({ kind, search, items }: RecordTableProps) {
       createTableComponent(
         'Records found',
         (item) => JSON.stringify([item['namespace'], item['id'] ?? item]),
-        columnsOf(kind, paths, namespace === ''),
+        columnsOf(kind, paths, search),
       ),
-    [kind, paths.join(), namespace === ''],
+    [kind, paths.join(), namespace === '', awaits],
   );
   const sortable = sortableFields(kind);
   const orderOf = (name: string): ColumnSortState | null => {
@@ -64,35 +57,11 @@ export function RecordTable({ kind, search, items }: RecordTableProps) {
   return <Table rows={items} look="compact" orderOf={orderOf} />;
 }
 
-/**
- * Returns the paths of the fields to show as columns: indexed scalars, then other scalars, then
- * labels, lists and maps. The sort field and the labels that a selector tests always have a column.
- */
-function columnPaths(kind: KindDeclaration, { order, selector }: RecordSearch): readonly string[] {
-  const searched = [order?.replace(/^-/, ''), selector && selectorFieldOf(kind)];
-  const indexed = filterableFields(kind);
-  const leaves = fieldPaths(kind).filter(([, { type }]) => type !== 'object');
-  const scalars = leaves.filter(([, field]) => isScalarField(field)).map(([path]) => path);
-  const all = new Set([
-    ...scalars.filter((path) => indexed.includes(path)),
-    ...(kind.owner === true ? ['owner'] : []),
-    ...(isLockKind(kind.kind) ? ['fence'] : []),
-    ...scalars,
-    ...leaves.map(([path]) => path),
-  ]);
-  return [...all].filter((path, at) => at < fieldsShown || searched.includes(path));
-}
-
-/**
- * Returns the column names for shard maps and routing tables. Their lists have one row per shard or
- * route, which no declaration describes, so the names are taken from a sample row.
- */
-const columnsOfParts = ({ key }: KindDeclaration, item: RecordBody = {}): readonly string[] =>
-  Object.keys(item)
-    .filter((name) => name !== 'namespace' && !key.includes(name))
-    .slice(0, fieldsShown);
-
-function columnsOf(kind: KindDeclaration, paths: readonly string[], isOfAll: boolean): Column[] {
+function columnsOf(
+  kind: KindDeclaration,
+  paths: readonly string[],
+  search: RecordSearch,
+): Column[] {
   const link = (item: RecordBody) => {
     const [id, namespace] = [String(item['id'] ?? item[kind.key[0]]), String(item['namespace'])];
     return (
@@ -106,9 +75,20 @@ function columnsOf(kind: KindDeclaration, paths: readonly string[], isOfAll: boo
     );
   };
   const cellAt = (path: string) => (item: RecordBody) =>
-    valueCell(valueAtPath({ ...item, ...(item['data'] as object | undefined) }, path));
+    valueCell(
+      valueAtPath({ ...item, waiting: undefined, ...(item['data'] as object | undefined) }, path),
+    );
   const columns: Column[] = [['id', link]];
-  for (const path of isOfAll ? ['namespace', ...paths] : paths) columns.push([path, cellAt(path)]);
+  if (search.namespace === '') columns.push(['namespace', cellAt('namespace')]);
+  if (search.awaits !== undefined) columns.push(['waiting for', waitingCell]);
+  else if (kind.reconciled)
+    columns.push(['lifecycle', (record) => <LifecycleBadge {...{ kind, record }} />]);
+  if (search.awaits === 'cleanup') columns.push(['owed finalizers', cellAt('finalizers')]);
+  const capacities = capacityFieldsOf(kind);
+  for (const path of paths) {
+    const fields = capacities.find(({ remainder }) => remainder === path);
+    columns.push([path, fields ? (item) => remainderCell(fields, item) : cellAt(path)]);
+  }
   if (kind.ttl !== undefined) columns.push(['expires', expiryCell, 'r']);
   if (!isListedInParts(kind)) columns.push(['changed', changedCell, 'r']);
   return columns;
@@ -137,6 +117,9 @@ function summarize(value: unknown, isOutermost = false): string {
   if (isOutermost) return text;
   return isList ? `[${text}]` : `{${text}}`;
 }
+
+const waitingCell = ({ waiting }: RecordBody) =>
+  waiting !== undefined && <WaitingTime wait={waiting as Wait} />;
 
 const changedCell = ({ updatedAt }: RecordBody) =>
   typeof updatedAt === 'string' && (

@@ -1,8 +1,8 @@
 import type { KindDeclaration } from '@metad/kinds';
-import { formatCount } from '../parts/format.js';
+import { formatTotal } from '../parts/format.js';
 import { PageSection, TruncatedText } from '../parts/parts.js';
 import { loadChildKinds } from './kinds.js';
-import { browseRecords, fetchFieldValueCounts } from './lookup.js';
+import { browseRecords, countRecords } from './lookup.js';
 import { recordSearchToUrlFragment, type RecordSearch } from './record-address.js';
 import { childrenOf, parentOf } from './relations.js';
 import { useAsyncResult } from './use-answer.js';
@@ -72,14 +72,12 @@ function RecordLink({ search }: { readonly search: RecordSearch }) {
 function ListLinks({ search }: { readonly search: RecordSearch }) {
   const address = recordSearchToUrlFragment(search);
   const { answer } = useAsyncResult(
-    () =>
-      Promise.all([browseRecords(search, undefined, childrenShown), fetchFieldValueCounts(search)]),
+    () => Promise.all([browseRecords(search, undefined, childrenShown), countRecords(search)]),
     [address],
   );
   if (answer === undefined) return <a href={address}>Show all</a>;
-  const [{ items }, counts] = answer;
+  const [{ items }, total] = answer;
   if (items.length === 0) return <span class="muted">None</span>;
-  const total = counts.find(({ field }) => field === null);
   return (
     <ul>
       {items.map(({ id }) => (
@@ -91,7 +89,7 @@ function ListLinks({ search }: { readonly search: RecordSearch }) {
       ))}
       <li>
         <a class="all" href={address}>
-          Show all {total && `${formatCount(total.count)}${total.orMore ? ' or more' : ''}`}
+          Show all {formatTotal(total)}
         </a>
       </li>
     </ul>

@@ -51,7 +51,9 @@ export function SearchForm({ search, kind, kinds }: SearchFormParts) {
     // search for ids that start with the input.
     const isFiltered = selector !== '' || Object.keys(where).length > 0;
     const isWhole = keyFieldsOf(kind, id) !== null && !isFiltered;
-    const named = isWhole ? { id } : { id: '', beginning: id, where, selector, order };
+    const named = isWhole
+      ? { id }
+      : { id: '', beginning: id, where, selector, order, awaits: search.awaits };
     go({ kind: kind.kind, namespace, ...named });
   };
   const example = kind.key.map((field) => field.replace(/Id$/, '')).join('/');

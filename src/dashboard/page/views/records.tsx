@@ -7,6 +7,7 @@ import { RecordKindTable } from '../records/kind-table.js';
 import { fetchRecordKinds, findBuiltInKind, loadKindDeclaration } from '../records/kinds.js';
 import { RecordActions } from '../records/record-actions.js';
 import {
+  decodeUrlSegment,
   recordSearchToUrlFragment,
   parseRecordSearch,
   type RecordSearch,
@@ -30,7 +31,7 @@ export function RecordsPage({ place }: { readonly place: readonly string[] }) {
         <Heading title="Records">Choose a kind to see its records.</Heading>
         {kinds.fault && <ErrorBanner>{kinds.fault}</ErrorBanner>}
         {kinds.answer ? (
-          <RecordKindTable kinds={kinds.answer} />
+          <RecordKindTable kinds={kinds.answer} namespace={decodeUrlSegment(place[3] ?? '')} />
         ) : (
           <LoadingIndicator what="the kinds" />
         )}

@@ -2,6 +2,7 @@ import type { RecordBody } from '@metad/contract';
 import { toApiRecordBody } from '@metad/state-machine';
 import { formatIsoTime, type RecordChange, type StoredRecord } from '@metad/eventsourcing';
 import {
+  awaitedWorkOf,
   buildFieldReader,
   buildRecordPredicate,
   instanceKindDeclaration,
@@ -105,10 +106,12 @@ const PARTS: Readonly<Record<string, List>> = { 'shard-map': shards, 'routing-ta
 
 const countBy =
   (kinds: readonly KindDeclaration[]): List =>
-  (records, { kind, field, id = '', where, selector }) => {
+  (records, { kind, field, id = '', where, selector, awaits }) => {
     const declaration = kinds.find((one) => one.kind === kind) as KindDeclaration;
     const filter = { ...(where as Params), [UNAMBIGUOUS_SELECTOR_PARAMETER]: selector };
-    const rows = (PARTS[kind as string] ?? recordRows(declaration))(records, filter).filter(
+    const selected: Records = (name) =>
+      records(name).filter(({ value }) => isWanted(awaitedWorkOf(declaration, value), awaits));
+    const rows = (PARTS[kind as string] ?? recordRows(declaration))(selected, filter).filter(
       ({ key }) =>
         key
           .slice(1)

@@ -1,11 +1,14 @@
-import { collectFieldErrors, type FieldError } from '@metad/contract';
+import { ALL_NAMESPACES, collectFieldErrors, type FieldError } from '@metad/contract';
 import { z } from 'zod';
 import {
+  awaitableWorkOf,
+  AWAITED_WORK,
   columnNameForField,
   selectorFieldOf,
   selectorParameterOf,
   sortableFields,
   sortParameterOf,
+  type AwaitedWork,
   type KindDeclaration,
 } from '../../index.js';
 import { nonEmptyTextSchema } from '../../rules/fields.js';
@@ -20,6 +23,14 @@ import {
 import { selectorSchema } from './filter-schemas.js';
 import { chooseSortField, sortParamSchema } from './sorting.js';
 import { kindParamSchema } from './history-queries.js';
+import {
+  awaitsSqlCondition,
+  LONGEST_WAIT_FIRST,
+  WAITING_COLUMNS,
+  waitingRowsSql,
+  waitingTimeOf,
+  waitNeedsHistory,
+} from './waiting-records.js';
 import { queriesForKind } from '../coded-queries.js';
 
 type Kinds = readonly KindDeclaration[];
@@ -33,6 +44,8 @@ export interface RecordFilterParams {
   /** Filters, with the same names as the parameters of the kind's list query. */
   readonly where?: Data | undefined;
   readonly selector?: string | undefined;
+  /** Selects the records that wait for this work. */
+  readonly awaits?: AwaitedWork | undefined;
 }
 
 interface Browsing extends RecordFilterParams {
@@ -40,6 +53,8 @@ interface Browsing extends RecordFilterParams {
   readonly sort?: string | undefined;
   /** Field to sort by, omitting the records that lack the field. */
   readonly order?: string | undefined;
+  /** True to sort by the waiting time. Needs `awaits`. */
+  readonly longestFirst?: boolean | undefined;
 }
 
 export const findKindDeclaration = (kinds: Kinds, name: string): KindDeclaration =>
@@ -57,11 +72,12 @@ export const recordFilterParamSchemas = (kinds: Kinds) => ({
   id: nonEmptyTextSchema.optional(),
   where: z.record(z.string(), z.unknown()).optional(),
   selector: selectorSchema.optional(),
+  awaits: z.enum(AWAITED_WORK).optional(),
 });
 
 export function validateRecordFilterParams(
   kinds: Kinds,
-  { kind: name, where = {}, selector }: RecordFilterParams,
+  { kind: name, where = {}, selector, awaits }: RecordFilterParams,
 ): FieldError[] {
   const kind = findKindDeclaration(kinds, name);
   const errors = collectFieldErrors(listQueryForKind(kind).params, where, 'where');
@@ -72,6 +88,13 @@ export function validateRecordFilterParams(
   if (selector !== undefined && selectorFieldOf(kind) === null) {
     errors.push({ field: 'selector', reason: `needs a labels field, which ${name} does not have` });
   }
+  if (awaits !== undefined && !awaitableWorkOf(kind).includes(awaits)) {
+    const option = awaits === 'cleanup' ? 'finalizers' : 'reconciled';
+    errors.push({
+      field: 'awaits',
+      reason: `needs the option ${option}, which ${name} does not have`,
+    });
+  }
   return errors;
 }
 
@@ -81,10 +104,10 @@ export function addValidationIssues(context: z.RefinementCtx, faults: readonly F
   }
 }
 
-/** Returns the SQL conditions for a selection's id prefix, filters and selector. */
+/** Returns the SQL conditions for a selection. */
 export function recordFilterSqlConditions(
   kind: KindDeclaration,
-  { id = '', where = {}, selector }: Omit<RecordFilterParams, 'kind'>,
+  { id = '', where = {}, selector, awaits }: Omit<RecordFilterParams, 'kind'>,
   bind: BindSqlParameter,
 ): string[] {
   const filters: Readonly<Record<string, SqlFilter>> = listQueryForKind(kind).filters;
@@ -95,6 +118,7 @@ export function recordFilterSqlConditions(
   return [
     ...conditions.filter((condition) => condition !== ''),
     ...(id === '' ? [] : idPrefixConditions(listQueryForKind(kind), id, bind)),
+    ...(awaits === undefined ? [] : [awaitsSqlCondition(kind, awaits)]),
   ];
 }
 
@@ -130,15 +154,29 @@ export const buildBrowseRecordsQuery = (kinds: Kinds): QueryDefinition =>
         ...recordFilterParamSchemas(kinds),
         sort: nonEmptyTextSchema.optional(),
         order: nonEmptyTextSchema.optional(),
+        longestFirst: z.boolean().optional(),
       })
       .superRefine((given, context) => {
         addValidationIssues(context, validateRecordFilterParams(kinds, given));
         addValidationIssues(context, validateSort(findKindDeclaration(kinds, given.kind), given));
       }),
-    choose: ({ kind }) => browseQueryForKind(findKindDeclaration(kinds, kind)),
+    choose: ({ kind: name, awaits }, namespace) => {
+      const kind = findKindDeclaration(kinds, name);
+      return awaits === undefined
+        ? browseQueryForKind(kind)
+        : browseWaitingRecords(kind, awaits, namespace);
+    },
   });
 
-function validateSort(kind: KindDeclaration, { sort, order }: Browsing): FieldError[] {
+function validateSort(
+  kind: KindDeclaration,
+  { sort, order, awaits, longestFirst }: Browsing,
+): FieldError[] {
+  if (longestFirst === true && (awaits === undefined || (sort ?? order) !== undefined)) {
+    return [
+      { field: 'longestFirst', reason: 'needs awaits, and cannot be combined with sort or order' },
+    ];
+  }
   if (sort === undefined && order === undefined) return [];
   if (sort !== undefined && order !== undefined) {
     return [{ field: 'order', reason: 'cannot be combined with sort' }];
@@ -161,7 +199,8 @@ function browseQueryForKind(kind: KindDeclaration): ListQuery {
     partitionKey: (namespace, { where = {} }) =>
       list.partitionKey?.(namespace, where as never) ?? null,
     order: list.order,
-    sortField: ({ where = {}, sort, order }) => {
+    sortField: ({ where = {}, sort, order, longestFirst }) => {
+      if (longestFirst === true) return LONGEST_WAIT_FIRST;
       const field = chooseSortField(kind, where, sort ?? order);
       return field && order !== undefined ? { ...field, mayBeMissing: false } : field;
     },
@@ -170,9 +209,33 @@ function browseQueryForKind(kind: KindDeclaration): ListQuery {
       id: (id: string, bind) => toSql({ id }, bind),
       where: (where: Data, bind) => toSql({ where }, bind),
       selector: (selector: string, bind) => toSql({ selector }, bind),
+      awaits: () => '',
+      longestFirst: () => '',
       sort: () => '',
       order: (order: string) => `"${columnNameForField(order.replace(/^-/, ''))}" IS NOT NULL`,
     },
     toItem: (row) => list.toItem(row, {} as never),
   });
+}
+
+/** Returns the variant of `Browse` that lists the waiting records with their waiting times. */
+function browseWaitingRecords(
+  kind: KindDeclaration,
+  work: AwaitedWork,
+  namespace: string,
+): ListQuery {
+  const browse = browseQueryForKind(kind);
+  return {
+    ...browse,
+    ...(waitNeedsHistory(kind, work) && { joinedProjection: 'history' }),
+    from: (selection: Browsing, bind) => {
+      // Filter here as well, so that only selected records count toward the history search's limit.
+      const conditions = recordFilterSqlConditions(kind, selection, bind);
+      if (namespace !== ALL_NAMESPACES) conditions.push(`namespace = ${bind(namespace)}`);
+      const rows = `${browse.from as string} WHERE ${conditions.join(' AND ')}`;
+      return waitingRowsSql(kind, work, rows, bind);
+    },
+    columns: `${browse.columns}, ${WAITING_COLUMNS}`,
+    toItem: (row, params) => ({ ...browse.toItem(row, params), waiting: waitingTimeOf(row) }),
+  };
 }

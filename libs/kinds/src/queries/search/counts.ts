@@ -67,7 +67,7 @@ export const buildCountByFieldQuery = (kinds: Kinds): QueryDefinition =>
         order: ['namespace', 'value'],
         // The cursors of release 0.2 hold the value without the prefix.
         upgradeCursor: (keys) => keys.with(1, String(keys[1]).replace(/^[^=]/, '=$&')),
-        filters: { kind: none, field: none, id: none, where: none, selector: none },
+        filters: { kind: none, field: none, id: none, where: none, selector: none, awaits: none },
         toItem: ({ namespace, value, count }) => ({
           namespace,
           value: value === '' ? null : (value as string).slice(1),
@@ -135,7 +135,13 @@ function facetsOf(kind: KindDeclaration, namespace: string) {
     columns: 'namespace, field, place, value, count, "values"',
     order: ['namespace', 'field', 'place'],
     integers: { place: valuesMax },
-    filters: { kind: () => `place <= ${valuesMax}`, id: none, where: none, selector: none },
+    filters: {
+      kind: () => `place <= ${valuesMax}`,
+      id: none,
+      where: none,
+      selector: none,
+      awaits: none,
+    },
     toItem: ({ field, value, count, values }) =>
       field === ''
         ? { field: null, count, ...(count === rowsMax && { orMore: true }) }

@@ -1,0 +1,102 @@
+import {
+  awaitableWorkOf,
+  awaitedWorkOf,
+  owedFinalizersOf,
+  type AwaitedWork,
+  type KindDeclaration,
+} from '@metad/kinds';
+import { useMemo } from 'preact/hooks';
+import { formatDateTime, formatDuration, formatTotal } from '../parts/format.js';
+import { StatusBadge, type StatusLabel } from '../parts/parts.js';
+import { dataOf, type RecordBody } from './diff.js';
+import { countRecords, fetchWait, type Wait } from './lookup.js';
+import { recordSearchToUrlFragment, type RecordSearch } from './record-address.js';
+import { useAsyncResult } from './use-answer.js';
+
+interface RecordProps {
+  readonly kind: KindDeclaration;
+  readonly record: RecordBody;
+}
+
+const LABELS: Readonly<Record<AwaitedWork, StatusLabel>> = {
+  reconciliation: ['accent', 'Awaits reconciliation'],
+  cleanup: ['warn', 'Awaits cleanup'],
+};
+
+export function LifecycleBadge({ kind, record }: RecordProps) {
+  const data = dataOf(record);
+  // A record has no generation while its kind is gaining the option `reconciled`.
+  if (data['generation'] === undefined) return null;
+  const work = awaitedWorkOf(kind, data);
+  return <StatusBadge is={work === null ? ['ok', 'Reconciled'] : LABELS[work]} />;
+}
+
+/**
+ * Renders how long a record had waited when it was read. The time does not count on, because the
+ * page would not notice the end of the wait.
+ */
+export function WaitingTime({ wait }: { readonly wait: Wait }) {
+  const { since, orEarlier } = wait;
+  const waitedMs = useMemo(() => Date.now() - Date.parse(since), [wait]);
+  return (
+    <time
+      dateTime={since}
+      title={`Since ${formatDateTime(since)}${orEarlier ? ' or earlier' : ''}`}
+    >
+      {orEarlier && 'at least '}
+      {formatDuration(waitedMs)}
+    </time>
+  );
+}
+
+/** Says on a record's page what the record waits for, and for how long. */
+export function RecordLifecycle({ kind, record }: RecordProps) {
+  const { answer: wait, isWaiting } = useAsyncResult(() => fetchWait(kind, record), [record]);
+  const owed = owedFinalizersOf(kind, dataOf(record));
+  return (
+    <p class="lifecycle small">
+      <LifecycleBadge {...{ kind, record }} />
+      {wait && !isWaiting && (
+        <span>
+          Waiting for <WaitingTime wait={wait} />.
+        </span>
+      )}
+      {owed.length > 0 && (
+        <span>
+          The record is being deleted. Owed finalizers: <b>{owed.join(', ')}</b>.
+        </span>
+      )}
+    </p>
+  );
+}
+
+interface LifecycleFilterProps {
+  readonly kind: KindDeclaration;
+  readonly search: RecordSearch;
+  /** The records are counted again whenever this value changes. */
+  readonly place: unknown;
+}
+
+/** Renders the links that narrow a search to the waiting records, with their counts. */
+export function LifecycleFilter({ kind, search, place }: LifecycleFilterProps) {
+  const choices = awaitableWorkOf(kind);
+  const { answer: totals = [] } = useAsyncResult(
+    () => Promise.all(choices.map((awaits) => countRecords({ ...search, awaits }))),
+    [place],
+  );
+  const linkTo = (awaits: AwaitedWork | undefined) => ({
+    class: 'button slim',
+    href: recordSearchToUrlFragment({ ...search, awaits }),
+    'aria-current': awaits === search.awaits,
+  });
+  return (
+    <nav class="switch" aria-label="Lifecycle">
+      <a {...linkTo(undefined)}>All</a>
+      {choices.map((awaits, at) => (
+        <a key={awaits} {...linkTo(awaits)}>
+          Awaiting {awaits} <span class="muted num">{totals[at] && formatTotal(totals[at])}</span>
+        </a>
+      ))}
+    </nav>
+  );
+}
