@@ -69,7 +69,15 @@ export type {
   RecordKeyFieldsOf,
   PutCommandDataOf,
   RecordDataOf,
+  FinalizerOf,
+  ListFilterOf,
+  ManagedByMetad,
+  PreconditionOf,
+  VerbDataOf,
+  WatchFilterOf,
+  WithOptionalManagedFields,
 } from './data-types.js';
+export type { AnyKindDeclaration, CustomCommandDataOf, DeclarationOf } from './submitted-kind.js';
 export {
   filterableFields,
   filterNameOf,
@@ -125,6 +133,7 @@ export {
   COMPARISON_OPERATORS,
   fieldOfFilter,
   hasSelectorSyntax,
+  isComparison,
   isFilterableField,
   isSelectorParameter,
   parseFilter,

@@ -54,6 +54,7 @@ export {
 } from './dynamic/kind-changes.js';
 export { withoutRemovedDefaults } from './removed-fields.js';
 export {
+  findLevel4DeclarationFeature,
   findRichDeclarationFeature,
   RICH_DECLARATIONS_FEATURE_LEVEL,
 } from './dynamic/declaration-level.js';
@@ -67,6 +68,6 @@ export type {
   RejectedKindDeclarationChange,
   RawKindDeclaration,
 } from './dynamic/active-kinds.js';
-export { expectsOwnershipTtl, normalizePreconditions } from './expectation.js';
+export { expectsComparison, expectsOwnershipTtl, normalizePreconditions } from './expectation.js';
 export { shardsMax } from './shard-map/shard-map.commands.js';
 export { markChangesWithoutHistory, markRecordsWithoutHistory } from './without-history.js';
