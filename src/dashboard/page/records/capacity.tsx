@@ -24,7 +24,7 @@ export function remainderCell(fields: CapacityFields, record: RecordBody) {
       <span class="remainder num">
         <span>{formatCount(usage.free)}</span>
         <UsageMeter name={fields.capacity} {...usage} />
-        <span class="muted small">{describeUsage(usage)}</span>
+        <span class="muted">{describeUsage(usage)}</span>
       </span>
     )
   );

@@ -6,6 +6,7 @@ import { LabelledFormField, PageSection, StatusBadge, type StatusLabel } from '.
 import { createTableComponent } from '../parts/table.js';
 import { useKindCounts, type KindCounts } from './kind-counts.js';
 import { recordSearchToUrlFragment } from './record-address.js';
+import { runSearch } from './run-search.js';
 
 interface RecordKindTableProps {
   readonly kinds: readonly KindSummary[];
@@ -41,7 +42,7 @@ export function RecordKindTable({ kinds, namespace }: RecordKindTableProps) {
 function chooseNamespace(event: TargetedSubmitEvent<HTMLFormElement>): void {
   event.preventDefault();
   const namespace = (new FormData(event.currentTarget).get('namespace') as string).trim();
-  location.hash = recordSearchToUrlFragment({ kind: '', namespace, id: '' });
+  runSearch({ kind: '', namespace, id: '' });
 }
 
 type KindRow = KindSummary & Partial<KindCounts> & { readonly namespace: string };

@@ -23,7 +23,7 @@ import {
   placeholderOf,
   type DeclaredFormField,
 } from './form-fields.js';
-import { recordSearchToUrlFragment } from './record-address.js';
+import { runSearch } from './run-search.js';
 import { describeOutcome, sendRecordCommand } from './send-record-command.js';
 
 interface Target {
@@ -123,10 +123,7 @@ export function openRecordDialog({ command, verb, fields }: CommandForm, target:
         throw error;
       });
       showNotification(describeOutcome(kind, { command, verb }, reply));
-      const id = recordKeyOf(kind, data);
-      const address = recordSearchToUrlFragment({ kind: kind.kind, namespace, id });
-      if (location.hash === address) window.dispatchEvent(new Event('hashchange'));
-      else location.hash = address;
+      runSearch({ kind: kind.kind, namespace, id: recordKeyOf(kind, data) });
     },
   });
 }

@@ -14,6 +14,7 @@ import { useState } from 'preact/hooks';
 import { LabelledFormField } from '../parts/parts.js';
 import { OPERATOR_SYMBOLS, operatorsOf, withCondition } from './conditions.js';
 import { recordSearchToUrlFragment, type RecordSearch } from './record-address.js';
+import { runSearch } from './run-search.js';
 
 interface SearchFormParts {
   readonly search: RecordSearch;
@@ -32,12 +33,6 @@ const PARTS: Readonly<Record<string, readonly string[]>> = {
 
 /** The record search form. Submitting it changes the URL fragment, which runs the search. */
 export function SearchForm({ search, kind, kinds }: SearchFormParts) {
-  const go = (next: RecordSearch): void => {
-    const address = recordSearchToUrlFragment(next);
-    // Repeating a search does not change the URL, so fire the event manually to reload the results.
-    if (location.hash === address) window.dispatchEvent(new Event('hashchange'));
-    else location.hash = address;
-  };
   const send = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
@@ -54,7 +49,7 @@ export function SearchForm({ search, kind, kinds }: SearchFormParts) {
     const named = isWhole
       ? { id }
       : { id: '', beginning: id, where, selector, order, awaits: search.awaits };
-    go({ kind: kind.kind, namespace, ...named });
+    runSearch({ kind: kind.kind, namespace, ...named });
   };
   const example = kind.key.map((field) => field.replace(/Id$/, '')).join('/');
   const filters =
@@ -76,7 +71,7 @@ export function SearchForm({ search, kind, kinds }: SearchFormParts) {
         <select
           value={kind.kind}
           onChange={({ currentTarget: { value } }) =>
-            go({ kind: value, namespace: search.namespace, id: '' })
+            runSearch({ kind: value, namespace: search.namespace, id: '' })
           }
         >
           {[...names].map((each) => (

@@ -21,7 +21,7 @@ import { useAsyncResult } from '../records/use-answer.js';
  */
 export function RecordsPage({ place }: { readonly place: readonly string[] }) {
   const search = parseRecordSearch(place);
-  const kinds = useAsyncResult(fetchRecordKinds, [search === null]);
+  const kinds = useAsyncResult(fetchRecordKinds, [search === null && place]);
   // The declarations of built-in kinds ship with the page and need no request.
   const asked = useAsyncResult(() => loadKindDeclaration(search?.kind ?? 'tenant'), [search?.kind]);
   const kind = findBuiltInKind(search?.kind ?? '') ?? asked.answer;
