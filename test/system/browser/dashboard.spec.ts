@@ -135,7 +135,6 @@ inBrowser('the page', () => {
 recordsChapter(inBrowser, () => ({ base, cluster, desk, picture }));
 actsChapter(inBrowser, () => ({ base, cluster, desk, picture }));
 dataViewsChapter(inBrowser, () => ({ base, cluster, desk, picture }));
-controlPlaneChapter(inBrowser, () => ({ base, cluster, desk, picture }));
 
 inBrowser('commands', () => {
   it('are listed with what refused them', async () => {
@@ -162,6 +161,8 @@ inBrowser('commands', () => {
     expect(names).toEqual([]);
   });
 });
+
+controlPlaneChapter(inBrowser, () => ({ base, cluster, desk, picture }));
 
 inBrowser('a rebuild', () => {
   it('is begun, paused, resumed and seen to its end by keyboard alone', async () => {
