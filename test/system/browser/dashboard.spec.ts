@@ -11,6 +11,7 @@ import { accessibilityFaults } from './accessibility.js';
 import { missingChromium, WatchedPage } from './browser.js';
 import { Door } from './door.js';
 import { actsChapter } from './acts.js';
+import { controlPlaneChapter } from './control-plane.js';
 import { dataViewsChapter } from './data-views.js';
 import { recordsChapter } from './records.js';
 import { fill, send, trickle } from './sample-records.js';
@@ -160,6 +161,8 @@ inBrowser('commands', () => {
     expect(names).toEqual([]);
   });
 });
+
+controlPlaneChapter(inBrowser, () => ({ base, cluster, desk, picture }));
 
 inBrowser('a rebuild', () => {
   it('is begun, paused, resumed and seen to its end by keyboard alone', async () => {

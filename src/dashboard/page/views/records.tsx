@@ -7,6 +7,7 @@ import { RecordKindTable } from '../records/kind-table.js';
 import { fetchRecordKinds, findBuiltInKind, loadKindDeclaration } from '../records/kinds.js';
 import { RecordActions } from '../records/record-actions.js';
 import {
+  decodeUrlSegment,
   recordSearchToUrlFragment,
   parseRecordSearch,
   type RecordSearch,
@@ -20,7 +21,7 @@ import { useAsyncResult } from '../records/use-answer.js';
  */
 export function RecordsPage({ place }: { readonly place: readonly string[] }) {
   const search = parseRecordSearch(place);
-  const kinds = useAsyncResult(fetchRecordKinds, [search === null]);
+  const kinds = useAsyncResult(fetchRecordKinds, [search === null && place]);
   // The declarations of built-in kinds ship with the page and need no request.
   const asked = useAsyncResult(() => loadKindDeclaration(search?.kind ?? 'tenant'), [search?.kind]);
   const kind = findBuiltInKind(search?.kind ?? '') ?? asked.answer;
@@ -30,7 +31,7 @@ export function RecordsPage({ place }: { readonly place: readonly string[] }) {
         <Heading title="Records">Choose a kind to see its records.</Heading>
         {kinds.fault && <ErrorBanner>{kinds.fault}</ErrorBanner>}
         {kinds.answer ? (
-          <RecordKindTable kinds={kinds.answer} />
+          <RecordKindTable kinds={kinds.answer} namespace={decodeUrlSegment(place[3] ?? '')} />
         ) : (
           <LoadingIndicator what="the kinds" />
         )}
