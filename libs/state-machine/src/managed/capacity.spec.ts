@@ -2,6 +2,7 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { recordHash } from '@metad/eventsourcing';
 import { validateCommand } from '@metad/kinds/rules';
 import { checkRecordBytesPerCommand } from '../checks/work.js';
+import { findBlockingRecords } from '../records/constraint-violations.js';
 import { machine, partitionWith, reservation, resultOf } from '../testing/control-plane.js';
 
 const m1 = { machine: 'm1' };
@@ -148,6 +149,17 @@ describe('a remainder', () => {
     const expired = log.expire();
     expect(expired).toBeGreaterThan(0);
     expect(expired).toBeLessThan(100);
+  });
+
+  it('does not hide its record from the paused check of a stricter declaration', () => {
+    const { log } = withMachine(1);
+    log.send('PutMachine', { machine: 'm2', cpu: 10 });
+    const fields = { ...machine.fields, cpu: { type: 'integer', min: 0, max: 5 } };
+    log.kinds({ type: 'ApplyKind', written: { ...machine, fields } });
+    const scan = findBlockingRecords(log.machine, log.machine.kinds.registry.kind('machine')!);
+    scan.next();
+    log.send('PutReservation', { machine: 'm2', name: 'a', cpu: 1 });
+    expect([...scan].filter(Boolean)).toMatchObject([{ id: 'm2' }]);
   });
 
   it('is kept without reading the other children, also when another option changes', () => {

@@ -57,25 +57,19 @@ export function* findBlockingRecords(
  * the scan safely, because new writes are already checked against the pending declaration.
  * A field that holds its default does not block its own removal.
  */
-export function* findConstraintViolations(
-  store: RecordStore,
-  { kind, declaration, next }: KindDefinition,
-): Scan {
+export function findConstraintViolations(store: RecordStore, definition: KindDefinition): Scan {
+  const { declaration, next } = definition;
   // A default that the change replaces is stored first, so that default must be valid afterwards.
   const keepsDefaults = next && replacesDefault(declaration, next.declaration);
   const withDefaults = createFieldDefaultsApplier(declaration);
   const asChanged = (value: JsonRecordData, after: KindDeclaration): JsonRecordData =>
     withoutRemovedDefaults(keepsDefaults ? withDefaults(value) : value, declaration, after);
-  for (const record of store.records(kind)) {
-    const { namespace, key: id } = record;
-    if (store.get(kind, namespace, id)?.version !== record.version) yield null;
-    else if (next === null) yield { namespace, id, reason: 'is there' };
-    else {
-      const value = next ? asChanged(record.value, next.declaration) : record.value;
-      const refusal = store.checkConstraints({ ...record, value }, false);
-      yield refusal && { namespace, id, reason: refusal.message };
-    }
-  }
+  // A newer version is checked too, because a change of managed fields alone runs no constraint.
+  return scan(store, definition, (record) => {
+    if (next === null) return 'is there';
+    const value = next ? asChanged(record.value, next.declaration) : record.value;
+    return store.checkConstraints({ ...record, value }, false)?.message ?? null;
+  });
 }
 
 /**

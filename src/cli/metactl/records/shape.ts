@@ -1,4 +1,12 @@
-import { queryNames, toNestedRecord, type KindDeclaration } from '@metad/kinds';
+import {
+  awaitedWorkOf,
+  DELETION_FIELDS,
+  GENERATION_FIELDS,
+  owedFinalizersOf,
+  queryNames,
+  toNestedRecord,
+  type KindDeclaration,
+} from '@metad/kinds';
 import { UsageError } from '../../errors.js';
 import {
   fieldColumn,
@@ -46,23 +54,37 @@ export function flattenRecord(record: OutputTableRow): OutputTableRow {
 }
 
 /** Derives table columns from a kind declaration, with the long fields last. */
-function columnsOfRecords({ fields, owner }: KindDeclaration): OutputTableColumn[] {
+function columnsOfRecords(kind: KindDeclaration): OutputTableColumn[] {
+  const { fields, owner } = kind;
   const isLong = (name: string): boolean =>
     ['labels', 'json', 'map', 'object'].includes(fields[name]?.type ?? '');
   const column = (name: string): OutputTableColumn => ({
     title: name,
     of: (row) => (row['data'] as OutputTableRow | undefined)?.[name] ?? row[name],
   });
-  const names = Object.keys(fields);
+  const names = Object.keys(fields).filter(
+    (name) => !(fields[name]?.managed && (name in GENERATION_FIELDS || name in DELETION_FIELDS)),
+  );
   return [
     fieldColumn('namespace'),
     { title: 'id', of: (row) => toNestedRecord(row)['id'] },
     ...names.filter((name) => !isLong(name)).map(column),
     ...(owner === true ? [fieldColumn('owner')] : []),
+    ...(kind.reconciled ? [awaitsColumn(kind)] : []),
     fieldColumn('version'),
     ...names.filter(isLong).map(column).map(markColumnToTruncateFirst),
   ];
 }
+
+/** Summarizes the generations and finalizers of a record, such as `cleanup: cloud,dns`. */
+const awaitsColumn = (kind: KindDeclaration): OutputTableColumn => ({
+  title: 'awaits',
+  of: (row) => {
+    const data = flattenRecord(row);
+    const work = awaitedWorkOf(kind, data);
+    return work === 'cleanup' ? `cleanup: ${owedFinalizersOf(kind, data).join(',')}` : work;
+  },
+});
 
 /**
  * Splits a record id into its key fields: `acme/db-1` becomes `{tenantId: 'acme', resourceId:
