@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { EraseReply, RetentionCheckReply, TrimReply } from '@metad/contract';
-import { Rejection } from '../deployment.js';
+import { Rejection, tolerate } from '../deployment.js';
 import { KEYS, recordsOf, splitKey, type Change } from '../model.js';
 import type { Step, World } from '../step.js';
 import { deleteRecord } from './records.js';
@@ -35,15 +35,19 @@ export const RETENTION_STEPS: readonly Step[] = [
 
 async function trim(world: World, extent: string): Promise<void> {
   const { deployment, model } = world;
-  const { targets } = await model.update(async ({ changes }) => {
+  const trimmed = await model.update(async ({ changes }) => {
     const kept = changes.filter(({ history }) => history === 'kept');
     const spared = extent === 'half' ? kept.slice(Math.ceil(kept.length / 2)) : [];
     const before = spared[0] ? new Date(spared[0].sentAt - 2).toISOString() : 'now';
     // As in metactl, a dry run limits the trim. A request that arrives late then removes no more.
-    const { items } = await deployment.until('the trim is planned', () =>
-      deployment.admin<TrimReply>('retention.trim', { before, dryRun: true }),
+    const plan = await deployment.until('the trim is planned', () =>
+      deployment
+        .admin<TrimReply>('retention.trim', { before, dryRun: true })
+        .catch(tolerate(...(before === 'now' ? [] : ['POSITION_COMPACTED']))),
     );
-    const upTo = items.map(({ partition, horizon }) => ({ partition, horizon }));
+    // A restored log may begin with a snapshot that no earlier time can be compared with.
+    if (plan === null) return null;
+    const upTo = plan.items.map(({ partition, horizon }) => ({ partition, horizon }));
     const reply = await deployment.until('the trim is accepted', () =>
       deployment.admin<TrimReply>('retention.trim', { before, upTo }),
     );
@@ -54,7 +58,7 @@ async function trim(world: World, extent: string): Promise<void> {
     assert(lost.length === 0, `the trim before ${before} removed ${JSON.stringify(lost)}`);
     return reply;
   });
-  await untilRemoved(world, targets);
+  if (trimmed !== null) await untilRemoved(world, trimmed.targets);
 }
 
 /** Deletes and erases a record or a namespace, and waits until the erasure is complete. */
