@@ -1,5 +1,5 @@
 import { DEFAULT_API_LIMITS, MAX_FIELD_ERRORS, type ErrorCode } from '@metad/contract';
-import { MAX_TTL_MS, MIN_TTL_MS, SELECTOR_LIMITS } from '@metad/kinds';
+import { DELETION_FIELDS, MAX_TTL_MS, MIN_TTL_MS, SELECTOR_LIMITS } from '@metad/kinds';
 import {
   DECLARATION_LIMITS,
   MAX_FILLED_DEFAULTS_BYTES,
@@ -79,6 +79,16 @@ function applicationRows(): Row[] {
   const ofClient = (file: string, name: string): number =>
     sourceConstant(`libs/client/src/${file}.ts`, name);
   return [
+    [
+      'Concurrent calls of a reconciler (`concurrency`)',
+      `${ofClient('reconcile/reconcile-loop', 'concurrencyDefault')} by default; at most ${count(ofClient('reconcile/check-reconciler', 'concurrencyMax'))}`,
+      'Further records wait',
+    ],
+    [
+      'Delay before a reconciler retries a record',
+      `${ofClient('reconcile/reconcile-loop', 'retryMsMin')} ms, doubling up to ${seconds(ofClient('reconcile/reconcile-loop', 'retryMsMax'))}`,
+      'The retries continue at that interval',
+    ],
     [
       'Distinct warnings of one client',
       count(ofClient('client-core', 'warningsMax')),
@@ -207,7 +217,7 @@ function recordRows(): Row[] {
   const ttlDays = MAX_TTL_MS / (24 * 3_600_000);
   return [
     [
-      'Data of a record',
+      'Data of a record, without its managed fields',
       bytes(DEFAULT_API_LIMITS.recordBytesMax),
       error('TOO_LARGE', 'recordBytesMax'),
     ],
@@ -251,6 +261,12 @@ function kindRows(): Row[] {
     ['SQL columns of a kind', form('columnsMax'), INVALID],
     ['Fields in a key, index or unique constraint', '8', INVALID],
     ['Indexes of a kind; unique constraints of a kind', `${form('indexesMax')} each`, INVALID],
+    ['Finalizers of a kind', count(DELETION_FIELDS.finalizers.max), INVALID],
+    [
+      'Kinds that a dry run of `kind.apply` assumes',
+      count(sourceConstant('src/admin/kind.operations.ts', 'assumedKindsMax')),
+      INVALID,
+    ],
     ['Values of an enum', form('valuesMax'), INVALID],
     ['`max` of a list or a map', `${form('listMax')}; ${listMax} by default for a list`, INVALID],
     ['`maxLength` of a string', `${form('textLengthMax')} characters`, INVALID],
@@ -581,6 +597,11 @@ function fileRows(): Row[] {
     ['Command data (`metactl cmd -f`)', bytes(FILE_BYTES_MAX.commandData), error('TOO_LARGE')],
     ['Kind declarations', bytes(FILE_BYTES_MAX.kinds), rejected],
     ['CRDs or a JSON Schema', bytes(FILE_BYTES_MAX.schemas), rejected],
+    [
+      'Past versions of a record that `metactl apply` searches for the version in a file',
+      count(sourceConstant('src/cli/metactl/declarative/stored-record.ts', 'pastVersionsMax')),
+      'The version counts as stale',
+    ],
     ['One file of `metactl apply`', bytes(ofApply('documentFileBytesMax')), rejected],
     [
       'All files of `metactl apply`',

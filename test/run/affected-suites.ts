@@ -13,7 +13,8 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'libs/kinds/': /kind|filters|one-line|test\/property/,
   'libs/projection/': /projection-|tables|sql/,
   'libs/raft/': /raft-|simulation|test\/contract|kill-loop|disk|leader-moves|replica-moves/,
-  'libs/state-machine/': /test\/property|once-only|clock|guarded|upgrade|releases\/compatibility/,
+  'libs/state-machine/':
+    /test\/property|managed-fields|once-only|clock|guarded|upgrade|releases\/compatibility/,
   'migrations/': /projection-(entities|.*schema)|sql|upgrade/,
   'src/admin/': /cli-verbs|member|retention|eras|conformance|operators/,
   'src/application/': /application|event-handlers|operators/,
@@ -38,6 +39,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'src/testing/': /own-kinds/,
   'src/transport/': /broker|permissions|regained|renewed|topology|account-import/,
   'src/watch/': /watch|event-feed|caches/,
+  'test/contract/managed-fields': /managed-fields|conformance\/contract|application-modules/,
   'test/operators/': /operators/,
   'tools/dev-cluster/': /launcher|cli-postgres|pglite|broker\.|first-start/,
   'tools/packages/': /installed|client-package|publish/,
