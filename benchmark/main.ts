@@ -25,6 +25,7 @@ import { recovery } from './measures/lifecycle/recovery.js';
 import { restart } from './measures/lifecycle/restart.js';
 import { members } from './measures/lifecycle/members.js';
 import { tenants } from './measures/tenants.js';
+import { transactions } from './measures/transactions.js';
 import { takeOver } from './projection/take-over.js';
 import { versus } from './measures/versus.js';
 import { lists } from './projection/lists.js';
@@ -50,6 +51,7 @@ const usage = `usage: npm run bench -- <what> [options]
   own-kind                a dynamic kind compared with a built-in kind
   capacity                reservations compared with plain puts, under many parents and under one
   reconciler              the delay of a reconciler's calls, its initial pass and its restart
+  transactions            transactions over two partitions, compared with writes and with etcd's Txn
   backup                  throughput during a backup of a million records, and the restore time
   retention               disk use over ten retention periods
   trimming                throughput with a retention policy, compared with none
@@ -75,7 +77,8 @@ options
   --no-projections        metad without SQL
   --partitions N          user partitions of metad (8)
   --rounds N              rounds in versus (5), coordination and placement (3) and trimming (6),
-                          in capacity (5) and baseline (10), kills in failover and take-over (20)
+                          in capacity and transactions (5) and baseline (10),
+                          kills in failover and take-over (20)
   --node PATH             the \`node\` binary that runs metad (24 or newer, if available)`;
 
 type Measure = (options: VersusOptions, argument: string) => Promise<Report | FigureReport | null>;
@@ -97,6 +100,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   'own-kind': ownKind,
   capacity,
   reconciler,
+  transactions,
   backup,
   retention,
   trimming,

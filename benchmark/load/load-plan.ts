@@ -13,7 +13,9 @@ export type Arrival =
    */
   | { readonly kind: 'open'; readonly perSecond: number; readonly outstandingMax: number };
 
-export type Operation = 'insert' | 'put' | 'get';
+export type Operation = 'insert' | 'put' | 'get' | 'transact';
+
+export type RecordPair = readonly [number, number];
 
 /** Describes one measurement interval that a load process is to run. */
 export interface LoadPlan {
@@ -24,6 +26,8 @@ export interface LoadPlan {
   readonly warmupSeconds: number;
   /** Number of records. Requests pick one at random; `insert` writes each once, in order. */
   readonly records: number;
+  /** The records that `transact` writes. No two outstanding requests use the same pair. */
+  readonly pairs?: readonly RecordPair[];
   readonly valueBytes: number;
   /** Processes whose CPU time, including that of their children, counts as server CPU time. */
   readonly serverPids: readonly number[];

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { seededRandom } from '@metad/foundation';
-import type { PeerClient } from '../peers/peer.js';
+import type { Done, PeerClient } from '../peers/peer.js';
 import { Histogram } from './histogram.js';
-import type { LoadPlan, LoadResult } from './load-plan.js';
+import type { LoadPlan, LoadResult, RecordPair } from './load-plan.js';
 import { Pacer } from './pacer.js';
 import { ProcessorUse } from './processor-use.js';
 
@@ -21,6 +21,7 @@ class LoadRun {
   private readonly histogram = new Histogram();
   private readonly random = seededRandom(1);
   private readonly filler: string;
+  private readonly freePairs: RecordPair[];
   private sequence = 0;
   private outstanding = 0;
   private failed = 0;
@@ -33,6 +34,7 @@ class LoadRun {
     private readonly plan: LoadPlan,
   ) {
     this.filler = 'v'.repeat(Math.max(0, plan.valueBytes - 16));
+    this.freePairs = [...(plan.pairs ?? [])];
     this.sequence = Date.now() * 1_000;
   }
 
@@ -105,7 +107,18 @@ class LoadRun {
     // Every value is unique, so the store cannot treat a write as a no-op.
     const value = this.sequence.toString(36).padStart(16, '0') + this.filler;
     if (this.plan.operation === 'put') this.client.put(record, value, done);
+    else if (this.plan.operation === 'transact') this.transact(value, done);
     else this.client.insert(record, value, done);
+  }
+
+  private transact(value: string, done: Done): void {
+    if (!this.client.transact) throw new Error('this client has no transactions');
+    const pair = this.freePairs.shift();
+    if (!pair) throw new Error('the plan has fewer pairs than outstanding requests');
+    this.client.transact(pair, value, (error) => {
+      this.freePairs.push(pair);
+      done(error);
+    });
   }
 
   private settle(error: Error | null, intendedAt: number): void {

@@ -27,6 +27,8 @@ export interface PeerClient {
   /** Writes a record that may not exist yet. */
   insert(record: number, value: string, done: Done): void;
   put(record: number, value: string, done: Done): void;
+  /** Writes several records atomically, on the condition that all of them exist. */
+  transact?(records: readonly number[], value: string, done: Done): void;
   /** Reads a record with the strongest consistency that the store offers; see `guarantees`. */
   get(record: number, done: Done): void;
   close(): Promise<void>;

@@ -152,6 +152,30 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'transactions',
+    title: 'Transactions',
+    method:
+      'Each transaction checks that two of 1,024 records exist and writes both. In metad, which runs ' +
+      'without tables, the two records are in different partitions. etcd has a single log, in which ' +
+      'a `Txn` is one entry. The results are medians of five rounds of 1 s, and each round also ' +
+      'measures plain writes of the same records.\n\n' +
+      '- **Latency:** one request is outstanding.\n' +
+      '- **Distinct keys:** 256 requests are outstanding, and no two transactions share a key.\n' +
+      '- **Hot key:** 16 transactions are outstanding, and all of them share one key.',
+    figures: [
+      ['metad: latency', 'Latency, metad', 'ms'],
+      ['etcd: latency', 'Latency, etcd', 'ms'],
+      ['metad: relative latency', 'Latency in write latencies, metad', ''],
+      ['etcd: relative latency', 'Latency in write latencies, etcd', ''],
+      ['metad: rate', 'Distinct keys, metad', 'per second'],
+      ['etcd: rate', 'Distinct keys, etcd', 'per second'],
+      ['metad: relative rate', 'Distinct keys relative to writes, metad', ''],
+      ['etcd: relative rate', 'Distinct keys relative to writes, etcd', ''],
+      ['metad: rate on a hot key', 'Hot key, metad', 'per second'],
+      ['etcd: rate on a hot key', 'Hot key, etcd', 'per second'],
+    ],
+  },
+  {
     what: 'look-ups',
     title: 'Lookups by key',
     method:

@@ -1,9 +1,10 @@
 import type { Done, PeerAddress, PeerClient } from '../peer.js';
 import { GrpcSession } from './grpc-session.js';
-import { bytesField, grpcFrame, parseFields } from './protobuf.js';
+import { bytesField, grpcFrame, parseFields, varintField } from './protobuf.js';
 
 const PUT = '/etcdserverpb.KV/Put';
 const RANGE = '/etcdserverpb.KV/Range';
+const TXN = '/etcdserverpb.KV/Txn';
 const STATUS = '/etcdserverpb.Maintenance/Status';
 
 /**
@@ -24,9 +25,9 @@ export async function connectEtcd(address: PeerAddress): Promise<PeerClient> {
   };
   const call = (path: string, message: Buffer, done: Done): void => {
     const session = next();
-    session.call(path, message, (error) => {
+    session.call(path, message, (error, body) => {
       if (error && !session.usable) away.set(session, performance.now() + 1_000);
-      done(error);
+      done(path === TXN && body ? txnError(body) : error);
     });
   };
   const put = (record: number, value: string, done: Done): void =>
@@ -34,9 +35,28 @@ export async function connectEtcd(address: PeerAddress): Promise<PeerClient> {
   return {
     insert: put,
     put,
+    transact: (records, value, done) => call(TXN, txnRequest(records, value), done),
     get: (record, done) => call(RANGE, grpcFrame(bytesField(1, `bench/k${record}`)), done),
     close: async () => sessions.forEach((session) => session.close()),
   };
+}
+
+/** Encodes a `TxnRequest` that puts each key if the versions of all keys are greater than 0. */
+function txnRequest(records: readonly number[], value: string): Buffer {
+  const keys = records.map((record) => `bench/k${record}`);
+  const nested = (field: number, ...fields: Buffer[]): Buffer =>
+    bytesField(field, Buffer.concat(fields));
+  const greater = varintField(1, 1);
+  const comparisons = keys.map((key) => nested(1, greater, bytesField(3, key), varintField(4, 0)));
+  const puts = keys.map((key) =>
+    bytesField(2, nested(2, bytesField(1, key), bytesField(2, value))),
+  );
+  return grpcFrame(...comparisons, ...puts);
+}
+
+function txnError(response: Buffer): Error | null {
+  const hasSucceeded = parseFields(response.subarray(5)).get(2) === 1n;
+  return hasSucceeded ? null : new Error('a comparison of the transaction failed');
 }
 
 /** Returns the leader's URL, its number from 1 to 3 and its term, or null if there is no leader. */

@@ -31,7 +31,7 @@ export async function connectMetad(address: PeerAddress): Promise<PeerClient> {
   const { partitions = 8, kind = 'item', namespace: own = namespace } = address.settings ?? {};
   const written = benchRecords[kind as BenchKind];
   const partitionOf = owners(Number(partitions), kind as BenchKind, String(own));
-  const { command, query } = leadersOf(requester, partitionOf);
+  const { command, query, partitions: ofTenant } = leadersOf(requester, partitionOf);
   const tenantsUsed = Math.min(Number(address.settings?.['tenants'] ?? tenants), tenants);
   const ids = commandIds();
   const brief = address.settings?.['replies'] === 'brief' ? '"brief":true,' : '';
@@ -43,9 +43,28 @@ export async function connectMetad(address: PeerAddress): Promise<PeerClient> {
       `${brief}"data":${JSON.stringify(data)}}`;
     command[tenant]?.ask(body, done);
   };
+  const transact = (records: readonly number[], value: string, done: Done): void => {
+    const commands = records.map((record) => ({
+      command: written.put,
+      data: written.data(
+        tenantOf(record % tenantsUsed),
+        `r${record}`,
+        nodeNameOfRecord(record),
+        value,
+      ),
+      expect: { exists: true },
+    }));
+    const body =
+      `{"commandId":"${ids()}","namespace":"${own}","command":"Transaction",` +
+      `${brief}"data":${JSON.stringify({ commands })}}`;
+    // The leader of the lowest partition coordinates a transaction.
+    const home = Math.min(...records.map((record) => ofTenant[record % tenantsUsed] as number));
+    command[ofTenant.indexOf(home)]?.ask(body, done);
+  };
   return {
     insert: put,
     put,
+    transact,
     get: (record, done) => {
       const tenant = record % tenantsUsed;
       const body =
@@ -105,14 +124,18 @@ function errorsIn(message: Msg, length: number): (Error | null)[] {
 function leadersOf(
   requester: InboxRequester,
   partitionOf: (tenant: string) => number,
-): { command: Leader[]; query: Leader[] } {
+): { command: Leader[]; query: Leader[]; partitions: number[] } {
   const subjects = createNatsSubjectBuilders('metad.v1');
   const owners = Array.from({ length: tenants }, (_, tenant) => partitionOf(`t${tenant}`));
   const leaders = (subjectOf: (partition: number) => string): Leader[] => {
     const all = new Map(owners.map((owner) => [owner, new Leader(requester, subjectOf(owner))]));
     return owners.map((owner) => all.get(owner) as Leader);
   };
-  return { command: leaders(subjects.leaderCommand), query: leaders(subjects.leaderQuery) };
+  return {
+    command: leaders(subjects.leaderCommand),
+    query: leaders(subjects.leaderQuery),
+    partitions: owners,
+  };
 }
 
 /** Returns the partition of a record. Requires `loadKeyHashFunction()`, which `connectMetad` calls. */
