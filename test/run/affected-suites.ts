@@ -41,6 +41,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'src/watch/': /watch|event-feed|caches/,
   'test/contract/managed-fields': /managed-fields|conformance\/contract|application-modules/,
   'test/operators/': /operators/,
+  'test/system/releases/transaction-upgrade': /upgrade/,
   'tools/dev-cluster/': /launcher|cli-postgres|pglite|broker\.|first-start/,
   'tools/packages/': /installed|client-package|publish/,
   'package.json': /installed|cli-prepare/,

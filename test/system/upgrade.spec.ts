@@ -1,8 +1,10 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import type * as ClientModule from '@metad/client';
 import type { MetactlRun } from '../fixtures/cli/metactl.js';
-import { eventually } from '../fixtures/eventually.js';
+import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { LoadPace } from '../fixtures/load-pace.js';
 import { describeWith } from '../fixtures/needs.js';
 import {
@@ -12,10 +14,11 @@ import {
   missingHistory,
 } from '../fixtures/releases.js';
 import { TestCluster } from '../fixtures/cluster/test-cluster.js';
+import { TransactionUpgrade } from './releases/transaction-upgrade.js';
 
-// Upgrades three nodes of each release one by one while a client writes, with one downgrade
-// in between. The current code runs with an extra feature level injected, so that there is always a
-// level to raise.
+// Upgrades three nodes of each release one by one, with one downgrade in between, while the release's
+// client and the current one write. The current code runs with an extra feature level injected, so
+// that there is always a level to raise.
 
 const members = ['n1', 'n2', 'n3'];
 /** The pause between commands limits how many records are read back at the end. */
@@ -33,6 +36,7 @@ type Release = 'earlier' | 'later';
 const pace = new LoadPace();
 let cluster: TestCluster;
 let earlier: string;
+let releasedClient: ClientModule.MetadClient;
 const launch = (name: string, release: Release) =>
   release === 'earlier'
     ? cluster.launch(name, { program: earlier })
@@ -48,21 +52,35 @@ async function roll(release: Release, ...names: string[]): Promise<void> {
 
 const metactl = (...args: string[]): Promise<MetactlRun> => cluster.metactl(args);
 
-function testUpgradeFrom(commit: string): void {
+function testUpgradeFrom(commit: string, featureLevel: number | null): void {
   beforeEach(async () => {
     cluster = await TestCluster.open({ nodes: members });
-    earlier = (await buildRelease(commit)).node;
+    const build = await buildRelease(commit);
+    earlier = build.node;
     for (const name of members) launch(name, 'earlier');
     await cluster.ready(...members);
+    const { MetadClient } = (await import(pathToFileURL(build.client).href)) as typeof ClientModule;
+    releasedClient = await MetadClient.connect({
+      servers: cluster.broker.url,
+      subjectPrefix: cluster.broker.prefix,
+      namespace: cluster.namespace,
+      timeoutMs: patienceMs,
+    });
   }, buildTimeoutMs);
-  afterEach(() => cluster.close());
+  afterEach(async () => {
+    await releasedClient?.close();
+    await cluster.close();
+  });
 
   it('upgrades, downgrades and upgrades, and raises the level once all nodes support it', async () => {
+    const bank =
+      featureLevel === 3 ? await TransactionUpgrade.start(cluster, releasedClient) : null;
     let isOver = false;
     let written = 0;
     const writing = (async (): Promise<void> => {
       for (; !isOver; written += 1) {
-        await cluster.client.command('PlaceTenant', { tenantId: `t-${written}`, cell: 'eu-1' });
+        const client = written % 2 === 0 ? releasedClient : cluster.client;
+        await client.command('PlaceTenant', { tenantId: `t-${written}`, cell: 'eu-1' });
         await sleep(pauseMs);
         await pace.next();
       }
@@ -71,8 +89,10 @@ function testUpgradeFrom(commit: string): void {
     await roll('later', 'n1', 'n2');
     const refused = await metactl('cluster', 'level', '--raise');
     expect(refused).toMatchObject({ code: 4, err: expect.stringMatching(/n3 \(metad .*does not/) });
+    await bank?.expectRejectedByMixedNodes();
     await roll('earlier', 'n2');
     await roll('later', 'n2', 'n3');
+    await bank?.expectRejectedByLevel();
     const backup = join(cluster.folder, 'backup');
     const raised = await metactl('cluster', 'level', '--raise', '--backup', backup);
     expect(raised).toMatchObject({
@@ -80,11 +100,17 @@ function testUpgradeFrom(commit: string): void {
       out: expect.stringMatching(/was raised from \d+ to \d+/),
     });
 
+    await bank?.writeBesideTransactions();
+
     await cluster.stop('n3');
     const older = launch('n3', 'earlier');
     expect(await pace.slowlyDuring(older.exited())).toBe(1);
     expect(older.text).toMatch(/cannot read feature level \d .*: upgrade this node to/);
     await pace.slowlyDuring(launch('n3', 'later').ready());
+
+    await bank?.expectUniqueValues();
+    await bank?.expectLockHandovers();
+    await bank?.expectWatchedChanges();
 
     isOver = true;
     await writing;
@@ -102,8 +128,8 @@ function testUpgradeFrom(commit: string): void {
   });
 }
 
-for (const { name, commit } of inPlaceReleases) {
+for (const { name, commit, featureLevel } of inPlaceReleases) {
   describeWith(missingHistory(commit), `a rolling upgrade from release ${name}`, () =>
-    testUpgradeFrom(commit),
+    testUpgradeFrom(commit, featureLevel),
   );
 }
