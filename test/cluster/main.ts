@@ -33,6 +33,7 @@ async function runOnce(options: RunOptions): Promise<keyof typeof EXIT> {
   for (const [name, count] of Object.entries(findings.counts).sort()) {
     say(`${name}: ${count.answered} answered, ${count.unknown} unknown, ${count.failed} failed`);
   }
+  for (const [name, { count }] of Object.entries(findings.coverage)) say(`${name} ${count}`);
   const { verdict, reasons } = judge(findings);
   for (const reason of reasons.slice(0, shownMax)) say(`- ${reason}`);
   if (reasons.length > shownMax) say(`- and ${reasons.length - shownMax} more`);
@@ -59,5 +60,6 @@ async function detectsPlantedBugs(options: RunOptions): Promise<boolean> {
 
 main().catch((error: unknown) => {
   say(`${error instanceof Error ? error.message : String(error)}\n${usage}`);
-  process.exitCode = 2;
+  // Clients that were not closed would try to reconnect for ever.
+  process.exit(2);
 });

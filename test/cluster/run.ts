@@ -9,11 +9,13 @@ import { DATABASE_FAULT_KINDS, FAULT_KINDS } from './nemesis/fault.js';
 import { MemberChanges } from './nemesis/member-changes.js';
 import { Nemesis, unsupportedFaults } from './nemesis/nemesis.js';
 import { planFaults } from './nemesis/plan.js';
+import { ReplicaMoves } from './nemesis/replica-moves.js';
 import type { RunOptions } from './run-options.js';
 import { MUTATIONS } from './plants/mutations.js';
 import { packageRoot } from './process/metad-node.js';
 import { Cluster } from './topology/cluster.js';
 import { Administration } from './verify/administration.js';
+import { checkBank } from './verify/bank.js';
 import { checkHistory, checkLogs, type LogCheckResult } from './verify/check-history.js';
 import { checkLists } from './verify/lists.js';
 import { LogCollector } from './verify/log-collector.js';
@@ -23,8 +25,10 @@ import { rebuildAll } from './verify/rebuild.js';
 import { awaitConvergence } from './verify/settled.js';
 import { checkTables, projectionsCaughtUp } from './verify/tables.js';
 import { checkWatches } from './verify/watches.js';
+import { bankNamespace } from './workload/bank-client.js';
+import { Bank } from './workload/bank.js';
 import { LeaseWorkload, leaseTtlMs } from './workload/lease-workload.js';
-import { ALL_KINDS } from './workload/subject.js';
+import { ALL_KINDS, namespace } from './workload/subject.js';
 import { WatchWorkload } from './workload/watch-workload.js';
 import { Workload } from './workload/workload.js';
 
@@ -33,6 +37,8 @@ const subjectsAtOnce = 12;
 const pauseMsMax = 40;
 const timeoutMs = 4_000;
 const leaseEndMs = 2_000;
+const transfersMin = 20;
+const racesMin = 5;
 
 /** Starts a cluster, runs the workload under faults, and returns the results of all checks. */
 export async function runCluster(
@@ -72,9 +78,10 @@ async function exercise(
   say: (line: string) => void,
 ): Promise<Findings> {
   const { seed, partitions } = options;
+  const brokerUrls = cluster.brokers.map((broker) => broker.url);
   const workload = new Workload({
     seed,
-    brokerUrls: cluster.brokers.map((broker) => broker.url),
+    brokerUrls,
     map: PartitionMap.withEqualRanges(partitions),
     kinds: ALL_KINDS,
     workers,
@@ -82,20 +89,43 @@ async function exercise(
     pauseMsMax,
     timeoutMs,
   });
-  const watches = new WatchWorkload();
-  await watches.start(cluster.brokers.map((broker) => broker.url));
+  const watches = [new WatchWorkload(namespace), new WatchWorkload(bankNamespace)];
+  await Promise.all(watches.map((one) => one.start(brokerUrls)));
   const logs = new LogCollector(administration, options.nodes, partitions);
   logs.start();
+  const bank = await Bank.start(
+    brokerUrls,
+    administration,
+    workload.history,
+    seededRandom(seed + 2),
+  );
   workload.start();
-  const leases = new LeaseWorkload(cluster.brokers.map((broker) => broker.url));
+  const leases = new LeaseWorkload(brokerUrls);
   leases.start();
   const nemesis = new Nemesis(cluster, administration, say);
   const members = new MemberChanges(cluster, administration, seededRandom(seed + 1), say);
   if (options.changeMembers) members.start();
+  const moves = new ReplicaMoves(
+    cluster.nodes.map(({ name }) => name),
+    administration,
+    seededRandom(seed + 3),
+  );
+  const movesReplicas =
+    !options.changeMembers && options.replicas !== 'all' && options.replicas < options.nodes;
+  if (movesReplicas) moves.start();
   const faults = nemesis.carryOut(plan(cluster, options, say));
   await Promise.all([faults, sleep(options.minutes * 60_000)]);
   const violations = await members.stop();
   if (options.changeMembers) say(`members removed and added again ${members.completed}`);
+  await moves.stop();
+  const coverage = {
+    'transfers across partitions': {
+      count: bank.transfers.transfersAcrossPartitions,
+      min: transfersMin,
+    },
+    'races for a unique value': { count: bank.logins.decidedRaces, min: racesMin },
+    ...(movesReplicas && { 'replica moves': { count: moves.completed, min: 1 } }),
+  };
   say('healing');
   try {
     // Healing restarts stopped nodes, but a node must survive a database fault without a restart.
@@ -103,11 +133,14 @@ async function exercise(
       nemesis.lookForTheDead();
     await cluster.heal();
     await nemesis.resumeProjections();
-    await Promise.all([workload.stop(), leases.stop()]);
+    await Promise.all([workload.stop(), leases.stop(), bank.stop()]);
+    // Wait for leases to expire. Expiry writes log entries, and a leader change adds a grace period.
+    const leasesExpired = sleep(2 * leaseTtlMs + leaseEndMs);
+    if (movesReplicas) await nemesis.unpinVoters();
     if (options.replicas !== 'all')
       await awaitEvenPlacement(administration, options, options.replicas);
-    // Wait for leases to expire. Expiry writes log entries, and a leader change adds a grace period.
-    await sleep(2 * leaseTtlMs + leaseEndMs);
+    await leasesExpired;
+    await bank.finish();
     violations.push(
       ...(await awaitConvergence(administration, options.nodes, workload.history.acknowledged)),
     );
@@ -115,23 +148,26 @@ async function exercise(
   } catch (error) {
     violations.push(`after healing: ${String(error)}`);
   }
-  await Promise.all([workload.stop(), leases.stop(), logs.stop()]);
+  await Promise.all([workload.stop(), leases.stop(), bank.stop(), logs.stop()]);
+  await bank.client.close();
   violations.push(...checkLeases(leases.grants, leaseTtlMs));
   say(`leases granted or renewed ${leases.grants.length}`);
   const { internalFaults } = workload.history;
   if (internalFaults > 0) violations.push(`${internalFaults} replies reported an internal error`);
-  const histories = checkHistory(workload.history);
+  const histories = checkHistory(workload.history, bank.logins);
   const folded = checkLogs(workload.history, logs, partitions);
   if (violations.length === 0) {
-    violations.push(...(await checkProjections(cluster, administration, options, folded.records)));
-  }
-  if (violations.length === 0) {
-    violations.push(...(await checkWatches(cluster, watches.logs)));
-    say(
-      `changes received by each watch ${watches.logs.map(({ changes }) => changes.length).join(', ')}`,
+    violations.push(
+      ...(await checkProjections(cluster, administration, options, folded.records, bank)),
     );
   }
-  await watches.stop();
+  for (const one of watches) {
+    if (violations.length === 0) violations.push(...(await checkWatches(cluster, one)));
+    const counts = one.logs.map(({ changes }) => changes.length);
+    say(`changes received by each watch of ${one.namespace} ${counts.join(', ')}`);
+    await one.stop();
+  }
+  violations.push(...bank.client.violations, ...bank.transfers.violations);
   if (violations.length === 0) {
     say('cutting power to all nodes and erasing one disk');
     violations.push(...(await loseADisk(cluster, administration, workload.history.acknowledged)));
@@ -141,6 +177,7 @@ async function exercise(
     violations: [...violations, ...nemesis.troubles, ...histories.violations, ...folded.violations],
     doubts: histories.doubts,
     counts: Object.fromEntries(workload.history.tally()),
+    coverage,
   };
 }
 
@@ -149,17 +186,23 @@ async function checkProjections(
   administration: Administration,
   { nodes }: RunOptions,
   records: LogCheckResult['records'],
+  bank: Bank,
 ): Promise<string[]> {
   try {
     await projectionsCaughtUp(administration, nodes);
     const faults = [
       ...(await checkTables(cluster, records)),
+      ...(await checkBank(cluster, bank)),
       ...(await checkLists(administration, nodes, records)),
     ];
     if (faults.length > 0) return faults;
     // Tables maintained during the faults must equal tables rebuilt from the log.
     const rebuilt = await rebuildAll(administration, 0);
-    return [...rebuilt, ...(await checkTables(cluster, records))];
+    return [
+      ...rebuilt,
+      ...(await checkTables(cluster, records)),
+      ...(await checkBank(cluster, bank)),
+    ];
   } catch (error) {
     return [`projections: ${String(error)}`];
   }

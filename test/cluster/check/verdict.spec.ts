@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { judge } from './verdict.js';
 
 const busy = { answered: 500, unknown: 20, failed: 10 };
-const clean = { violations: [], doubts: [], counts: { AssignResource: busy } };
+const clean = { violations: [], doubts: [], counts: { AssignResource: busy }, coverage: {} };
 
 describe('the verdict of a run', () => {
   it('is PASS when enough operations were answered and there is no violation', () => {
@@ -38,6 +38,19 @@ describe('the verdict of a run', () => {
     const mostly = { AssignResource: { answered: 300, unknown: 900, failed: 0 } };
     expect(judge({ ...clean, counts: few }).verdict).toBe('NO PASS');
     expect(judge({ ...clean, counts: mostly }).verdict).toBe('NO PASS');
+  });
+
+  it('is PASS when the few operations of a rare type were all lost', () => {
+    const counts = { AssignResource: busy, DropShardMap: { answered: 0, unknown: 1, failed: 2 } };
+    expect(judge({ ...clean, counts }).verdict).toBe('PASS');
+  });
+
+  it('is NO PASS when too little was committed', () => {
+    const coverage = { transfers: { count: 3, min: 20 }, races: { count: 5, min: 5 } };
+    expect(judge({ ...clean, coverage })).toEqual({
+      verdict: 'NO PASS',
+      reasons: ['only 3 transfers, but a pass needs 20'],
+    });
   });
 
   it('is NO PASS when a check was inconclusive', () => {

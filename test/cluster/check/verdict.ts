@@ -5,6 +5,8 @@ export interface Findings {
   /** Descriptions of checks that were inconclusive or could not run. Any entry prevents a pass. */
   readonly doubts: readonly string[];
   readonly counts: Readonly<Record<string, OperationCount>>;
+  /** How often the events that the run is meant to test happened before healing. */
+  readonly coverage: Readonly<Record<string, { readonly count: number; readonly min: number }>>;
 }
 
 export interface OperationCount {
@@ -22,15 +24,20 @@ export interface RunVerdict {
 export const answeredMin = 200;
 const answeredShareMin = 0.3;
 const rejectionsWithoutSuccessMax = 100;
+/** All operations of a rare type can fall into outages, up to about this number. */
+const unansweredByChanceMax = 8;
 
 /**
  * Returns the verdict of a run. FAIL means that a guarantee was violated. NO PASS means that no
  * violation was found but the run was inconclusive: a check did not finish, too few operations were
- * answered, or one type of operation never was.
+ * answered, one type of operation never was, or the coverage is too low.
  */
-export function judge({ violations, doubts, counts }: Findings): RunVerdict {
+export function judge({ violations, doubts, counts, coverage }: Findings): RunVerdict {
   if (violations.length > 0) return { verdict: 'FAIL', reasons: violations };
   const reasons = [...doubts, ...tooLittle(counts)];
+  for (const [name, { count, min }] of Object.entries(coverage)) {
+    if (count < min) reasons.push(`only ${count} ${name}, but a pass needs ${min}`);
+  }
   return { verdict: reasons.length > 0 ? 'NO PASS' : 'PASS', reasons };
 }
 
@@ -47,6 +54,10 @@ function tooLittle(counts: Findings['counts']): string[] {
   };
   const reasons = rows
     .filter(([name, count]) => count.answered === 0 && !isRareAndRejected(name))
+    .filter(
+      ([name, { unknown, failed }]) =>
+        unknown + failed > unansweredByChanceMax || `${name} refused` in counts,
+    )
     .map(([name]) => `${name} was never answered`);
   if (answered < answeredMin) reasons.push(`only ${answered} operations were answered`);
   if (answered < all * answeredShareMin) {

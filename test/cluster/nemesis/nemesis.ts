@@ -116,12 +116,12 @@ export class Nemesis {
   private async voteOnly(voters: readonly number[]): Promise<Undo> {
     const names = voters.map((at) => this.cluster.nodes[at]?.name ?? '');
     await this.administration.pinVoters(names).catch(() => undefined);
-    return () =>
-      eventually(
-        'as many voters as usual',
-        () => this.administration.pinVoters(null).then(() => true),
-        unpinMsMax,
-      );
+    return () => this.unpinVoters();
+  }
+
+  async unpinVoters(): Promise<void> {
+    const unpin = (): Promise<boolean> => this.administration.pinVoters(null).then(() => true);
+    await eventually('as many voters as usual', unpin, unpinMsMax);
   }
 
   /** Restarts nodes that exited unexpectedly. Such an exit is an error unless a disk was full. */

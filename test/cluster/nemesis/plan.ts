@@ -18,10 +18,10 @@ const clockStepMsMax = 120_000;
 /** Recovery time after a power loss, so that a quorum can serve requests before the next fault. */
 const startMsMax = 10_000;
 /**
- * Maximum gap between restarts. It exceeds the startup time, so a quorum may serve without the last
- * node.
+ * Maximum time from the first restart after a power loss to the last. The gaps can exceed the startup
+ * time, so a quorum may serve without the last node.
  */
-const apartMsMax = 8_000;
+const restartsMsMax = 16_000;
 
 /**
  * Generates random faults for the duration of a run. Kinds are drawn from a shuffled deck, so a
@@ -42,7 +42,7 @@ export function planFaults(random: Random, options: PlanOptions): PlannedFault[]
     planned.push({ at, lasts, fault });
     const overlaps = random.below(4) === 0;
     at += overlaps ? Math.floor(lasts / 2) : lasts + between(random, quietMsMin, quietMsMax);
-    if (fault.kind === 'power-loss') at += fault.apartMs + startMsMax;
+    if (fault.kind === 'power-loss') at += fault.apartMs * (options.nodes - 2) + startMsMax;
   }
 }
 
@@ -68,7 +68,11 @@ function draw(random: Random, kind: FaultKind, nodes: number): Fault {
     }
     case 'power-loss': {
       const all = Array.from({ length: nodes }, (_, at) => at);
-      return { kind, back: shuffled(random, all), apartMs: random.below(apartMsMax) };
+      return {
+        kind,
+        back: shuffled(random, all),
+        apartMs: random.below(Math.floor(restartsMsMax / (nodes - 1))),
+      };
     }
     case 'move-votes':
       // Choose an odd number of voters, and never all nodes.
@@ -92,7 +96,7 @@ function someOf(random: Random, bound: number, count: number): number[] {
     .sort((a, b) => a - b);
 }
 
-function shuffled<T>(random: Random, items: readonly T[]): T[] {
+export function shuffled<T>(random: Random, items: readonly T[]): T[] {
   const deck = [...items];
   for (let at = deck.length - 1; at > 0; at -= 1) {
     const other = random.below(at + 1);

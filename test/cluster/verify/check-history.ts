@@ -1,27 +1,38 @@
 import { foldLog } from '../check/fold.js';
 import type { SentCommand } from '../check/fold.js';
 import { checkLinearizable } from '../check/linearizability.js';
-import type { Operation } from '../check/linearizability.js';
+import type { Operation, Verdict } from '../check/linearizability.js';
 import { recordModel } from '../check/record-model.js';
 import type { RecordInput, RecordOutput, RecordState } from '../check/record-model.js';
+import { uniqueModel } from '../check/unique-model.js';
 import type { History, RecordedOperation } from '../workload/history.js';
 import { idOf, namespace } from '../workload/subject.js';
+import type { UniqueWorkload } from '../workload/unique-workload.js';
 import type { LogCollector } from './log-collector.js';
 
 type RecordOperation = Operation<RecordInput, RecordOutput>;
 
-/** Checks the history of every record for linearizability. */
-export function checkHistory(history: History): { violations: string[]; doubts: string[] } {
+/** Checks the history of every record and every unique value for linearizability. */
+export function checkHistory(
+  history: History,
+  { byLogin }: UniqueWorkload,
+): { violations: string[]; doubts: string[] } {
   const violations: string[] = [];
   const doubts: string[] = [];
+  const verdicts = new Map<string, Verdict<{ kind: string }, unknown>>();
   for (const [subject, performed] of history.bySubject) {
-    const verdict = checkLinearizable(recordModel, relevant(performed));
+    const name = `${idOf(subject)} (partition ${subject.partition})`;
+    verdicts.set(name, checkLinearizable(recordModel, relevant(performed)));
+  }
+  for (const [login, performed] of byLogin)
+    verdicts.set(login, checkLinearizable(uniqueModel, performed));
+  for (const [name, verdict] of verdicts) {
     if (verdict.kind === 'undecided')
-      doubts.push(`${idOf(subject)}: the linearizability check reached its step limit`);
+      doubts.push(`${name}: the linearizability check reached its step limit`);
     if (verdict.kind !== 'violation') continue;
     const { stuckAt, longest } = verdict;
     violations.push(
-      `${idOf(subject)} (partition ${subject.partition}) is not linearizable; last operations:\n` +
+      `${name} is not linearizable; last operations:\n` +
         [
           ...longest.slice(-4).map(tell),
           `cannot be followed by ${stuckAt ? tell(stuckAt) : 'the end'}`,
@@ -40,10 +51,15 @@ function relevant(performed: readonly RecordedOperation[]): RecordOperation[] {
   );
 }
 
-function tell({ input, output, calledAt, returnedAt }: RecordOperation): string {
+function tell({
+  input,
+  output,
+  calledAt,
+  returnedAt,
+}: Operation<{ kind: string }, unknown>): string {
   const { kind, ...what } = input;
   const span = `[${calledAt.toFixed(1)} … ${returnedAt.toFixed(1)}]`;
-  return `${span} ${kind} ${JSON.stringify(what)} → ${output ? JSON.stringify(output) : 'unknown'}`;
+  return `${span} ${kind} ${JSON.stringify(what)} → ${JSON.stringify(output) ?? 'unknown'}`;
 }
 
 export interface LogCheckResult {

@@ -5,7 +5,7 @@ const settleMsMax = 120_000;
 
 /**
  * Waits until every partition has exactly `factor` open replicas, and no node holds two more than
- * another. The nodes themselves are asked, not the placement in partition 0. Throws on timeout.
+ * another. The nodes themselves are asked, not only partition 0. Throws on timeout.
  */
 export async function awaitEvenPlacement(
   administration: Administration,
@@ -13,6 +13,8 @@ export async function awaitEvenPlacement(
   factor: number,
 ): Promise<void> {
   const isEven = async (): Promise<true> => {
+    const { settled } = await administration.ask<{ settled: boolean }>(0, 'cluster', 'placement');
+    if (!settled) throw new Error('replicas are still moving');
     const all = await Promise.all(
       Array.from({ length: nodes }, (_, node) => administration.describe(node)),
     );

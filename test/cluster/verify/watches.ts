@@ -2,14 +2,16 @@ import pg from 'pg';
 import { checkWatch } from '../check/watches.js';
 import { eventually } from '../process/child.js';
 import type { Cluster } from '../topology/cluster.js';
-import { namespace } from '../workload/subject.js';
-import type { WatchedChange, WatchLog } from '../workload/watch-workload.js';
+import type { WatchedChange, WatchWorkload } from '../workload/watch-workload.js';
 
 const catchUpMsMax = 60_000;
 
 /** Compares every watch with the history table, which must already have been checked. */
-export async function checkWatches(cluster: Cluster, logs: readonly WatchLog[]): Promise<string[]> {
-  const expected = await readHistory(cluster);
+export async function checkWatches(
+  cluster: Cluster,
+  { namespace, logs }: WatchWorkload,
+): Promise<string[]> {
+  const expected = await readHistory(cluster, namespace);
   const haveCaughtUp = async (): Promise<boolean> =>
     logs.every(({ changes }) => changes.length >= expected.length);
   // After a timeout, the comparison names the first change that is missing.
@@ -17,7 +19,7 @@ export async function checkWatches(cluster: Cluster, logs: readonly WatchLog[]):
   return logs.flatMap((log) => checkWatch(log, expected));
 }
 
-async function readHistory(cluster: Cluster): Promise<WatchedChange[]> {
+async function readHistory(cluster: Cluster, namespace: string): Promise<WatchedChange[]> {
   const client = new pg.Client({ connectionString: cluster.database.url });
   await client.connect();
   try {

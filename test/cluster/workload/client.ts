@@ -2,6 +2,8 @@ import { connect } from '@nats-io/transport-node';
 import type { Msg, NatsConnection } from '@nats-io/transport-node';
 import { parseLogPosition } from '@metad/contract';
 import type { ErrorBody, RecordBody } from '@metad/contract';
+import type { Random } from '@metad/foundation';
+import type { Json } from '../check/json.js';
 import type { RecordInput, RecordOutput } from '../check/record-model.js';
 import { internalFault } from './history.js';
 import type { RecordedOperation } from './history.js';
@@ -17,9 +19,24 @@ const DECIDED = new Set([
   'NOT_FOUND',
 ]);
 
+/** One attempt in this many uses a very short timeout, so that its retry races with it. */
+const impatientOneIn = 12;
+const impatientMs = 5;
+
+export const drawTimeoutMs = (random: Random, usualMs: number): number =>
+  random.below(impatientOneIn) === 0 ? impatientMs : usualMs;
+
 /** The result of one attempt to send an operation. */
 export type Attempt =
   | { readonly kind: 'answer'; readonly output: RecordOutput; readonly index: number | null }
+  | Unanswered;
+
+/** The result of one attempt to send any request. A rejection by a rule counts as an answer. */
+export type RawAttempt = { readonly kind: 'answer'; readonly body: ReplyBody } | Unanswered;
+
+type ReplyBody = Partial<ErrorBody> & Json;
+
+type Unanswered =
   /** The request was rejected before it could reach the log. */
   | { readonly kind: 'refusedAtTheDoor'; readonly code: string }
   | { readonly kind: 'lost'; readonly code: string };
@@ -52,13 +69,18 @@ export class WorkloadClient {
   ): Promise<Attempt> {
     const { to, body } =
       input.kind === 'read' ? readOf(subject, door) : sendOf(subject, input, door);
+    const attempt = await this.request(to, body, timeoutMs);
+    return attempt.kind === 'answer' ? understand(attempt.body, subject, input) : attempt;
+  }
+
+  async request(to: string, body: object, timeoutMs: number): Promise<RawAttempt> {
     let message: Msg;
     try {
       message = await this.connection.request(to, JSON.stringify(body), { timeout: timeoutMs });
     } catch (error) {
       return withoutAnswer(error);
     }
-    return understand(message, subject, input);
+    return classify(message.json());
   }
 
   async close(): Promise<void> {
@@ -66,7 +88,7 @@ export class WorkloadClient {
   }
 }
 
-function withoutAnswer(error: unknown): Attempt {
+function withoutAnswer(error: unknown): Unanswered {
   const name = error instanceof Error ? `${error.name} ${error.message}` : String(error);
   // The broker reported that the subject has no subscribers, so no node received the request.
   if (/no responders/i.test(name)) return { kind: 'refusedAtTheDoor', code: 'no responders' };
@@ -93,8 +115,15 @@ function sendOf(
   return { to: subjects.leaderCommand(partition), body: { ...body, namespace, command } };
 }
 
-function understand(message: Msg, subject: WorkloadRecord, input: RecordInput): Attempt {
-  const body = JSON.parse(message.string()) as Partial<ErrorBody> & Record<string, unknown>;
+function classify(body: ReplyBody): RawAttempt {
+  if (!body.error) return { kind: 'answer', body };
+  const { code, definite, message } = body.error;
+  if (message.startsWith(internalFault)) return { kind: 'lost', code: internalFault };
+  if (!definite) return { kind: 'lost', code };
+  return DECIDED.has(code) ? { kind: 'answer', body } : { kind: 'refusedAtTheDoor', code };
+}
+
+function understand(body: ReplyBody, subject: WorkloadRecord, input: RecordInput): Attempt {
   if (body.error) return refusal(body.error, input);
   if (input.kind === 'read') {
     const record = (body['item'] ?? null) as RecordBody | null;
@@ -110,14 +139,11 @@ function understand(message: Msg, subject: WorkloadRecord, input: RecordInput): 
   return { kind: 'answer', output, index: indexOf(body['position']) };
 }
 
-function refusal(error: ErrorBody['error'], input: RecordInput): Attempt {
-  const { code, definite, details, message } = error;
-  if (message.startsWith(internalFault)) return { kind: 'lost', code: internalFault };
-  if (!definite) return { kind: 'lost', code };
+function refusal({ code, details }: ErrorBody['error'], input: RecordInput): Attempt {
   if (input.kind === 'read' && code === 'NOT_FOUND') {
     return { kind: 'answer', output: { kind: 'read', record: null }, index: null };
   }
-  if (input.kind === 'read' || !DECIDED.has(code)) return { kind: 'refusedAtTheDoor', code };
+  if (input.kind === 'read') return { kind: 'refusedAtTheDoor', code };
   const index = indexOf(details['position']);
   return { kind: 'answer', output: { kind: 'refused', code }, index };
 }
@@ -139,7 +165,7 @@ function seen(record: RecordBody | null, { kind }: WorkloadRecord) {
 /**
  * Derives an operation's status. It is `failed` only if every attempt was rejected before the log.
  */
-export function statusOf(attempts: readonly Attempt[]): RecordedOperation['status'] {
+export function statusOf(attempts: readonly Pick<Attempt, 'kind'>[]): RecordedOperation['status'] {
   const last = attempts[attempts.length - 1];
   if (last?.kind === 'answer') return 'answered';
   return attempts.every(({ kind }) => kind === 'refusedAtTheDoor') ? 'failed' : 'unknown';

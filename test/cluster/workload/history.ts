@@ -68,7 +68,8 @@ export class History {
     return commands;
   }
 
-  private count(name: string, status: string): void {
+  /** Adds an operation to the tally only. */
+  count(name: string, status: RecordedOperation['status']): void {
     const key = `${name}|${status}`;
     this.counts.set(key, (this.counts.get(key) ?? 0) + 1);
   }

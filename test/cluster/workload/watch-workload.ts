@@ -2,9 +2,8 @@ import { MetadClient } from '@metad/client';
 import { parseLogPosition } from '@metad/contract';
 import { connect } from '@nats-io/transport-node';
 import { eventually } from '../process/child.js';
-import { namespace } from './subject.js';
 
-/** What one watch on the workload's namespace has received. */
+/** What one watch on a workload's namespace has received. */
 export interface WatchLog {
   readonly name: string;
   readonly changes: WatchedChange[];
@@ -24,9 +23,15 @@ export class WatchWorkload {
   readonly logs: WatchLog[] = [];
   private readonly closers: (() => Promise<void>)[] = [];
 
+  constructor(readonly namespace: string) {}
+
   /** Resolves when all watches are open, so that they must deliver every later change. */
   async start(brokerUrls: readonly string[]): Promise<void> {
-    await Promise.all(brokerUrls.map((url, at) => this.open(url, `the watch through b${at + 1}`)));
+    await Promise.all(
+      brokerUrls.map((url, at) =>
+        this.open(url, `the watch of ${this.namespace} through b${at + 1}`),
+      ),
+    );
   }
 
   async stop(): Promise<void> {
@@ -40,7 +45,7 @@ export class WatchWorkload {
       reconnectTimeWait: 200,
       ignoreClusterUpdates: true,
     });
-    const client = await MetadClient.over(connection, { namespace });
+    const client = await MetadClient.over(connection, { namespace: this.namespace });
     const watch = client.watch();
     const log: WatchLog = { name, changes: [], interruptions: [] };
     const record = async (): Promise<void> => {

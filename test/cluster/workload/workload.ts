@@ -2,7 +2,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { seededRandom, type Random } from '@metad/foundation';
 import type { PartitionMap } from '@metad/contract';
 import type { RecordInput } from '../check/record-model.js';
-import { statusOf, WorkloadClient, type Attempt, type RequestTarget } from './client.js';
+import {
+  drawTimeoutMs,
+  statusOf,
+  WorkloadClient,
+  type Attempt,
+  type RequestTarget,
+} from './client.js';
 import { drawInput, type LastSeenRecord } from './generate.js';
 import { History } from './history.js';
 import { KINDS, createWorkloadRecord, type Kind, type WorkloadRecord } from './subject.js';
@@ -24,9 +30,6 @@ export interface WorkloadOptions {
 const operationsPerSubjectMax = 140;
 const unknownsPerSubjectMax = 8;
 const attemptsMax = 4;
-/** One attempt in this many uses a very short timeout, so that its retry races with it. */
-const impatientOneIn = 12;
-const impatientMs = 5;
 
 interface Active {
   readonly subject: WorkloadRecord;
@@ -97,7 +100,7 @@ export class Workload {
     const attemptsWanted = input.kind === 'read' ? 1 : 1 + random.below(attemptsMax);
     while (attempts.length < attemptsWanted && attempts.at(-1)?.kind !== 'answer') {
       const door: RequestTarget = random.below(2) === 0 ? 'leader' : 'anyNode';
-      const patience = random.below(impatientOneIn) === 0 ? impatientMs : this.options.timeoutMs;
+      const patience = drawTimeoutMs(random, this.options.timeoutMs);
       attempts.push(await client.attempt(active.subject, input, door, patience));
       if (attempts.at(-1)?.kind !== 'answer') await sleep(50 + random.below(200));
     }
