@@ -13,6 +13,11 @@ import type { StateMachineSettings } from './machine-settings.js';
 import type { EraseEntryPayload } from './retention/erasure.js';
 import type { RetainEntryPayload } from './retention/partition-retention.js';
 import type { SystemCommand } from './system/system-state.js';
+import type {
+  ForgetEntryPayload,
+  PrepareEntryPayload,
+  ResolveEntryPayload,
+} from './transactions/transaction-entries.js';
 
 /**
  * Binary format of a log entry in a user partition (version 1, little endian):
@@ -43,6 +48,9 @@ const TYPES = [
   'carried', // Written only by `metad migrate`, at feature level 3.
   'retain', // Written only at cluster feature level 3 or higher.
   'erase', // Written only at cluster feature level 3 or higher.
+  'prepare', // Written only at cluster feature level 4 or higher, like the next two.
+  'resolve',
+  'forget',
 ] as const;
 /**
  * Type of a decoded log entry. The stored type `provedCommand` (a command with an authenticated
@@ -65,6 +73,9 @@ interface Payloads {
   readonly carried: Omit<CarriedEntry, 'time'>;
   readonly retain: RetainEntryPayload;
   readonly erase: EraseEntryPayload;
+  readonly prepare: PrepareEntryPayload;
+  readonly resolve: ResolveEntryPayload;
+  readonly forget: ForgetEntryPayload;
 }
 
 interface CommandEntry extends LogEntryHeaderFields {

@@ -117,3 +117,42 @@ export { RETENTION_FEATURE_LEVEL, RETENTION_MINIMUMS } from './retention/retenti
 export type { RetentionPolicy, RevisedRetentionPolicy } from './retention/retention-policy.js';
 export { retentionPolicyOf } from './system/retention-rules.js';
 export { DEFAULT_STATE_MACHINE_SETTINGS } from './machine-settings.js';
+export type { CommandOutcome, DryRunResult, RejectedCommandOutcome } from './outcome.js';
+export { hashRequest } from './deduplication/repeated-command.js';
+export { claimRouting, sumClaimChanges } from './transactions/claims.js';
+export type { ClaimChange } from './transactions/claims.js';
+export {
+  abortPart,
+  commitPart,
+  decideToCommit,
+  decideToReject,
+  highestNeeds,
+  needsOfEntry,
+} from './transactions/transaction-entries.js';
+export type {
+  ClaimsPrepare,
+  EntryReference,
+  ForgetEntryPayload,
+  HomePrepare,
+  PartEnvelope,
+  PrepareEntryPayload,
+  ResolveEntryPayload,
+  StepsPrepare,
+} from './transactions/transaction-entries.js';
+export { TRANSACTION_LIMITS } from './transactions/transaction-limits.js';
+export { isLocked, mergePartOutcomes } from './transactions/transaction-results.js';
+export type {
+  CommandResult,
+  EraseResult,
+  LockedResult,
+  PreparedResult,
+  PrepareResult,
+  RenewalResult,
+  ResolveResult,
+} from './transactions/transaction-results.js';
+export type {
+  CommitRecord,
+  OpenPart,
+  PartStatus,
+  TransactionsView,
+} from './transactions/transactions-view.js';

@@ -3,6 +3,7 @@ import { formatLogPosition, MetadError } from '@metad/contract';
 import type { CommandReply, EventBody, RecordBody } from '@metad/contract';
 import { formatIsoTime } from '@metad/eventsourcing';
 import type { RecordChange, Rejection, StoredRecord } from '@metad/eventsourcing';
+import type { ClaimChange } from './transactions/claims.js';
 
 /** The result of applying a command, which is the same on every replica. */
 export type CommandOutcome = AcceptedCommandOutcome | RejectedCommandOutcome;
@@ -27,6 +28,18 @@ export interface AcceptedCommandOutcome {
    * missing, because they are stored only for recent commands.
    */
   readonly brief?: true;
+  /** The record of each `get` step of a transaction. Reads are not remembered for retries. */
+  readonly reads?: readonly (StoredRecord | null)[];
+  /** Present if this is the outcome of one part of a transaction. */
+  readonly positions?: StepPositions;
+}
+
+/** For each element of a part's outcome, the position of its step in the whole transaction. */
+interface StepPositions {
+  readonly events: readonly number[];
+  readonly reads: readonly number[];
+  /** -1 if the part has only `check` and `get` steps. */
+  readonly record: number;
 }
 
 export interface RejectedCommandOutcome {
@@ -51,6 +64,8 @@ export interface RejectedCommandOutcome {
  * `outcome` is the result of its first execution.
  */
 export interface ApplyResult {
+  /** Distinguishes this result from the others in `CommandResult`. */
+  readonly status?: undefined;
   readonly duplicate: boolean;
   readonly outcome: CommandOutcome;
 }
@@ -63,6 +78,8 @@ export interface DryRunResult extends ApplyResult {
    * records would shrink. Changes of managed fields do not count.
    */
   readonly grownBytes: number;
+  /** The claims that the changes would gain and lose. The dry run has not checked them. */
+  readonly claims: readonly ClaimChange[];
 }
 
 /**

@@ -55,17 +55,21 @@ export function replyToJson(
   duplicate: boolean,
   { incarnation, partition }: PartitionAndIncarnation,
   isBrief = false,
+  position: string = formatLogPosition(incarnation, partition, outcome.index),
 ): string {
-  const { version, fence, index } = outcome;
+  const { version, fence, reads } = outcome;
   const { events, record, brief } = isBrief ? BRIEF_OUTCOME : outcome;
   const name = replyOutcomeName(outcome, duplicate);
   const fenced = fence === null ? '' : `,"fence":${fence}`;
-  const position = formatLogPosition(incarnation, partition, index);
   const shortened = brief === true ? ',"brief":true' : '';
   const what = `"version":${version}${fenced},"position":"${position}"${shortened}`;
-  const after = record === null ? 'null' : recordToJson(record);
-  return `{"outcome":"${name}",${what},"events":${eventsToJson(events)},"record":${after}}`;
+  const after = nullableRecordToJson(record);
+  const read = reads === undefined ? '' : `,"reads":[${reads.map(nullableRecordToJson).join()}]`;
+  return `{"outcome":"${name}",${what},"events":${eventsToJson(events)},"record":${after}${read}}`;
 }
+
+const nullableRecordToJson = (record: StoredRecord | null): string =>
+  record === null ? 'null' : recordToJson(record);
 
 /** Returns the reply to a command. Throws a `MetadError` if the command was rejected. */
 export function toCommandReply(

@@ -11,7 +11,13 @@ import {
 } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import { isLockKind } from '../index.js';
-import { CHECK_STEP_NAME, findCheckStep } from './check-step.js';
+import {
+  CHECK_STEP_NAME,
+  findCheckStep,
+  findGetStep,
+  GET_STEP_NAME,
+  isReadOnlyStep,
+} from './check-step.js';
 import type { PartitionRouting } from './kind.js';
 import type { KindRegistry, RegisteredCommand } from './kind-registry.js';
 import type { Fields } from './field-values.js';
@@ -23,8 +29,39 @@ import { checkBatchPatternWork, patternWork } from './patterns.js';
  */
 export const BATCH_COMMAND_NAME = 'Batch';
 
+/** Name of the batch whose steps may belong to different partitions. */
+export const TRANSACTION_COMMAND_NAME = 'Transaction';
+
+/** First feature level at which a cluster accepts transactions. */
+export const TRANSACTION_FEATURE_LEVEL = 4;
+
+/** A compiled-in kind may have a command named `Transaction`, which takes precedence. */
+export const isTransaction = (registry: KindRegistry, command: string): boolean =>
+  command === TRANSACTION_COMMAND_NAME && registry.command(command) === null;
+
+/** Returns true for a batch or a transaction, whose steps are in `data.commands`. */
+export const hasSteps = (registry: KindRegistry, command: string): boolean =>
+  command === BATCH_COMMAND_NAME || isTransaction(registry, command);
+
+/** A step of a batch or transaction, as the client sent it. */
+export interface RequestStep {
+  readonly command: string;
+  readonly data: Data;
+  readonly expect?: Data;
+}
+
+/** The steps of a transaction that belong to one partition. */
+export interface PartSteps {
+  readonly commands: readonly RequestStep[];
+  /** The position of each of these steps in the whole transaction. */
+  readonly positions: readonly number[];
+}
+
+export type ValidatedPart = PartSteps & Pick<ValidatedCommand, 'partition' | 'grows' | 'steps'>;
+
 /** A validated command or batch, with its target partition and the individual commands to run. */
 export interface ValidatedCommand {
+  /** For a transaction, the partition of its first part. */
   readonly partition: number;
   /**
    * True if the command can add data. A command that cannot add data is accepted even when the
@@ -35,6 +72,11 @@ export interface ValidatedCommand {
   readonly steps: readonly ValidatedCommandStep[];
   /** Warnings for the command's reply. Absent if there are none. */
   readonly warnings?: readonly CommandWarning[];
+  /**
+   * Present only for a transaction over several partitions. The parts are in ascending order of
+   * partition. All transactions lock in this order, which rules out deadlock.
+   */
+  readonly parts?: readonly ValidatedPart[];
 }
 
 export interface ValidatedCommandStep {
@@ -46,7 +88,7 @@ type Data = Readonly<Record<string, unknown>>;
 type PartitionOf = (routing: PartitionRouting) => number;
 
 /**
- * Validates a command or a batch and finds its partition. Has no side effects.
+ * Validates a command, batch or transaction and finds its partition. Has no side effects.
  *
  * Throws INVALID_ARGUMENT with the first invalid fields, UNKNOWN_COMMAND, UNKNOWN_KIND, TOO_LARGE
  * for a batch above `batchCommandsMax`, or CROSS_PARTITION with the partition of every key.
@@ -59,6 +101,8 @@ export function validateCommand(
   partitionOf: PartitionOf,
 ): ValidatedCommand {
   if (command === BATCH_COMMAND_NAME) return checkBatch(registry, namespace, request, partitionOf);
+  if (isTransaction(registry, command))
+    return checkTransaction(registry, namespace, request, partitionOf);
   const registered = registry.command(command);
   if (registered === null) throw unknownNameError('UNKNOWN_COMMAND', command, namesIn(registry));
   return checkOne(registered, namespace, request, partitionOf);
@@ -108,12 +152,7 @@ function checkBatch(
   request: { readonly data: Data; readonly expect?: unknown },
   partitionOf: PartitionOf,
 ): ValidatedCommand {
-  const commands = batchOf(request);
-  checkBatchPatternWork(commands.map((one) => patternWorkOfStep(registry, one)));
-  const faults: FieldError[] = [];
-  const steps = commands.map((one, at) => validateStep(registry, one, at, faults));
-  refuseIf(faults);
-  const checked = steps as ValidatedCommandStep[];
+  const { commands, steps: checked } = validateSteps(registry, request, 'batch');
   const keys = checked.map(({ registered: { definition }, data }, at) => {
     const routing = definition.routing(namespace, data);
     return { at, command: definition.name, key: routing.key, partition: partitionOf(routing) };
@@ -124,13 +163,56 @@ function checkBatch(
       'the commands of this batch belong to different partitions; send one batch for each partition';
     throw new MetadError('CROSS_PARTITION', message, { keys });
   }
-  const grows = checked.some(({ registered }, at) =>
-    mayGrow(registered, (commands[at] as Data)['expect']),
-  );
+  const grows = mayAnyGrow(checked, commands);
   const [one, other] = new Set(keys.map(({ key }) => key));
   if (one === undefined || other === undefined) return { partition, grows, steps: checked };
   return { partition, grows, steps: checked, warnings: [partitionKeysWarning(one, other)] };
 }
+
+function checkTransaction(
+  registry: KindRegistry,
+  namespace: string,
+  request: { readonly data: Data; readonly expect?: unknown },
+  partitionOf: PartitionOf,
+): ValidatedCommand {
+  const all = validateSteps(registry, request, 'transaction');
+  const partitions = all.steps.map(({ registered, data }) =>
+    partitionOf(registered.definition.routing(namespace, data)),
+  );
+  const parts = [...new Set(partitions)]
+    .sort((a, b) => a - b)
+    .map((partition): ValidatedPart => {
+      const isInPart = (_: unknown, at: number): boolean => partitions[at] === partition;
+      const [steps, commands] = [all.steps.filter(isInPart), all.commands.filter(isInPart)];
+      const positions = [...partitions.keys()].filter(isInPart);
+      return { partition, grows: mayAnyGrow(steps, commands), steps, commands, positions };
+    });
+  return {
+    partition: Math.min(...partitions),
+    grows: parts.some(({ grows }) => grows),
+    steps: all.steps,
+    ...(parts.length > 1 && { parts }),
+  };
+}
+
+/** The type of a request with steps, as error messages name it. */
+type RequestType = 'batch' | 'transaction';
+
+function validateSteps(
+  registry: KindRegistry,
+  request: { readonly data: Data; readonly expect?: unknown },
+  type: RequestType,
+): Pick<ValidatedPart, 'commands' | 'steps'> {
+  const commands = stepsOf(request, type);
+  checkBatchPatternWork(commands.map((one) => patternWorkOfStep(registry, one)));
+  const faults: FieldError[] = [];
+  const steps = commands.map((one, at) => validateStep(registry, one, at, type, faults));
+  refuseIf(faults);
+  return { commands: commands as RequestStep[], steps: steps as ValidatedCommandStep[] };
+}
+
+const mayAnyGrow = (steps: ValidatedPart['steps'], commands: readonly RequestStep[]): boolean =>
+  steps.some(({ registered }, at) => mayGrow(registered, commands[at]?.expect));
 
 const mayGrow = ({ definition }: RegisteredCommand, expect: unknown): boolean =>
   definition.grows && definition.isRenewal?.(expect) !== true;
@@ -143,13 +225,16 @@ const partitionKeysWarning = (one: string, other: string): CommandWarning => ({
     'fails with CROSS_PARTITION',
 });
 
-function batchOf(request: { readonly data: Data; readonly expect?: unknown }): unknown[] {
+function stepsOf(
+  request: { readonly data: Data; readonly expect?: unknown },
+  type: RequestType,
+): unknown[] {
   const { commands } = request.data;
   const faults = unknownFieldErrors(request.data, 'data', ['commands']);
   if (request.expect !== undefined) {
     faults.push({
       field: 'expect',
-      reason: 'must be set on the individual commands, not on the batch',
+      reason: `must be set on the individual commands, not on the ${type}`,
     });
   }
   if (!Array.isArray(commands) || commands.length === 0) {
@@ -159,7 +244,7 @@ function batchOf(request: { readonly data: Data; readonly expect?: unknown }): u
   const max = DEFAULT_API_LIMITS.batchCommandsMax;
   const list = commands as unknown[];
   if (list.length <= max) return list;
-  const message = `the batch has ${list.length} commands; batchCommandsMax is ${max}`;
+  const message = `the ${type} has ${list.length} commands; batchCommandsMax is ${max}`;
   throw new MetadError('TOO_LARGE', message, { limit: 'batchCommandsMax', max });
 }
 
@@ -176,6 +261,7 @@ function validateStep(
   registry: KindRegistry,
   one: unknown,
   at: number,
+  type: RequestType,
   faults: FieldError[],
 ): ValidatedCommandStep | null {
   const path = `data.commands.${at}`;
@@ -184,13 +270,16 @@ function validateStep(
     return null;
   }
   const { command, data, expect } = one;
-  const registered =
-    command === CHECK_STEP_NAME
-      ? resolveCheckStep(registry, data, at)
-      : typeof command === 'string'
-        ? registry.command(command)
-        : null;
-  if (registered === null && typeof command === 'string' && command !== BATCH_COMMAND_NAME) {
+  if (command === GET_STEP_NAME && type === 'batch') {
+    const message = `a batch has no get step; send the steps as a ${TRANSACTION_COMMAND_NAME}`;
+    throw new MetadError('UNKNOWN_COMMAND', message, { at });
+  }
+  const registered = isReadOnlyStep(command)
+    ? resolveReadOnlyStep(registry, command as string, data, at)
+    : typeof command === 'string'
+      ? registry.command(command)
+      : null;
+  if (registered === null && typeof command === 'string' && !hasSteps(registry, command)) {
     throw unknownNameError('UNKNOWN_COMMAND', command, namesIn(registry), { at });
   }
   if (faults.length >= MAX_FIELD_ERRORS) return null;
@@ -198,7 +287,7 @@ function validateStep(
   if (registered === null || registered.definition.report !== undefined) {
     faults.push({
       field: `${path}.command`,
-      reason: 'is not a command that is allowed in a batch',
+      reason: `is not a command that is allowed in a ${type}`,
     });
     return null;
   }
@@ -210,13 +299,18 @@ function validateStep(
   return { registered, data: data as Data };
 }
 
-/** Finds the kind that a check step names. Throws INVALID_ARGUMENT or UNKNOWN_KIND. */
-function resolveCheckStep(registry: KindRegistry, data: unknown, at: number): RegisteredCommand {
+/** Finds the kind that a check or get step names. Throws INVALID_ARGUMENT or UNKNOWN_KIND. */
+function resolveReadOnlyStep(
+  registry: KindRegistry,
+  name: string,
+  data: unknown,
+  at: number,
+): RegisteredCommand {
   if (!isObject(data) || typeof data['kind'] !== 'string') {
-    const reason = 'must be an object with the kind and id of the record to check';
+    const reason = `must be an object with the kind and id of the record to ${name}`;
     throw invalidArgumentError([{ field: `data.commands.${at}.data`, reason }]);
   }
-  const registered = findCheckStep(registry, data);
+  const registered = (name === GET_STEP_NAME ? findGetStep : findCheckStep)(registry, data);
   if (registered !== null) return registered;
   const known = registry.kinds.map(({ kind }) => kind);
   throw unknownNameError('UNKNOWN_KIND', data['kind'], known, { at });
@@ -244,6 +338,5 @@ function refuseIf(faults: readonly FieldError[]): void {
 const STEP_FIELDS = ['command', 'data', 'expect'];
 
 const namesIn = (registry: KindRegistry): string[] => [
-  ...registry.commandNames(),
-  BATCH_COMMAND_NAME,
+  ...new Set([...registry.commandNames(), BATCH_COMMAND_NAME, TRANSACTION_COMMAND_NAME]),
 ];

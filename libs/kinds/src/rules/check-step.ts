@@ -15,6 +15,12 @@ export const CHECK_STEP_NAME = 'check';
 /** First feature level at which a batch may contain check steps. */
 export const CHECK_STEP_FEATURE_LEVEL = 3;
 
+/** Name of the transaction step that returns a record as the earlier steps left it. */
+export const GET_STEP_NAME = 'get';
+
+export const isReadOnlyStep = (name: unknown): boolean =>
+  name === CHECK_STEP_NAME || name === GET_STEP_NAME;
+
 interface CheckStepData {
   readonly kind: string;
   readonly id: string;
@@ -27,6 +33,15 @@ export function findCheckStep(
 ): RegisteredCommand | null {
   const kind = registry.kind(data['kind'] as string);
   return kind === null ? null : checkStepOf(kind);
+}
+
+/** Returns the get step for the kind that `data` names, or null if there is no such kind. */
+export function findGetStep(
+  registry: KindRegistry,
+  data: JsonRecordData,
+): RegisteredCommand | null {
+  const check = findCheckStep(registry, data);
+  return check && { ...check, definition: { ...check.definition, name: GET_STEP_NAME } };
 }
 
 const checkStepOf = memoizeByObject((kind: KindDefinition): RegisteredCommand => {

@@ -25,6 +25,14 @@ export const BUILT_IN_KINDS = new KindRegistry([
 
 export { BATCH_COMMAND_NAME, validateCommand, validateSetRecordCommand } from './check-command.js';
 export { CHECK_STEP_FEATURE_LEVEL, CHECK_STEP_NAME, findCheckStep } from './check-step.js';
+export { findGetStep, GET_STEP_NAME, isReadOnlyStep } from './check-step.js';
+export {
+  hasSteps,
+  isTransaction,
+  TRANSACTION_COMMAND_NAME,
+  TRANSACTION_FEATURE_LEVEL,
+} from './check-command.js';
+export type { PartSteps, RequestStep, ValidatedPart } from './check-command.js';
 export { SET_RECORD_COMMAND_NAME } from './declared/set-record.js';
 export type { ValidatedCommand, ValidatedCommandStep } from './check-command.js';
 export { KindRegistry } from './kind-registry.js';

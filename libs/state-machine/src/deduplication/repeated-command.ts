@@ -21,11 +21,17 @@ export interface NamespacedCommandRequest {
   readonly request: CommandRequest;
 }
 
+export type RequestHash = ContentHash;
+
 /**
  * Hashes the parts of a request that a retry must repeat: namespace, command, data and `expect`.
  * Property order is ignored. The other fields, such as the deadline, may differ between retries.
  */
-function contentOf({ namespace, command, request }: NamespacedCommandRequest): ContentHash {
+export function hashRequest({
+  namespace,
+  command,
+  request,
+}: NamespacedCommandRequest): RequestHash {
   const { data, expect } = request;
   // `hashContent` treats a null field like a missing field. In a command they differ, because null
   // means "remove this field" or "expect no value". The paths of all null fields are therefore
@@ -68,7 +74,7 @@ export function answerDuplicateCommand(
   const { high, low } =
     known.hasFirstReleaseHash === true
       ? firstReleaseContentOf(addressed.namespace, addressed.command, addressed.request)
-      : contentOf(addressed);
+      : hashRequest(addressed);
   const { outcome } = known;
   if (known.high === high && known.low === low) return { duplicate: true, outcome };
   const message = 'this commandId was used for another command; make a new one for each command';
@@ -118,7 +124,7 @@ export function createDeduplicationEntry(
   outcome: CommandOutcome,
   { recordBytes }: Pick<EntryExecution, 'recordBytes'>,
 ): DeduplicationEntry {
-  const { high, low, bytes } = contentOf(addressed);
+  const { high, low, bytes } = hashRequest(addressed);
   const { commandId } = addressed.request;
   return { commandId, high, low, bytes: FIXED_BYTES + bytes + recordBytes, outcome };
 }

@@ -1,0 +1,13 @@
+export const TRANSACTION_LIMITS = {
+  /** Maximum number of open parts in a partition. This is a replicated rule. */
+  openPartsMax: 1_024,
+  /** Maximum total size of a partition's open parts. This is a replicated rule. */
+  openPartBytesMax: 16 * 1024 * 1024,
+  /** Maximum number of unique values that one request may change. */
+  uniqueValuesMax: 256,
+  /** Time for which a command or a part waits for a locked key. */
+  lockWaitMs: 2_000,
+  /** Time after which the leader of the home aborts an undecided transaction. */
+  decisionWaitMs: 5_000,
+  sweepIntervalMs: 250,
+} as const;

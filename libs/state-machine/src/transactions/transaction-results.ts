@@ -1,0 +1,93 @@
+// The results of the entries that transactions affect. They are JSON, so peers can exchange them.
+import type { LogIndex } from '@metad/foundation';
+import type { AcceptedCommandOutcome, ApplyResult } from '../outcome.js';
+import type { RetentionEntryResult } from '../retention/erasure.js';
+import type { ClaimChange } from './claims.js';
+import type { EntryReference } from './transaction-entries.js';
+
+/** The entry changed nothing and is not remembered. Propose it again once `by` is resolved. */
+export interface LockedResult {
+  readonly status: 'locked';
+  /** An open part that locks one of the entry's keys or its command id. */
+  readonly by: LogIndex;
+}
+
+/** The partition has no room for another open part. Nothing changed or is remembered. */
+export interface FullResult {
+  readonly status: 'full';
+}
+
+/** The entry opened a part, which keeps its keys locked until a `resolve` names it. */
+export interface PreparedResult {
+  readonly status: 'prepared';
+  readonly part: EntryReference;
+  /** The outcome if the part commits, except that the commit sets the times of changed records. */
+  readonly outcome: AcceptedCommandOutcome;
+  /** The claims that the part's steps gain and lose. */
+  readonly claims: readonly ClaimChange[];
+}
+
+/**
+ * The result of a `command` entry. It is `prepared` if the command changes a unique value, which
+ * makes the command the home's part of a transaction.
+ */
+export type CommandResult = ApplyResult | LockedResult | FullResult | PreparedResult;
+
+/**
+ * The result of a `prepare` entry. An `ApplyResult` opens no part. At the home it is the final
+ * answer: a duplicate or a rejection. Elsewhere it is a rejection, which is not remembered there.
+ */
+export type PrepareResult = CommandResult;
+
+/** The result of one request in a `renewals` entry. */
+export type RenewalResult = ApplyResult | LockedResult;
+
+export type EraseResult = RetentionEntryResult | LockedResult;
+
+export interface ResolveResult {
+  /**
+   * `unknown` means that an earlier entry resolved the part. A decision to commit has then not been
+   * made by this entry, and only a commit record shows whether an earlier one made it.
+   */
+  readonly status: 'committed' | 'aborted' | 'unknown';
+  /** The `resolve` entry itself. */
+  readonly entry: EntryReference;
+  /** The part's final outcome, or null unless the status is `committed`. */
+  readonly outcome: AcceptedCommandOutcome | null;
+}
+
+export const isLocked = (result: object): result is LockedResult =>
+  (result as Partial<LockedResult>).status === 'locked';
+
+/**
+ * Combines the outcomes of a transaction's parts into the outcome that one batch of all steps would
+ * have. The home's outcome comes first. The outcomes of claims are ignored.
+ */
+export function mergePartOutcomes(
+  outcomes: readonly AcceptedCommandOutcome[],
+): AcceptedCommandOutcome {
+  const home = outcomes[0] as AcceptedCommandOutcome;
+  const parts = outcomes.flatMap(({ positions, ...outcome }) =>
+    positions === undefined ? [] : [{ positions, outcome }],
+  );
+  if (parts.length === 0) return home;
+  const last = parts.reduce((a, b) => (b.positions.record > a.positions.record ? b : a));
+  return {
+    ...last.outcome,
+    index: home.index,
+    time: home.time,
+    changed: parts.some(({ outcome }) => outcome.changed),
+    events: inStepOrder(parts.map(({ outcome, positions }) => [outcome.events, positions.events])),
+    reads: inStepOrder(
+      parts.map(({ outcome, positions }) => [outcome.reads ?? [], positions.reads]),
+    ),
+  };
+}
+
+const inStepOrder = <Item>(
+  lists: [items: readonly Item[], positions: readonly number[]][],
+): Item[] =>
+  lists
+    .flatMap(([items, positions]) => items.map((item, at) => ({ item, step: positions[at] ?? 0 })))
+    .sort((a, b) => a.step - b.step)
+    .map(({ item }) => item);
