@@ -1,6 +1,6 @@
 import { invariant } from '@metad/foundation';
 import type { LogTime } from '@metad/foundation';
-import type { DynamicKindsDiff } from '@metad/kinds/rules';
+import { TRANSACTION_FEATURE_LEVEL, type DynamicKindsDiff } from '@metad/kinds/rules';
 import { CARRIED_ENTRY_FEATURE_LEVEL, type CarriedEntry } from './carried/carried-entry.js';
 import type { InheritedAge, LeaderClockReading } from './log-clock.js';
 import {
@@ -57,6 +57,8 @@ const TYPES = [
  * sender) is decoded as a `command` whose `provedBy` field names the sender.
  */
 type EntryType = Exclude<(typeof TYPES)[number], 'provedCommand'>;
+
+const TRANSACTION_TYPES: readonly EntryType[] = ['prepare', 'resolve', 'forget'];
 
 /** JSON payload of each log entry type other than `command`. */
 interface Payloads {
@@ -193,7 +195,9 @@ export function encodeJsonLogEntry<Type extends keyof Payloads>(
 ): Uint8Array {
   const text = JSON.stringify(payload);
   const bytes = allocateEntry(HEADER_BYTES + Buffer.byteLength(text));
-  writeHeader(bytes, type, stamp);
+  // A leader can receive a part of a transaction before it learns that the level was raised.
+  const levelMin = TRANSACTION_TYPES.includes(type) ? TRANSACTION_FEATURE_LEVEL : 0;
+  writeHeader(bytes, type, { ...stamp, level: Math.max(stamp.level, levelMin) });
   bytes.write(text, HEADER_BYTES);
   return bytes;
 }

@@ -18,13 +18,19 @@ import {
   CHECK_STEP_FEATURE_LEVEL,
   CHECK_STEP_NAME,
   findCheckStep,
+  findGetStep,
+  GET_STEP_NAME,
+  isReadOnlyStep,
+  isTransaction,
   normalizePreconditions,
   RICH_VALUES_FEATURE_LEVEL,
   SET_RECORD_COMMAND_NAME,
+  TRANSACTION_FEATURE_LEVEL,
   withFieldDefaults,
   type ActiveKinds,
   type KindDefinition,
   type KindRegistry,
+  type PartSteps,
   type RegisteredCommand,
 } from '@metad/kinds/rules';
 import { applyUnchecked } from './apply-unchecked.js';
@@ -71,16 +77,25 @@ export class CommandRunner {
     this.managedFieldRules = new ManagedFieldRules(kinds, store);
   }
 
-  /** Runs one command or batch. A rejected command changes nothing. */
+  /** Runs one command, batch or transaction. A rejected command changes nothing. */
   run(command: RunnableCommand, execution: EntryExecution): CommandOutcome {
-    if (command.command === BATCH_COMMAND_NAME) {
-      return this.store.withDeferredWrites(() => this.runBatch(command, execution));
+    if (
+      command.command === BATCH_COMMAND_NAME ||
+      (isTransaction(this.registry, command.command) &&
+        execution.context.level >= TRANSACTION_FEATURE_LEVEL)
+    ) {
+      return this.runAllSteps(command, execution);
     }
     const registered = this.registered(command.command, command.data, execution.context.level);
     if (registered === null) return refused(unknown(command, execution), null, execution);
     return registered.definition.report === undefined
       ? this.runOne(registered, command, execution)
       : this.runMany(registered, command, execution);
+  }
+
+  /** Runs the steps of a transaction that belong to this partition. */
+  runPart(namespace: string, steps: PartSteps, execution: EntryExecution): CommandOutcome {
+    return this.store.withDeferredWrites(() => this.runSteps(namespace, steps, execution));
   }
 
   /**
@@ -120,6 +135,7 @@ export class CommandRunner {
     level: number,
   ): RegisteredCommand | null {
     if (isCheckStep(command, level)) return findCheckStep(this.registry, data);
+    if (isGetStep(command, level)) return findGetStep(this.registry, data);
     const registered = isSetRecordCommand(command, level)
       ? this.registry.setRecordCommand(data)
       : this.registry.command(command);
@@ -139,6 +155,10 @@ export class CommandRunner {
       this.checkPreconditions(kind.declaration, command.expect, before, execution);
     if (unmet !== null) return this.refusedAt(unmet, before, execution);
     if (definition.name === CHECK_STEP_NAME) return accepted(execution, false, [], null);
+    if (definition.name === GET_STEP_NAME) {
+      const record = this.shown(before && this.store.leases.shown(before), execution);
+      return accepted(execution, false, [], record);
+    }
     const decision = this.decide(address, before, command, execution);
     if (!decision.accepted) {
       const cause = this.withChildKinds(decision.rejection, address, execution.context.level);
@@ -220,15 +240,18 @@ export class CommandRunner {
     return accepted(execution, unknown.size < keys.size, events, null);
   }
 
-  private runBatch(command: RunnableCommand, execution: EntryExecution): CommandOutcome {
-    const commands = command.data['commands'] as readonly Omit<RunnableCommand, 'namespace'>[];
-    const events: DomainEvent[] = [];
-    let last: AcceptedCommandOutcome | null = null;
-    for (const [at, { command: name, data, expect }] of commands.entries()) {
-      const { namespace } = command;
+  private runSteps(
+    namespace: string,
+    { commands, positions }: PartSteps,
+    execution: EntryExecution,
+  ): CommandOutcome {
+    const reads: (StoredRecord | null)[] = [];
+    const [changePositions, readPositions]: [number[], number[]] = [[], []];
+    let last = { at: -1, outcome: accepted(execution, false, [], null) };
+    for (const [step, { command: name, data, expect = null }] of commands.entries()) {
       invariant(name !== BATCH_COMMAND_NAME, 'a validated batch must not contain another batch');
-      const one = { namespace, command: name, data, expect: expect ?? null };
-      const outcome = this.run(one, execution);
+      const at = positions[step] as number;
+      const outcome = this.run({ namespace, command: name, data, expect }, execution);
       if (!outcome.accepted) {
         this.undo(execution);
         const { rejection: cause } = outcome;
@@ -236,18 +259,36 @@ export class CommandRunner {
         const details = { ...cause.details, at, command: name };
         return { ...outcome, rejection: { ...cause, message, details } };
       }
-      events.push(...outcome.events);
-      if (name !== CHECK_STEP_NAME) last = outcome;
+      while (changePositions.length < execution.changes.length) changePositions.push(at);
+      if (!isReadOnlyStep(name)) last = { at, outcome };
+      if (name !== GET_STEP_NAME) continue;
+      reads.push(outcome.record);
+      readPositions.push(at);
     }
-    const changed = execution.steps.length > 0;
-    if (last === null) return accepted(execution, changed, events, null);
-    const { version, record } = last;
-    if (execution.context.level < MERGED_BATCH_CHANGES_FEATURE_LEVEL) {
-      return accepted(execution, changed, events, record, version);
+    if (execution.context.level >= MERGED_BATCH_CHANGES_FEATURE_LEVEL) {
+      execution.join(this.isWhole, changePositions);
     }
-    execution.join(this.isWhole);
-    const joined = execution.changes.map(({ type, data }) => ({ type, data }));
-    return accepted(execution, changed, joined, record, version);
+    return {
+      ...last.outcome,
+      changed: execution.steps.length > 0,
+      events: execution.changes.map(({ type, data }) => ({ type, data })),
+      reads,
+      positions: { events: execution.positions, reads: readPositions, record: last.at },
+    };
+  }
+
+  /** Runs a batch, or a transaction whose steps all belong to this partition. */
+  private runAllSteps(
+    { namespace, command, data }: RunnableCommand,
+    execution: EntryExecution,
+  ): CommandOutcome {
+    const commands = data['commands'] as PartSteps['commands'];
+    const positions = commands.map((_, at) => at);
+    const part = this.runPart(namespace, { commands, positions }, execution);
+    if (!part.accepted) return part;
+    const { changed, events, record, version, reads = [] } = part;
+    const outcome = accepted(execution, changed, events, record, version);
+    return command === BATCH_COMMAND_NAME ? outcome : { ...outcome, reads };
   }
 
   private readonly isWhole = ({ kind, type }: RecordChange): boolean =>
@@ -422,9 +463,12 @@ const isSetRecordCommand = (command: string, level: number): boolean =>
 const isCheckStep = (command: string, level: number): boolean =>
   command === CHECK_STEP_NAME && level >= CHECK_STEP_FEATURE_LEVEL;
 
+const isGetStep = (command: string, level: number): boolean =>
+  command === GET_STEP_NAME && level >= TRANSACTION_FEATURE_LEVEL;
+
 function unknown({ command, data }: RunnableCommand, { context }: EntryExecution): Rejection {
   const rules = "this cluster's rules know no";
-  return isSetRecordCommand(command, context.level) || isCheckStep(command, context.level)
+  return [isSetRecordCommand, isCheckStep, isGetStep].some((is) => is(command, context.level))
     ? rejection('UNKNOWN_KIND', 'known-kind', `${rules} kind ${String(data['kind'])}`)
     : rejection('UNKNOWN_COMMAND', 'known-command', `${rules} command ${command}`);
 }
@@ -447,15 +491,15 @@ const isManagedChange = (
   before.ownership === after.ownership &&
   changesOnlyManagedFields(declaration, before.value, after.value);
 
-function refused(
+export function refused(
   cause: Rejection,
-  record: StoredRecord | null,
+  record: RejectedCommandOutcome['record'],
   { context }: EntryExecution,
 ): RejectedCommandOutcome {
   return { accepted: false, index: context.index, time: context.now, rejection: cause, record };
 }
 
-function accepted(
+export function accepted(
   { context }: EntryExecution,
   changed: boolean,
   events: readonly DomainEvent[],

@@ -38,7 +38,7 @@ export type {
 export { replyOutcomeName, rejectionToError, toApiRecordBody } from './outcome.js';
 export { dryRunReply, recordToJson, replyToJson, toCommandReply } from './record-text.js';
 export type { AcceptedCommandOutcome, ApplyResult, PartitionAndIncarnation } from './outcome.js';
-export { readSnapshotClock } from './state/machine-snapshot.js';
+export { readSnapshotClock, readSnapshotNeeds } from './state/machine-snapshot.js';
 export { DEFAULT_NAMESPACE_QUOTA } from './checks/namespace-quota.js';
 export type { NamespaceQuota } from './checks/namespace-quota.js';
 export { checkNamespaceRecordQuota } from './checks/quota.js';

@@ -4,6 +4,7 @@ import { applyUnchecked } from './apply-unchecked.js';
 import type { RestoreOrRecoveryEntryPayload } from './command-codec.js';
 import { EntryExecution } from './state/entry-execution.js';
 import type { UserPartitionState } from './state/machine-state.js';
+import { TransactionTable } from './transactions/transaction-table.js';
 
 /**
  * First feature level at which a restore moves the version counter to a value derived from the
@@ -24,6 +25,8 @@ export function beginPartitionIncarnation(
   const payload = JSON.parse(body) as RestoreOrRecoveryEntryPayload;
   const { versionsSkipped, versionFloor = 0, keepsFences = false } = payload;
   const { clock, index, term, level, records, kinds } = state;
+  // The restore has resolved every part, and the logs will reuse the indexes that were lost.
+  state.transactions = new TransactionTable();
   // Partition 0 may have been restored to an earlier revision of the retention policy.
   if (state.retention !== null) state.retention = { ...state.retention, revision: 0 };
   if (level < RISING_FENCES_FEATURE_LEVEL) {

@@ -26,7 +26,7 @@ export interface AppliedEntryTime {
 }
 
 /** Returns a lease of `ttlMs` that starts now, or null if there is no TTL. */
-function leaseFrom({ context, age }: AppliedEntryTime, ttlMs: number | null): Lease | null {
+export function leaseFrom({ context, age }: AppliedEntryTime, ttlMs: number | null): Lease | null {
   if (ttlMs === null) return null;
   const endsAt = (context.now + ttlMs) as LogTime;
   return { ttlMs, end: (age + ttlMs) as CumulativeLeaderTimeMs, endsAt, shownEnd: endsAt };

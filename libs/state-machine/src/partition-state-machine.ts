@@ -7,16 +7,10 @@ import {
   type Term,
 } from '@metad/foundation';
 import type { CommandRequest } from '@metad/contract';
-import type {
-  AppliedEntry,
-  RecordChange,
-  StoredRecord,
-  JsonRecordData,
-} from '@metad/eventsourcing';
+import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import type { Entry, SnapshotMeta, StateSnapshot, StateMachine } from '@metad/raft';
 import {
   ActiveKinds,
-  BATCH_COMMAND_NAME,
   markChangesWithoutHistory,
   mayLackFieldDefaults,
   withFieldDefaults,
@@ -34,38 +28,30 @@ import { applyCarriedEntry, loadCarriedSnapshot } from './carried/apply-carried.
 import type { CarriedSnapshot } from './carried/carried-entry.js';
 import { DigestCheckedStateMachine } from './digest-checked-state-machine.js';
 import { CommandRunner } from './command-runner.js';
-import { checkCommandDeadline } from './checks/deadline.js';
-import {
-  FEATURE_LEVELS,
-  PER_NAMESPACE_COMMAND_IDS_FEATURE_LEVEL,
-  UnreadableEntry,
-  type FeatureLevels,
-} from './feature-level.js';
+import { FEATURE_LEVELS, UnreadableEntry, type FeatureLevels } from './feature-level.js';
 import { LogClock, type InheritedAge } from './log-clock.js';
 import {
   DEFAULT_STATE_MACHINE_SETTINGS,
   raisePartitionFeatureLevel,
   type StateMachineSettings,
 } from './machine-settings.js';
-import { managedGrowthOf, withParentFirst } from './managed/dry-run.js';
 import { beginPartitionIncarnation } from './new-incarnation.js';
 import type { ApplyResult, DryRunResult, CommandOutcome } from './outcome.js';
+import { RequestExecutor } from './request-executor.js';
+import { NOTHING_DONE, type EntryEffect } from './state/entry-effect.js';
 import { EntryExecution } from './state/entry-execution.js';
-import {
-  detectRetryOfEvictedCommand,
-  createDeduplicationEntry,
-  answerDuplicateCommand,
-  type NamespacedCommandRequest,
-} from './deduplication/repeated-command.js';
 import {
   capturePartitionSnapshot,
   restorePartitionSnapshot,
   stateDigest,
 } from './state/machine-snapshot.js';
-import { applyKindDeclarationsChange, type UserPartitionState } from './state/machine-state.js';
+import {
+  applyKindDeclarationsChange,
+  hasIdsPerNamespace,
+  type UserPartitionState,
+} from './state/machine-state.js';
 import { CONTINUOUS_LEASES_FEATURE_LEVEL } from './records/lease-schedule.js';
 import { RecordStore } from './records/record-store.js';
-import type { DeduplicationEntry } from './deduplication/deduplication-row-store.js';
 import { unparsedRecordToJson } from './record-text.js';
 import { DeduplicationTable } from './deduplication/deduplication-table.js';
 import {
@@ -89,6 +75,21 @@ import {
   RETENTION_FEATURE_LEVEL,
   type RevisedRetentionPolicy,
 } from './retention/retention-policy.js';
+import type {
+  ForgetEntryPayload,
+  PrepareEntryPayload,
+  ResolveEntryPayload,
+} from './transactions/transaction-entries.js';
+import { TransactionParticipant } from './transactions/transaction-participant.js';
+import type {
+  CommandResult,
+  EraseResult,
+  PrepareResult,
+  ResolveResult,
+} from './transactions/transaction-results.js';
+import { TransactionTable } from './transactions/transaction-table.js';
+import { TransactionsReader } from './transactions/transactions-reader.js';
+import type { TransactionsView } from './transactions/transactions-view.js';
 
 interface PartitionMachineOptions {
   readonly partition: PartitionId;
@@ -115,13 +116,9 @@ interface CommandAttachment {
 
 /**
  * The state machine of a user partition (any partition except the system partition, number 0).
- * Every replica applies the partition's commands in log order. For each command, the state machine:
- *
- * 1. decodes the log entry and advances the partition's clocks;
- * 2. returns the stored result if the command is a retry;
- * 3. checks the command's deadline and preconditions;
- * 4. decides which events the command produces, and applies them to the records;
- * 5. stores the result for later retries. Rejections are stored too.
+ * Every replica applies the partition's commands in log order. The state machine decodes each
+ * entry, advances the partition's clocks, and passes the entry to the code for its type, such as
+ * `RequestExecutor` for a command.
  *
  * The result depends only on the state and on the entry's bytes, term and index. It never depends
  * on a local clock, randomness or iteration order.
@@ -130,14 +127,15 @@ interface CommandAttachment {
  */
 export class PartitionStateMachine extends DigestCheckedStateMachine implements StateMachine {
   private state: UserPartitionState;
-  private runner: CommandRunner;
+  private rules: Rules;
+  private readonly transactionsReader = new TransactionsReader(() => this.state);
   private readonly levels: FeatureLevels;
 
   constructor(private readonly options: PartitionMachineOptions) {
     super();
     this.levels = options.levels ?? FEATURE_LEVELS;
     this.state = this.emptyState();
-    this.runner = this.runnerOf(this.state);
+    this.rules = this.rulesOf(this.state);
   }
 
   appliedIndex(): LogIndex {
@@ -170,6 +168,10 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   /** The kinds (record types) that this partition currently accepts. */
   get kinds(): ActiveKinds {
     return this.state.kinds;
+  }
+
+  get transactions(): TransactionsView {
+    return this.transactionsReader;
   }
 
   get settings(): StateMachineSettings {
@@ -220,8 +222,8 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   }
 
   /**
-   * Applies a log entry. Returns one result for a command, a list of results for a batch of lease
-   * renewals, a `RetentionEntryResult` for a `retain` or `erase` entry, and otherwise undefined.
+   * Applies a log entry. Returns a `RetentionEntryResult` for a `retain` entry, the result that
+   * `transaction-results.ts` defines for the entry's type, or else undefined.
    */
   apply(entry: Entry, attachment: unknown): EntryResult {
     const { state } = this;
@@ -249,7 +251,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     if (decoded.type === 'incarnation' && state.level >= CONTINUOUS_LEASES_FEATURE_LEVEL) {
       state.records.leases.grantAll(state.clock);
     }
-    state.remembered.evict(state.clock.age, state.settings, this.hasIdsPerNamespace());
+    state.remembered.evict(state.clock.age, state.settings, hasIdsPerNamespace(state));
     if (state.level >= RETENTION_FEATURE_LEVEL && decoded.time > state.latestTime) {
       state.latestTime = decoded.time;
     }
@@ -299,35 +301,12 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     request: CommandRequest,
     now: LogEntryHeaderFields,
   ): DryRunResult {
-    const { state } = this;
-    const addressed = { namespace, command, request };
-    const known = this.known(addressed);
-    if (known !== null) {
-      return {
-        ...answerDuplicateCommand(known, addressed, this.recordOf),
-        changes: [],
-        grownBytes: 0,
-      };
-    }
-    const [index, term] = [(state.index + 1) as LogIndex, state.term];
-    const level = Math.max(state.level, now.level);
-    const context = { now: now.time, index, term, level };
-    const age = state.clock.term === term ? state.clock.ageAt(now.monotonic) : state.clock.age;
-    const execution = new EntryExecution(context, age, state.version);
-    const forgotten = detectRetryOfEvictedCommand(addressed, state.remembered.forgotten, execution);
-    const { bytes } = state.records.shareOf(namespace);
-    try {
-      const outcome = forgotten?.outcome ?? this.decide(addressed, execution);
-      const changes =
-        command === BATCH_COMMAND_NAME
-          ? [...execution.changes]
-          : withParentFirst(execution.changes);
-      const managedGrowth = managedGrowthOf(state.kinds.registry, changes);
-      const grownBytes = state.records.shareOf(namespace).bytes - bytes - managedGrowth;
-      return { duplicate: false, outcome: { ...outcome, index: state.index }, changes, grownBytes };
-    } finally {
-      this.runner.undo(execution);
-    }
+    return this.rules.executor.dryRun({ namespace, command, request }, now);
+  }
+
+  /** Like `dryRun`, for one part of a transaction. Both ignore locks. */
+  dryRunPart(payload: PrepareEntryPayload, now: LogEntryHeaderFields): DryRunResult {
+    return this.rules.executor.dryRunPart(payload, now);
   }
 
   /**
@@ -376,8 +355,9 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     const restored = this.emptyState();
     await restorePartitionSnapshot(restored, meta, chunks, this.levels);
     this.state = restored;
-    this.runner = this.runnerOf(restored);
+    this.rules = this.rulesOf(restored);
     this.mark = null;
+    this.transactionsReader.notifyResolved();
   }
 
   /**
@@ -421,7 +401,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
         return undefined;
       case 'kinds':
         applyKindDeclarationsChange(this.state, decoded.body);
-        this.runner = this.runnerOf(this.state);
+        this.rules = this.rulesOf(this.state);
         this.dispatch(NOTHING_DONE);
         return undefined;
       case 'digest':
@@ -432,11 +412,20 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
         return this.applyRetain(JSON.parse(decoded.body) as RetainEntryPayload);
       case 'erase':
         return this.applyErase(JSON.parse(decoded.body) as EraseEntryPayload);
+      case 'prepare':
+        return this.applyPrepare(JSON.parse(decoded.body) as PrepareEntryPayload);
+      case 'resolve':
+        return this.applyResolve(JSON.parse(decoded.body) as ResolveEntryPayload);
+      case 'forget':
+        this.rules.participant.forget(JSON.parse(decoded.body) as ForgetEntryPayload);
+        this.dispatch(NOTHING_DONE);
+        return undefined;
       case 'incarnation':
         this.dispatch({
           ...NOTHING_DONE,
           changes: beginPartitionIncarnation(this.state, decoded.body),
         });
+        this.transactionsReader.notifyResolved();
         return undefined;
       case 'carried':
         this.dispatch(applyCarriedEntry(this.state, decoded.body));
@@ -454,10 +443,15 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   }
 
   /**
-   * Erases a deleted record or an empty namespace. Stored command results are the only part of the
-   * state that can still hold the values.
+   * Erases a deleted record or an empty namespace. Once no part is open in that scope, only stored
+   * command results can still hold the values.
    */
-  private applyErase({ scope, now }: EraseEntryPayload): RetentionEntryResult {
+  private applyErase({ scope, now }: EraseEntryPayload): EraseResult {
+    const blocker = this.transactionsReader.blockerOfErasure(scope);
+    if (blocker !== null) {
+      this.dispatch(NOTHING_DONE);
+      return { status: 'locked', by: blocker.index };
+    }
     const { records, remembered, index, term, clock } = this.state;
     const horizonBefore = this.horizon();
     const existingRecords = countRecordsInScope(records, scope);
@@ -482,15 +476,46 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     state.retention = applyRetain(state.retention ?? initialRetention(state.index), payload, now);
   }
 
-  private applyCommand(decoded: DecodedStateMachineEntry, attachment: unknown): ApplyResult {
+  private applyCommand(decoded: DecodedStateMachineEntry, attachment: unknown): CommandResult {
     const { namespace, command, provedBy } = decoded;
     const request =
       attachment === undefined
         ? (JSON.parse(decoded.body) as CommandRequest)
         : (attachment as CommandAttachment).request;
     const execution = this.execution();
-    const result = this.executeOnce({ namespace, command, request }, execution);
-    const { outcome, duplicate } = result;
+    const result = this.rules.executor.execute(
+      { namespace, command, request },
+      provedBy,
+      execution,
+    );
+    if (result.status !== undefined) this.dispatch(NOTHING_DONE);
+    else this.dispatchAnswer(command, request, provedBy, result, execution);
+    return result;
+  }
+
+  private applyPrepare(payload: PrepareEntryPayload): PrepareResult {
+    const execution = this.execution();
+    const result = this.rules.executor.prepare(payload, execution);
+    // The rejection of another part is reported by the home's `resolve`.
+    if (result.status !== undefined || payload.home !== null) this.dispatch(NOTHING_DONE);
+    else this.dispatchAnswer(payload.command, payload, payload.provedBy ?? null, result, execution);
+    return result;
+  }
+
+  private applyResolve(payload: ResolveEntryPayload): ResolveResult {
+    const { result, effect } = this.rules.participant.resolve(payload);
+    this.dispatch(effect);
+    this.transactionsReader.notifyResolved([payload.part]);
+    return result;
+  }
+
+  private dispatchAnswer(
+    command: string,
+    request: Pick<CommandRequest, 'commandId' | 'meta'>,
+    provedBy: string | null,
+    { outcome, duplicate }: ApplyResult,
+    execution: EntryExecution,
+  ): void {
     this.dispatch({
       commandId: request.commandId,
       command,
@@ -501,17 +526,16 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       prolonged: execution.prolonged,
       rejected: outcome.accepted || duplicate ? null : outcome.rejection.code,
     });
-    return result;
   }
 
-  private applyRenewals(decoded: DecodedStateMachineEntry): ApplyResult[] {
+  private applyRenewals(decoded: DecodedStateMachineEntry): CommandResult[] {
     const { command, requests } = JSON.parse(decoded.body) as LeaseRenewalsEntryPayload;
     const changes: RecordChange[] = [];
     const prolonged: RecordChange[] = [];
     const results = requests.map(({ namespace, body }) => {
       const request = JSON.parse(body) as CommandRequest;
       const execution = this.execution();
-      const result = this.executeOnce({ namespace, command, request }, execution);
+      const result = this.rules.executor.execute({ namespace, command, request }, null, execution);
       changes.push(...execution.changes);
       prolonged.push(...execution.prolonged);
       return result;
@@ -532,7 +556,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
 
   /**
    * Expires one lease after checking it again, because the record may have been renewed or changed
-   * since the leader proposed the expiry.
+   * since the leader proposed the expiry. A locked record is skipped, and becomes due again later.
    */
   private expireOne(
     expiring: LeaseExpiryEntryPayload['records'][number],
@@ -542,65 +566,16 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     const { records } = this.state;
     const record = records.get(kind, namespace, key);
     if (record === null || record.version !== version) return;
+    if (this.transactionsReader.partLockingRecord(kind, namespace, key) !== null) return;
     const definition = this.state.kinds.registry.kind(kind);
     if (definition === null) return;
     const { lease, ownership } = record;
     const address = { kind: definition, namespace, key };
     if (lease !== null && records.leases.endOf(lease) <= execution.age) {
-      this.runner.expire(address, 'record', record, execution);
+      this.rules.runner.expire(address, 'record', record, execution);
     } else if (ownership !== records.leases.ownershipAt(execution.age, record)) {
-      this.runner.expire(address, 'ownership', record, execution);
+      this.rules.runner.expire(address, 'ownership', record, execution);
     }
-  }
-
-  /**
-   * Executes a command at most once. The command is not executed if its id is in the deduplication
-   * table, or if the id is so old that it may have been evicted from the table.
-   */
-  private executeOnce(addressed: NamespacedCommandRequest, execution: EntryExecution): ApplyResult {
-    const { remembered } = this.state;
-    const known = this.known(addressed);
-    if (known !== null) return answerDuplicateCommand(known, addressed, this.recordOf);
-    const forgotten = detectRetryOfEvictedCommand(addressed, remembered.forgotten, execution);
-    if (forgotten !== null) return forgotten;
-    const outcome = this.decide(addressed, execution);
-    this.state.version = execution.version;
-    const command = createDeduplicationEntry(addressed, outcome, execution);
-    remembered.add(command, addressed.namespace, execution.age, this.hasIdsPerNamespace());
-    return { duplicate: false, outcome };
-  }
-
-  private known({ namespace, request }: NamespacedCommandRequest): DeduplicationEntry | null {
-    return this.state.remembered.find(
-      request.commandId,
-      this.hasIdsPerNamespace() ? namespace : null,
-    );
-  }
-
-  /**
-   * Returns true if, at the current feature level, two namespaces can use the same command id
-   * without being treated as retries of each other.
-   */
-  private hasIdsPerNamespace(): boolean {
-    return this.state.level >= PER_NAMESPACE_COMMAND_IDS_FEATURE_LEVEL;
-  }
-
-  private readonly recordOf = ({ namespace, command, request }: NamespacedCommandRequest) =>
-    this.runner.recordOf({ namespace, command, data: request.data }, this.state.level);
-
-  private decide(
-    { namespace, command, request }: NamespacedCommandRequest,
-    execution: EntryExecution,
-  ): CommandOutcome {
-    const { index, now } = execution.context;
-    if (request.deadline !== undefined) {
-      const windowMs = this.state.settings.deduplicationWindowMs;
-      const late = checkCommandDeadline(request.deadline, now, windowMs);
-      if (late !== null)
-        return { accepted: false, index, time: now, rejection: late, record: null };
-    }
-    const expect = (request.expect as JsonRecordData | undefined) ?? null;
-    return this.runner.run({ namespace, command, data: request.data, expect }, execution);
   }
 
   private execution(): EntryExecution {
@@ -643,25 +618,24 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       remembered: new DeduplicationTable(hashSeed),
       latestTime: 0,
       retention: null,
+      transactions: new TransactionTable(),
     };
   }
 
-  private runnerOf(state: UserPartitionState): CommandRunner {
-    return new CommandRunner(state.kinds, state.records, () => state.settings);
+  private rulesOf(state: UserPartitionState): Rules {
+    const runner = new CommandRunner(state.kinds, state.records, () => state.settings);
+    const participant = new TransactionParticipant(this.options.partition, state);
+    const executor = new RequestExecutor(state, runner, this.transactionsReader, participant);
+    return { runner, participant, executor };
   }
 }
 
-type EntryResult = ApplyResult | readonly ApplyResult[] | RetentionEntryResult | undefined;
+/** The objects that apply entries to one state under one generation of kinds. */
+interface Rules {
+  readonly runner: CommandRunner;
+  readonly participant: TransactionParticipant;
+  readonly executor: RequestExecutor;
+}
 
-type EntryEffect = Omit<AppliedEntry, 'partition' | 'index' | 'term' | 'time'>;
-
-const NOTHING_DONE: EntryEffect = {
-  commandId: null,
-  command: null,
-  actor: null,
-  provedBy: null,
-  reason: null,
-  changes: [],
-  prolonged: [],
-  rejected: null,
-};
+type EntryResult =
+  CommandResult | readonly CommandResult[] | EraseResult | ResolveResult | undefined;

@@ -1,9 +1,9 @@
 import { MetadError } from '@metad/contract';
 import { hashContent } from '@metad/eventsourcing';
 import {
-  CHECK_STEP_NAME,
   checkBatchPatternWork,
   hasPatterns,
+  isReadOnlyStep,
   patternWork,
   type ValidatedCommand,
   type ValidatedCommandStep,
@@ -123,7 +123,7 @@ function workOfBatch(
     work += isJoined ? size * MERGED_CHANGE_COST : size;
     const { parent } = kind.declaration;
     const changesParent =
-      definition.name !== CHECK_STEP_NAME && records.consumed.isConsumer(kind.kind);
+      !isReadOnlyStep(definition.name) && records.consumed.isConsumer(kind.kind);
     if (parent === undefined || !changesParent) continue;
     const parentKey = parentKeyOf(kind.declaration, data);
     const parentName = `${parent.kind}/${parentKey}`;

@@ -19,14 +19,17 @@ interface EncodedOutcome {
   readonly events?: AcceptedCommandOutcome['events'];
   readonly rejection?: Rejection;
   readonly record: EncodedRecord | null;
+  /** Set if the complete result has values of other partitions. Never set below feature level 4. */
+  readonly brief?: true;
 }
 
 export function encodeCommandOutcome(outcome: CommandOutcome): string {
   const record = outcome.record ?? null;
   const after = record === null ? 'null' : encodeRecord(record, outcome);
+  const end = outcome.brief === true ? ',"brief":true}' : '}';
   return outcome.accepted
-    ? `{"events":${eventsToJson(outcome.events)},"record":${after}}`
-    : `{"rejection":${JSON.stringify(outcome.rejection)},"record":${after}}`;
+    ? `{"events":${eventsToJson(outcome.events)},"record":${after}${end}`
+    : `{"rejection":${JSON.stringify(outcome.rejection)},"record":${after}${end}`;
 }
 
 function encodeRecord(record: StoredRecord, outcome: CommandOutcome): string {
@@ -47,11 +50,11 @@ function encodeRecord(record: StoredRecord, outcome: CommandOutcome): string {
  * the JSON that `encodeCommandOutcome` wrote.
  */
 export function decodeCommandOutcome(text: string, brief: CommandOutcome): CommandOutcome {
-  const { events = [], rejection, record } = JSON.parse(text) as EncodedOutcome;
+  const { events = [], rejection, record, ...flags } = JSON.parse(text) as EncodedOutcome;
   const outcome: CommandOutcome = brief.accepted
     ? { ...brief, events }
     : { ...brief, rejection: rejection ?? brief.rejection };
-  return { ...outcome, record: record === null ? null : recordOf(record, outcome) };
+  return { ...outcome, ...flags, record: record === null ? null : recordOf(record, outcome) };
 }
 
 function recordOf(kept: EncodedRecord, outcome: CommandOutcome): StoredRecord {

@@ -23,6 +23,18 @@ export interface NamespacedCommandRequest {
 
 export type RequestHash = ContentHash;
 
+/** A transaction as its home knows it. The hash stands for the steps in other partitions. */
+interface HashedRequest {
+  readonly namespace: string;
+  readonly request: Pick<CommandRequest, 'commandId'>;
+  readonly requestHash: RequestHash;
+}
+
+export type DeduplicatedRequest = NamespacedCommandRequest | HashedRequest;
+
+const hashOf = (addressed: DeduplicatedRequest): RequestHash =>
+  'command' in addressed ? hashRequest(addressed) : addressed.requestHash;
+
 /**
  * Hashes the parts of a request that a retry must repeat: namespace, command, data and `expect`.
  * Property order is ignored. The other fields, such as the deadline, may differ between retries.
@@ -68,13 +80,13 @@ type FindRecord = (addressed: NamespacedCommandRequest) => StoredRecord | null |
  */
 export function answerDuplicateCommand(
   known: DeduplicationEntry,
-  addressed: NamespacedCommandRequest,
+  addressed: DeduplicatedRequest,
   recordOf: FindRecord,
 ): ApplyResult {
   const { high, low } =
-    known.hasFirstReleaseHash === true
+    known.hasFirstReleaseHash === true && 'command' in addressed
       ? firstReleaseContentOf(addressed.namespace, addressed.command, addressed.request)
-      : hashRequest(addressed);
+      : hashOf(addressed);
   const { outcome } = known;
   if (known.high === high && known.low === low) return { duplicate: true, outcome };
   const message = 'this commandId was used for another command; make a new one for each command';
@@ -82,7 +94,7 @@ export function answerDuplicateCommand(
   const { index, time } = outcome;
   // Attach the record as it is now, not as it was after the original command. The client needs the
   // current record to prepare a new command.
-  const record = recordOf(addressed);
+  const record = 'command' in addressed ? recordOf(addressed) : undefined;
   return {
     duplicate: false,
     outcome: { accepted: false, index, time, rejection: cause, record },
@@ -96,7 +108,7 @@ export function answerDuplicateCommand(
  * versions have no timestamp, so their retries cannot be detected after eviction.
  */
 export function detectRetryOfEvictedCommand(
-  { namespace, request: { commandId } }: NamespacedCommandRequest,
+  { namespace, request: { commandId } }: DeduplicatedRequest,
   forgotten: EvictedCommandIds,
   { context }: EntryExecution,
 ): ApplyResult | null {
@@ -120,11 +132,11 @@ export function detectRetryOfEvictedCommand(
 const FIXED_BYTES = 400;
 
 export function createDeduplicationEntry(
-  addressed: NamespacedCommandRequest,
+  addressed: DeduplicatedRequest,
   outcome: CommandOutcome,
   { recordBytes }: Pick<EntryExecution, 'recordBytes'>,
 ): DeduplicationEntry {
-  const { high, low, bytes } = hashRequest(addressed);
+  const { high, low, bytes } = hashOf(addressed);
   const { commandId } = addressed.request;
   return { commandId, high, low, bytes: FIXED_BYTES + bytes + recordBytes, outcome };
 }

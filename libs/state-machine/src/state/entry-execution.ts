@@ -1,11 +1,15 @@
 import type { CumulativeLeaderTimeMs } from '@metad/foundation';
 import type { DecideContext, RecordChange, StoredRecord } from '@metad/eventsourcing';
 
+const NO_POSITIONS: readonly number[] = [];
+
 /** Records the changes that one log entry has made so far, so that they can be rolled back. */
 export class EntryExecution {
   readonly changes: RecordChange[] = [];
   /** For each element of `changes`, the size in bytes of the changed record after that change. */
   private readonly sizes: number[] = [];
+  /** For each element of `changes`, the position of its step. Empty for a single command. */
+  positions = NO_POSITIONS;
   /**
    * Undo log for rolling back the log entry. Each record change or lease renewal appends two
    * elements: the record before it and the record after it.
@@ -48,11 +52,13 @@ export class EntryExecution {
   /**
    * Merges repeated overwrites of the same record within a batch into one change, from the record's
    * original value to its final value. The merged change takes the list position of the first
-   * overwrite, so that a parent record still appears before its children.
+   * overwrite, so that a parent record still appears before its children. `positions` has the step
+   * of each change before merging.
    */
-  join(isWhole: (change: RecordChange) => boolean): void {
+  join(isWhole: (change: RecordChange) => boolean, positions: readonly number[]): void {
     const { changes, sizes } = this;
     const kept: RecordChange[] = [];
+    const keptPositions: number[] = [];
     /**
      * Tracks the records whose latest change overwrote the whole record, so that a further
      * overwrite can be merged into that change. `place` is the change's index in `kept`, and `at`
@@ -73,7 +79,9 @@ export class EntryExecution {
         this.recordBytes -= sizes[earlier.at] as number;
         earlier.at = at;
       }
+      if (keptPositions.length < kept.length) keptPositions.push(positions[at] as number);
     }
+    this.positions = keptPositions;
     this.joined = changes.length - kept.length;
     changes.splice(0, changes.length, ...kept);
   }

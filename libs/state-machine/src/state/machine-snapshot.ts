@@ -23,6 +23,8 @@ import type { KindAndNamespace } from '../records/kind-namespace-pairs.js';
 import type { DeduplicationSnapshot } from '../deduplication/deduplication-table.js';
 import type { PartitionRetention } from '../retention/partition-retention.js';
 import { RETENTION_FEATURE_LEVEL } from '../retention/retention-policy.js';
+import type { EntryReference } from '../transactions/transaction-entries.js';
+import type { StoredPart, TransactionTableHeader } from '../transactions/transaction-table.js';
 
 /**
  * Snapshot format of a user partition: JSON lines mixed with binary data, sent in chunks of about
@@ -35,6 +37,7 @@ import { RETENTION_FEATURE_LEVEL } from '../retention/retention-policy.js';
  *   command follows, oldest first.
  * - O: one complete command result of that queue, as its estimated size and its JSON. These lines
  *   are also ordered oldest first.
+ * - P: one open part of a transaction, oldest first. Never present below feature level 4.
  * - E: the footer. It repeats the counts and the state hash, which a restore verifies.
  *
  * The snapshot and the state hash use the format of the partition's feature level, so two releases
@@ -68,6 +71,8 @@ interface Header {
   readonly latestTime?: number;
   /** Never present below feature level 3. */
   readonly retention?: PartitionRetention;
+  /** Never present below feature level 4. */
+  readonly transactions?: TransactionTableHeader;
 }
 
 interface Footer {
@@ -83,6 +88,7 @@ const headerOf = ({
   kinds,
   latestTime,
   retention,
+  transactions,
   ...state
 }: UserPartitionState): Header => ({
   clock: { ...clock },
@@ -97,6 +103,7 @@ const headerOf = ({
   forgotten: remembered.forgotten.image(),
   ...(latestTime > clock.time && { latestTime }),
   ...(retention !== null && { retention: { ...retention } }),
+  ...(!transactions.isEmpty && { transactions: transactions.header() }),
 });
 
 /**
@@ -118,6 +125,7 @@ export function capturePartitionSnapshot(state: UserPartitionState): StateSnapsh
     header: headerOf(state),
     records: records.image(),
     remembered: remembered.image(),
+    parts: [...state.transactions.parts.values()],
     digest: records.digest().toString(),
   };
   let isReleased = false;
@@ -147,6 +155,7 @@ interface CapturedState {
   readonly header: Header;
   readonly records: RecordStoreSnapshot;
   readonly remembered: DeduplicationSnapshot;
+  readonly parts: readonly StoredPart[];
   readonly digest: string;
 }
 
@@ -154,6 +163,7 @@ async function* chunksOf({
   header,
   records,
   remembered,
+  parts,
   digest,
 }: CapturedState): AsyncGenerator<Uint8Array> {
   const names: NamesLine = { count: records.count, names: records.names };
@@ -169,6 +179,7 @@ async function* chunksOf({
     yield* queue.outcomes();
     commands += count;
   }
+  for (const part of parts) yield Buffer.from(`P${JSON.stringify(part)}\n`);
   const footer: Footer = { records: records.count, commands, digest };
   yield Buffer.from(`E${JSON.stringify(footer)}\n`);
 }
@@ -226,6 +237,11 @@ export async function restorePartitionSnapshot(
     'the records of a snapshot must match the digest in its footer',
   );
   invariant(
+    header.transactions === undefined ||
+      header.transactions.partsDigest === state.transactions.header().partsDigest,
+    'the open parts of a snapshot must match the digest in its header',
+  );
+  invariant(
     state.index === meta.index,
     'snapshot data must have the log index given in its metadata',
   );
@@ -236,10 +252,21 @@ export async function restorePartitionSnapshot(
 export async function readSnapshotClock(
   chunks: AsyncIterable<Uint8Array>,
 ): Promise<Pick<LogClock, 'time' | 'age'>> {
+  return (await peekHeader(chunks)).clock;
+}
+
+/** Reads the highest need per partition from the header of a snapshot. */
+export async function readSnapshotNeeds(
+  chunks: AsyncIterable<Uint8Array>,
+): Promise<readonly EntryReference[]> {
+  return (await peekHeader(chunks)).transactions?.needs ?? [];
+}
+
+async function peekHeader(chunks: AsyncIterable<Uint8Array>): Promise<Header> {
   const iterator = chunks[Symbol.asyncIterator]();
   try {
     const reader = new SnapshotReader({ [Symbol.asyncIterator]: () => iterator });
-    return (JSON.parse(await reader.line()) as Header).clock;
+    return JSON.parse(await reader.line()) as Header;
   } finally {
     await iterator.return?.();
   }
@@ -260,6 +287,7 @@ function readHeader(state: UserPartitionState, header: Header): void {
   if (header.level >= RETENTION_FEATURE_LEVEL)
     state.latestTime = header.latestTime ?? header.clock.time;
   state.retention = header.retention ?? null;
+  if (header.transactions !== undefined) state.transactions.restoreHeader(header.transactions);
   state.remembered.forgotten.restore(header.forgotten);
   state.records.leases.grantAll(header.granted);
   if (header.grace !== undefined) state.records.leases.beginGrace(header.grace);
@@ -270,6 +298,10 @@ async function readLines(state: UserPartitionState, reader: SnapshotReader): Pro
   let line = await reader.line();
   while (line.startsWith('C')) {
     await readCommands(state, reader, contentOf<CommandsLine>('C', line));
+    line = await reader.line();
+  }
+  while (line.startsWith('P')) {
+    state.transactions.add(contentOf<StoredPart>('P', line));
     line = await reader.line();
   }
   return contentOf<Footer>('E', line);

@@ -1,10 +1,12 @@
 import type { LogIndex, Term } from '@metad/foundation';
 import type { ActiveKinds } from '@metad/kinds/rules';
+import { PER_NAMESPACE_COMMAND_IDS_FEATURE_LEVEL } from '../feature-level.js';
 import type { LogClock } from '../log-clock.js';
 import type { StateMachineSettings } from '../machine-settings.js';
 import type { RecordStore } from '../records/record-store.js';
 import type { DeduplicationTable } from '../deduplication/deduplication-table.js';
 import type { PartitionRetention } from '../retention/partition-retention.js';
+import type { TransactionTable } from '../transactions/transaction-table.js';
 
 /** The replicated state of a user partition, which is also the content of its snapshots. */
 export interface UserPartitionState {
@@ -31,7 +33,12 @@ export interface UserPartitionState {
   latestTime: number;
   /** Null until the first entry that applies a retention policy, moves the horizon or erases. */
   retention: PartitionRetention | null;
+  transactions: TransactionTable;
 }
+
+/** Returns true if two namespaces can use one command id without being retries of each other. */
+export const hasIdsPerNamespace = ({ level }: UserPartitionState): boolean =>
+  level >= PER_NAMESPACE_COMMAND_IDS_FEATURE_LEVEL;
 
 /** Updates the record kinds that a partition accepts. `step` is a `DynamicKindsDiff` encoded as JSON. */
 export function applyKindDeclarationsChange(state: UserPartitionState, step: string): void {

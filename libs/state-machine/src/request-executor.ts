@@ -1,0 +1,211 @@
+import type { JsonRecordData, Rejection } from '@metad/eventsourcing';
+import type { LogIndex } from '@metad/foundation';
+import { hasSteps, TRANSACTION_FEATURE_LEVEL } from '@metad/kinds/rules';
+import { checkCommandDeadline } from './checks/deadline.js';
+import type { LogEntryHeaderFields } from './command-codec.js';
+import { accepted, refused, type CommandRunner } from './command-runner.js';
+import {
+  answerDuplicateCommand,
+  createDeduplicationEntry,
+  detectRetryOfEvictedCommand,
+  hashRequest,
+  type DeduplicatedRequest,
+  type NamespacedCommandRequest,
+} from './deduplication/repeated-command.js';
+import { managedGrowthOf, withParentFirst } from './managed/dry-run.js';
+import type {
+  AcceptedCommandOutcome,
+  ApplyResult,
+  CommandOutcome,
+  DryRunResult,
+} from './outcome.js';
+import { EntryExecution } from './state/entry-execution.js';
+import { hasIdsPerNamespace, type UserPartitionState } from './state/machine-state.js';
+import { applyClaimChanges, claimChangesOf, type ClaimChange } from './transactions/claims.js';
+import { lockKeysOfCommand, lockKeysOfPrepare } from './transactions/lock-keys.js';
+import type { PrepareEntryPayload } from './transactions/transaction-entries.js';
+import type {
+  PartRequest,
+  TransactionParticipant,
+} from './transactions/transaction-participant.js';
+import type { CommandResult, PrepareResult } from './transactions/transaction-results.js';
+import type { TransactionsView } from './transactions/transactions-view.js';
+
+/**
+ * Executes commands and the parts of transactions, each at most once. The executor:
+ *
+ * 1. does nothing if an open part locks one of the request's keys or its id;
+ * 2. returns the stored result if the request is a retry;
+ * 3. checks the deadline, and runs the request;
+ * 4. stores the result for later retries, or opens a part if other partitions must agree first.
+ */
+export class RequestExecutor {
+  constructor(
+    private readonly state: UserPartitionState,
+    private readonly commandRunner: CommandRunner,
+    private readonly transactionsView: TransactionsView,
+    private readonly transactionParticipant: TransactionParticipant,
+  ) {}
+
+  execute(
+    addressed: NamespacedCommandRequest,
+    provedBy: string | null,
+    execution: EntryExecution,
+  ): CommandResult {
+    const { namespace, command, request } = addressed;
+    const blocker = this.transactionsView.blockerOfCommand(namespace, command, request);
+    if (blocker !== null) return { status: 'locked', by: blocker.index };
+    const answer = this.answerRetry(addressed, execution);
+    if (answer !== null) return answer;
+    const outcome = this.runCommand(addressed, execution);
+    if (!outcome.accepted || this.claimsOf(execution).length === 0) {
+      return this.remember(addressed, outcome, execution);
+    }
+    const requestHash = hashRequest(addressed);
+    const part = { ...request, namespace, command, provedBy, home: null, requestHash };
+    const keys = lockKeysOfCommand(this.state.kinds.registry, namespace, command, request.data);
+    return this.openPart(part, keys, outcome, execution);
+  }
+
+  prepare(payload: PrepareEntryPayload, execution: EntryExecution): PrepareResult {
+    const blocker = this.transactionsView.blockerOfPrepare(payload);
+    if (blocker !== null) return { status: 'locked', by: blocker.index };
+    const request = deduplicatedRequestOf(payload);
+    const answer = request && this.answerRetry(request, execution);
+    if (answer !== null) return answer;
+    const keys = lockKeysOfPrepare(this.state.kinds.registry, payload);
+    // A part that holds the keys and is no blocker came from an earlier copy of this entry.
+    const earlier = this.state.transactions.lockingKeys(payload.namespace, keys);
+    if (earlier !== null) return this.transactionParticipant.resultOf(earlier);
+    const outcome = this.runPart(payload, execution);
+    if (outcome.accepted) return this.openPart(payload, keys, outcome, execution);
+    return request ? this.remember(request, outcome, execution) : { duplicate: false, outcome };
+  }
+
+  dryRun(addressed: NamespacedCommandRequest, now: LogEntryHeaderFields): DryRunResult {
+    const run = (execution: EntryExecution): CommandOutcome =>
+      this.runCommand(addressed, execution);
+    const result = this.runAndUndo(addressed.namespace, addressed, now, run);
+    if (hasSteps(this.state.kinds.registry, addressed.command)) return result;
+    return { ...result, changes: withParentFirst(result.changes) };
+  }
+
+  dryRunPart(payload: PrepareEntryPayload, now: LogEntryHeaderFields): DryRunResult {
+    const run = (execution: EntryExecution): CommandOutcome => this.runPart(payload, execution);
+    const level = Math.max(now.level, TRANSACTION_FEATURE_LEVEL);
+    return this.runAndUndo(
+      payload.namespace,
+      deduplicatedRequestOf(payload),
+      { ...now, level },
+      run,
+    );
+  }
+
+  private runAndUndo(
+    namespace: string,
+    request: DeduplicatedRequest | null,
+    now: LogEntryHeaderFields,
+    run: (execution: EntryExecution) => CommandOutcome,
+  ): DryRunResult {
+    const { index, term, clock, records, kinds, version } = this.state;
+    const level = Math.max(this.state.level, now.level);
+    const context = { now: now.time, index: (index + 1) as LogIndex, term, level };
+    const age = clock.term === term ? clock.ageAt(now.monotonic) : clock.age;
+    const execution = new EntryExecution(context, age, version);
+    const { bytes } = records.shareOf(namespace);
+    try {
+      const answer = request && this.answerRetry(request, execution);
+      const outcome = answer?.outcome ?? run(execution);
+      const changes = [...execution.changes];
+      const managedGrowth = managedGrowthOf(kinds.registry, changes);
+      return {
+        duplicate: answer?.duplicate ?? false,
+        outcome: outcome.index > index ? { ...outcome, index } : outcome,
+        changes,
+        grownBytes: records.shareOf(namespace).bytes - bytes - managedGrowth,
+        claims: this.claimsOf(execution),
+      };
+    } finally {
+      this.commandRunner.undo(execution);
+    }
+  }
+
+  /** Answers a request whose id is in the deduplication table or may have been evicted from it. */
+  private answerRetry(
+    addressed: DeduplicatedRequest,
+    execution: EntryExecution,
+  ): ApplyResult | null {
+    const { remembered } = this.state;
+    const scope = hasIdsPerNamespace(this.state) ? addressed.namespace : null;
+    const known = remembered.find(addressed.request.commandId, scope);
+    return known === null
+      ? detectRetryOfEvictedCommand(addressed, remembered.forgotten, execution)
+      : answerDuplicateCommand(known, addressed, this.recordOf);
+  }
+
+  private readonly recordOf = ({ namespace, command, request }: NamespacedCommandRequest) =>
+    this.commandRunner.recordOf({ namespace, command, data: request.data }, this.state.level);
+
+  private runCommand(
+    { namespace, command, request }: NamespacedCommandRequest,
+    execution: EntryExecution,
+  ): CommandOutcome {
+    const late = this.checkDeadline(request.deadline, execution);
+    if (late !== null) return refused(late, null, execution);
+    const expect = (request.expect as JsonRecordData | undefined) ?? null;
+    return this.commandRunner.run({ namespace, command, data: request.data, expect }, execution);
+  }
+
+  private runPart(payload: PrepareEntryPayload, execution: EntryExecution): CommandOutcome {
+    const { namespace, deadline } = payload;
+    const late = this.checkDeadline(deadline, execution);
+    if (late !== null) return refused(late, null, execution);
+    if ('commands' in payload) return this.commandRunner.runPart(namespace, payload, execution);
+    const taken = applyClaimChanges(this.state, namespace, payload.claims, execution);
+    if (taken === null) return accepted(execution, true, [], null);
+    this.commandRunner.undo(execution);
+    return refused(taken, undefined, execution);
+  }
+
+  private checkDeadline(
+    deadline: string | undefined,
+    { context }: EntryExecution,
+  ): Rejection | null {
+    if (deadline === undefined) return null;
+    return checkCommandDeadline(deadline, context.now, this.state.settings.deduplicationWindowMs);
+  }
+
+  private claimsOf({ context, changes, positions }: EntryExecution): readonly ClaimChange[] {
+    if (context.level < TRANSACTION_FEATURE_LEVEL) return [];
+    return claimChangesOf(this.state.kinds.registry, changes, positions);
+  }
+
+  private remember(
+    request: DeduplicatedRequest,
+    outcome: CommandOutcome,
+    execution: EntryExecution,
+  ): ApplyResult {
+    const { state } = this;
+    state.version = execution.version;
+    const entry = createDeduplicationEntry(request, outcome, execution);
+    state.remembered.add(entry, request.namespace, execution.age, hasIdsPerNamespace(state));
+    return { duplicate: false, outcome };
+  }
+
+  private openPart(
+    request: PartRequest,
+    keys: readonly string[],
+    outcome: AcceptedCommandOutcome,
+    execution: EntryExecution,
+  ): PrepareResult {
+    const claims = this.claimsOf(execution);
+    const result = this.transactionParticipant.open(request, keys, execution, outcome, claims);
+    this.commandRunner.undo(execution);
+    return result;
+  }
+}
+
+const deduplicatedRequestOf = (payload: PrepareEntryPayload): DeduplicatedRequest | null =>
+  payload.home === null
+    ? { namespace: payload.namespace, request: payload, requestHash: payload.requestHash }
+    : null;

@@ -1,0 +1,139 @@
+// Captures what a part's steps did, and repeats it at the commit without running any rule.
+import {
+  LEASE_PROLONGED_EVENT_TYPE,
+  type Lease,
+  type RecordChange,
+  type StoredRecord,
+} from '@metad/eventsourcing';
+import { leaseFrom, type AppliedEntryTime } from '../next-record.js';
+import type { AcceptedCommandOutcome } from '../outcome.js';
+import type { RecordStore } from '../records/record-store.js';
+import type { EntryExecution } from '../state/entry-execution.js';
+import type { ClaimChange } from './claims.js';
+import type { OpenPart } from './transactions-view.js';
+
+/** A change without `before`, which the lock keeps in the store. */
+interface PreparedChange extends Omit<RecordChange, 'before' | 'after'> {
+  /** `value` is omitted if it is the event's data. */
+  readonly after: (Omit<StoredRecord, 'value'> & Partial<StoredRecord>) | null;
+}
+
+export interface PartEffects {
+  readonly changes: readonly PreparedChange[];
+  /** The final state of the records whose last write renewed a lease. */
+  readonly renewed: readonly StoredRecord[];
+  readonly outcome: Omit<AcceptedCommandOutcome, 'events'>;
+  readonly claims: readonly ClaimChange[];
+  readonly recordBytes: number;
+}
+
+/** Identifies a record within a namespace. */
+export const recordName = ({ kind, key }: Pick<StoredRecord, 'kind' | 'key'>): string =>
+  `${kind}/${key}`;
+
+export const captureEffects = (
+  { changes, steps, recordBytes }: EntryExecution,
+  { events: _events, ...outcome }: AcceptedCommandOutcome,
+  claims: readonly ClaimChange[],
+): PartEffects => ({
+  changes: changes.map(toPreparedChange),
+  renewed: renewedRecords(steps),
+  outcome,
+  claims,
+  recordBytes,
+});
+
+function toPreparedChange({ before: _before, ...change }: RecordChange): PreparedChange {
+  if (change.after?.value !== change.data) return change;
+  const { value: _value, ...after } = change.after;
+  return { ...change, after };
+}
+
+function renewedRecords(undoLog: EntryExecution['steps']): StoredRecord[] {
+  const renewed = new Map<string, StoredRecord>();
+  for (let at = 0; at < undoLog.length; at += 2) {
+    const [before, after] = [undoLog[at], undoLog[at + 1]];
+    if (!before) continue;
+    if (after?.version === before.version) renewed.set(recordName(before), after);
+    else renewed.delete(recordName(before));
+  }
+  return [...renewed.values()];
+}
+
+export const preparedOutcome = ({ outcome, changes }: PartEffects): AcceptedCommandOutcome => ({
+  ...outcome,
+  events: changes.map(({ type, data }) => ({ type, data })),
+});
+
+export interface InstalledEffects {
+  readonly changes: readonly RecordChange[];
+  readonly prolonged: readonly RecordChange[];
+  readonly outcome: AcceptedCommandOutcome;
+}
+
+/**
+ * Writes a part's records. Their metadata and new leases get the index and time of the commit. Their
+ * data stays as the rules computed it, including times such as `deletingAt`.
+ */
+export function installEffects(
+  store: RecordStore,
+  part: OpenPart,
+  effects: PartEffects,
+  commit: AppliedEntryTime,
+): InstalledEffects {
+  const committed = createCommitStamper(store, part, effects, commit);
+  const changes = effects.changes.map((change): RecordChange => {
+    const before = store.get(change.kind, change.namespace, change.key);
+    const after = change.after && committed({ value: change.data, ...change.after });
+    store.replace(before, after);
+    return { ...change, before, after };
+  });
+  const prolonged = effects.renewed.map(committed).map((after): RecordChange => {
+    const { kind, namespace, key, version } = after;
+    const before = store.get(kind, namespace, key) as StoredRecord;
+    store.renew(before, after);
+    const type = LEASE_PROLONGED_EVENT_TYPE;
+    return { type, kind, namespace, key, version, data: {}, before, after };
+  });
+  const { record, reads } = effects.outcome;
+  const outcome = {
+    ...preparedOutcome(effects),
+    index: commit.context.index,
+    time: commit.context.now,
+    record: record && committed(record),
+    ...(reads && { reads: reads.map((read) => read && committed(read)) }),
+  };
+  return { changes, prolonged, outcome };
+}
+
+/** Returns a function that moves what a part wrote into a record's metadata to the commit's time. */
+function createCommitStamper(
+  store: RecordStore,
+  part: OpenPart,
+  { changes, renewed }: PartEffects,
+  commit: AppliedEntryTime,
+): (record: StoredRecord) => StoredRecord {
+  const { index, now } = commit.context;
+  /** For each written record, the version above which it is one that the part has created. */
+  const createdAbove = new Map<string, number>();
+  for (const write of [...changes, ...renewed]) {
+    const exists = store.sizeOf(write.kind, write.namespace, write.key) > 0;
+    const known = createdAbove.get(recordName(write)) ?? (exists ? Infinity : 0);
+    const isRemoval = 'after' in write && write.after === null;
+    createdAbove.set(recordName(write), isRemoval ? Math.min(known, write.version) : known);
+  }
+  const restarted = (lease: Lease | null): Lease | null =>
+    lease !== null && lease.end === part.age + lease.ttlMs ? leaseFrom(commit, lease.ttlMs) : lease;
+  return (record) => {
+    const version = createdAbove.get(recordName(record));
+    if (version === undefined) return record;
+    const { lease, ownership } = record;
+    return {
+      ...record,
+      lease: restarted(lease),
+      ownership: ownership && { ...ownership, lease: restarted(ownership.lease) },
+      ...(record.index === part.index && { index, updatedAt: now }),
+      ...(record.version > version && { createdAt: now }),
+    };
+  };
+}

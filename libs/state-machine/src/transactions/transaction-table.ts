@@ -1,0 +1,115 @@
+import {
+  hashContent,
+  RecordSetDigest,
+  type AppliedEntry,
+  type ContentHash,
+} from '@metad/eventsourcing';
+import { invariant, type LogIndex } from '@metad/foundation';
+import type { RequestHash } from '../deduplication/repeated-command.js';
+import { highestNeeds, type EntryReference } from './transaction-entries.js';
+import { TRANSACTION_LIMITS } from './transaction-limits.js';
+import type { CommitRecord, OpenPart } from './transactions-view.js';
+
+/** An open part as snapshots store it. */
+export interface StoredPart extends OpenPart, Pick<AppliedEntry, 'actor' | 'provedBy' | 'reason'> {
+  /** Null unless this is the home's part. */
+  readonly requestHash: RequestHash | null;
+  /** The `recordName` of each record that the steps change or renew. Claims are not listed. */
+  readonly writes: readonly string[];
+  /** The `PartEffects` as JSON, so that a commit reads the same values with or without a snapshot. */
+  readonly effects: string;
+  readonly effectsHash: ContentHash;
+}
+
+/** The table without its parts, for the header of a snapshot and for the state digest. */
+export interface TransactionTableHeader {
+  readonly needs: readonly EntryReference[];
+  readonly commitRecords: readonly CommitRecord[];
+  readonly partsDigest: string;
+}
+
+/** The replicated state of a partition's transactions, and the locks that follow from it. */
+export class TransactionTable {
+  readonly commitRecords = new Map<LogIndex, CommitRecord>();
+  needs: readonly EntryReference[] = [];
+  private readonly byIndex = new Map<LogIndex, StoredPart>();
+  private readonly byKey = new Map<string, StoredPart>();
+  /** Only the home's part locks its command id, because only the home deduplicates. */
+  private readonly byCommandId = new Map<string, StoredPart>();
+  private bytes = 0;
+
+  /** The open parts, oldest first. */
+  get parts(): ReadonlyMap<LogIndex, StoredPart> {
+    return this.byIndex;
+  }
+
+  hasRoomFor({ effects }: StoredPart): boolean {
+    const { openPartsMax, openPartBytesMax } = TRANSACTION_LIMITS;
+    return (
+      this.byIndex.size < openPartsMax &&
+      this.bytes + Buffer.byteLength(effects) <= openPartBytesMax
+    );
+  }
+
+  add(part: StoredPart): void {
+    const { namespace, keys, commandId } = part;
+    invariant(
+      this.lockingKeys(namespace, keys) === null,
+      'a key must be locked by one part at most',
+    );
+    this.byIndex.set(part.index, part);
+    for (const key of keys) this.byKey.set(scoped(namespace, key), part);
+    if (part.home === null) this.byCommandId.set(scopedId(namespace, commandId), part);
+    this.bytes += Buffer.byteLength(part.effects);
+  }
+
+  /** Removes a part and its locks. Returns null if the part is not open. */
+  take(index: LogIndex): StoredPart | null {
+    const part = this.byIndex.get(index);
+    if (part === undefined) return null;
+    this.byIndex.delete(index);
+    for (const key of part.keys) this.byKey.delete(scoped(part.namespace, key));
+    if (part.home === null) this.byCommandId.delete(scopedId(part.namespace, part.commandId));
+    this.bytes -= Buffer.byteLength(part.effects);
+    return part;
+  }
+
+  /** Returns the part that locks the first of the partition keys that is locked. */
+  lockingKeys(namespace: string, keys: readonly string[]): StoredPart | null {
+    for (const key of keys) {
+      const part = this.byKey.get(scoped(namespace, key));
+      if (part !== undefined) return part;
+    }
+    return null;
+  }
+
+  lockingCommandId(namespace: string, commandId: string): StoredPart | null {
+    return this.byCommandId.get(scopedId(namespace, commandId)) ?? null;
+  }
+
+  addNeeds(needs: readonly EntryReference[]): void {
+    if (needs.length > 0) this.needs = highestNeeds([...this.needs, ...needs]);
+  }
+
+  get isEmpty(): boolean {
+    return this.needs.length + this.commitRecords.size + this.byIndex.size === 0;
+  }
+
+  header(): TransactionTableHeader {
+    const { needs, commitRecords, byIndex } = this;
+    const digest = new RecordSetDigest();
+    for (const { effects: _effects, ...part } of byIndex.values()) digest.add(hashContent(part));
+    return { needs, commitRecords: [...commitRecords.values()], partsDigest: digest.toString() };
+  }
+
+  restoreHeader({ needs, commitRecords }: TransactionTableHeader): void {
+    this.needs = needs;
+    for (const record of commitRecords) this.commitRecords.set(record.part, record);
+  }
+}
+
+/** The result is unambiguous, because namespaces contain no slash. */
+const scoped = (namespace: string, name: string): string => `${namespace}/${name}`;
+
+/** Deduplication ignores the case of a UUID. */
+const scopedId = (namespace: string, id: string): string => scoped(namespace, id.toLowerCase());
