@@ -1,6 +1,6 @@
 import { invariant } from '@metad/foundation';
 import type { LogTime } from '@metad/foundation';
-import type { DynamicKindsDiff } from '@metad/kinds/rules';
+import { TRANSACTION_FEATURE_LEVEL, type DynamicKindsDiff } from '@metad/kinds/rules';
 import { CARRIED_ENTRY_FEATURE_LEVEL, type CarriedEntry } from './carried/carried-entry.js';
 import type { InheritedAge, LeaderClockReading } from './log-clock.js';
 import {
@@ -13,6 +13,11 @@ import type { StateMachineSettings } from './machine-settings.js';
 import type { EraseEntryPayload } from './retention/erasure.js';
 import type { RetainEntryPayload } from './retention/partition-retention.js';
 import type { SystemCommand } from './system/system-state.js';
+import type {
+  ForgetEntryPayload,
+  PrepareEntryPayload,
+  ResolveEntryPayload,
+} from './transactions/transaction-entries.js';
 
 /**
  * Binary format of a log entry in a user partition (version 1, little endian):
@@ -43,12 +48,17 @@ const TYPES = [
   'carried', // Written only by `metad migrate`, at feature level 3.
   'retain', // Written only at cluster feature level 3 or higher.
   'erase', // Written only at cluster feature level 3 or higher.
+  'prepare', // Written only at cluster feature level 4 or higher, like the next two.
+  'resolve',
+  'forget',
 ] as const;
 /**
  * Type of a decoded log entry. The stored type `provedCommand` (a command with an authenticated
  * sender) is decoded as a `command` whose `provedBy` field names the sender.
  */
 type EntryType = Exclude<(typeof TYPES)[number], 'provedCommand'>;
+
+const TRANSACTION_TYPES: readonly EntryType[] = ['prepare', 'resolve', 'forget'];
 
 /** JSON payload of each log entry type other than `command`. */
 interface Payloads {
@@ -65,6 +75,9 @@ interface Payloads {
   readonly carried: Omit<CarriedEntry, 'time'>;
   readonly retain: RetainEntryPayload;
   readonly erase: EraseEntryPayload;
+  readonly prepare: PrepareEntryPayload;
+  readonly resolve: ResolveEntryPayload;
+  readonly forget: ForgetEntryPayload;
 }
 
 interface CommandEntry extends LogEntryHeaderFields {
@@ -182,7 +195,9 @@ export function encodeJsonLogEntry<Type extends keyof Payloads>(
 ): Uint8Array {
   const text = JSON.stringify(payload);
   const bytes = allocateEntry(HEADER_BYTES + Buffer.byteLength(text));
-  writeHeader(bytes, type, stamp);
+  // A leader can receive a part of a transaction before it learns that the level was raised.
+  const levelMin = TRANSACTION_TYPES.includes(type) ? TRANSACTION_FEATURE_LEVEL : 0;
+  writeHeader(bytes, type, { ...stamp, level: Math.max(stamp.level, levelMin) });
   bytes.write(text, HEADER_BYTES);
   return bytes;
 }
