@@ -142,9 +142,10 @@ module.exports = {
     },
     {
       name: 'client-knows-the-wire-only',
-      comment: 'The client is published separately. Only its test double may import server code.',
+      comment:
+        'The client is published separately. Only tests and its test double import server code.',
       severity: 'error',
-      from: { path: lib('client'), pathNot: '^libs/client/src/testing/' },
+      from: { path: lib('client'), pathNot: ['^libs/client/src/testing/', SPEC] },
       to: {
         path: '^libs/(state-machine|eventsourcing|contract/src/requests|kinds/src/(rules|queries))/',
       },

@@ -1,6 +1,7 @@
 import { statfsSync } from 'node:fs';
 import type { EndpointStatistics } from '../transport/nats/endpoint-statistics.js';
 import type { LocalNodeInfo, NodeLifecycleState } from '../common/local-node-info.js';
+import { droppedLogLines } from '../common/logger.js';
 import type { MetricDefinitions } from '../telemetry/metrics-registry.js';
 
 const STATES: readonly NodeLifecycleState[] = [
@@ -11,7 +12,7 @@ const STATES: readonly NodeLifecycleState[] = [
   'stopping',
 ];
 
-/** Returns the metrics for the node's version, state, broker connection and disk space. */
+/** Returns the metrics for the node's version, state, broker connection, disk space and log output. */
 export const processMetrics = (
   nodeInfo: LocalNodeInfo,
   dataDir: string,
@@ -31,6 +32,10 @@ export const processMetrics = (
     () => disk(dataDir).available,
   ],
   metad_disk_size_bytes: ['Size of the disk of the data directory.', () => disk(dataDir).size],
+  metad_log_lines_dropped_total: [
+    'Log lines that were dropped because standard output did not accept them.',
+    droppedLogLines,
+  ],
 });
 
 /** Returns the metrics for NATS requests by type, as counted by `NatsServerStrategy`. */

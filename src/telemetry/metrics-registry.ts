@@ -1,7 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { Counter, Gauge, Registry, type Metric } from 'prom-client';
 import { FixedBucketHistogram } from '@metad/foundation';
-import { droppedLogLines } from '../common/logger.js';
 import { registerDefaultMetrics } from './default-metrics.js';
 import { RequestOutcomeCounter } from './request-outcome-counter.js';
 
@@ -71,10 +70,6 @@ export class MetricsRegistry {
       'metad_queries_total{query,outcome}': [
         'Queries answered by this node, by `ok` or error code.',
         () => this.queries.rows(),
-      ],
-      metad_log_lines_dropped_total: [
-        'Log lines that were dropped because standard output did not accept them.',
-        droppedLogLines,
       ],
     });
     for (const histogram of [this.commandSeconds, this.querySeconds]) {

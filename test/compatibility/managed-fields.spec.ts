@@ -4,14 +4,19 @@ import { buffer } from 'node:stream/consumers';
 import { beforeAll, expect, it } from '@jest/globals';
 import { asLogIndex, asRaftTerm } from '@metad/foundation';
 import type { ApplyResult, PartitionStateMachine } from '@metad/state-machine';
-import { controlPlane, EMPTY_RAFT_CONFIG } from '@metad/state-machine/testing';
+import {
+  EMPTY_RAFT_CONFIG,
+  machine,
+  partitionWith,
+  reservation,
+  workload,
+} from '@metad/state-machine/testing';
 import { createUnreleased } from './released-files.js';
 
 // The golden files hold a log with the decisions about capacity and lifecycle, its results, and a
 // snapshot from its middle. Every later release must produce the same results from these bytes.
 const LOG = join(import.meta.dirname, 'golden/managed-fields-level-4.json');
 const SNAPSHOT = join(import.meta.dirname, 'golden/managed-fields-level-4.golden');
-const { machine, reservation, workload, partitionWith } = controlPlane;
 const term = asRaftTerm(1);
 
 function writeLog() {

@@ -379,7 +379,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
       { ...this.coordination(), fetchKind: (name) => this.fetchKind(name, timeoutMs) },
       kind,
       options as unknown as ReconcilerOptions,
-      handler as unknown as ReconcileHandler,
+      handler,
     );
   }
 

@@ -31,6 +31,7 @@ export { hashContent } from './content-hash.js';
 export type { ContentHash } from './content-hash.js';
 export { stringifyJsonCached } from './json-text.js';
 export { hasSameJsonContent, isJsonEqual } from './same-content.js';
+export { sha256Hex } from './sha256.js';
 export { RecordSetDigest, recordHash } from './record-set-digest.js';
 export { canonicalTime, parseIsoTime, parseRfc3339Time, formatIsoTime } from './iso-time.js';
 export { CommittedEvent, createEvent, findEventClass, KindEvent } from './committed-event.js';

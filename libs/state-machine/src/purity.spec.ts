@@ -24,10 +24,12 @@ const PROPERTIES = new Set(
 const WALKS_OVER_PROPERTIES: Readonly<Record<string, string>> = {
   'libs/kinds/src/rules/declared/standard-command.decider.ts':
     'a declaration is the same text everywhere',
-  'libs/kinds/src/rules/declared/capacity-fields.ts': 'a declaration is the same text everywhere',
+  'libs/kinds/src/rules/capacity-fields.ts': 'a declaration is the same text everywhere',
   'libs/kinds/src/rules/declared/managed-values.ts':
     'each property is copied or compared on its own',
-  'libs/kinds/src/rules/field-values.ts': 'each property is converted on its own',
+  'libs/kinds/src/rules/field-values.ts': 'a declaration is the same text everywhere',
+  'libs/kinds/src/field-converter.ts': 'each property is converted on its own',
+  'libs/kinds/src/presentation/merge-patch.ts': 'each property is compared on its own',
   'libs/kinds/src/rules/declared/merge.ts': 'what results has the same content in any order',
   'libs/kinds/src/rules/removed-fields.ts': 'each property is kept or dropped on its own',
   'libs/kinds/src/resolution/route-match.ts': 'headers are compared as a set, never by place',

@@ -560,7 +560,7 @@ describe('the start', () => {
     jest
       .spyOn(worker.client, 'admin')
       .mockRejectedValueOnce(new MetadError('UNKNOWN_KIND', 'no such kind'))
-      .mockResolvedValue({ declaration: workload } as never);
+      .mockResolvedValue({ declaration: workload });
     await worker.start();
     await expect(worker.idle()).rejects.toThrow('no such kind');
     await clock.advance(1_000);

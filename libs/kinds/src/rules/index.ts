@@ -76,7 +76,7 @@ export { expectsComparison, expectsOwnershipTtl, normalizePreconditions } from '
 export { withRecordValidation } from './dynamic/record-validation.js';
 export { shardsMax } from './shard-map/shard-map.commands.js';
 export { markChangesWithoutHistory, markRecordsWithoutHistory } from './without-history.js';
-export { amountIn, consumingFields, remainderFields } from './declared/capacity-fields.js';
+export { amountIn, consumingFields, remainderFields } from './capacity-fields.js';
 export {
   changesOnlyManagedFields,
   hasManagedFields,

@@ -1,5 +1,4 @@
-import { createHash } from 'node:crypto';
-import type { ErasureScope } from '@metad/eventsourcing';
+import { sha256Hex, type ErasureScope } from '@metad/eventsourcing';
 import type { LogIndex } from '@metad/foundation';
 import type { RecordStore } from '../records/record-store.js';
 import type { Horizon, PartitionRetention, RememberedErasures } from './partition-retention.js';
@@ -40,7 +39,7 @@ export const NO_ERASURES: RememberedErasures = { items: [], forgottenThrough: 0 
 
 /** Identifies the scope of an erasure without storing the erased id. */
 export const hashErasureScope = ({ namespace, kind = '', key = '' }: ErasureScope): string =>
-  createHash('sha256').update(`${namespace} ${kind} ${key}`).digest('hex').slice(0, 24);
+  sha256Hex(`${namespace} ${kind} ${key}`).slice(0, 24);
 
 /** Returns the retention state after the accepted `erase` entry at `index`. */
 export function rememberErasure(

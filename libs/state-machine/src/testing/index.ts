@@ -5,4 +5,4 @@ export {
   NEXT_RELEASE_KINDS,
   NEXT_RELEASE_FEATURE_LEVELS,
 } from './notes.js';
-export * as controlPlane from './control-plane.js';
+export { machine, partitionWith, reservation, workload } from './control-plane.js';

@@ -9,7 +9,7 @@ import { memoizeByObject } from '@metad/foundation';
 import { isBeingDeleted, managedFieldNames, type KindDeclaration } from '../../index.js';
 import { withDefaults } from '../field-values.js';
 import { withoutUndeclaredNestedFields } from '../removed-fields.js';
-import { amountIn, consumingFields, remainderFields } from './capacity-fields.js';
+import { amountIn, consumingFields, remainderFields } from '../capacity-fields.js';
 
 /**
  * The state of a record, with what its managed fields need from the rest of the partition. A

@@ -12,7 +12,7 @@ import {
   type TextField,
 } from '../../index.js';
 import { textBytesMax } from '../fields.js';
-import { consumingFields, remainderFields } from '../declared/capacity-fields.js';
+import { consumingFields, remainderFields } from '../capacity-fields.js';
 import type { DeclaredFields } from './read-fields.js';
 
 /** One field in two declarations of a kind. Only one of the declarations may lack the field. */

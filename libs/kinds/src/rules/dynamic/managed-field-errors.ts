@@ -6,7 +6,7 @@ import { fieldAtPath } from '../../field-paths.js';
 import { DELETION_FIELDS, GENERATION_FIELDS } from '../../managed-fields.js';
 import { filterNameOf } from '../../names.js';
 import { columnNameForField } from '../../presentation/columns.js';
-import { consumingFields, remainderFields } from '../declared/capacity-fields.js';
+import { consumingFields, remainderFields } from '../capacity-fields.js';
 import type { ValidatedKindProperties } from './declaration-schema.js';
 import type { DeclaredFields } from './read-fields.js';
 

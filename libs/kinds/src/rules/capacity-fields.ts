@@ -1,6 +1,6 @@
 import type { JsonRecordData } from '@metad/eventsourcing';
 import { memoizeByObject } from '@metad/foundation';
-import type { KindDeclaration } from '../../index.js';
+import type { KindDeclaration } from '../index.js';
 
 /** Lists a kind's remainders, each with the name of the field that holds its capacity. */
 export const remainderFields = memoizeByObject(({ fields }: Pick<KindDeclaration, 'fields'>) =>
