@@ -69,7 +69,6 @@ import { ReconcilerInstance } from './reconcile/reconciler-instance.js';
 import type {
   HandlerArgument,
   KindReference,
-  ReconcileHandler,
   ReconcilerOptions,
   RunningReconciler,
 } from './reconcile/reconciler-types.js';
