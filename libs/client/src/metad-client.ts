@@ -69,7 +69,6 @@ import { ReconcilerInstance } from './reconcile/reconciler-instance.js';
 import type {
   HandlerArgument,
   KindReference,
-  ReconcileHandler,
   ReconcilerOptions,
   RunningReconciler,
 } from './reconcile/reconciler-types.js';
@@ -379,7 +378,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
       { ...this.coordination(), fetchKind: (name) => this.fetchKind(name, timeoutMs) },
       kind,
       options as unknown as ReconcilerOptions,
-      handler as unknown as ReconcileHandler,
+      handler,
     );
   }
 
