@@ -14,6 +14,7 @@ import type { EraseEntryPayload } from './retention/erasure.js';
 import type { RetainEntryPayload } from './retention/partition-retention.js';
 import type { SystemCommand } from './system/system-state.js';
 import type {
+  EntryReference,
   ForgetEntryPayload,
   PrepareEntryPayload,
   ResolveEntryPayload,
@@ -256,6 +257,18 @@ export interface DecodedStateMachineEntry extends LogEntryHeaderFields {
  */
 export function readEntryTime(data: Uint8Array): LogTime {
   return new DataView(data.buffer, data.byteOffset, data.length).getFloat64(4, true) as LogTime;
+}
+
+/** Reads the stored type of an entry of any feature level. An unknown type is undefined. */
+export const readEntryType = (data: Uint8Array): (typeof TYPES)[number] | undefined =>
+  TYPES[(data[1] ?? 0) - 1];
+
+/** Reads the needs of an entry of any feature level. Like its timestamp, they must stay in place. */
+export function readEntryNeeds(data: Uint8Array): readonly EntryReference[] {
+  const type = readEntryType(data);
+  if (type !== 'resolve' && type !== 'forget') return [];
+  const bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
+  return (JSON.parse(bytes.toString('utf8', HEADER_BYTES)) as Payloads[typeof type]).needs;
 }
 
 /** Decodes a log entry. Throws `UnreadableEntry` if this binary is too old to read it. */

@@ -139,6 +139,9 @@ export type {
   ResolveEntryPayload,
   StepsPrepare,
 } from './transactions/transaction-entries.js';
+export { findConsistentCut } from './transactions/consistent-cut.js';
+export type { AvailableLog, ConsistentCut } from './transactions/consistent-cut.js';
+export { RestoredTransactions } from './transactions/restored-transactions.js';
 export { TRANSACTION_LIMITS } from './transactions/transaction-limits.js';
 export { isLocked, mergePartOutcomes } from './transactions/transaction-results.js';
 export type {
