@@ -129,6 +129,13 @@ export {
   highestNeeds,
   needsOfEntry,
 } from './transactions/transaction-entries.js';
+export {
+  indexRequiredByList,
+  partsDelayingKindCheck,
+  partsDelayingList,
+  partsDelayingLookup,
+  partsDelayingOutcome,
+} from './transactions/read-waits.js';
 export type {
   ClaimsPrepare,
   EntryReference,
