@@ -8,6 +8,7 @@ import { CommandController } from './command.controller.js';
 import { DiskReserveGuard } from './disk-reserve-guard.js';
 import { FairQueue } from './fair-queue.js';
 import { LeaderWaitQueue } from './leader-wait-queue.js';
+import { LockQueueService } from './lock-queue.service.js';
 import { PeerMemoryPressure } from './peer-memory-pressure.js';
 import { SetRecordService } from './set-record.service.js';
 import { RecentRejections } from './recent-rejections.js';
@@ -31,6 +32,7 @@ import { SubmitCommandHandler } from './submit-command.handler.js';
     RejectedBytesQuota,
     LeaderWaitQueue,
     FairQueue,
+    LockQueueService,
     SetRecordService,
     CommandRejectionEmitter,
     RecentRejections,

@@ -11,7 +11,8 @@ import type { RoutedCommand } from './command-router.js';
 
 /** Holds the state of one command while the node handles it. */
 export class InFlightCommand {
-  readonly startedAt = performance.now();
+  /** The start of the latency that the metrics report, which excludes the wait for a lock. */
+  startedAt = performance.now();
   /**
    * The namespace, command name and body are stored as soon as each is parsed, so that the audit
    * log can describe a request that later fails validation.
@@ -28,6 +29,10 @@ export class InFlightCommand {
   isAnsweredByLeader = false;
   /** True once the command has entered the `FairQueue`, which it must then leave. */
   isInFairQueue = false;
+  /** The number of its namespace's in-flight slots that the command holds. */
+  slots = 0;
+  /** The number of attempts to reach the partition's leader, including the current one. */
+  attempts = 0;
 
   constructor(
     readonly request: IncomingRequest,

@@ -78,6 +78,7 @@ function node({ learn, propose = () => applied, forward, slots: max = 100 }: Nod
     { forward: async () => forward?.() } as never,
     leaderWaitQueue,
     new FairQueue({ fairWindow }, clock),
+    proposer as never,
     rejections,
     { commandAnswered: (_command: string, outcome: string) => counted.push(outcome) } as never,
     { open: () => slots, createRateLimiter: () => new RateLimiter(rate, clock) } as never,

@@ -30,6 +30,7 @@ import { CommandRouter, type RoutedCommand } from './command-router.js';
 import { InFlightCommand } from './in-flight-command.js';
 import { FairQueue } from './fair-queue.js';
 import { LeaderWaitQueue } from './leader-wait-queue.js';
+import { isEndOfWait, isLockCommand, LockQueueService } from './lock-queue.service.js';
 import { SubmitCommand } from './submit-command.js';
 
 /**
@@ -51,6 +52,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     private readonly forwarder: CommandForwarder,
     private readonly leaderWaitQueue: LeaderWaitQueue,
     private readonly fairQueue: FairQueue,
+    private readonly lockQueueService: LockQueueService,
     private readonly rejections: CommandRejectionEmitter,
     private readonly metrics: MetricsRegistry,
     limits: NamespaceLimiters,
@@ -65,14 +67,13 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
   async execute({ request, partition }: SubmitCommand): Promise<PreEncodedJsonReply> {
     const trace = this.tracer?.receive(request.header('traceparent'));
     const submission = new InFlightCommand(request, partition !== null, trace);
-    let slots = 0;
     try {
       submission.read();
       const { namespace, envelope, bytes } = submission;
       requireSingleNamespaceForCommand(namespace);
       const needed = Math.ceil(bytes.length / bytesPerSlot);
       this.slots.take(namespace, needed);
-      slots = needed;
+      submission.slots = needed;
       const reply = await (partition === null
         ? this.leaderWaitQueue.withRetries(() => this.attempt(submission, null), envelope.deadline)
         : this.attempt(submission, partition));
@@ -81,10 +82,17 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     } catch (exception) {
       throw this.recordFailure(submission, asMetadError(exception));
     } finally {
-      if (slots > 0) this.slots.release(submission.namespace, slots);
-      if (submission.isInFairQueue) this.fairQueue.leave(submission.namespace);
+      this.releaseSlots(submission);
     }
   }
+
+  /** Frees a command's in-flight slots and its place in the fair queue. Can be called repeatedly. */
+  private readonly releaseSlots = (submission: InFlightCommand): void => {
+    if (submission.slots > 0) this.slots.release(submission.namespace, submission.slots);
+    if (submission.isInFairQueue) this.fairQueue.leave(submission.namespace);
+    submission.slots = 0;
+    submission.isInFairQueue = false;
+  };
 
   /**
    * Makes one attempt to propose or forward a command. Each attempt validates and routes the
@@ -96,6 +104,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     hasWaited = false,
   ): Promise<PreEncodedJsonReply> {
     const { namespace, command, envelope } = submission;
+    if (!hasWaited) submission.attempts += 1;
     const routed = await this.kinds.withRefresh(() =>
       this.router.route(namespace, command, envelope),
     );
@@ -112,7 +121,9 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
       return encodeReply(JSON.stringify(reply), routed);
     }
     const scope = this.proposer.scopeOf(routed);
-    const { outcome, duplicate } = await this.proposer.propose(routed, submission);
+    const { outcome, duplicate } = await (isLockCommand(command)
+      ? this.lockQueueService.propose(routed, submission, this.releaseSlots)
+      : this.proposer.propose(routed, submission));
     if (!outcome.accepted) throw rejectionToError(outcome, scope);
     this.count(submission, replyOutcomeName(outcome, duplicate));
     return encodeReply(replyToJson(outcome, duplicate, scope, envelope.brief), routed);
@@ -131,13 +142,11 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
   ): Promise<PreEncodedJsonReply> {
     const { bytes, request } = submission;
     const names = { namespace, command };
-    const reply = await this.forwarder.forward(
-      partition,
-      'command',
-      names,
-      bytes,
-      request.provedBy,
-    );
+    const send = (body: Uint8Array): Promise<Uint8Array | MetadError> =>
+      this.forwarder.forward(partition, 'command', names, body, request.provedBy);
+    const reply = await (isLockCommand(command)
+      ? this.lockQueueService.forward(submission, this.releaseSlots, send)
+      : send(bytes));
     submission.isAnsweredByLeader = true;
     if (reply instanceof MetadError) throw reply;
     return new PreEncodedJsonReply(
@@ -152,6 +161,11 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
   private recordFailure(submission: InFlightCommand, error: MetadError): MetadError {
     const { namespace, command, body, routed, request, isAnsweredByLeader } = submission;
     const { via, provedBy } = request;
+    // Every standby gets this answer every few seconds, and nothing has failed.
+    if (isEndOfWait(error)) {
+      submission.trace?.end(null);
+      return error;
+    }
     this.count(submission, error.code);
     // A leader writes the commands that it rejects to the audit log, so the forwarding node
     // normally does not. The exception is a command from an authenticated caller. The forwarding
