@@ -122,6 +122,7 @@ ${table(['Command', 'Kind', 'Data'], commands)}
 \`Batch\` takes \`{"commands": [{"command", "data", "expect"?}, …]}\` and applies all of the commands
 or none. They should have the same partition key and must stay within the [limits](../limits.md#requests).
 A [check step](protocol.md#preconditions) tests a record without writing it.
+[\`Transaction\`](protocol.md#transactions) takes the same data for any records of a namespace, and can also read them.
 
 ## Events
 

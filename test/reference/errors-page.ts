@@ -18,7 +18,7 @@ const MEANINGS: Readonly<Record<ErrorCode, string>> = {
   ALREADY_OWNED: 'Someone else owns the record. The details give the owner and the record.',
   COMMAND_ID_REUSED: 'The `commandId` was already used for a different command.',
   CROSS_PARTITION:
-    'The commands of a batch belong to different partitions. `keys` lists their partition keys.',
+    'The commands of a batch belong to different partitions. `keys` lists their partition keys. Send a `Transaction` instead.',
   POSITION_COMPACTED:
     'The history after this position or time is no longer stored. `available` is the first readable position. Behind a retention horizon, `horizon` has its `index` and its time `at`.',
   INCARNATION_CHANGED:
@@ -35,7 +35,8 @@ const MEANINGS: Readonly<Record<ErrorCode, string>> = {
   NOT_LEADER:
     'The node does not lead the partition; `leader` names the one that does. Only leader subjects return this error.',
   PARTITION_MOVED: 'The key belongs to another partition. Refresh the partition map.',
-  OVERLOADED: 'Too many requests are in progress. Retry after `retryAfterMs`.',
+  OVERLOADED:
+    'Too many requests are in progress, or a transaction keeps a key locked (`limit` is `transactionWait`). Retry after `retryAfterMs`.',
   RESTORING: 'The SQL tables cannot be read at the moment. The message names the cause.',
   STORAGE_FULL:
     'Disk space or memory is nearly exhausted, as `limit` says. Renewals and removals are still accepted.',

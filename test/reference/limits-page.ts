@@ -185,7 +185,7 @@ function requestRows(): Row[] {
     ['`meta.correlationId`, `meta.causationId`', '128 characters', INVALID],
     ['`deadline`', `${hours(DEFAULT_API_LIMITS.deduplicationWindowMs)} ahead`, INVALID],
     [
-      'Commands in a `Batch`',
+      'Steps in a `Batch` or `Transaction`',
       count(DEFAULT_API_LIMITS.batchCommandsMax),
       error('TOO_LARGE', 'batchCommandsMax'),
     ],

@@ -5,6 +5,7 @@ import {
   isRuleViolation,
   LockKind,
   ResourceKind,
+  RoutingTableKind,
   ShardMapKind,
   TenantKind,
   type KindHandle,
@@ -133,8 +134,34 @@ export async function parsedDeclarations(): Promise<void> {
   await metad.kind(certificate).list({ 'issuer.since': { lt: new Date() }, key_bits: 2048 });
   // @ts-expect-error A nested filter is misspelt.
   await metad.kind(certificate).list({ 'issuer.nam': 'ca' });
+  // @ts-expect-error Shard maps have no list.
+  void metad.kind(ShardMapKind).list;
+  // @ts-expect-error Routing tables have no list.
+  void metad.kind(RoutingTableKind).in('test').page;
   // @ts-expect-error Instances cannot be patched.
   await metad.kind(InstanceKind).patch({ service: 's', instanceId: 'i' });
+}
+
+export async function requiredStatus(): Promise<void> {
+  const job = defineKind({
+    kind: 'job',
+    about: 'A job',
+    key: ['name'],
+    fields: { status: { type: 'text' } },
+  });
+  const jobs = metad.kind({ ...job, reconciled: true });
+  await jobs.put({ name: 'a' });
+  void ((await jobs.get('a')).data.status satisfies string);
+  const generated = {
+    ...job,
+    reconciled: true,
+    partitionKey: '{name}',
+    commands: { PutJob: 'put' },
+    events: {},
+  } as const;
+  await metad.kind(generated).put({ name: 'a' });
+  // @ts-expect-error Only a reconciled kind keeps its status.
+  await metad.kind(job).put({ name: 'a' });
 }
 
 const rules = defineRules(WorkloadKind, {

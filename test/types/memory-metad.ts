@@ -1,4 +1,5 @@
 // Tests the types of the kinds that MemoryMetad takes. This file is only compiled.
+import type { MetadClient } from '@metad/client';
 import { MemoryMetad } from '@metad/client/testing';
 import { MachineKind, ReservationKind } from './control-plane-kinds.js';
 
@@ -18,3 +19,6 @@ const generated = await new MemoryMetad({ kinds: [NoteKind] }).client('prod');
 await generated.command('PutNote', { name: 'a', text: 'b' });
 // @ts-expect-error A generated declaration also types the calls with strings.
 await generated.command('PutNote', { name: 'a', text: 1 });
+
+export const clients: MetadClient[] = [defined, generated];
+export const memory: MemoryMetad = new MemoryMetad<typeof NoteKind>({ kinds: [NoteKind] });

@@ -53,6 +53,53 @@ metad.reconcile(WorkloadKind, { name }, { reconcile: () => ({ status: { address:
 // @ts-expect-error A map returns several ids.
 metad.reconcile(WorkloadKind, { name, watches: [{ kind: 'tenant', map: () => 'a' }] }, handler);
 
+const misspelt = { status: { address: '', adress: '' } };
+metad.reconcile(
+  WorkloadKind,
+  { name },
+  // @ts-expect-error One of two status fields is misspelt.
+  {
+    async reconcile({ id }) {
+      if (id === '') return { status: { address: id } };
+      return { status: { address: id, adress: id } };
+    },
+  },
+);
+// @ts-expect-error The result of a cleanup is checked too.
+metad.reconcile(WorkloadKind, { name }, { reconcile() {}, finalize: () => misspelt });
+// @ts-expect-error A member of the result is misspelt.
+metad.reconcile(WorkloadKind, { name }, { reconcile: () => ({ status: {}, requeueAfter: 1 }) });
+
+// @ts-expect-error One of two status fields is misspelt.
+@Reconciler(WorkloadKind, { name })
+export class WithMisspeltStatus {
+  reconcile() {
+    return misspelt;
+  }
+}
+
+const DeepKind = defineKind({
+  kind: 'deep',
+  about: 'A nested status',
+  key: ['name'],
+  fields: {
+    status: {
+      type: 'object',
+      fields: {
+        raw: { type: 'json' },
+        labels: { type: 'labels' },
+        ports: { type: 'list', of: { type: 'object', fields: { port: { type: 'integer' } } } },
+      },
+    },
+  },
+});
+const deep = { raw: { any: 1 }, labels: { any: 'a' }, ports: [{ port: 1 }] };
+metad.reconcile(DeepKind, { name }, { reconcile: ({ data }) => ({ status: { ...data.status } }) });
+metad.reconcile(DeepKind, { name }, { reconcile: () => ({ status: deep }) });
+const ports = [{ port: 1, prot: 1 }];
+// @ts-expect-error A member of a list's item is misspelt.
+metad.reconcile(DeepKind, { name }, { reconcile: () => ({ status: { ports } }) });
+
 const JobKind = defineKind({
   kind: 'job',
   about: 'A job',

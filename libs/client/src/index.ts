@@ -94,6 +94,7 @@ export type {
   ShardWorkerOptions,
 } from './coordination/shard-worker.js';
 export { KindHandle } from './kinds/kind-handle.js';
+export type { UnlistedKindHandle } from './kinds/kind-handle.js';
 export type { KindSteps } from './kinds/kind-steps.js';
 export type {
   KindCacheOptions,
@@ -110,6 +111,15 @@ export type {
   KindWatchFilter,
   KindWatchMessage,
 } from './kinds/handle-types.js';
+export type {
+  CheckStep,
+  Fenced,
+  GetStep,
+  TransactionOptions,
+  TransactionReply,
+  TransactionStep,
+  UpdateStep,
+} from './transaction/transaction-types.js';
 export { isRuleViolation } from './kinds/rule-violation.js';
 export type { RuleViolation } from './kinds/rule-violation.js';
 export type { AnyKindDeclaration, ComparisonOf, ManagedByMetad } from '@metad/kinds';

@@ -5,6 +5,7 @@ import {
   type QueryReply,
   type AdminOperations,
 } from '@metad/contract';
+import { isObject } from '@metad/foundation';
 import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
 import { noReplyError, type SerializedRequest } from './call/call.js';
 import type { ClientStatistics } from './call/call-statistics.js';
@@ -28,8 +29,8 @@ import {
   observeLeader,
   readLeader,
   type Election,
-  type ElectionHandler,
   type ElectionOptions,
+  type Leadership,
   type ObserveLeaderOptions,
 } from './coordination/election.js';
 import { reportError } from './coordination/errors.js';
@@ -54,7 +55,7 @@ import {
 } from './coordination/router.js';
 import {
   startShardWorker,
-  type ShardOwnershipHandler,
+  type ShardOwnership,
   type ShardWorker,
   type ShardWorkerOptions,
 } from './coordination/shard-worker.js';
@@ -62,17 +63,26 @@ import { checkCloseTimeout } from './coordination/open-handles.js';
 import type { KindRecords, RecordOfKind } from './kinds/catalog.js';
 import type { BatchEntry } from './kinds/any-kind.js';
 import type { QueryReplyOf, CommandDataOf, QueryItemOf, QueryParamsOf } from './kinds/catalog.js';
-import { KindHandle } from './kinds/kind-handle.js';
+import { KindHandle, type UnlistedKindHandle } from './kinds/kind-handle.js';
 import { isParsedDeclaration } from './kinds/kind-names.js';
+import { checkStepNamespaces } from './kinds/kind-steps.js';
 import { updateRecord } from './kinds/update-record.js';
 import { ReconcilerInstance } from './reconcile/reconciler-instance.js';
 import type {
   HandlerArgument,
+  HandlerResult,
   KindReference,
   ReconcileHandler,
   ReconcilerOptions,
   RunningReconciler,
 } from './reconcile/reconciler-types.js';
+import { runTransaction } from './transaction/run-transaction.js';
+import type {
+  Fenced,
+  TransactionOptions,
+  TransactionReply,
+  TransactionStep,
+} from './transaction/transaction-types.js';
 import { openConnection, type OpenConnectionOptions } from './wire/open-connection.js';
 import { readReply, type ParsedReplyBody } from './wire/reply.js';
 import { RecordCache, type CacheOptions } from './watch/record-cache.js';
@@ -91,7 +101,7 @@ type Fields = Readonly<Record<string, unknown>>;
  * - Later `session` queries carry the log positions of earlier writes, so a caller reads its own
  *   writes on any node.
  */
-export class MetadClient<K extends KindDeclaration = KindDeclaration> {
+export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
   private constructor(
     private readonly core: ClientCore,
     readonly namespace: string,
@@ -136,15 +146,18 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     return new MetadClient(this.core, this.namespace, new SessionPositions(), this.closeConnection);
   }
 
+  /** Returns typed access to shard maps or routing tables, which cannot be listed. */
+  kind<D extends KindDeclaration & { readonly kind: 'shard-map' | 'routing-table' }>(
+    declaration: D,
+  ): UnlistedKindHandle<D>;
   /**
    * Returns typed access to the records of one kind. The declaration is a built-in one such as
    * `TenantKind`, one that `metactl kind types` generated, or the result of `defineKind`.
    */
-  kind<const D extends AnyKindDeclaration>(declaration: D): KindHandle<D> {
-    const handle = new KindHandle(
-      this as unknown as MetadClient,
-      declaration,
-      (client, update, options) => updateRecord(this.core, client, update, options),
+  kind<const D extends AnyKindDeclaration>(declaration: D): KindHandle<D>;
+  kind(declaration: AnyKindDeclaration): unknown {
+    const handle = new KindHandle(this, declaration, (client, update, options) =>
+      updateRecord(this.core, client, update, options),
     );
     if (isParsedDeclaration(declaration)) this.core.points.add(declaration);
     return handle;
@@ -178,8 +191,22 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   }
 
   /**
+   * Applies steps to any records of the namespace, atomically and in isolation. If a step is
+   * rejected, nothing is written, and the error's `details.at` is the index of the step. An undefined
+   * property in `expect` is always INVALID_ARGUMENT. Needs feature level 4.
+   */
+  async transaction<const Steps extends readonly TransactionStep[]>(
+    steps: Steps,
+    options: TransactionOptions = {},
+  ): Promise<TransactionReply<Steps>> {
+    checkStepNamespaces(steps, this.namespace);
+    return (await runTransaction(this.core, this, steps, options)) as TransactionReply<Steps>;
+  }
+
+  /**
    * Applies commands atomically. Fails with CROSS_PARTITION unless all records share a partition.
    * The reply has a warning if the records share a partition but not a partition key.
+   * `transaction` has neither restriction.
    */
   batch(commands: readonly BatchEntry[], options: CommandOptions = {}): Promise<CommandReply> {
     return this.command('Batch', { commands }, options);
@@ -204,22 +231,23 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     const timeoutMs = options.timeoutMs ?? core.options.timeoutMs ?? timeoutMsDefault;
     const declaration = core.findKind(kind) ?? (await this.fetchKind(kind, timeoutMs));
     const update = { kind: declaration, id, change: change as (data: Fields) => unknown };
-    const client = this as unknown as MetadClient;
-    return updateRecord(core, client, update, options);
+    return updateRecord(core, this, update, options);
   }
 
+  // `Known` is always `K`. A result type that named `K` itself would keep a client with kinds from
+  // being assignable to `MetadClient`.
   /** Runs a query. Throws a MetadError on failure. */
-  async query<Name extends string>(
+  async query<Name extends string, Known extends K = K>(
     name: Name,
     params: QueryParamsOf<Name, K>,
     options: QueryOptions = {},
-  ): Promise<QueryReplyOf<Name, K>> {
+  ): Promise<QueryReplyOf<Name, Known>> {
     const call = this.queryCall(name, params, options);
     try {
       const reply = (await this.core.caller.run(call)) as unknown as QueryReply;
       if (this.core.options.monotonicReads === true) this.session.note(reply.position);
       addQueryReplyGetters(name, reply);
-      return reply as QueryReplyOf<Name, K>;
+      return reply as QueryReplyOf<Name, Known>;
     } catch (error) {
       // The cluster was restored from a backup, so the log positions of this client's earlier
       // writes are invalid. Discard them, so that the next query does not fail in the same way.
@@ -232,13 +260,13 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   }
 
   /** Runs a lookup like `query`, but returns null if the record does not exist. */
-  async find<Name extends string>(
+  async find<Name extends string, Known extends K = K>(
     name: Name,
     params: QueryParamsOf<Name, K>,
     options: QueryOptions = {},
-  ): Promise<QueryReplyOf<Name, K> | null> {
+  ): Promise<QueryReplyOf<Name, Known> | null> {
     try {
-      return await this.query(name, params, options);
+      return await this.query<Name, Known>(name, params, options);
     } catch (error) {
       if (error instanceof MetadError && error.code === 'NOT_FOUND') return null;
       throw error;
@@ -246,18 +274,18 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   }
 
   /** Iterates over all items of a list query, fetching pages on demand. */
-  async *each<Name extends string>(
+  async *each<Name extends string, Known extends K = K>(
     name: Name,
     params: QueryParamsOf<Name, K>,
     options: Omit<QueryOptions, 'cursor'> = {},
-  ): AsyncGenerator<QueryItemOf<Name, K>, void, void> {
+  ): AsyncGenerator<QueryItemOf<Name, Known>, void, void> {
     let cursor: string | undefined;
     do {
       const page = (await this.query(name, params, {
         ...options,
         ...(cursor !== undefined && { cursor }),
       })) as QueryReply;
-      yield* (page.items ?? []) as readonly QueryItemOf<Name, K>[];
+      yield* (page.items ?? []) as readonly QueryItemOf<Name, Known>[];
       cursor = page.cursor;
     } while (cursor !== undefined);
   }
@@ -297,12 +325,12 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
 
   /** Returns a router that resolves keys from a local copy of a shard map. Await `ready()` first. */
   shardRouter(map: string, options: RouterOptions = {}): ShardRouter {
-    return createShardRouter(this as unknown as MetadClient, map, options);
+    return createShardRouter(this, map, options);
   }
 
   /** Returns a router that resolves requests from a local copy of a routing table. */
   routeResolver(table: string, options: RouterOptions = {}): RouteResolver {
-    return createRouteResolver(this as unknown as MetadClient, table, options);
+    return createRouteResolver(this, table, options);
   }
 
   /**
@@ -312,12 +340,12 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
    * The calls of one client are served in order. Different clients race for a released lock, and
    * each of them sends one command per release.
    */
-  lock(name: string, options: LockOptions = {}): Promise<Lock> {
+  lock(name: string, options: LockOptions = {}): Promise<Lock & Fenced> {
     return lock(this.coordination(), name, options);
   }
 
   /** Acquires the named lock, or returns null if the lock is held. */
-  tryLock(name: string, options: TryLockOptions = {}): Promise<Lock | null> {
+  tryLock(name: string, options: TryLockOptions = {}): Promise<(Lock & Fenced) | null> {
     return tryLock(this.coordination(), name, options);
   }
 
@@ -326,7 +354,11 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
    * The candidate leads until the handler's signal aborts, even if the handler returns earlier. If
    * the handler throws, the candidate resigns and competes again after a delay.
    */
-  elect(name: string, options: ElectionOptions, handler: ElectionHandler): Election {
+  elect(
+    name: string,
+    options: ElectionOptions,
+    handler: (leadership: Leadership & Fenced) => unknown,
+  ): Election {
     return elect(this.coordination(), name, options, handler);
   }
 
@@ -359,7 +391,10 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
    * worker receives. The worker keeps a shard until the handler's signal aborts, even if the handler
    * returns earlier. If the handler throws, the worker releases the shard and retries after a delay.
    */
-  shards(options: ShardWorkerOptions, handler: ShardOwnershipHandler): ShardWorker {
+  shards(
+    options: ShardWorkerOptions,
+    handler: (ownership: ShardOwnership & Fenced) => unknown,
+  ): ShardWorker {
     return startShardWorker(this.coordination(), options, handler);
   }
 
@@ -369,10 +404,15 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
    * idempotent. Throws INVALID_ARGUMENT if the options do not suit the handler or the kind. If the
    * kind's declaration must first be read from the cluster, `onError` receives the latter errors.
    */
-  reconcile<const Kind extends KindReference, const Watched extends readonly KindReference[] = []>(
+  reconcile<
+    const Kind extends KindReference,
+    const Watched extends readonly KindReference[] = [],
+    Reconciled extends HandlerResult<Kind, K> = HandlerResult<Kind, K>,
+    Finalized extends HandlerResult<Kind, K> = HandlerResult<Kind, K>,
+  >(
     kind: Kind,
     options: ReconcilerOptions<Kind, Watched, K>,
-    handler: HandlerArgument<Kind, Kind | Watched[number], K>,
+    handler: HandlerArgument<Kind, Kind | Watched[number], K, Reconciled, Finalized>,
   ): RunningReconciler {
     const { timeoutMs = timeoutMsDefault } = this.core.options;
     return new ReconcilerInstance(
@@ -451,7 +491,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
   }
 
   private coordination(): CoordinationContext {
-    return { client: this as unknown as MetadClient, core: this.core };
+    return { client: this, core: this.core };
   }
 
   /** Reads from the cluster the declaration of a kind that is not in the client's options. */
@@ -472,6 +512,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
     const { core, namespace } = this;
     const { expect, deadline, dryRun, brief = false } = options;
     const commandId = options.commandId ?? uuidV7(core.clock.now());
+    if (name === 'Batch' && isObject(data)) checkStepNamespaces(data['commands'], namespace);
     const { actor, user } = core.options;
     const isDirect = user === undefined && this.routed();
     const meta = actor === undefined ? options.meta : { actor, ...options.meta };
@@ -492,6 +533,7 @@ export class MetadClient<K extends KindDeclaration = KindDeclaration> {
       name,
       payload: core.requestSerializer.serialize(name, body),
       isBrief: brief,
+      isSentAlone: name === 'Transaction',
       subject:
         user === undefined
           ? core.subjects.command(namespace, name)

@@ -105,9 +105,17 @@ export type RecordDataOf<K extends KindDeclaration> = Flat<
   RecordKeyFieldsOf<K> & MembersOf<FieldsOf<K>, 'record'> & TtlOf<K>
 >;
 
+/** A put may omit the status of a reconciled record, and then keeps the stored one. */
+type PutFieldsOf<K extends KindDeclaration> = K extends {
+  readonly reconciled: true;
+  readonly fields: { readonly status: object };
+}
+  ? FieldsOf<K> & { readonly status: { readonly optional: true } }
+  : FieldsOf<K>;
+
 /** Type of the data of a `put` command, which replaces a whole record. */
 export type PutCommandDataOf<K extends KindDeclaration> = Flat<
-  RecordKeyFieldsOf<K> & MembersOf<FieldsOf<K>, 'put'> & TtlOf<K>
+  RecordKeyFieldsOf<K> & MembersOf<PutFieldsOf<K>, 'put'> & TtlOf<K>
 >;
 
 /**

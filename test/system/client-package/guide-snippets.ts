@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { beforeAll, describe, expect, it } from '@jest/globals';
-import { parse } from 'yaml';
+import { parseAllDocuments } from 'yaml';
 import { parseKindDeclaration } from '@metad/kinds/rules';
 import { generateTypeScript } from '../../../src/cli/metactl/kinds/typescript.js';
 import { nodeNext } from './nest-projects.js';
@@ -30,9 +30,14 @@ export function gpuPoolYaml(): string {
   return /gpu-pool\.yaml <<'END'\n(.*?)^END$/ms.exec(guide)?.[1] ?? '';
 }
 
-/** The output of `metactl kind types` for a declaration. */
+/** The output of `metactl kind types` for a file of declarations. */
 const generatedKinds = (yaml = gpuPoolYaml()) =>
-  generateTypeScript([parseKindDeclaration(parse(yaml), [])]);
+  generateTypeScript(
+    parseAllDocuments(yaml).reduce(
+      (kinds, one) => [...kinds, parseKindDeclaration(one.toJS(), kinds)],
+      [],
+    ),
+  );
 
 /** Writes the files into a project and compiles them to `dist`. Throws on a compiler error. */
 export function build(
@@ -58,6 +63,8 @@ const PAGES = [
   'docs/guides/locks-and-elections.md',
   'docs/guides/discovery.md',
   'docs/guides/reconcilers.md',
+  'docs/guides/capacity.md',
+  'docs/guides/transactions.md',
 ];
 
 export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => string): void {
@@ -71,8 +78,9 @@ export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => 
       for (const [at, page] of PAGES.entries()) {
         for (const [name, code] of Object.entries(filesOf(page))) files[`${at}/${name}`] = code;
         const [, ownKind] = /^```yaml\n(# kinds\/.*?)^```$/ms.exec(read(page)) ?? [];
+        // Pages declare different kinds of one name, which cannot all extend the client's types.
         files[`${at}/metad-kinds.ts`] = ownKind
-          ? generatedKinds(ownKind)
+          ? generatedKinds(ownKind).replace(/^declare module .*/ms, '')
           : `export * from '../metad-kinds.js';`;
       }
       build(folder, 'module', files);

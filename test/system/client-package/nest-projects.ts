@@ -9,7 +9,7 @@ import type { PackedClient } from './packed-client.js';
 
 const application = `
 import { Injectable, Module } from '@nestjs/common';
-import { MetadClient, type ChangeMessage } from '@metad/client';
+import { MetadClient, ResourceKind, TenantKind, type ChangeMessage } from '@metad/client';
 import type { Commands } from '@metad/client/kinds';
 import { InjectMetadataClient, MetadataClientModule } from '@metad/client/nest';
 import { MemoryMetad } from '@metad/client/testing';
@@ -39,6 +39,17 @@ export type Place = Commands['PlaceTenant'];
 export const positionOf = (change: ChangeMessage): string => change.position;
 export const double = (memory: MemoryMetad) =>
   MetadataClientModule.forRoot({ namespace: 'prod', ...memory.wire });
+export const withoutKinds = (metad: MetadClient<typeof TenantKind>): MetadClient => metad;
+export async function read(metad: MetadClient): Promise<string | undefined> {
+  const { held } = await metad.lock('placement');
+  const tenants = metad.kind(TenantKind).steps;
+  await metad.transaction([held, tenants.update('acme', (data) => ({ ...data, cell: 'eu' }))]);
+  const resource = metad.kind(ResourceKind).steps.get('acme/db');
+  const { reads } = await metad.transaction([held, tenants.get('acme'), resource]);
+  // @ts-expect-error a resource has no cell
+  void reads[1]?.data.cell;
+  return reads[0]?.data.cell;
+}
 // @ts-expect-error a resource has a node
 export const wrong = (m: MetadClient) => m.command('AssignResource', { tenantId: '' });
 `;

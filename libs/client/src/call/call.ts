@@ -9,6 +9,11 @@ export interface SerializedRequest {
   readonly payload: string;
   /** True if the request asks for a brief reply. */
   readonly isBrief?: boolean;
+  /**
+   * True if the request must not share a message with others. A shared reply waits for the slowest
+   * request, and may be shortened.
+   */
+  readonly isSentAlone?: boolean;
   /** The NATS subject on which any node accepts this call. */
   readonly subject: string;
   /**

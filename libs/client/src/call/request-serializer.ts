@@ -45,7 +45,8 @@ export class RequestSerializer {
 
   private onUndefined(name: string, path: FieldPath): void {
     const field = path.join('.');
-    const stepField = name === 'Batch' ? STEP_CONDITION_PATH.exec(field)?.[1] : undefined;
+    const hasSteps = name === 'Batch' || name === 'Transaction';
+    const stepField = hasSteps ? STEP_CONDITION_PATH.exec(field)?.[1] : undefined;
     if (stepField === undefined && !CONDITION_PATH.test(field)) return;
     if (this.isStrict) throwUndefined(path);
     const message = `${name}: ${field} is undefined and is ignored; ${advice}. The client option strict: true rejects such calls.`;

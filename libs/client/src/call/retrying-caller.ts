@@ -175,7 +175,11 @@ export class RetryingCaller {
     }
     const isCommand = call.kind === 'command';
     const leader = isCommand ? subjects.leaderCommand(partition) : subjects.leaderQuery(partition);
-    return rejectOnAbort(requester.gather(leader, call.payload, timeoutMs), call.signal);
+    const answer =
+      call.isSentAlone === true
+        ? requester.askLeader(leader, Buffer.from(call.payload), timeoutMs)
+        : requester.gather(leader, call.payload, timeoutMs);
+    return rejectOnAbort(answer, call.signal);
   }
 
   private unanswered(

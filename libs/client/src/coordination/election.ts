@@ -1,4 +1,5 @@
 import { waitOrAbort } from '../call/abort.js';
+import type { Fenced } from '../transaction/transaction-types.js';
 import { checkArgument, checkOptions, checks, ttlMsDefault } from './check-options.js';
 import { readHolder, type Leader } from './claim.js';
 import { Contender } from './contender.js';
@@ -46,7 +47,7 @@ export function elect(
   context: CoordinationContext,
   name: string,
   options: ElectionOptions,
-  handler: ElectionHandler,
+  handler: (leadership: Leadership & Fenced) => unknown,
 ): Election {
   const { ttlMs, owner, onError } = checks;
   checkArgument('elect', 'name', name, checks.lockName);
@@ -70,7 +71,7 @@ export function elect(
       subject: `election ${name}`,
       handle: election,
     },
-    ({ fence, signal }) => handler({ fence, signal }),
+    ({ fence, held, signal }) => handler({ fence, held, signal }),
   );
   return election;
 }

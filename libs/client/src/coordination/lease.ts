@@ -1,4 +1,5 @@
 import type { Clock } from '@metad/foundation';
+import type { CheckStep } from '../transaction/transaction-types.js';
 import { abortError } from './errors.js';
 
 /** The longest delay that `setTimeout` accepts. A time to live can be longer. */
@@ -101,6 +102,16 @@ export class Lease implements Claim {
       onTimeout?.();
     });
     this.controller.abort(reason);
+  }
+
+  /** A step that fails unless the cluster still has this claim. */
+  get held(): CheckStep {
+    const { key, owner, fence } = this;
+    return {
+      command: 'check',
+      data: { kind: '_lock', id: describeKey(key) },
+      expect: { owner, fence },
+    };
   }
 
   /** Aborts the signal because the claim can no longer be relied on. */

@@ -1,4 +1,5 @@
 import { abortReason } from '../call/abort.js';
+import type { Fenced } from '../transaction/transaction-types.js';
 import { checkArgument, checkOptions, checks, ttlMsDefault } from './check-options.js';
 import { tryClaim, type ClaimOptions } from './claim.js';
 import type { CoordinationContext } from './context.js';
@@ -59,18 +60,18 @@ export async function lock(
   context: CoordinationContext,
   name: string,
   options: LockOptions,
-): Promise<Lock> {
+): Promise<Lock & Fenced> {
   const { ttlMs, owner, waitOnClose, signal } = checks;
   checkArgument('lock', 'name', name, checks.lockName);
   checkOptions('lock', options, { ttlMs, owner, waitOnClose, signal });
-  return (await openLock(context, name, options, acquire)) as Lock;
+  return (await openLock(context, name, options, acquire)) as Lock & Fenced;
 }
 
 export async function tryLock(
   context: CoordinationContext,
   name: string,
   options: TryLockOptions,
-): Promise<Lock | null> {
+): Promise<(Lock & Fenced) | null> {
   const { ttlMs, owner, waitOnClose } = checks;
   checkArgument('tryLock', 'name', name, checks.lockName);
   checkOptions('tryLock', options, { ttlMs, owner, waitOnClose });
@@ -87,7 +88,7 @@ async function openLock(
     key: LockKey,
     options: ClaimOptions,
   ) => Promise<Lease | null>,
-): Promise<Lock | null> {
+): Promise<(Lock & Fenced) | null> {
   signal?.throwIfAborted();
   const waiting = new AbortController();
   const cancel = (): void => waiting.abort(signal?.reason);
@@ -118,5 +119,12 @@ async function openLock(
     throw abortReason(waiting.signal);
   }
   const release = (): Promise<void> => held.release();
-  return { name, owner: held.owner, fence: held.fence, signal: held.signal, release };
+  return {
+    name,
+    owner: held.owner,
+    fence: held.fence,
+    held: lease.held,
+    signal: held.signal,
+    release,
+  };
 }

@@ -6,7 +6,7 @@ import type { ShardMapRecord } from '../kinds/shard-map.js';
 import { assign, type ShardMove } from './assign.js';
 import type { CoordinationContext } from './context.js';
 import { isTransient } from './errors.js';
-import { describeKey, type Lease } from './lease.js';
+import type { Lease } from './lease.js';
 import type { ShardView } from './shard-view.js';
 
 /**
@@ -70,11 +70,7 @@ function batchOf(map: ShardMapRecord, moves: readonly ShardMove[], lease: Lease)
   );
   const replicasById = new Map(data.shards.map(({ shardId, replicas }) => [shardId, replicas]));
   return [
-    {
-      command: 'check',
-      data: { kind: '_lock', id: describeKey(lease.key) },
-      expect: { owner: lease.owner, fence: lease.fence },
-    },
+    lease.held,
     ...moves.slice(0, countMax).map(({ shardId, node }, at) => ({
       command: 'MoveShard',
       data: { map: data.map, shardId, node, replicas: replicasById.get(shardId) },

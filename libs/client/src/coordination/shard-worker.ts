@@ -1,4 +1,5 @@
 import type { Shard } from '@metad/kinds';
+import type { Fenced } from '../transaction/transaction-types.js';
 import { checkArgument, checkOptions, checks, id, ttlMsDefault } from './check-options.js';
 import { Contender, type ContenderOptions } from './contender.js';
 import type { CoordinationContext } from './context.js';
@@ -77,7 +78,7 @@ interface AssignedShard {
 export function startShardWorker(
   context: CoordinationContext,
   options: ShardWorkerOptions,
-  handler: ShardOwnershipHandler,
+  handler: (ownership: ShardOwnership & Fenced) => unknown,
 ): ShardWorker {
   const name = id(shardWorkerNameBytesMax);
   const { ttlMs, onError } = checks;
@@ -116,7 +117,7 @@ class Worker implements ShardWorker {
   constructor(
     private readonly context: CoordinationContext,
     private readonly options: ShardWorkerOptions & { readonly ttlMs: number },
-    private readonly handler: ShardOwnershipHandler,
+    private readonly handler: (ownership: ShardOwnership & Fenced) => unknown,
   ) {
     const { map, service, instance, ttlMs, onError } = options;
     this.forget = context.core.handles.add(() => this.stop(clientClosedError()));
@@ -222,7 +223,10 @@ class Worker implements ShardWorker {
    * Runs the handler. Rejects if the handler is still running `ttlMs` after the renewals ended, so
    * that a handler that hangs cannot keep the worker from serving the shard again.
    */
-  private async serve(shard: Shard, { fence, signal, renewalSignal, ttlMs }: Lease): Promise<void> {
+  private async serve(
+    shard: Shard,
+    { fence, held, signal, renewalSignal, ttlMs }: Lease,
+  ): Promise<void> {
     const { core } = this.context;
     let reject: (error: Error) => void = () => {};
     const overdue = new Promise<never>((_resolve, rejectOverdue) => (reject = rejectOverdue));
@@ -238,7 +242,7 @@ class Worker implements ShardWorker {
     renewalSignal.addEventListener('abort', startTimer);
     const forget = core.onClose(stopTimer);
     try {
-      await Promise.race([this.handler({ shard, fence, signal }), overdue]);
+      await Promise.race([this.handler({ shard, fence, held, signal }), overdue]);
     } catch (error) {
       if (!signal.aborted) this.refusals.recordFailure(shard.shardId);
       throw error;

@@ -20,7 +20,7 @@ import type {
 import type { DynamicKindQueryName } from '../kinds/dynamic-kinds.js';
 import type { ChangeMessage } from '../watch/watch-types.js';
 
-interface NamespaceOverride {
+export interface NamespaceOverride {
   /** Overrides the client's namespace. */
   readonly namespace?: string;
 }
@@ -32,7 +32,7 @@ export type BusQueryOptions = QueryOptions & NamespaceOverride;
  * `Command` and `Query` base classes of `@nestjs/cqrs`. Version 10 of that package has no such
  * classes, so its users must specify the result type themselves.
  */
-type ResultCarrier<Base extends 'Command' | 'Query', Result> = typeof Cqrs extends {
+export type ResultCarrier<Base extends 'Command' | 'Query', Result> = typeof Cqrs extends {
   readonly [Name in Base]: abstract new () => infer Carrier;
 }
   ? { readonly [Key in keyof Carrier]: Result }

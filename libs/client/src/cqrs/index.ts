@@ -18,6 +18,7 @@ export {
   RemoveRoute,
   Batch,
 } from './commands.js';
+export { Transaction } from './transaction.js';
 export {
   Browse,
   ChangedSince,

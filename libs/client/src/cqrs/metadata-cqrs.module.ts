@@ -6,6 +6,7 @@ import { METADATA_CLIENT } from '../nest/index.js';
 import { commandsOf, queriesOf, type BusCommandOptions, type BusQueryOptions } from './classes.js';
 import * as commands from './commands.js';
 import * as queries from './queries.js';
+import { Transaction } from './transaction.js';
 
 interface BusRequest {
   readonly data: Readonly<Record<string, unknown>>;
@@ -33,6 +34,15 @@ const handlerBy =
 const createCommandHandler = handlerBy('command', CommandHandler);
 const createQueryHandler = handlerBy('query', QueryHandler);
 
+@CommandHandler(Transaction)
+class TransactionHandler {
+  constructor(@Inject(METADATA_CLIENT) private readonly client: MetadClient) {}
+
+  execute({ steps, options }: Transaction): Promise<unknown> {
+    return this.client.in(options.namespace ?? this.client.namespace).transaction(steps, options);
+  }
+}
+
 const each = (classes: object, make: (name: string, type: Type) => Type): Type[] =>
   Object.entries(classes).map(([name, type]) => make(name, type as Type));
 
@@ -53,6 +63,7 @@ export interface MetadataCqrsOptions {
 export class MetadataCqrsModule {
   static forRoot({ kinds = [] }: MetadataCqrsOptions = {}): DynamicModule {
     const providers = [
+      TransactionHandler,
       ...each(commands, createCommandHandler),
       ...each(queries, createQueryHandler),
       ...kinds.flatMap((kind) => [

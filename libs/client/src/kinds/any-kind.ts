@@ -4,8 +4,8 @@ import type { KindRecords } from './catalog.js';
 export type KindName = keyof KindRecords;
 
 /**
- * One step of a batch. A batch is atomic, and all its records must have the same partition key. The
- * step `{ command: 'check', data: { kind, id }, expect }` tests a record without writing it.
+ * One step of a batch or transaction. The step `{ command: 'check', data: { kind, id }, expect }`
+ * tests a record without writing it.
  */
 export interface BatchEntry {
   readonly command: string;

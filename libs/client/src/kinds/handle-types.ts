@@ -58,9 +58,13 @@ type WriteData<K extends AnyKindDeclaration, Verb extends CommandVerb> = IfVerb<
 export type KindPutData<K extends AnyKindDeclaration> = WriteData<K, 'put'>;
 export type KindPatchData<K extends AnyKindDeclaration> = WriteData<K, 'patch'>;
 /** The compiler does not report unknown properties in a function's result, so this type does. */
-export type KindUpdateData<K extends AnyKindDeclaration, Data> = Data & {
+type KindUpdateData<K extends AnyKindDeclaration, Data> = Data & {
   readonly [Name in Exclude<keyof Data, keyof KindPutData<K>>]: never;
 };
+export type KindChange<K extends AnyKindDeclaration, Data> = (
+  data: KindRecord<K>['data'],
+  record: KindRecord<K>,
+) => KindUpdateData<K, Data> | Promise<KindUpdateData<K, Data>>;
 export type KindDeleteKey<K extends AnyKindDeclaration> = IfVerb<K, 'delete', KindKey<K>>;
 export type KindFinalizer<K extends AnyKindDeclaration> = IfVerb<
   K,

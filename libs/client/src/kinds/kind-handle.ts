@@ -8,6 +8,7 @@ import type { RecordFilter, WatchOptions } from '../watch/watch-types.js';
 import type { BatchEntry, KindName } from './any-kind.js';
 import type {
   KindCacheOptions,
+  KindChange,
   KindCommandData,
   KindCommandName,
   KindCommandOptions,
@@ -20,7 +21,6 @@ import type {
   KindPutData,
   KindRecord,
   KindReply,
-  KindUpdateData,
   KindWatch,
   KindWatchFilter,
 } from './handle-types.js';
@@ -53,7 +53,7 @@ export class KindHandle<K extends AnyKindDeclaration> {
   ) {
     this.kind = kindNamesOf(declaration);
     this.queries = queryNames(this.kind);
-    this.steps = new KindSteps(this.kind);
+    this.steps = new KindSteps(this.kind, client.namespace);
   }
 
   /** Returns the handle of the same kind in another namespace. */
@@ -122,10 +122,7 @@ export class KindHandle<K extends AnyKindDeclaration> {
   /** Writes the result of `change`, and retries after a conflict. See `MetadClient.update`. */
   update<Data extends KindPutData<K>>(
     key: KindKey<K>,
-    change: (
-      data: KindRecord<K>['data'],
-      record: KindRecord<K>,
-    ) => KindUpdateData<K, Data> | Promise<KindUpdateData<K, Data>>,
+    change: KindChange<K, Data>,
     options: UpdateOptions = {},
   ): Promise<KindReply<K>> {
     const update = { kind: this.kind, id: key, change: change as RecordUpdate['change'] };
@@ -178,6 +175,14 @@ export class KindHandle<K extends AnyKindDeclaration> {
     });
     return reply as Promise<KindReply<K>>;
   }
+}
+
+/** The handle of shard maps or routing tables. Only their shards and routes have list queries. */
+export interface UnlistedKindHandle<K extends AnyKindDeclaration> extends Omit<
+  KindHandle<K>,
+  'list' | 'each' | 'page' | 'in'
+> {
+  in(namespace: string): UnlistedKindHandle<K>;
 }
 
 function checkFilter(filter: object = {}): RecordFilter {

@@ -1,7 +1,10 @@
+import { invalidFieldError } from '@metad/contract';
 import { recordKeyOf, type AnyKindDeclaration } from '@metad/kinds';
 import { rejectUndefined } from '../call/request-serializer.js';
+import type { CheckStep, GetStep, UpdateStep } from '../transaction/transaction-types.js';
 import type { BatchEntry } from './any-kind.js';
 import type {
+  KindChange,
   KindCommandData,
   KindCommandName,
   KindDeleteKey,
@@ -10,30 +13,52 @@ import type {
   KindPatchData,
   KindPrecondition,
   KindPutData,
+  KindRecord,
   KindStepOptions,
 } from './handle-types.js';
-import { findCommand, toKeyFields, type KindNames } from './kind-names.js';
+import { findCommand, toKeyFields, type KindNames, type RecordUpdate } from './kind-names.js';
+
+/** The namespace of the handle that built each step. The protocol's steps have no namespace. */
+const stepNamespaces = new WeakMap<object, string>();
+
+/** Throws INVALID_ARGUMENT for a step that would act on another namespace than its handle's. */
+export function checkStepNamespaces(steps: unknown, namespace: string): void {
+  if (!Array.isArray(steps)) return;
+  for (const [at, step] of (steps as object[]).entries()) {
+    const intended = stepNamespaces.get(step) ?? namespace;
+    if (intended === namespace) continue;
+    const reason = `was built by a handle of the namespace ${intended}, but would run in ${namespace}`;
+    throw invalidFieldError(`steps.${at}`, reason);
+  }
+}
 
 /**
- * Builds steps for `MetadClient.batch`, and sends nothing. Each step has the effect of the
- * `KindHandle` method of the same name.
+ * Builds steps for `MetadClient.transaction` and `batch`, and sends nothing. Each step has the
+ * effect of the `KindHandle` method of the same name.
  */
 export class KindSteps<K extends AnyKindDeclaration> {
-  constructor(private readonly kind: KindNames) {}
+  constructor(
+    private readonly kind: KindNames,
+    private readonly namespace: string,
+  ) {}
 
   put(data: KindPutData<K>, { expect }: KindStepOptions<K> = {}): BatchEntry {
-    return step(findCommand(this.kind, ['put', 'merge'], 'writes a whole record'), data, expect);
+    return this.step(
+      findCommand(this.kind, ['put', 'merge'], 'writes a whole record'),
+      data,
+      expect,
+    );
   }
 
   patch(data: KindPatchData<K>, { expect }: KindStepOptions<K> = {}): BatchEntry {
     const command = findCommand(this.kind, ['patch', 'merge'], 'changes single fields');
     const mayCreate = this.kind.commands[command] === 'merge';
-    return step(command, data, mayCreate ? { exists: true, ...expect } : expect);
+    return this.step(command, data, mayCreate ? { exists: true, ...expect } : expect);
   }
 
   delete(key: KindDeleteKey<K>, { expect }: KindStepOptions<K> = {}): BatchEntry {
     const command = findCommand(this.kind, ['delete'], 'deletes a record by its key');
-    return step(command, toKeyFields(this.kind, key), expect);
+    return this.step(command, toKeyFields(this.kind, key), expect);
   }
 
   finalize(
@@ -42,7 +67,7 @@ export class KindSteps<K extends AnyKindDeclaration> {
     { expect }: KindStepOptions<K> = {},
   ): BatchEntry {
     const command = findCommand(this.kind, ['finalize'], 'removes a finalizer');
-    return step(command, { ...toKeyFields(this.kind, key), finalizer }, expect);
+    return this.step(command, { ...toKeyFields(this.kind, key), finalizer }, expect);
   }
 
   command<Name extends KindCommandName<K>>(
@@ -50,21 +75,41 @@ export class KindSteps<K extends AnyKindDeclaration> {
     data: KindCommandData<K, Name>,
     { expect }: KindStepOptions<K> = {},
   ): BatchEntry {
-    return step(name, data, expect);
+    return this.step(name, data, expect);
   }
 
   /** Returns a step that tests a record without writing it. */
-  check(key: KindKey<K>, expect: KindPrecondition<K>): BatchEntry {
-    const { kind } = this;
-    return step(
-      'check',
-      { kind: kind.kind, id: recordKeyOf(kind, toKeyFields(kind, key)) },
-      expect,
-    );
+  check(key: KindKey<K>, expect: KindPrecondition<K>): CheckStep {
+    return this.step('check', this.addressOf(key), expect) as CheckStep;
   }
-}
 
-function step(command: string, data: unknown, expect: object | undefined): BatchEntry {
-  if (expect !== undefined) rejectUndefined({ expect });
-  return { command, data, ...(expect !== undefined && { expect }) } as BatchEntry;
+  /** Only for transactions. Reads a record as the earlier steps left it, or null if there is none. */
+  get(key: KindKey<K>): GetStep<KindRecord<K>> {
+    return this.inNamespace({ command: 'get', data: this.addressOf(key) });
+  }
+
+  /** Only for transactions. After a conflict, `change` is called again with the newer record. */
+  update<Data extends KindPutData<K>>(key: KindKey<K>, change: KindChange<K, Data>): UpdateStep {
+    const update = { kind: this.kind, id: key, change: change as RecordUpdate['change'] };
+    return this.inNamespace({ update });
+  }
+
+  private addressOf(key: KindKey<K>): object {
+    const { kind } = this;
+    return { kind: kind.kind, id: recordKeyOf(kind, toKeyFields(kind, key)) };
+  }
+
+  private step(command: string, data: unknown, expect: object | undefined): BatchEntry {
+    if (expect !== undefined) rejectUndefined({ expect });
+    return this.inNamespace({
+      command,
+      data,
+      ...(expect !== undefined && { expect }),
+    } as BatchEntry);
+  }
+
+  private inNamespace<Step extends object>(step: Step): Step {
+    stepNamespaces.set(step, this.namespace);
+    return step;
+  }
 }

@@ -12,7 +12,7 @@ import { findCommand, toKeyFields, type RecordUpdate } from './kind-names.js';
 type Data = Readonly<Record<string, unknown>>;
 
 /** The client methods through which an update reads and writes a record. */
-interface RecordAccess {
+export interface RecordAccess {
   query(name: string, params: Data, options: QueryOptions): Promise<{ readonly item?: unknown }>;
   command(name: string, data: Data, options: CommandOptions): Promise<CommandReply>;
 }
@@ -24,37 +24,60 @@ interface RecordAccess {
 export async function updateRecord(
   core: ClientCore,
   client: RecordAccess,
-  { kind, id, change }: RecordUpdate,
+  update: RecordUpdate,
   options: UpdateOptions,
 ): Promise<CommandReply> {
-  const { clock, random, backoff } = core;
-  const { timeoutMs = core.options.timeoutMs ?? timeoutMsDefault, signal } = options;
+  const waitForRetry = createRetryWait(core, options);
+  for (;;) {
+    const { command, data, expect } = await planUpdate(client, update, options);
+    try {
+      // The write has the full timeout, because a write that is cut short has an unknown outcome.
+      return await client.command(command, data, { ...options, expect });
+    } catch (error) {
+      if (!isVersionConflict(error) || !(await waitForRetry())) throw error;
+    }
+  }
+}
+
+/** Reads a record, and returns the command that writes its new data unless the record has changed. */
+export async function planUpdate(
+  client: RecordAccess,
+  { kind, id, change }: RecordUpdate,
+  { timeoutMs, signal }: UpdateOptions,
+): Promise<{ command: string; data: Data; expect: { version: number } }> {
   // A put is preferred, because it ignores managed fields and can store null inside a `json` field.
   const command = findCommand(kind, ['put', 'merge', 'patch'], 'writes a whole record');
   const key = toKeyFields(kind, id);
+  const { item } = await client.query(queryNames(kind).get, key, {
+    ...(timeoutMs !== undefined && { timeoutMs }),
+    ...(signal && { signal }),
+  });
+  const record = item as RecordBody;
+  const wanted = await change(structuredClone(record.data), record);
+  checkNewData(wanted, key);
+  const data = kind.commands[command] === 'put' ? wanted : toMergeData(record.data, wanted);
+  return { command, data, expect: { version: record.version } };
+}
+
+export const isVersionConflict = (error: unknown): error is MetadError =>
+  error instanceof MetadError && error.code === 'VERSION_CONFLICT';
+
+/**
+ * Returns a function that waits before a retry, longer with each call. It returns false instead if
+ * the wait would end more than `timeoutMs` from now.
+ */
+export function createRetryWait(core: ClientCore, options: UpdateOptions): () => Promise<boolean> {
+  const { clock, random, backoff } = core;
+  const { timeoutMs = core.options.timeoutMs ?? timeoutMsDefault, signal } = options;
   const dueAt = clock.monotonic() + timeoutMs;
-  for (let attempt = 1; ; attempt += 1) {
-    const { item } = await client.query(queryNames(kind).get, key, {
-      timeoutMs,
-      ...(signal && { signal }),
-    });
-    const record = item as RecordBody;
-    const wanted = await change(structuredClone(record.data), record);
-    checkNewData(wanted, key);
-    const data = kind.commands[command] === 'put' ? wanted : toMergeData(record.data, wanted);
-    try {
-      // The write has the full timeout, because a write that is cut short has an unknown outcome.
-      return await client.command(command, data, {
-        ...options,
-        expect: { version: record.version },
-      });
-    } catch (error) {
-      if (!(error instanceof MetadError) || error.code !== 'VERSION_CONFLICT') throw error;
-      const waitMs = retryBackoffMs(backoff, attempt, random, 0);
-      if (clock.monotonic() + waitMs >= dueAt) throw error;
-      await waitOrAbort(clock, waitMs, signal);
-    }
-  }
+  let attempts = 0;
+  return async () => {
+    attempts += 1;
+    const waitMs = retryBackoffMs(backoff, attempts, random, 0);
+    if (clock.monotonic() + waitMs >= dueAt) return false;
+    await waitOrAbort(clock, waitMs, signal);
+    return true;
+  };
 }
 
 /** Returns all of the new data, as a `merge` command requires, with null for each removal. */

@@ -1,7 +1,7 @@
 import type { RecordBody } from '@metad/contract';
 import { awaitsReconciliation, isBeingDeleted, type KindDeclaration } from '@metad/kinds';
-import type { BatchEntry } from '../kinds/any-kind.js';
 import { findCommand, kindNamesOf, toKeyFields, type KindNames } from '../kinds/kind-names.js';
+import type { CheckStep } from '../transaction/transaction-types.js';
 import { requireArgument } from './check-reconciler.js';
 import type { ReconcileResult, ReconcilerOptions } from './reconciler-types.js';
 import { StatusPatcher } from './status-patcher.js';
@@ -69,7 +69,7 @@ export class ReconciledKind {
     return awaitsReconciliation(this.declaration, data);
   }
 
-  unchangedStep(id: string, record: RecordBody): BatchEntry {
+  unchangedStep(id: string, record: RecordBody): CheckStep {
     return { command: 'check', data: { kind: this.name, id }, expect: this.precondition(record) };
   }
 

@@ -2,9 +2,9 @@
 // reconciled kind, and `K` is the union of the declarations in the client's option `kinds`.
 import type { RecordBody } from '@metad/contract';
 import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
-import type { BatchEntry } from '../kinds/any-kind.js';
 import type { RecordOfKind } from '../kinds/catalog.js';
 import type { KindFinalizer, KindPutData, KindRecord } from '../kinds/handle-types.js';
+import type { CheckStep } from '../transaction/transaction-types.js';
 import type { CacheOptions, RecordCache } from '../watch/record-cache.js';
 
 /** The name or the declaration of a kind. */
@@ -90,8 +90,8 @@ export interface ReconcileContext<
   readonly signal: AbortSignal;
   /** A number that is higher than the fence of every earlier leader. */
   readonly fence: number;
-  /** A step that fails its batch unless the record still has the generation of this call. */
-  readonly unchanged: BatchEntry;
+  /** A step that fails its transaction unless the record still has the generation of this call. */
+  readonly unchanged: CheckStep;
   /** Returns the cache of the reconciled kind or of a watched kind. */
   readonly cache: <Kind extends Cached>(kind: Kind) => ReconcilerCache<Kind, K>;
 }
@@ -103,34 +103,55 @@ export interface ReconcileResult<Kind = string, K extends KindDeclaration = Kind
   readonly requeueAfterMs?: number | undefined;
 }
 
-type Returned<Result> = Result | void | Promise<Result | void>;
+export type HandlerResult<Kind, K extends KindDeclaration> =
+  ReconcileResult<Kind, K> | void | Promise<ReconcileResult<Kind, K> | void>;
 
 /** The application's part of a reconciler. Both methods must be idempotent. */
 export interface ReconcileHandler<
   Kind = string,
   Cached = KindReference,
   K extends KindDeclaration = KindDeclaration,
+  Reconciled = HandlerResult<Kind, K>,
+  Finalized = HandlerResult<Kind, K>,
 > {
   /** Makes the outside world match a record. */
-  reconcile(
-    record: RecordFor<Kind, K>,
-    context: ReconcileContext<Cached, K>,
-  ): Returned<ReconcileResult<Kind, K>>;
+  reconcile(record: RecordFor<Kind, K>, context: ReconcileContext<Cached, K>): Reconciled;
   /** Cleans up after a record that is being deleted. `reconcile` may never have seen the record. */
-  finalize?(
-    record: RecordFor<Kind, K>,
-    context: ReconcileContext<Cached, K>,
-  ): Returned<ReconcileResult<Kind, K>>;
+  finalize?(record: RecordFor<Kind, K>, context: ReconcileContext<Cached, K>): Finalized;
 }
+
+/** The paths of the members of `Given`, at any depth, that `Declared` lacks. */
+type UnknownMembers<Given, Declared, Prefix extends string = ''> = unknown extends Given | Declared
+  ? never
+  : Given extends readonly (infer Item)[]
+    ? UnknownMembers<Item, Extract<Declared, readonly unknown[]>[number], Prefix>
+    : Given extends object
+      ? {
+          [Name in keyof Given & string]: Name extends keyof NonNullable<Declared>
+            ? UnknownMembers<Given[Name], NonNullable<Declared>[Name], `${Prefix}${Name}.`>
+            : `${Prefix}${Name}`;
+        }[keyof Given & string]
+      : never;
+
+/**
+ * A type that no handler has if `Result` has a member that the kind does not declare. The compiler
+ * itself does not report unknown properties in a function's result.
+ */
+export type KnownMembersOnly<Result, Kind, K extends KindDeclaration = KindDeclaration> = [
+  UnknownMembers<Awaited<Result>, ReconcileResult<Kind, K>>,
+] extends [never]
+  ? unknown
+  : { readonly resultHasUnknownMember: UnknownMembers<Awaited<Result>, ReconcileResult<Kind, K>> };
 
 /**
  * The handler as an argument. The conditional type makes the compiler infer the kind before it reads
  * the handler. Otherwise it would widen an enum value in a returned status to `string`.
  */
-export type HandlerArgument<Kind, Cached, K extends KindDeclaration> = [Kind] extends [
-  KindReference,
-]
-  ? ReconcileHandler<Kind, Cached, K>
+export type HandlerArgument<Kind, Cached, K extends KindDeclaration, Reconciled, Finalized> = [
+  Kind,
+] extends [KindReference]
+  ? ReconcileHandler<Kind, Cached, K, Reconciled, Finalized> &
+      KnownMembersOnly<Reconciled | Finalized, Kind, K>
   : never;
 
 export interface FailingRecord {

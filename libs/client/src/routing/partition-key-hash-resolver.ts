@@ -1,5 +1,5 @@
 import { isObject } from '@metad/foundation';
-import { partitionKeyOf, queryNames, type KindDeclaration } from '@metad/kinds';
+import { keyFieldsOf, partitionKeyOf, queryNames, type KindDeclaration } from '@metad/kinds';
 import { getPrefixPartitionKey, type RoutingKeyHash } from '@metad/contract';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -12,6 +12,7 @@ type Kinds = ReadonlyMap<string, KindDeclaration>;
  * request to an arbitrary node, which validates and forwards it.
  */
 export class PartitionKeyHashResolver {
+  private readonly byName = new Map<string, KindDeclaration>();
   private readonly byCommand = new Map<string, KindDeclaration>();
   /**
    * Maps the name of each single-record query to its record kind. Only these queries can be routed
@@ -24,6 +25,7 @@ export class PartitionKeyHashResolver {
   }
 
   add(kind: KindDeclaration): void {
+    this.byName.set(kind.kind, kind);
     for (const name of Object.keys(kind.commands)) this.byCommand.set(name, kind);
     for (const name of [queryNames(kind).get, ...(kind.lookUps ?? [])])
       this.byQuery.set(name, kind);
@@ -35,6 +37,9 @@ export class PartitionKeyHashResolver {
    * other command belongs to a different partition.
    */
   ofCommand(namespace: string, command: string, data: Fields): RoutingKeyHash | null {
+    if (command === 'Transaction' && !this.byCommand.has(command)) {
+      return this.ofTransaction(namespace, data['commands']);
+    }
     if (command !== 'Batch') return pointOf(this.byCommand, command, namespace, data);
     const commands: unknown = data['commands'];
     const first: unknown = Array.isArray(commands)
@@ -48,6 +53,26 @@ export class PartitionKeyHashResolver {
 
   ofQuery(namespace: string, query: string, params: Fields): RoutingKeyHash | null {
     return pointOf(this.byQuery, query, namespace, params);
+  }
+
+  /** Returns the lowest hash among the steps, whose partition coordinates the transaction. */
+  private ofTransaction(namespace: string, steps: unknown): RoutingKeyHash | null {
+    let lowest: RoutingKeyHash | null = null;
+    for (const step of Array.isArray(steps) ? steps : []) {
+      const point = isObject(step) ? this.ofStep(namespace, step) : null;
+      if (point === null) return null;
+      if (lowest === null || point < lowest) lowest = point;
+    }
+    return lowest;
+  }
+
+  private ofStep(namespace: string, { command, data }: Fields): RoutingKeyHash | null {
+    if (typeof command !== 'string' || !isObject(data)) return null;
+    if (command !== 'check' && command !== 'get')
+      return pointOf(this.byCommand, command, namespace, data);
+    const kind = this.byName.get(data['kind'] as string);
+    if (kind === undefined || typeof data['id'] !== 'string') return null;
+    return pointOf(this.byName, kind.kind, namespace, keyFieldsOf(kind, data['id']) ?? {});
   }
 }
 

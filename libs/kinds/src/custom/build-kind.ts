@@ -8,6 +8,8 @@ import {
   type Rejection,
   type JsonRecordData,
 } from '@metad/eventsourcing';
+import { isObject } from '@metad/foundation';
+import { z } from 'zod';
 import { recordKeyOf, withoutManagedFields, type KindDeclaration } from '../index.js';
 import { SET_RECORD_COMMAND_NAME } from '../rules/declared/set-record.js';
 import {
@@ -130,9 +132,32 @@ function formOf(
     parseTransientFields(written.fields ?? {}, 'fields', ['immutable']);
     return parseKindDeclaration(written, []);
   });
-  const [definition] = buildStandardCommands({ ...form, commands: { [name]: 'put' } });
-  return { ...(definition as CommandDefinition), ...commandRoutingForKind(declared) };
+  const numbered = { ...declared.numbered, ...form.numbered };
+  const keyPatterns = declared.keyPatterns ?? form.keyPatterns;
+  const [standard] = buildStandardCommands({
+    ...form,
+    numbered,
+    ...(keyPatterns && { keyPatterns }),
+    commands: { [name]: 'put' },
+  });
+  const definition = { ...(standard as CommandDefinition), ...commandRoutingForKind(declared) };
+  const inherited = Object.keys(numbered).filter((field) => form.numbered?.[field] === undefined);
+  if (inherited.length === 0) return definition;
+  return { ...definition, schema: acceptingDecimalStrings(inherited, definition.schema) };
 }
+
+/** Up to release 0.3, custom commands took integer key fields only as strings, which stay valid. */
+const acceptingDecimalStrings = (fields: readonly string[], schema: z.ZodType): z.ZodType =>
+  z.preprocess((data) => {
+    if (!isObject(data)) return data;
+    const converted = { ...data };
+    for (const field of fields) {
+      const text = data[field];
+      if (typeof text === 'string' && String(Number(text)) === text)
+        converted[field] = Number(text);
+    }
+    return converted;
+  }, schema);
 
 /** Calls `read` and prefixes the message of any `MetadError` that it throws with `what`. */
 export function withErrorPrefix<T>(what: string, read: () => T): T {

@@ -59,6 +59,26 @@ describe('a custom kind with rules', () => {
     );
   });
 
+  it('validates the key of a custom command as the kind declares it', () => {
+    const keyFields = { region: { type: 'id', pattern: '^eu' }, pool: { type: 'integer', max: 9 } };
+    const { registry } = compileKinds(
+      [{ ...pool, fields: { ...pool.fields, ...keyFields }, rules }],
+      true,
+    );
+    const log = new StateMachineHarness(registry);
+    const reserve = (key) => {
+      const data = { region: 'eu-1', pool: 7, count: 1, ...key };
+      validateCommand(registry, 'prod', 'ReserveGpus', { data }, () => 1);
+      return applyResultToReply(log.send('ReserveGpus', data)).record?.data;
+    };
+    log.send('PutGpuPool', { region: 'eu-1', pool: 7, size: 8, reserved: 0 });
+    expect(reserve({})).toMatchObject({ pool: 7, reserved: 1 });
+    expect(reserve({ pool: '7' })).toMatchObject({ pool: 7, reserved: 2 });
+    for (const wrong of [10, '07', 'a'])
+      expect(() => reserve({ pool: wrong })).toThrow('data.pool');
+    expect(() => reserve({ region: 'us-1' })).toThrow('data.region');
+  });
+
   it('can reject a command that the declaration would allow', () => {
     const log = logOf();
     log.send('PutGpuPool', { ...name, size: 8, reserved: 3 });

@@ -35,7 +35,7 @@ export type HandlerStarter = (context: HandlerContext) => RunningHandler;
 const HANDLER_STARTERS = Symbol('metad:handler-starters');
 
 /**
- * Calls the decorated method with `{ fence, signal }` whenever this application instance wins an
+ * Calls the decorated method with `{ fence, held, signal }` whenever this application instance wins an
  * election. The method behaves like a handler of `MetadClient.elect`.
  */
 export function OnElected(name: string, options?: Omit<OnElectedOptions, 'name'>): MethodDecorator;
@@ -53,7 +53,7 @@ export function OnElected<Provider>(
 }
 
 /**
- * Calls the decorated method with `{ shard, fence, signal }` for each shard that this application
+ * Calls the decorated method with `{ shard, fence, held, signal }` for each shard that this application
  * instance takes. The method behaves like a handler of `MetadClient.shards`.
  */
 export function ShardHandler<Provider>(

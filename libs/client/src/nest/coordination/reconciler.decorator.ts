@@ -2,6 +2,7 @@ import 'reflect-metadata';
 import type { MetadClient } from '../../metad-client.js';
 import type {
   KindReference,
+  KnownMembersOnly,
   ReconcileHandler,
   ReconcilerOptions,
   RunningReconciler,
@@ -19,6 +20,9 @@ type ReconcilerStarter = (
   onError: ReconcilerOptions['onError'],
 ) => RunningReconciler;
 
+type ResultOf<Method> = Method extends (...args: never[]) => infer Result ? Result : never;
+type ResultsOf<Handler> = ResultOf<Handler[keyof Handler & keyof ReconcileHandler]>;
+
 const RECONCILER_STARTER = Symbol('metad:reconciler-starter');
 
 /** Marks a provider whose methods `reconcile` and `finalize` are a handler of `MetadClient.reconcile`. */
@@ -29,7 +33,9 @@ export function Reconciler<
 >(
   kind: Kind,
   source: OptionsSource<Provider, ReconcilerDecoratorOptions<Kind, Watched>>,
-): (target: abstract new (...args: never[]) => ReconcileHandler<Kind>) => void {
+): <Handler extends ReconcileHandler<Kind>>(
+  target: (abstract new (...args: never[]) => Handler) & KnownMembersOnly<ResultsOf<Handler>, Kind>,
+) => void {
   const starter: ReconcilerStarter = (client, provider, onError) => {
     const { namespace, ...options } =
       typeof source === 'function' ? source(provider as Provider) : source;

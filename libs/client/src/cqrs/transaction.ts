@@ -1,0 +1,22 @@
+import type {
+  TransactionOptions,
+  TransactionReply,
+  TransactionStep,
+} from '../transaction/transaction-types.js';
+import type { NamespaceOverride, ResultCarrier } from './classes.js';
+
+export type Transaction<Steps extends readonly TransactionStep[] = readonly TransactionStep[]> = {
+  readonly steps: Steps;
+  readonly options: TransactionOptions & NamespaceOverride;
+} & ResultCarrier<'Command', TransactionReply<Steps>>;
+
+/** The command for `MetadClient.transaction`. It takes the same arguments. */
+export const Transaction = class Transaction {
+  constructor(
+    readonly steps: readonly TransactionStep[],
+    readonly options: object = {},
+  ) {}
+} as new <const Steps extends readonly TransactionStep[]>(
+  steps: Steps,
+  options?: Transaction['options'],
+) => Transaction<Steps>;
