@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { MIN_TTL_MS } from '@metad/kinds';
 import { parseAllDocuments } from 'yaml';
-import { retryUntilFinalReply } from '../fixtures/cluster/replies.js';
 import { eventually } from '../fixtures/eventually.js';
 import type { Way } from '../system/conformance/ways/way.js';
+import { batch, callsThrough, violation } from './calls.js';
 
 export const KINDS_FILE = join(import.meta.dirname, 'managed-fields.yaml');
 export const KINDS = parseAllDocuments(readFileSync(KINDS_FILE, 'utf8')).map((one) => one.toJS());
@@ -16,10 +16,6 @@ const [a, b, web] = ['a', 'b', 'web'].map((name) => ({ ...m1, name }));
 const volume = { ...web, volume: 'data' };
 const status = { phase: 'running', address: 'web.example' };
 
-const violation = (rule: string, details = {}) => ({
-  code: 'RULE_VIOLATED',
-  details: { rule, ...details },
-});
 const invalid = (field: string) => ({
   code: 'INVALID_ARGUMENT',
   message: expect.stringContaining(field),
@@ -34,29 +30,8 @@ export function describeManagedFields(title: string, open: () => Way | Promise<W
   let way: Way;
   let namespace: string;
 
-  const call = (type, name, body): Promise<any> =>
-    retryUntilFinalReply(name, async () => {
-      const answer = await way.call(type, namespace, name, body);
-      return 'reply' in answer ? answer.reply : answer;
-    });
-  const attempt = (name, data, more = {}) =>
-    call('command', name, { commandId: randomUUID(), data, ...more });
-  const query = (name, params) => call('query', name, { params, consistency: 'linearizable' });
-
-  async function send(name, data, more = {}) {
-    const reply = await attempt(name, data, more);
-    expect(reply.error).toBeUndefined();
-    return reply;
-  }
+  const { query, send, errorOf } = callsThrough(() => ({ way, namespace }));
   const write = async (name, data, more = {}) => (await send(name, data, more)).record.data;
-  const errorOf = async (name, data, more = {}) => (await attempt(name, data, more)).error;
-  const batch = (...steps) => ({
-    commands: steps.map(([command, data, expect]) => ({
-      command,
-      data,
-      ...(expect && { expect }),
-    })),
-  });
   const machine = async () => (await query('GetMachine', m1)).item;
   const freeCpu = async () => (await machine()).data.freeCpu;
   const workload = async () => (await query('GetWorkload', web)).item;

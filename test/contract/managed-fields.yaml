@@ -1,4 +1,4 @@
-# The kinds of managed-fields.suite.ts.
+# The kinds of managed-fields.suite.ts and transactions.suite.ts.
 kind: machine
 about: A machine and its capacity
 key: [machine]
@@ -44,3 +44,10 @@ key: [machine, name, volume]
 parent: { kind: workload, by: [machine, name], required: true }
 fields:
   size: { type: integer, min: 0, consumes: freeDisk }
+---
+kind: site
+about: A record with a value that no other record has
+key: [name]
+fields:
+  domain: { type: text }
+uniqueInNamespace: [domain]

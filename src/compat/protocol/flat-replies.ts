@@ -57,6 +57,7 @@ function flattenItem(item: Data, ttlOf: OwnershipTtlLookup): unknown {
 function flattenCommandReply(reply: Data, currentTtlOf: OwnershipTtlLookup): Data {
   const events = reply['events'] as readonly EventBody[];
   const changes = reply['changes'] as readonly Data[] | undefined;
+  const reads = reply['reads'] as readonly unknown[] | undefined;
   // The state machine does not hold the result of a dry run, and may have moved on since a command.
   // An ownership that the command has granted therefore takes its time to live from the event.
   const ttlOf: OwnershipTtlLookup = (resource) => {
@@ -73,6 +74,8 @@ function flattenCommandReply(reply: Data, currentTtlOf: OwnershipTtlLookup): Dat
     ...reply,
     events: events.map(({ type, data }) => ({ type, data: flattenEventData(type, data) })),
     record: flattenRecord(reply['record'], ttlOf),
+    position: flattenPosition(reply['position']),
+    ...(reads && { reads: reads.map((record) => flattenRecord(record, ttlOf)) }),
     ...(changes && {
       changes: changes.map((change) => ({
         ...change,

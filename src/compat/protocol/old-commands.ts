@@ -1,14 +1,14 @@
 /** Translates commands of release 0.1, which called a resource's `type` field `kind`. */
 import { isObject } from '@metad/foundation';
 import { resourceKindDeclaration } from '@metad/kinds';
-import { BATCH_COMMAND_NAME } from '@metad/kinds/rules';
+import { BATCH_COMMAND_NAME, TRANSACTION_COMMAND_NAME } from '@metad/kinds/rules';
 
 const RESOURCE_COMMANDS = new Set<unknown>(Object.keys(resourceKindDeclaration.commands));
 
 /**
  * Returns a command request in which the resource field `kind` is named `type`, in `data`, in
- * `expect` and in the commands of a batch. Returns the same object if nothing is renamed. The
- * request need not be valid.
+ * `expect` and in the steps of a batch or transaction. Returns the same object if nothing is
+ * renamed. The request need not be valid.
  *
  * The server renames a request before it is logged, so a retry is recognised under either name.
  * The migration must rename the commands that it carries over with the same function.
@@ -17,7 +17,8 @@ export function toCurrentCommand<Request extends CommandFields>(
   command: unknown,
   request: Request,
 ): Request {
-  if (command !== BATCH_COMMAND_NAME) return renameInCommand(command, request);
+  if (command !== BATCH_COMMAND_NAME && command !== TRANSACTION_COMMAND_NAME)
+    return renameInCommand(command, request);
   const { data } = request;
   if (!isObject(data) || !Array.isArray(data['commands'])) return request;
   const given: unknown[] = data['commands'];

@@ -21,6 +21,15 @@ export const BATCH_REPLY_PROPERTIES = {
   },
 };
 
+/** The property that only the reply to a transaction has. */
+export const TRANSACTION_REPLY_PROPERTIES = {
+  reads: {
+    type: 'array',
+    description: 'The record, or null, of each get step; absent from a duplicate or brief reply',
+    items: { ...ANYTHING, nullable: true },
+  },
+};
+
 export const commandReplySchema = (record: object, properties: object = {}) => ({
   type: 'object',
   required: ['outcome', 'version', 'position', 'events', 'record'],
@@ -88,7 +97,11 @@ export const SHARED_OPENAPI_SCHEMAS = {
   BatchedCommand: {
     type: 'object',
     required: ['command', 'data'],
-    properties: { command: TEXT, data: ANYTHING, expect: ANYTHING },
+    properties: {
+      command: { ...TEXT, description: 'The name of a command, check, or, in a transaction, get' },
+      data: ANYTHING,
+      expect: ANYTHING,
+    },
   },
   ErrorReply: ERROR_REPLY,
   ErrorBody: {

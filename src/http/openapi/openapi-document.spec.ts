@@ -27,11 +27,15 @@ const fieldsOf = (name: string) => schemas[name]?.['properties'];
 describe('the OpenAPI document', () => {
   it('has every command and query', () => {
     const paths = Object.keys(document.paths);
-    for (const name of [...known.now.registry.commandNames(), 'Batch']) {
+    for (const name of [...known.now.registry.commandNames(), 'Batch', 'Transaction']) {
       expect(paths).toContain(`/api/v1/commands/{namespace}/${name}`);
     }
     expect(paths).toContain('/api/v1/queries/{namespace}/GetResource');
     expect(paths).toContain('/api/v1/queries/{namespace}/CountBy');
+  });
+
+  it('describes the reads of a transaction', () => {
+    expect(fieldsOf('TransactionReply')).toMatchObject({ reads: { items: { nullable: true } } });
   });
 
   it('uses only OpenAPI 3.0 keywords, and has no dangling references', () => {

@@ -7,12 +7,19 @@ import {
   type JsonSchema,
 } from '@metad/kinds';
 import { queryCatalogOf, queriesForKind, type QueryDefinition } from '@metad/kinds/queries';
-import { BATCH_COMMAND_NAME, type ActiveKinds, type KindDefinition } from '@metad/kinds/rules';
+import {
+  BATCH_COMMAND_NAME,
+  isTransaction,
+  TRANSACTION_COMMAND_NAME,
+  type ActiveKinds,
+  type KindDefinition,
+} from '@metad/kinds/rules';
 import {
   BATCH_REPLY_PROPERTIES,
   commandReplySchema,
   queryReplySchema,
   SHARED_OPENAPI_SCHEMAS,
+  TRANSACTION_REPLY_PROPERTIES,
 } from './envelope-schemas.js';
 import {
   ERROR_RESPONSES,
@@ -92,16 +99,20 @@ class DescribedKinds {
 
   constructor(kinds: ActiveKinds) {
     for (const kind of kinds.registry.kindsWithLocks) this.addKind(kind);
-    const reply = this.schemas.add(
-      'BatchReply',
-      commandReplySchema(ANYTHING, BATCH_REPLY_PROPERTIES),
-    );
-    this.addCommand(BATCH_COMMAND_NAME, ALL_KINDS, SHARED_OPENAPI_SCHEMAS.BatchData, { reply });
+    this.addCommandWithSteps(BATCH_COMMAND_NAME, BATCH_REPLY_PROPERTIES);
+    if (isTransaction(kinds.registry, TRANSACTION_COMMAND_NAME)) {
+      this.addCommandWithSteps(TRANSACTION_COMMAND_NAME, TRANSACTION_REPLY_PROPERTIES);
+    }
     const queries = queryCatalogOf(kinds);
     for (const name of queries.names()) {
       if (this.paths[queryPath(name)] !== undefined) continue;
       this.addQuery(queries.find(name) as QueryDefinition, ALL_KINDS, ANYTHING);
     }
+  }
+
+  private addCommandWithSteps(name: string, replyProperties: object): void {
+    const reply = this.schemas.add(`${name}Reply`, commandReplySchema(ANYTHING, replyProperties));
+    this.addCommand(name, ALL_KINDS, SHARED_OPENAPI_SCHEMAS.BatchData, { reply });
   }
 
   private addKind(kind: KindDefinition): void {

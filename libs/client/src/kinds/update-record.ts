@@ -13,7 +13,11 @@ type Data = Readonly<Record<string, unknown>>;
 
 /** The client methods through which an update reads and writes a record. */
 export interface RecordAccess {
-  query(name: string, params: Data, options: QueryOptions): Promise<{ readonly item?: unknown }>;
+  query(
+    name: string,
+    params: Data,
+    options: QueryOptions,
+  ): Promise<{ readonly position: string; readonly item?: unknown }>;
   command(name: string, data: Data, options: CommandOptions): Promise<CommandReply>;
 }
 

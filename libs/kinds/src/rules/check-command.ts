@@ -160,7 +160,7 @@ function checkBatch(
   const partition = keys[0]?.partition ?? 0;
   if (keys.some((key) => key.partition !== partition)) {
     const message =
-      'the commands of this batch belong to different partitions; send one batch for each partition';
+      'the commands of this batch belong to different partitions; send them as a Transaction, which needs feature level 4';
     throw new MetadError('CROSS_PARTITION', message, { keys });
   }
   const grows = mayAnyGrow(checked, commands);
@@ -222,7 +222,7 @@ const partitionKeysWarning = (one: string, other: string): CommandWarning => ({
   message:
     `the batch has records with different partition keys (${one} and ${other}), which share a ` +
     'partition only by chance; with other keys or another number of partitions, such a batch ' +
-    'fails with CROSS_PARTITION',
+    'fails with CROSS_PARTITION; send a Transaction instead, which needs feature level 4',
 });
 
 function stepsOf(

@@ -1,9 +1,9 @@
 import { uuidV7, type CommandReply } from '@metad/client';
-import { MetadError, type CommandRequest } from '@metad/contract';
+import { MetadError, type CommandRequest, type RecordBody } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import { readJsonFile } from '../../../files/json-file.js';
 import { FILE_BYTES_MAX, FileTooLargeError, pathOrStdin } from '../../../files/text-file.js';
-import { formatFieldsAsKeyValuePairs } from '../output/record-text.js';
+import { formatFieldsAsKeyValuePairs, formatRecordSummary } from '../output/record-text.js';
 import {
   NAMESPACE_FLAG,
   subcommandWithClusterConnection,
@@ -113,7 +113,7 @@ const DRY_RUN_OUTCOMES: Readonly<Record<CommandReply['outcome'], string>> = {
 
 /**
  * Summarizes a reply on one line, such as `applied: OwnershipClaimed acme/db-1, version 10, fence
- * 10`.
+ * 10`. Each get step of a transaction adds a line.
  */
 function summaryOf(reply: CommandReply, isDryRun: boolean): string {
   const { outcome, version, fence, brief, events } = reply;
@@ -132,7 +132,17 @@ function summaryOf(reply: CommandReply, isDryRun: boolean): string {
     brief === true ? 'the server no longer stores the full result of this command' : '',
   ];
   const verdict = isDryRun ? DRY_RUN_OUTCOMES[outcome] : outcome;
-  return `${verdict}: ${facts.filter((fact) => fact !== '').join(', ')}`;
+  const details = facts.filter((fact) => fact !== '').join(', ');
+  const reads = (reply.reads ?? []).map(formatRead);
+  return [details === '' && reads.length > 0 ? verdict : `${verdict}: ${details}`, ...reads].join(
+    '\n',
+  );
+}
+
+function formatRead(read: RecordBody | null): string {
+  if (read === null) return 'read: no such record';
+  const record = toNestedRecord(read);
+  return `read: ${record.kind} ${formatRecordSummary(record)}, version ${record.version}`;
 }
 
 const said = (data: Readonly<Record<string, unknown>>): string =>

@@ -1,7 +1,7 @@
 import { formatNameSuggestion } from '@metad/contract';
 import { findClosestName } from '@metad/foundation';
 import { commandDataJsonSchema, type CommandVerb, type KindDeclaration } from '@metad/kinds';
-import { BATCH_COMMAND_NAME, BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { BATCH_COMMAND_NAME, BUILT_IN_KINDS, TRANSACTION_COMMAND_NAME } from '@metad/kinds/rules';
 import { z } from 'zod';
 import { UsageError } from '../../errors.js';
 import { formatTableCell } from '../output/table.js';
@@ -54,6 +54,12 @@ const BATCH_ROWS: readonly Row[] = [
 export async function describeCommand(name: string, values: object): Promise<string> {
   if (name === BATCH_COMMAND_NAME) {
     return `Batch applies several commands atomically.\n\nFields:\n${formatRows(BATCH_ROWS)}`;
+  }
+  if (name === TRANSACTION_COMMAND_NAME) {
+    const heading =
+      'Transaction applies commands to any records of a namespace atomically.\n' +
+      'The steps check and get test and read the record with the kind and id in their data.';
+    return `${heading}\n\nFields:\n${formatRows(BATCH_ROWS)}`;
   }
   const kind = BUILT_IN_KINDS.command(name)?.kind.declaration ?? (await fetchKindOf(name, values));
   const verb = kind.commands[name] as CommandVerb;
