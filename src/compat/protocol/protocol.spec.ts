@@ -16,13 +16,13 @@ const resource = (data = {}, fields = {}) => ({
 });
 
 describe('toCurrentCommand', () => {
-  it('renames kind in the data and the precondition of every command of a batch', () => {
+  it.each(['Batch', 'Transaction'])('renames kind in every step of a %s', (command) => {
     const commands = (name) => [
       { command: 'AssignResource', data: { ...db, [name]: 'queue' } },
       { command: 'ReleaseResource', data: db, expect: { [name]: null } },
       { command: 'PutWidget', data: { kind: 'round' }, expect: { kind: 'square' } },
     ];
-    expect(toCurrentCommand('Batch', { data: { commands: commands('kind') } })).toStrictEqual({
+    expect(toCurrentCommand(command, { data: { commands: commands('kind') } })).toStrictEqual({
       data: { commands: commands('type') },
     });
   });
@@ -45,6 +45,11 @@ describe('the flat form', () => {
     const flat = flattenRecord(resource({ type }), unknownTtl);
     expect(flat).toMatchObject({ kind: type, id: 'db', node: 'n1', data: { type } });
     expect(flattenRecord(flat, unknownTtl)).toBe(flat);
+  });
+
+  it('converts the reads of a transaction', () => {
+    const reply = { outcome: 'noop', events: [], record: null, reads: [resource(), null] };
+    expect(flattenReply(reply, unknownTtl).reads).toMatchObject([{ id: 'db', node: 'n1' }, null]);
   });
 
   it('leaves records of other kinds unchanged', () => {
