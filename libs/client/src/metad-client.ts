@@ -419,7 +419,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       { ...this.coordination(), fetchKind: (name) => this.fetchKind(name, timeoutMs) },
       kind,
       options as unknown as ReconcilerOptions,
-      handler as unknown as ReconcileHandler,
+      handler,
     );
   }
 

@@ -1,6 +1,6 @@
 import { invariant } from '@metad/foundation';
 import type { LogTime } from '@metad/foundation';
-import type { DynamicKindsDiff } from '@metad/kinds/rules';
+import { TRANSACTION_FEATURE_LEVEL, type DynamicKindsDiff } from '@metad/kinds/rules';
 import { CARRIED_ENTRY_FEATURE_LEVEL, type CarriedEntry } from './carried/carried-entry.js';
 import type { InheritedAge, LeaderClockReading } from './log-clock.js';
 import {
@@ -14,6 +14,7 @@ import type { EraseEntryPayload } from './retention/erasure.js';
 import type { RetainEntryPayload } from './retention/partition-retention.js';
 import type { SystemCommand } from './system/system-state.js';
 import type {
+  EntryReference,
   ForgetEntryPayload,
   PrepareEntryPayload,
   ResolveEntryPayload,
@@ -57,6 +58,8 @@ const TYPES = [
  * sender) is decoded as a `command` whose `provedBy` field names the sender.
  */
 type EntryType = Exclude<(typeof TYPES)[number], 'provedCommand'>;
+
+const TRANSACTION_TYPES: readonly EntryType[] = ['prepare', 'resolve', 'forget'];
 
 /** JSON payload of each log entry type other than `command`. */
 interface Payloads {
@@ -193,7 +196,9 @@ export function encodeJsonLogEntry<Type extends keyof Payloads>(
 ): Uint8Array {
   const text = JSON.stringify(payload);
   const bytes = allocateEntry(HEADER_BYTES + Buffer.byteLength(text));
-  writeHeader(bytes, type, stamp);
+  // A leader can receive a part of a transaction before it learns that the level was raised.
+  const levelMin = TRANSACTION_TYPES.includes(type) ? TRANSACTION_FEATURE_LEVEL : 0;
+  writeHeader(bytes, type, { ...stamp, level: Math.max(stamp.level, levelMin) });
   bytes.write(text, HEADER_BYTES);
   return bytes;
 }
@@ -256,6 +261,18 @@ export interface DecodedStateMachineEntry extends LogEntryHeaderFields {
  */
 export function readEntryTime(data: Uint8Array): LogTime {
   return new DataView(data.buffer, data.byteOffset, data.length).getFloat64(4, true) as LogTime;
+}
+
+/** Reads the stored type of an entry of any feature level. An unknown type is undefined. */
+export const readEntryType = (data: Uint8Array): (typeof TYPES)[number] | undefined =>
+  TYPES[(data[1] ?? 0) - 1];
+
+/** Reads the needs of an entry of any feature level. Like its timestamp, they must stay in place. */
+export function readEntryNeeds(data: Uint8Array): readonly EntryReference[] {
+  const type = readEntryType(data);
+  if (type !== 'resolve' && type !== 'forget') return [];
+  const bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
+  return (JSON.parse(bytes.toString('utf8', HEADER_BYTES)) as Payloads[typeof type]).needs;
 }
 
 /** Decodes a log entry. Throws `UnreadableEntry` if this binary is too old to read it. */
