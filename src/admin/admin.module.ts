@@ -41,6 +41,7 @@ import { RetentionEntrySender } from './retention/retention-entry-sender.js';
 import { RetentionStatusService } from './retention/retention-status.service.js';
 import { RetentionOperations } from './retention/retention.operations.js';
 import { SystemLeaderRouter } from './system-leader-router.js';
+import { TransactionOperations } from './transaction.operations.js';
 
 /** Provides the administrative operations, which inspect and control this node and the cluster. */
 @Module({
@@ -77,6 +78,7 @@ import { SystemLeaderRouter } from './system-leader-router.js';
     DeadLetterOperations,
     KindOperations,
     RecordOperations,
+    TransactionOperations,
     RetentionOperations,
     RetentionEntrySender,
     RetentionStatusService,

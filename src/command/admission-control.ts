@@ -45,7 +45,8 @@ export class AdmissionControl {
     const fullNode = this.peerMemory.fullReplicaOf(partition);
     if (fullNode !== null && grownBytes() > 0) throw replicaMemoryFullError(fullNode, partition);
     if (!this.quotas.isOwn(namespace)) this.room.check(namespace, this.memory, grownBytes);
-    checkNamespaceRecordQuota(records, namespace, checked, this.quotas.of(namespace), grownBytes);
+    const quota = this.quotas.of(namespace);
+    checkNamespaceRecordQuota(records, namespace, checked, quota, grownBytes, addedClaims(routed));
     return work;
   }
 
@@ -53,9 +54,12 @@ export class AdmissionControl {
    * Computes what a command would do to the state that this node has applied. The commands in
    * flight are not considered, so the real result may differ.
    */
-  predict({ namespace, command, request, partition }: RoutedCommand): DryRunResult {
+  predict({ namespace, command, request, partition, part }: RoutedCommand): DryRunResult {
     const stamp = createLogEntryHeaderFields(this.clock, this.directory.cluster().featureLevel);
-    return requireLocalMachine(this.machines, partition).dryRun(namespace, command, request, stamp);
+    const machine = requireLocalMachine(this.machines, partition);
+    return part === undefined
+      ? machine.dryRun(namespace, command, request, stamp)
+      : machine.dryRunPart(part, stamp);
   }
 
   /**
@@ -76,3 +80,11 @@ export class AdmissionControl {
     this.machines.localPartitions().map((id) => this.machines.user(id).records),
   );
 }
+
+const addedClaims = ({ part }: RoutedCommand): number =>
+  part !== undefined && 'claims' in part
+    ? Math.max(
+        0,
+        part.claims.reduce((sum, { delta }) => sum + delta, 0),
+      )
+    : 0;

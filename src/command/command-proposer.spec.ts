@@ -3,13 +3,14 @@ import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@metad/client/testing';
 import type { MetadError } from '@metad/contract';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
-import { DEFAULT_NAMESPACE_QUOTA, replyOutcomeName } from '@metad/state-machine';
+import { DEFAULT_NAMESPACE_QUOTA, replyOutcomeName, TransactionDriver } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { AdmissionControl } from './admission-control.js';
 import { CommandProposer } from './command-proposer.js';
 import { CommandRouter } from './command-router.js';
 import { DiskReserveGuard } from './disk-reserve-guard.js';
+import { FairQueue } from './fair-queue.js';
 import { RejectedBytesQuota } from './rejected-bytes-quota.js';
 
 /** Returns a leader with a real state machine, whose entries commit in a later event loop turn. */
@@ -62,16 +63,18 @@ function leader() {
     return predict(routed);
   };
   const router = new CommandRouter(new KnownKinds(), directory as never);
+  const driver = new TransactionDriver({ clock, machine: machines.user } as never);
   const proposer = new CommandProposer(
     consensus as never,
     directory as never,
-    machines as never,
+    driver,
     kinds as never,
     clock,
     admission,
     new DiskReserveGuard(raft as never, admission, clock),
-    new RejectedBytesQuota(quotas, admission, kinds, clock),
+    new RejectedBytesQuota(quotas, admission, kinds, clock, driver),
     router,
+    new FairQueue({ fairWindow: 0 }, clock),
   );
   const propose = async (command: string, data: object, envelope: object = {}, at = 'prod') => {
     const request = { commandId: randomUUID(), data: data as never, ...envelope };

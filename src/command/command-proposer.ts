@@ -6,7 +6,10 @@ import {
   encodeCommandLogEntry,
   encodeJsonLogEntry,
   toCommandReply,
+  TransactionDriver,
   type ApplyResult,
+  type CommandResult,
+  type RenewalResult,
   type LogEntryHeaderFields,
   type PartitionAndIncarnation,
 } from '@metad/state-machine';
@@ -15,16 +18,14 @@ import { ConsensusService } from '../consensus/consensus.service.js';
 import { createLogEntryHeaderFields } from '../consensus/entry-stamp.js';
 import { KindsPropagator } from '../consensus/kinds/kinds-propagator.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
-import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
-import { requireLocalMachine } from '../consensus/placement/local-machine.js';
 import { AdmissionControl } from './admission-control.js';
-import { CommandRouter, type RoutedCommand } from './command-router.js';
+import { CommandRouter, toDrivenCommand, type RoutedCommand } from './command-router.js';
 import type { InFlightCommand } from './in-flight-command.js';
 import { DiskReserveGuard } from './disk-reserve-guard.js';
+import { FairQueue } from './fair-queue.js';
 import { RejectedBytesQuota, uncountedBytes } from './rejected-bytes-quota.js';
-import { RenewalBatcher } from './renewal-batcher.js';
+import { RenewalBatcher, type ProposeRenewals } from './renewal-batcher.js';
 
-const dryRunBarrierMs = 2_000;
 const RENEWALS = 'RenewInstances';
 
 /**
@@ -36,48 +37,50 @@ export class CommandProposer {
   constructor(
     private readonly consensus: ConsensusService,
     private readonly directory: PartitionDirectory,
-    private readonly machines: PartitionStateMachines,
+    private readonly transactionDriver: TransactionDriver,
     private readonly propagator: KindsPropagator,
     @Inject(CLOCK) private readonly clock: Clock,
     private readonly admission: AdmissionControl,
     private readonly reserve: DiskReserveGuard,
     private readonly rejected: RejectedBytesQuota,
     private readonly router: CommandRouter,
+    private readonly fairQueue: FairQueue,
   ) {}
 
   /**
-   * Resolves with the state machine's result once the command is committed and applied on this
-   * node. May throw synchronously if the command violates a limit or quota.
+   * Resolves with the command's final result, after any wait for a locked key or for the other parts
+   * of its transaction. May throw synchronously if the command violates a limit or quota.
    */
   propose(routed: RoutedCommand, submission: InFlightCommand): Promise<ApplyResult> {
     const { length } = submission.bytes;
     const work = this.admit(routed, length);
-    if (length <= uncountedBytes) return this.submit(routed, submission, work);
+    if (length <= uncountedBytes) return this.drive(routed, submission, work);
     return this.rejected.run(routed, length, (hasWaited) => {
-      if (!hasWaited) return this.submit(routed, submission, work);
+      if (!hasWaited) return this.drive(routed, submission, work);
       // The kinds and the usage of the quotas may have changed during the wait.
-      const current = this.router.route(routed.namespace, routed.command, routed.request);
-      return this.submit(current, submission, this.admit(current, length));
+      const current = this.router.routeAgain(routed);
+      return this.drive(current, submission, this.admit(current, length));
     });
   }
 
-  private submit(
+  private drive(
     routed: RoutedCommand,
     submission: InFlightCommand,
     work: number,
   ): Promise<ApplyResult> {
-    const { namespace, command, request, partition } = routed;
+    const { command, request, partition } = routed;
     const { bytes, trace } = submission;
-    const remembered = this.reserve.check(routed, bytes.length);
-    if (remembered !== null) return Promise.resolve(remembered);
+    const { provedBy } = submission.request;
     trace?.proposed(command, request.commandId, partition);
-    if (command === RENEWALS) {
-      const body = Buffer.from(bytes).toString('utf8');
-      return this.renewals.renew(partition, { namespace, body, work });
-    }
-    // Attach the parsed request to the proposal, so that the leader need not parse the body again
-    // when it applies the entry.
-    return this.append(routed, bytes, submission.request.provedBy, { request, trace });
+    const driven = toDrivenCommand(routed, provedBy, () => this.leaveFairQueue(submission));
+    return this.transactionDriver.execute(driven, (hasWaited) => {
+      const remembered = this.admitInTurn(routed, bytes.length, hasWaited);
+      if (remembered !== null) return Promise.resolve(remembered);
+      if (command === RENEWALS) return this.renew(routed, bytes, work, hasWaited);
+      // Attach the parsed request to the proposal, so that the leader need not parse the body again
+      // when it applies the entry.
+      return this.append(routed, bytes, provedBy, { request, trace });
+    });
   }
 
   /** Executes a command that this node constructed itself instead of receiving it from a client. */
@@ -86,8 +89,12 @@ export class CommandProposer {
     this.admit(routed);
     const scope = this.scopeOf(routed);
     const body = Buffer.from(JSON.stringify(routed.request));
-    const remembered = this.reserve.check(routed, body.length);
-    return toCommandReply(remembered ?? (await this.append(routed, body, provedBy)), scope);
+    const result = await this.transactionDriver.execute(
+      toDrivenCommand(routed, provedBy),
+      async (hasWaited) =>
+        this.admitInTurn(routed, body.length, hasWaited) ?? this.append(routed, body, provedBy),
+    );
+    return toCommandReply(result, scope);
   }
 
   /**
@@ -95,12 +102,8 @@ export class CommandProposer {
    * writing to the Raft log.
    */
   async dryRun(routed: RoutedCommand): Promise<CommandReply> {
-    const { namespace, command, request, partition } = routed;
     this.admit(routed);
-    await this.propagator.propagate(partition);
-    await this.consensus.linearize(partition, dryRunBarrierMs);
-    const machine = requireLocalMachine(this.machines, partition);
-    const result = machine.dryRun(namespace, command, request, this.stamp());
+    const result = await this.transactionDriver.dryRun(toDrivenCommand(routed));
     return dryRunReply(result, this.scopeOf(routed));
   }
 
@@ -119,7 +122,24 @@ export class CommandProposer {
    */
   private admit(routed: RoutedCommand, bodyBytes = 0): number {
     this.checkDeadline(routed.request.deadline);
-    return this.admission.check(routed, bodyBytes);
+    // `PartAdmission` checks each part of a transaction in its own partition.
+    return routed.checked.parts === undefined ? this.admission.check(routed, bodyBytes) : 0;
+  }
+
+  /** Runs the checks that directly precede a proposal. Returns the result of `DiskReserveGuard`. */
+  private admitInTurn(
+    routed: RoutedCommand,
+    bytes: number,
+    hasWaited: boolean,
+  ): ApplyResult | null {
+    if (hasWaited) this.admit(this.router.routeAgain(routed), bytes);
+    return this.reserve.check(routed, bytes);
+  }
+
+  /** A command that waits for a key or another partition must not hold up its namespace. */
+  private leaveFairQueue(submission: InFlightCommand): void {
+    if (submission.isInFairQueue) this.fairQueue.leave(submission.namespace);
+    submission.isInFairQueue = false;
   }
 
   private append(
@@ -127,7 +147,7 @@ export class CommandProposer {
     body: Uint8Array,
     provedBy: string | null,
     attachment?: object,
-  ): Promise<ApplyResult> {
+  ): Promise<CommandResult> {
     // If this partition's log lacks the newest declarations of record kinds, propose them first, so
     // that the command is applied with them.
     void this.propagator.propagate(partition)?.catch(() => undefined);
@@ -148,14 +168,27 @@ export class CommandProposer {
     throw invalidFieldError('deadline', reason);
   }
 
-  private readonly renewals = new RenewalBatcher((partition, requests) => {
+  private renew(
+    { namespace, partition }: RoutedCommand,
+    bytes: Uint8Array,
+    work: number,
+    hasWaited: boolean,
+  ): Promise<RenewalResult> {
+    const request = { namespace, body: Buffer.from(bytes).toString('utf8'), work };
+    if (!hasWaited) return this.renewals.renew(partition, request);
+    // While the renewal waited for the next batch, another transaction could lock its key.
+    return this.appendRenewals(partition, [request]).then(([result]) => result as RenewalResult);
+  }
+
+  private readonly appendRenewals: ProposeRenewals = (partition, requests) => {
     const payload = {
       command: RENEWALS,
       requests: requests.map(({ namespace, body }) => ({ namespace, body })),
     };
-    const entry = encodeJsonLogEntry('renewals', this.stamp(), payload);
-    return this.consensus.propose<readonly ApplyResult[]>(partition, entry);
-  });
+    return this.consensus.propose(partition, encodeJsonLogEntry('renewals', this.stamp(), payload));
+  };
+
+  private readonly renewals = new RenewalBatcher(this.appendRenewals);
 
   private stamp(): LogEntryHeaderFields {
     return createLogEntryHeaderFields(this.clock, this.directory.cluster().featureLevel);

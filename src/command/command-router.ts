@@ -1,19 +1,26 @@
 import { Injectable } from '@nestjs/common';
-import { MetadError, type CommandRequest } from '@metad/contract';
+import { invalidFieldError, MetadError, type CommandRequest } from '@metad/contract';
 import type { SetRecordRequest } from '@metad/contract/requests';
-import { SET_RECORD_COMMAND_FEATURE_LEVEL } from '@metad/state-machine';
+import {
+  claimRouting,
+  SET_RECORD_COMMAND_FEATURE_LEVEL,
+  type DrivenCommand,
+  type PrepareEntryPayload,
+} from '@metad/state-machine';
 import { asPartitionId, type PartitionId } from '@metad/foundation';
 import { isLockKind, LOCK_FEATURE_LEVEL, MANAGED_FIELDS_FEATURE_LEVEL } from '@metad/kinds';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { partitionMovedError } from '../consensus/proposal-outcome.js';
 import {
-  BATCH_COMMAND_NAME,
   CHECK_STEP_FEATURE_LEVEL,
   CHECK_STEP_NAME,
   checkValuesAtLevel,
   expectsComparison,
   expectsOwnershipTtl,
+  hasSteps,
+  isTransaction,
+  TRANSACTION_FEATURE_LEVEL,
   usesManagedFields,
   validateCommand,
   validateSetRecordCommand,
@@ -39,7 +46,15 @@ export interface RoutedCommand {
    * otherwise one) and whether it can add records.
    */
   readonly checked: ValidatedCommand;
+  /** Present if the command stands for one part of a transaction. */
+  readonly part?: PrepareEntryPayload;
 }
+
+export const toDrivenCommand = (
+  { namespace, command, request, partition, checked: { parts } }: RoutedCommand,
+  provedBy: string | null = null,
+  onWait?: () => void,
+): DrivenCommand => ({ namespace, command, request, partition, parts, provedBy, onWait });
 
 /** Checks a command's data against its kind and finds the partition of its key. */
 @Injectable()
@@ -54,13 +69,10 @@ export class CommandRouter {
    * TOO_LARGE or CROSS_PARTITION, or NO_LEADER if the partition map is not known yet.
    */
   route(namespace: string, command: string, request: CommandRequest): RoutedCommand {
-    const checked = validateCommand(
-      this.kinds.now.registry,
-      namespace,
-      command,
-      request,
-      this.partitionOf,
-    );
+    const { registry } = this.kinds.now;
+    if (isTransaction(registry, command))
+      this.requireLevel(TRANSACTION_FEATURE_LEVEL, 'a transaction');
+    const checked = validateCommand(registry, namespace, command, request, this.partitionOf);
     if (checked.steps.some(({ registered }) => isLockKind(registered.kind.kind))) {
       this.requireLevel(LOCK_FEATURE_LEVEL, 'a lock');
     }
@@ -90,6 +102,46 @@ export class CommandRouter {
     return { namespace, command: SET_RECORD_COMMAND_NAME, request, partition, checked };
   }
 
+  /** Validates a command again, because the kinds may have changed while it waited. */
+  routeAgain({ namespace, command, request, partition }: RoutedCommand): RoutedCommand {
+    const routed =
+      command === SET_RECORD_COMMAND_NAME && this.kinds.now.registry.command(command) === null
+        ? this.routeSetting({ ...request, namespace } as SetRecordRequest)
+        : this.route(namespace, command, request);
+    this.mustBelongTo(partition, routed);
+    return routed;
+  }
+
+  /** Validates one part of a transaction against the kinds that this node knows. */
+  routePart(partition: PartitionId, part: PrepareEntryPayload, dryRun: boolean): RoutedCommand {
+    const { namespace, command, commandId } = part;
+    const request = {
+      commandId,
+      dryRun,
+      data: 'claims' in part ? {} : { commands: part.commands },
+    };
+    let checked: ValidatedCommand;
+    let owners: number[];
+    if ('claims' in part) {
+      checked = { partition, grows: part.claims.some(({ delta }) => delta > 0), steps: [] };
+      owners = part.claims.map((claim) => this.partitionOf(claimRouting(claim)));
+    } else {
+      try {
+        ({ checked } = this.route(namespace, command, request));
+      } catch (error) {
+        throw error instanceof MetadError ? withStepPositions(error, part.positions) : error;
+      }
+      owners = (checked.parts ?? [checked]).map((one) => one.partition);
+    }
+    if (owners.some((owner) => owner !== partition)) {
+      throw invalidFieldError(
+        'partition',
+        'does not own every key of this part of the transaction',
+      );
+    }
+    return { namespace, command, request, partition, checked, part };
+  }
+
   /**
    * Throws PARTITION_MOVED if the command was sent to the leader of a partition that does not own
    * its key.
@@ -112,7 +164,7 @@ export class CommandRouter {
     request: CommandRequest,
     { steps }: ValidatedCommand,
   ): void {
-    const isBatch = command === BATCH_COMMAND_NAME;
+    const isBatch = hasSteps(this.kinds.now.registry, command);
     if (!isBatch && request.expect === undefined) return;
     if (steps.some(({ registered }) => registered.definition.name === CHECK_STEP_NAME)) {
       this.requireLevel(CHECK_STEP_FEATURE_LEVEL, 'a check step');
@@ -143,4 +195,18 @@ export class CommandRouter {
 
   private readonly partitionOf = ({ key, prefix }: PartitionRouting): number =>
     this.directory.partitionOf(key, prefix);
+}
+
+/** Makes the validation error of a part name its steps by their positions in the whole transaction. */
+function withStepPositions(
+  { code, message, details }: MetadError,
+  positions: readonly number[],
+): MetadError {
+  const renumber = (text: string): string =>
+    text.replace(/(?<=data\.commands\.|"at":)\d+/g, (at) => String(positions[Number(at)] ?? at));
+  return new MetadError(
+    code,
+    renumber(message),
+    JSON.parse(renumber(JSON.stringify(details))) as typeof details,
+  );
 }

@@ -9,6 +9,7 @@ import { DiskReserveGuard } from './disk-reserve-guard.js';
 import { FairQueue } from './fair-queue.js';
 import { LeaderWaitQueue } from './leader-wait-queue.js';
 import { LockQueueService } from './lock-queue.service.js';
+import { PartAdmission } from './part-admission.js';
 import { PeerMemoryPressure } from './peer-memory-pressure.js';
 import { SetRecordService } from './set-record.service.js';
 import { RecentRejections } from './recent-rejections.js';
@@ -27,6 +28,7 @@ import { SubmitCommandHandler } from './submit-command.handler.js';
     CommandForwarder,
     CommandProposer,
     AdmissionControl,
+    PartAdmission,
     PeerMemoryPressure,
     DiskReserveGuard,
     RejectedBytesQuota,

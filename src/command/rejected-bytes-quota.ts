@@ -1,14 +1,14 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { formatByteSize, type Clock } from '@metad/foundation';
-import type { ApplyResult } from '@metad/state-machine';
+import { TransactionDriver, type ApplyResult } from '@metad/state-machine';
 import { CLOCK } from '../common/tokens.js';
 import { KindsPropagator } from '../consensus/kinds/kinds-propagator.js';
 import { QuotaCache } from '../consensus/quota-cache.js';
 import { ByteAllowance } from '../limits/byte-allowance.js';
 import { AdmissionControl } from './admission-control.js';
 import { renewsOrRemoves } from './command-effect.js';
-import type { RoutedCommand } from './command-router.js';
+import { toDrivenCommand, type RoutedCommand } from './command-router.js';
 
 /**
  * Number of bytes of each command that the quota does not count. Small rejected commands are normal
@@ -57,6 +57,8 @@ export class RejectedBytesQuota {
     @Inject(KindsPropagator)
     private readonly kinds: Pick<KindsPropagator, 'propagate'>,
     @Inject(CLOCK) private readonly clock: Pick<Clock, 'monotonic' | 'after'>,
+    @Inject(TransactionDriver)
+    private readonly transactionDriver: Pick<TransactionDriver, 'dryRun'>,
   ) {}
 
   /**
@@ -70,7 +72,8 @@ export class RejectedBytesQuota {
     if (isNext && this.mayStart(account, counted)) {
       return this.start(account, routed, counted, propose, false);
     }
-    if (renewsOrRemoves(routed.checked, this.admission.predict(routed))) {
+    const { checked } = routed;
+    if (checked.parts === undefined && renewsOrRemoves(checked, this.admission.predict(routed))) {
       return this.track(account, counted, propose(false));
     }
     return this.wait(account, routed, counted, propose);
@@ -88,11 +91,26 @@ export class RejectedBytesQuota {
     hasWaited: boolean,
   ): Promise<ApplyResult> {
     if (this.leftOf(account) <= 0 && this.hasCurrentKinds(routed)) {
-      const predicted = this.admission.predict(routed);
+      const predicted = routed.checked.parts === undefined ? this.admission.predict(routed) : null;
+      if (predicted === null || predicted.claims.length > 0) {
+        return this.track(account, counted, this.proposeAfterDryRun(account, routed, propose));
+      }
       if (predicted.duplicate) return Promise.resolve(predicted);
       if (!predicted.outcome.accepted) throw this.exceeded(account, predicted.outcome.rejection);
     }
     return this.track(account, counted, propose(hasWaited));
+  }
+
+  /** Predicts the result of a command that other partitions can reject too. */
+  private async proposeAfterDryRun(
+    account: Account,
+    routed: RoutedCommand,
+    propose: Propose,
+  ): Promise<ApplyResult> {
+    const predicted = await this.transactionDriver.dryRun(toDrivenCommand(routed));
+    if (predicted.duplicate) return predicted;
+    if (!predicted.outcome.accepted) throw this.exceeded(account, predicted.outcome.rejection);
+    return propose(true);
   }
 
   /** A prediction would be wrong while the partition has yet to apply a change of the kinds. */

@@ -1,6 +1,6 @@
 import type { PartitionId } from '@metad/foundation';
 import { proposalDroppedError, outcomeUnknownError } from '../consensus/proposal-outcome.js';
-import { maxRecordBytesPerCommand, type ApplyResult } from '@metad/state-machine';
+import { maxRecordBytesPerCommand, type RenewalResult } from '@metad/state-machine';
 
 /** Maximum number of lease renewals in one log entry. The rest wait for the next entry. */
 const requestsMax = 256;
@@ -27,7 +27,7 @@ interface QueuedRenewal {
   readonly work: number;
   /** Upper bound on the number of bytes that the renewal takes in the log entry. */
   readonly bytes: number;
-  readonly resolve: (result: ApplyResult) => void;
+  readonly resolve: (result: RenewalResult) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -36,10 +36,10 @@ export type LeaseRenewalRequest = Pick<QueuedRenewal, 'namespace' | 'body' | 'wo
 /**
  * Proposes one log entry that holds all the given renewals. Resolves with their results in order.
  */
-type ProposeRenewals = (
+export type ProposeRenewals = (
   partition: PartitionId,
   requests: readonly LeaseRenewalRequest[],
-) => Promise<readonly ApplyResult[]>;
+) => Promise<readonly RenewalResult[]>;
 
 /**
  * Batches lease renewals into shared log entries. Thousands of service instances send periodic
@@ -52,7 +52,7 @@ export class RenewalBatcher {
 
   constructor(private readonly propose: ProposeRenewals) {}
 
-  renew(partition: PartitionId, request: LeaseRenewalRequest): Promise<ApplyResult> {
+  renew(partition: PartitionId, request: LeaseRenewalRequest): Promise<RenewalResult> {
     return new Promise((resolve, reject) => {
       const queue = this.queues.get(partition) ?? new RenewalQueue();
       this.queues.set(partition, queue);

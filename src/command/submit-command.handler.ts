@@ -12,7 +12,7 @@ import { CommandHandler, type ICommandHandler } from '@nestjs/cqrs';
 import { MetadError } from '@metad/contract';
 import { requireSingleNamespaceForCommand } from '@metad/contract/requests';
 import type { PartitionId } from '@metad/foundation';
-import { replyOutcomeName, replyToJson, rejectionToError } from '@metad/state-machine';
+import { replyOutcomeName, resultToJson } from '@metad/state-machine';
 import { TRACING_TOKEN } from '../common/tokens.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
@@ -121,12 +121,12 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
       return encodeReply(JSON.stringify(reply), routed);
     }
     const scope = this.proposer.scopeOf(routed);
-    const { outcome, duplicate } = await (isLockCommand(command)
+    const result = await (isLockCommand(command)
       ? this.lockQueueService.propose(routed, submission, this.releaseSlots)
       : this.proposer.propose(routed, submission));
-    if (!outcome.accepted) throw rejectionToError(outcome, scope);
-    this.count(submission, replyOutcomeName(outcome, duplicate));
-    return encodeReply(replyToJson(outcome, duplicate, scope, envelope.brief), routed);
+    const { outcome, duplicate } = result;
+    if (outcome.accepted) this.count(submission, replyOutcomeName(outcome, duplicate));
+    return encodeReply(resultToJson(result, scope, envelope.brief), routed);
   }
 
   /** Puts a command into the fair queue, once. Returns null if the command need not wait. */

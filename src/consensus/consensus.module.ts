@@ -3,7 +3,7 @@ import { DiscoveryModule } from '@nestjs/core';
 import type { NatsConnection } from '@nats-io/transport-node';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import type { Clock } from '@metad/foundation';
-import { FEATURE_LEVELS } from '@metad/state-machine';
+import { FEATURE_LEVELS, TransactionDriver } from '@metad/state-machine';
 import { FatalErrorReporter } from '../common/fatal-error-reporter.js';
 import type { Logger } from '../common/logger.js';
 import {
@@ -55,6 +55,10 @@ import { ReplicaLocator } from './placement/replica-locator.js';
 import { QuotaCache } from './quota-cache.js';
 import { HorizonSearch } from './retention/horizon-search.js';
 import { RetentionProposer } from './retention/retention-proposer.js';
+import { NodeTransactionPorts } from './transactions/node-transaction-ports.js';
+import { RemotePartLeaders } from './transactions/remote-part-leaders.js';
+import { TransactionMetrics } from './transactions/transaction-metrics.js';
+import { TransactionSweepTask } from './transactions/transaction-sweep-task.js';
 
 /** Opens the data directory and creates the Raft node. `ConsensusLifecycle` starts and stops it. */
 const openedRaftProvider: Provider = {
@@ -121,6 +125,12 @@ const exported: Provider[] = [
   ReplicaDivergenceDetector,
   RetentionProposer,
   HorizonSearch,
+  NodeTransactionPorts,
+  {
+    provide: TransactionDriver,
+    inject: [NodeTransactionPorts],
+    useFactory: (ports: NodeTransactionPorts) => new TransactionDriver(ports),
+  },
 ];
 
 /** Provides the Raft node of this process, its state machines and their background tasks. */
@@ -133,6 +143,9 @@ const exported: Provider[] = [
     ClusterBootstrapper,
     SharedTablesGuard,
     StateMachineNotifier,
+    RemotePartLeaders,
+    TransactionMetrics,
+    TransactionSweepTask,
     { provide: SUPPORTED_FEATURE_LEVELS, useValue: FEATURE_LEVELS },
     { provide: LOG_REPLAY_DEPENDENCIES, useClass: LogReplaySource },
     {

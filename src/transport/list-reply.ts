@@ -41,8 +41,8 @@ interface Answer {
 }
 
 /**
- * Shortens one reply in an oversized batch. A command reply loses its events and record, and gets
- * `brief: true`. A lookup result is replaced by an error that tells the client to send the lookup
+ * Shortens one reply in an oversized batch. A command reply loses its events, record and reads, and
+ * gets `brief: true`. A lookup result is replaced by an error that tells the client to send the lookup
  * separately.
  */
 function shortenReply(text: string, bytesMax: number): string {
@@ -54,9 +54,9 @@ function shortenReply(text: string, bytesMax: number): string {
   return JSON.stringify(answer);
 }
 
-const BRIEF_COMMAND_REPLY = { brief: true, events: [], record: null };
+const BRIEF_COMMAND_REPLY = { brief: true, events: [], record: null, reads: undefined };
 
-/** Returns a command's reply without its events and record, or null for any other reply. */
+/** Returns a command's reply without its events, record and reads, or null for any other reply. */
 export function shortenCommandReply(text: string): string | null {
   const answer = JSON.parse(text) as Answer | null;
   if (answer?.outcome === undefined) return null;

@@ -36,7 +36,13 @@ export type {
   CarriedSnapshotCommand,
 } from './carried/carried-entry.js';
 export { replyOutcomeName, rejectionToError, toApiRecordBody } from './outcome.js';
-export { dryRunReply, recordToJson, replyToJson, toCommandReply } from './record-text.js';
+export {
+  dryRunReply,
+  recordToJson,
+  replyToJson,
+  resultToJson,
+  toCommandReply,
+} from './record-text.js';
 export type { AcceptedCommandOutcome, ApplyResult, PartitionAndIncarnation } from './outcome.js';
 export { readSnapshotClock, readSnapshotNeeds } from './state/machine-snapshot.js';
 export { DEFAULT_NAMESPACE_QUOTA } from './checks/namespace-quota.js';
@@ -166,3 +172,10 @@ export type {
   PartStatus,
   TransactionsView,
 } from './transactions/transactions-view.js';
+export { TransactionDriver } from './transactions/driver/transaction-driver.js';
+export type { DrivenCommand } from './transactions/driver/transaction-plan.js';
+export type {
+  PartOperations,
+  StatusRequest,
+  TransactionPorts,
+} from './transactions/driver/transaction-ports.js';

@@ -1,5 +1,5 @@
 import type { LogIndex, LogTime, PartitionId } from '@metad/foundation';
-import { formatLogPosition, MetadError } from '@metad/contract';
+import { formatLogPosition, formatMultiPartitionPosition, MetadError } from '@metad/contract';
 import type { CommandReply, EventBody, RecordBody } from '@metad/contract';
 import { formatIsoTime } from '@metad/eventsourcing';
 import type { RecordChange, Rejection, StoredRecord } from '@metad/eventsourcing';
@@ -68,7 +68,11 @@ export interface ApplyResult {
   readonly status?: undefined;
   readonly duplicate: boolean;
   readonly outcome: CommandOutcome;
+  /** The reply's position, if the result comes from the coordinator of a transaction. */
+  readonly indexes?: readonly PartitionIndex[];
 }
+
+export type PartitionIndex = readonly [partition: PartitionId, index: LogIndex];
 
 /** The result and the record changes that a command would produce if it were applied now. */
 export interface DryRunResult extends ApplyResult {
@@ -92,6 +96,15 @@ export interface PartitionAndIncarnation {
   readonly partition: PartitionId;
 }
 
+/** Returns the `position` field of a command's reply or rejection. */
+export const replyPosition = (
+  { outcome, indexes }: ApplyResult,
+  { incarnation, partition }: PartitionAndIncarnation,
+): string =>
+  indexes === undefined
+    ? formatLogPosition(incarnation, partition, outcome.index)
+    : formatMultiPartitionPosition(incarnation, indexes);
+
 /** Returns the `outcome` field of the reply to an accepted command. */
 export const replyOutcomeName = (
   { changed }: AcceptedCommandOutcome,
@@ -105,13 +118,14 @@ export const replyOutcomeName = (
 export function rejectionToError(
   refused: RejectedCommandOutcome,
   scope: PartitionAndIncarnation,
+  position: string = formatLogPosition(scope.incarnation, scope.partition, refused.index),
 ): MetadError {
   const { code, rule, message, details } = refused.rejection;
   return new MetadError(code, message, {
     ...details,
     rule,
     ...conflictDetails(refused),
-    position: formatLogPosition(scope.incarnation, scope.partition, refused.index),
+    position,
   });
 }
 

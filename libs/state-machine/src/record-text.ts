@@ -1,7 +1,7 @@
 import { formatLogPosition, type CommandReply } from '@metad/contract';
 import { formatIsoTime, stringifyJsonCached } from '@metad/eventsourcing';
 import type { DomainEvent, StoredRecord } from '@metad/eventsourcing';
-import { replyOutcomeName, rejectionToError, toApiRecordBody } from './outcome.js';
+import { replyOutcomeName, replyPosition, rejectionToError, toApiRecordBody } from './outcome.js';
 import type {
   AcceptedCommandOutcome,
   ApplyResult,
@@ -71,14 +71,25 @@ export function replyToJson(
 const nullableRecordToJson = (record: StoredRecord | null): string =>
   record === null ? 'null' : recordToJson(record);
 
+/** Returns the reply to a command as JSON text. Throws a `MetadError` if the command was rejected. */
+export function resultToJson(
+  result: ApplyResult,
+  scope: PartitionAndIncarnation,
+  isBrief = false,
+): string {
+  const { outcome, duplicate } = result;
+  const position = replyPosition(result, scope);
+  if (!outcome.accepted) throw rejectionToError(outcome, scope, position);
+  return replyToJson(outcome, duplicate, scope, isBrief, position);
+}
+
 /** Returns the reply to a command. Throws a `MetadError` if the command was rejected. */
 export function toCommandReply(
-  { outcome, duplicate }: ApplyResult,
+  result: ApplyResult,
   scope: PartitionAndIncarnation,
   isBrief = false,
 ): CommandReply {
-  if (!outcome.accepted) throw rejectionToError(outcome, scope);
-  return JSON.parse(replyToJson(outcome, duplicate, scope, isBrief)) as CommandReply;
+  return JSON.parse(resultToJson(result, scope, isBrief)) as CommandReply;
 }
 
 /**

@@ -27,6 +27,10 @@ export class PeerAdminClient {
   ): Promise<Reply> {
     const subject = this.subjects[node === ANY_NODE ? 'admin' : 'peer'](node, noun, action);
     const outcome = await this.requester.request(subject, JSON.stringify(body), timeoutMs);
+    if (outcome.kind === 'noResponders' && outcome.reason === 'tooLarge') {
+      const message = `the request to node ${node} exceeds the broker's max_payload`;
+      throw new MetadError('TOO_LARGE', message, { limit: 'max_payload' });
+    }
     if (outcome.kind !== 'reply') {
       throw new MetadError('NO_LEADER', `node ${node} does not answer`, {
         node,

@@ -20,7 +20,7 @@ import { waitForPromiseOrTimeout } from '../../common/wait-at-most.js';
 import type { Configuration } from '../../config/configuration.js';
 import { FailedAttemptCounter } from '../../limits/failed-attempt-counter.js';
 import { MESSAGE_PATTERNS, type MessagePatternName } from '../patterns.js';
-import { payloadBytesMaxOf } from './broker-limits.js';
+import { DEFAULT_PAYLOAD_BYTES_MAX, payloadBytesMaxOf } from './broker-limits.js';
 import { EndpointStatistics } from './endpoint-statistics.js';
 import { ReplySubjectPolicy } from './reply-subject-policy.js';
 import {
@@ -275,7 +275,11 @@ export class NatsServerStrategy extends HandlerRegistry {
     this.statistics.set(pattern, statistics);
     return {
       settings: {
-        requestBytesMax: this.configuration.limits.requestBytesMax,
+        // A peer adds its own fields to the steps of a request that may already be at the limit.
+        requestBytesMax:
+          pattern === MESSAGE_PATTERNS.peer
+            ? DEFAULT_PAYLOAD_BYTES_MAX
+            : this.configuration.limits.requestBytesMax,
         logger: this.log,
         adapter: this.adapter,
       },

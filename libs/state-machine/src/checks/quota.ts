@@ -23,9 +23,11 @@ export function checkNamespaceRecordQuota(
    * only if the namespace has already reached its byte quota.
    */
   grownBytes: () => number,
+  /** The number of records that claims of unique values would add. */
+  addedClaims = 0,
 ): void {
   if (!command.grows) return;
-  checkCount(records, namespace, command.steps, quota.records);
+  checkCount(records, namespace, command.steps, quota.records, addedClaims);
   const { recordBytes } = quota;
   if (records.shareOf(namespace).bytes < recordBytes || grownBytes() <= 0) return;
   const bytes = `${formatByteSize(recordBytes)} of records`;
@@ -37,11 +39,12 @@ function checkCount(
   namespace: string,
   steps: ValidatedCommand['steps'],
   recordsMax: number,
+  addedClaims: number,
 ): void {
   const inNamespace = records.shareOf(namespace).records;
   const left = Math.min(recordsMax - inNamespace, recordsPerPartitionMax - records.size);
-  if (steps.length <= left) return;
-  const added = countAdded(records, namespace, steps);
+  if (steps.length + addedClaims <= left) return;
+  const added = countAdded(records, namespace, steps) + addedClaims;
   if (added === 0 || added <= left) return;
   if (inNamespace + added > recordsMax) {
     throw quotaExceededError(

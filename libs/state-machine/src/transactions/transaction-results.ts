@@ -84,7 +84,7 @@ export function mergePartOutcomes(
   };
 }
 
-const inStepOrder = <Item>(
+export const inStepOrder = <Item>(
   lists: [items: readonly Item[], positions: readonly number[]][],
 ): Item[] =>
   lists

@@ -1,0 +1,114 @@
+import type { PartitionId } from '@metad/foundation';
+import { encodeJsonLogEntry } from '../../command-codec.js';
+import type { ApplyResult, DryRunResult } from '../../outcome.js';
+import type { PartitionStateMachine } from '../../partition-state-machine.js';
+import { lockKeysOfPrepare } from '../lock-keys.js';
+import type { PrepareEntryPayload, ResolveEntryPayload } from '../transaction-entries.js';
+import type {
+  FullResult,
+  PreparedResult,
+  PrepareResult,
+  ResolveResult,
+} from '../transaction-results.js';
+import type { PartStatus } from '../transactions-view.js';
+import { KeyQueue } from './key-queue.js';
+import { notLeaderError, partitionFullError } from './transaction-errors.js';
+import type { PartOperations, StatusRequest, TransactionPorts } from './transaction-ports.js';
+
+/** Prepares and resolves parts in the partitions that this node leads, for any coordinator. */
+export class PartLeader implements PartOperations {
+  /** The number of transactions that this node has decided as the leader of their home. */
+  readonly decisions = { committed: 0, rejected: 0, aborted: 0 };
+  private readonly queues = new WeakMap<PartitionStateMachine, KeyQueue>();
+
+  constructor(private readonly ports: TransactionPorts) {}
+
+  /** Returns the operations of a partition's leader, which are local calls if that is this node. */
+  leaderOf(partition: PartitionId): PartOperations {
+    return this.ports.leads(partition) ? this : (this.ports.peers ?? this);
+  }
+
+  queueOf(partition: PartitionId): KeyQueue {
+    const machine = this.ports.machine(partition);
+    let queue = this.queues.get(machine);
+    if (queue === undefined) {
+      queue = new KeyQueue(partition, machine.transactions, this.ports.clock);
+      this.queues.set(machine, queue);
+    }
+    return queue;
+  }
+
+  async prepare(
+    partition: PartitionId,
+    payload: PrepareEntryPayload,
+    onWait?: () => void,
+  ): Promise<ApplyResult | PreparedResult> {
+    const { ports } = this;
+    const keys = keysToAwait(this.ledMachine(partition), payload);
+    const result = await this.queueOf(partition).run<ApplyResult | PreparedResult | FullResult>({
+      namespace: payload.namespace,
+      keys,
+      onWait,
+      opensPart: () => true,
+      propose: () => {
+        const remembered = ports.admit(partition, payload, false);
+        if (remembered !== null) return Promise.resolve(remembered);
+        const entry = encodeJsonLogEntry('prepare', ports.stamp(), payload);
+        return ports.propose(partition, entry) as Promise<PrepareResult>;
+      },
+    });
+    if (result.status === 'full') throw partitionFullError(partition);
+    const isRejected = result.status === undefined && !result.duplicate;
+    if (isRejected && payload.home === null) this.decisions.rejected += 1;
+    return result;
+  }
+
+  async resolve(partition: PartitionId, payload: ResolveEntryPayload): Promise<ResolveResult> {
+    const isHome = this.ledMachine(partition).transactions.openPart(payload.part)?.home === null;
+    const queue = this.queueOf(partition);
+    const entry = encodeJsonLogEntry('resolve', this.ports.stamp(), payload);
+    const proposal = this.ports.propose(partition, entry) as Promise<ResolveResult>;
+    queue.followResolve(payload.part, proposal);
+    const result = await proposal;
+    if (isHome && result.status !== 'unknown') {
+      this.decisions[payload.rejection === undefined ? result.status : 'rejected'] += 1;
+    }
+    return result;
+  }
+
+  async status(partition: PartitionId, { home, part }: StatusRequest): Promise<PartStatus> {
+    // A replica that has yet to apply the home's `prepare` would report the part as aborted.
+    const machine = await this.currentMachine(partition);
+    return machine.transactions.statusOf(home, part);
+  }
+
+  async dryRun(partition: PartitionId, payload: PrepareEntryPayload): Promise<DryRunResult> {
+    const machine = await this.currentMachine(partition);
+    this.ports.admit(partition, payload, true);
+    return machine.dryRunPart(payload, this.ports.stamp());
+  }
+
+  private async currentMachine(partition: PartitionId): Promise<PartitionStateMachine> {
+    this.ledMachine(partition);
+    await this.ports.linearize(partition);
+    return this.ledMachine(partition);
+  }
+
+  private ledMachine(partition: PartitionId): PartitionStateMachine {
+    if (!this.ports.leads(partition)) throw notLeaderError(partition);
+    return this.ports.machine(partition);
+  }
+}
+
+/**
+ * A repeated `prepare` passes the locks and awaits no key, because the entries ahead of it may be
+ * waiting for its own part.
+ */
+function keysToAwait(
+  { kinds, transactions }: PartitionStateMachine,
+  payload: PrepareEntryPayload,
+): string[] {
+  const keys = lockKeysOfPrepare(kinds.registry, payload);
+  const isLocked = keys.some((key) => transactions.partLocking(payload.namespace, key) !== null);
+  return isLocked && transactions.blockerOfPrepare(payload) === null ? [] : keys;
+}

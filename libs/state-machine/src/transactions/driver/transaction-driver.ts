@@ -1,0 +1,126 @@
+import type { LogIndex, PartitionId } from '@metad/foundation';
+import { encodeCommandLogEntry } from '../../command-codec.js';
+import type { ApplyResult, DryRunResult } from '../../outcome.js';
+import { lockKeysOfCommand } from '../lock-keys.js';
+import type { CommandResult, LockedResult } from '../transaction-results.js';
+import { dryRunOtherParts } from './dry-run-parts.js';
+import type { QueuedEntry } from './key-queue.js';
+import { LeaderCaller } from './leader-caller.js';
+import { PartLeader } from './part-leader.js';
+import { TransactionCoordinator } from './transaction-coordinator.js';
+import { partitionFullError } from './transaction-errors.js';
+import { homePrepareOf, type DrivenCommand } from './transaction-plan.js';
+import type { TransactionPorts } from './transaction-ports.js';
+import { TransactionSweeper } from './transaction-sweeper.js';
+
+type UnlockedResult = Exclude<CommandResult, LockedResult>;
+type ProposeCommand = QueuedEntry<UnlockedResult>['propose'];
+
+/**
+ * One node's side of two-phase commit. Every command must be proposed through the driver, because
+ * any command can meet a locked key, or become a transaction by changing a unique value. Nodes, the
+ * simulation and `MemoryMetad` differ only in their ports.
+ */
+export class TransactionDriver {
+  /** Answers the calls that other nodes make through their port `peers`. */
+  readonly partLeader: PartLeader;
+  private readonly leaderCaller: LeaderCaller;
+  private readonly coordinator: TransactionCoordinator;
+  private readonly sweeper: TransactionSweeper;
+
+  constructor(private readonly ports: TransactionPorts) {
+    this.partLeader = new PartLeader(ports);
+    this.leaderCaller = new LeaderCaller(this.partLeader, ports.clock);
+    this.coordinator = new TransactionCoordinator(ports, this.partLeader, this.leaderCaller);
+    this.sweeper = new TransactionSweeper(ports, this.partLeader, this.coordinator);
+  }
+
+  /**
+   * Resolves with a command's final result. `propose` appends the entry of a command that has no
+   * `parts`; by default that is a `command` entry, without admission.
+   */
+  async execute(
+    driven: DrivenCommand,
+    propose: ProposeCommand = () => this.append(driven),
+  ): Promise<ApplyResult> {
+    const { partition, parts, onWait } = driven;
+    let result: CommandResult | null;
+    if (parts?.[0] === undefined) {
+      const queue = this.partLeader.queueOf(partition);
+      const ticket = queue.takeTicket();
+      result = queue.isIdle ? await propose(false) : null;
+      if (result === null || result.status === 'locked') {
+        result = await queue.run(this.queuedEntryOf(driven, propose), ticket, result?.by);
+      }
+      if (result.status === undefined) return result;
+    } else {
+      result = await this.partLeader.prepare(partition, homePrepareOf(driven, parts[0]), onWait);
+      if (result.status === undefined) return this.coordinator.answerRetry(driven, result);
+    }
+    if (result.status === 'full') throw partitionFullError(partition);
+    return this.coordinator.drive(driven, result);
+  }
+
+  /** Evaluates a command, all its parts and its claims on current state, and logs nothing. */
+  async dryRun(driven: DrivenCommand): Promise<DryRunResult> {
+    const { partition, parts } = driven;
+    const first = await (parts?.[0] === undefined
+      ? this.ports.linearize(partition).then(() => this.predict(driven))
+      : this.partLeader.dryRun(partition, homePrepareOf(driven, parts[0])));
+    if (first.duplicate) return this.coordinator.answerRetry(driven, first);
+    return dryRunOtherParts(this.ports, this.leaderCaller, driven, first);
+  }
+
+  /** Proposes an entry that is not a command in its turn among those that need the same keys. */
+  async proposeInTurn<Result>(partition: PartitionId, entry: QueuedEntry<Result>): Promise<Result> {
+    return this.partLeader.queueOf(partition).run(entry);
+  }
+
+  /** Returns null unless this node is driving the transaction that has the given part at its home. */
+  awaitedPartition(home: PartitionId, part: LogIndex): PartitionId | null {
+    return this.coordinator.awaitedPartition(home, part);
+  }
+
+  /**
+   * Sweeps those of the partitions that this node leads. Call it every `sweepIntervalMs`, without
+   * waiting for the previous call, which an unavailable partition may delay. Only a bug rejects.
+   */
+  async sweep(partitions: readonly PartitionId[]): Promise<void> {
+    await Promise.all(
+      partitions.flatMap((one) => (this.ports.leads(one) ? this.sweeper.sweep(one) : [])),
+    );
+  }
+
+  /** Stops calling other leaders. The next leader's sweep finishes what remains open. */
+  stop(): void {
+    this.leaderCaller.stop();
+  }
+
+  private queuedEntryOf(
+    driven: DrivenCommand,
+    propose: ProposeCommand,
+  ): QueuedEntry<UnlockedResult> {
+    const { partition, namespace, command, request, onWait } = driven;
+    const machine = this.ports.machine(partition);
+    const isRetry = machine.outcomeOf(namespace, request.commandId) !== null;
+    const keys = isRetry
+      ? []
+      : lockKeysOfCommand(machine.kinds.registry, namespace, command, request.data);
+    const { kinds } = machine;
+    // Without the prediction, n waiting changes of unique values would log n² entries. It is skipped
+    // if the kinds have changed, because the command may no longer be valid.
+    const opensPart = (hasWaited: boolean): boolean =>
+      hasWaited && machine.kinds === kinds && this.predict(driven).claims.length > 0;
+    return { namespace, keys, propose, opensPart, onWait };
+  }
+
+  private predict({ partition, namespace, command, request }: DrivenCommand): DryRunResult {
+    return this.ports.machine(partition).dryRun(namespace, command, request, this.ports.stamp());
+  }
+
+  private append(driven: DrivenCommand): Promise<CommandResult> {
+    const body = Buffer.from(JSON.stringify(driven.request));
+    const entry = encodeCommandLogEntry({ ...driven, ...this.ports.stamp(), body });
+    return this.ports.propose(driven.partition, entry) as Promise<CommandResult>;
+  }
+}

@@ -1,0 +1,106 @@
+// Turns a request into the `prepare` entries of its parts, for a transaction and its dry run alike.
+import { MetadError } from '@metad/contract';
+import { recordHash } from '@metad/eventsourcing';
+import { asPartitionId, type PartitionId } from '@metad/foundation';
+import type { ValidatedPart } from '@metad/kinds/rules';
+import { maxRecordBytesPerCommand } from '../../checks/work.js';
+import {
+  hashRequest,
+  type NamespacedCommandRequest,
+} from '../../deduplication/repeated-command.js';
+import type { CommandOutcome } from '../../outcome.js';
+import { claimRouting, sumClaimChanges, type ClaimChange } from '../claims.js';
+import type {
+  ClaimsPrepare,
+  EntryReference,
+  HomePrepare,
+  StepsPrepare,
+} from '../transaction-entries.js';
+import { TRANSACTION_LIMITS } from '../transaction-limits.js';
+import type { TransactionPorts } from './transaction-ports.js';
+
+/** A validated command of any name, at the leader of its partition. */
+export interface DrivenCommand extends NamespacedCommandRequest {
+  readonly partition: PartitionId;
+  /** `ValidatedCommand.parts`. */
+  readonly parts?: readonly ValidatedPart[] | undefined;
+  readonly provedBy?: string | null;
+  /** Called, possibly more than once, when the command begins to wait for a key or a partition. */
+  readonly onWait?: (() => void) | undefined;
+}
+
+export interface PlannedPart {
+  readonly partition: PartitionId;
+  readonly payload: StepsPrepare | ClaimsPrepare;
+}
+
+interface EvaluatedPart {
+  readonly outcome: CommandOutcome;
+  readonly claims: readonly ClaimChange[];
+}
+
+export const homePrepareOf = (driven: DrivenCommand, part: ValidatedPart): HomePrepare => ({
+  ...stepsOf(driven, part),
+  home: null,
+  requestHash: hashRequest(driven),
+});
+
+/**
+ * Yields the parts that follow the home's in the order that rules out deadlock: steps by partition,
+ * then claims by partition. `evaluated` begins with the home's result, and the caller appends each
+ * part's result before it takes the next part. Throws TOO_LARGE.
+ */
+export function* planOtherParts(
+  driven: DrivenCommand,
+  home: EntryReference,
+  evaluated: readonly EvaluatedPart[],
+  ports: Pick<TransactionPorts, 'partitionOf'>,
+): Generator<PlannedPart> {
+  for (const part of driven.parts?.slice(1) ?? []) {
+    yield { partition: asPartitionId(part.partition), payload: { ...stepsOf(driven, part), home } };
+    checkReadBytes(evaluated);
+  }
+  const all = sumClaimChanges(evaluated.flatMap(({ claims }) => claims));
+  checkClaimCount(all.length);
+  const { namespace, command, request } = driven;
+  const partitions = all.map((claim) => ports.partitionOf(claimRouting(claim)));
+  for (const partition of [...new Set(partitions)].sort((a, b) => a - b)) {
+    const claims = all.filter((_, at) => partitions[at] === partition);
+    yield {
+      partition,
+      payload: { namespace, command, commandId: request.commandId, home, claims },
+    };
+  }
+}
+
+/** Every part checks the deadline, so that a linearizable read after the deadline is final. */
+const stepsOf = (
+  { namespace, command, request: { commandId, deadline, meta }, provedBy = null }: DrivenCommand,
+  { commands, positions }: ValidatedPart,
+): Omit<StepsPrepare, 'home'> => ({
+  namespace,
+  command,
+  commandId,
+  commands,
+  positions,
+  ...(deadline !== undefined && { deadline }),
+  ...(meta !== undefined && { meta }),
+  ...(provedBy !== null && { provedBy }),
+});
+
+/** Each leader limits the work of its part, but the reads of all parts must fit into one reply. */
+function checkReadBytes(evaluated: readonly EvaluatedPart[]): void {
+  const reads = evaluated.flatMap(({ outcome }) => (outcome.accepted ? (outcome.reads ?? []) : []));
+  const bytes = reads.reduce((sum, read) => sum + (read === null ? 0 : recordHash(read).bytes), 0);
+  const max = maxRecordBytesPerCommand;
+  if (bytes <= max) return;
+  const message = `the get steps would return more than ${max} bytes of records; read fewer records`;
+  throw new MetadError('TOO_LARGE', message, { limit: 'work', max });
+}
+
+function checkClaimCount(count: number): void {
+  const max = TRANSACTION_LIMITS.uniqueValuesMax;
+  if (count <= max) return;
+  const message = `the command would take or release ${count} unique values; uniqueValuesMax is ${max}`;
+  throw new MetadError('TOO_LARGE', message, { limit: 'uniqueValuesMax', max });
+}

@@ -1,0 +1,62 @@
+import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
+import type { PartitionRouting } from '@metad/kinds/rules';
+import type { LogEntryHeaderFields } from '../../command-codec.js';
+import type { ApplyResult, DryRunResult } from '../../outcome.js';
+import type { PartitionStateMachine } from '../../partition-state-machine.js';
+import type {
+  EntryReference,
+  PrepareEntryPayload,
+  ResolveEntryPayload,
+} from '../transaction-entries.js';
+import type { PreparedResult, ResolveResult } from '../transaction-results.js';
+import type { PartStatus } from '../transactions-view.js';
+
+/** Asks the home about `part`, whose transaction has the part `home` there. */
+export interface StatusRequest {
+  readonly home: LogIndex;
+  readonly part: Pick<EntryReference, 'partition' | 'index'>;
+}
+
+/**
+ * The operations of a partition's leader. Arguments and results are JSON. A call may be lost,
+ * delayed or repeated, but its promise must settle: with NO_LEADER if no reply arrives.
+ */
+export interface PartOperations {
+  prepare(
+    partition: PartitionId,
+    payload: PrepareEntryPayload,
+  ): Promise<ApplyResult | PreparedResult>;
+  resolve(partition: PartitionId, payload: ResolveEntryPayload): Promise<ResolveResult>;
+  status(partition: PartitionId, request: StatusRequest): Promise<PartStatus>;
+  dryRun(partition: PartitionId, payload: PrepareEntryPayload): Promise<DryRunResult>;
+}
+
+/** What a `TransactionDriver` needs of its node. Every expected failure is a `MetadError`. */
+export interface TransactionPorts {
+  readonly clock: Clock;
+  /** Reaches the `partLeader` of the node that leads a partition. Not needed if this node leads all. */
+  readonly peers?: PartOperations;
+  leads(partition: PartitionId): boolean;
+  partitionOf(routing: PartitionRouting): PartitionId;
+  /** Returns this node's replica, or throws if there is none. */
+  machine(partition: PartitionId): PartitionStateMachine;
+  stamp(): LogEntryHeaderFields;
+  /**
+   * Appends entries in the order of the calls, and resolves with the state machine's result. Any
+   * error but OUTCOME_UNKNOWN means that the entry will never commit.
+   */
+  propose(partition: PartitionId, entry: Uint8Array): Promise<unknown>;
+  /** Waits until this node's replica has the current kinds and every entry committed before the call. */
+  linearize(partition: PartitionId): Promise<unknown>;
+  /** Returns an index that covers every committed entry of any partition. */
+  readIndex(partition: PartitionId): Promise<LogIndex>;
+  /**
+   * Runs directly before a part is proposed or evaluated, and throws if the part exceeds a limit.
+   * May return the remembered result of a retry, which is then not logged.
+   */
+  admit(
+    partition: PartitionId,
+    payload: PrepareEntryPayload,
+    isDryRun: boolean,
+  ): ApplyResult | null;
+}

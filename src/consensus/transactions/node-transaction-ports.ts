@@ -1,0 +1,89 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { invariant, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
+import { TRANSACTION_FEATURE_LEVEL, type PartitionRouting } from '@metad/kinds/rules';
+import type {
+  ApplyResult,
+  LogEntryHeaderFields,
+  PartitionStateMachine,
+  PrepareEntryPayload,
+  TransactionPorts,
+} from '@metad/state-machine';
+import { CLOCK } from '../../common/tokens.js';
+import { ConsensusService } from '../consensus.service.js';
+import { createLogEntryHeaderFields } from '../entry-stamp.js';
+import { KindsPropagator } from '../kinds/kinds-propagator.js';
+import { PartitionDirectory } from '../partition-directory.js';
+import { PartitionStateMachines } from '../partition-state-machines.js';
+import { requireLocalMachine } from '../placement/local-machine.js';
+import { RemotePartLeaders } from './remote-part-leaders.js';
+
+const readTimeoutMs = 2_000;
+
+type Admission = Pick<TransactionPorts, 'admit'>;
+
+/** Connects the `TransactionDriver` to this node's replicas and to its peers. */
+@Injectable()
+export class NodeTransactionPorts implements TransactionPorts {
+  private admission: Admission | null = null;
+
+  constructor(
+    private readonly consensusService: ConsensusService,
+    private readonly partitionDirectory: PartitionDirectory,
+    private readonly partitionStateMachines: PartitionStateMachines,
+    private readonly kindsPropagator: KindsPropagator,
+    readonly peers: RemotePartLeaders,
+    @Inject(CLOCK) readonly clock: Clock,
+  ) {}
+
+  /** Admission belongs to the command module, which this layer cannot import. */
+  useAdmission(admission: Admission): void {
+    this.admission = admission;
+  }
+
+  admit(
+    partition: PartitionId,
+    payload: PrepareEntryPayload,
+    isDryRun: boolean,
+  ): ApplyResult | null {
+    invariant(this.admission !== null, 'admission must be set before a partition is opened');
+    const remembered = this.admission.admit(partition, payload, isDryRun);
+    // The log must have the kinds with which the part was validated before it has the part.
+    void this.kindsPropagator.propagate(partition)?.catch(() => undefined);
+    return remembered;
+  }
+
+  /** A leader writes no entry of a transaction until it has learned of the feature level. */
+  leads(partition: PartitionId): boolean {
+    return (
+      this.consensusService.serves(partition) &&
+      this.partitionStateMachines.has(partition) &&
+      this.partitionDirectory.known &&
+      this.partitionDirectory.cluster().featureLevel >= TRANSACTION_FEATURE_LEVEL
+    );
+  }
+
+  partitionOf({ key, prefix }: PartitionRouting): PartitionId {
+    return this.partitionDirectory.partitionOf(key, prefix);
+  }
+
+  machine(partition: PartitionId): PartitionStateMachine {
+    return requireLocalMachine(this.partitionStateMachines, partition);
+  }
+
+  stamp(): LogEntryHeaderFields {
+    return createLogEntryHeaderFields(this.clock, this.partitionDirectory.cluster().featureLevel);
+  }
+
+  propose(partition: PartitionId, entry: Uint8Array): Promise<unknown> {
+    return this.consensusService.propose(partition, entry);
+  }
+
+  async linearize(partition: PartitionId): Promise<void> {
+    await this.kindsPropagator.propagate(partition);
+    await this.consensusService.linearize(partition, readTimeoutMs);
+  }
+
+  readIndex(partition: PartitionId): Promise<LogIndex> {
+    return this.consensusService.readIndex(partition, readTimeoutMs);
+  }
+}
