@@ -72,7 +72,6 @@ import type {
   HandlerArgument,
   HandlerResult,
   KindReference,
-  ReconcileHandler,
   ReconcilerOptions,
   RunningReconciler,
 } from './reconcile/reconciler-types.js';
