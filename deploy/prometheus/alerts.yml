@@ -23,6 +23,13 @@ groups:
         annotations:
           summary: '{{ $labels.node }} knows no leader of {{ $value }} partitions'
           runbook: docs/operations/runbook.md#metadnoleader
+      - alert: MetadTransactionOpen
+        expr: metad_transaction_oldest_seconds > 10
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: 'a transaction on {{ $labels.node }} has been open for {{ $value | humanizeDuration }}'
+          runbook: docs/operations/runbook.md#metadtransactionopen
       - alert: MetadReplicaStopped
         expr: sum by (node, state) (metad_raft_replicas{state=~"stopped|corrupt"}) > 0
         for: 1m

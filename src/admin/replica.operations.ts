@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { QueryBus } from '@nestjs/cqrs';
 import { MetadError } from '@metad/contract';
-import { asNodeName, asPartitionId } from '@metad/foundation';
+import { asLogIndex, asNodeName, asPartitionId } from '@metad/foundation';
 import type { RaftNode } from '@metad/raft';
 import { z } from 'zod';
 import { PeerMemoryPressure } from '../command/peer-memory-pressure.js';
@@ -16,6 +16,7 @@ import {
   type ReplicaReport,
   type TablesReport,
 } from '../consensus/placement/replica-requests.js';
+import { TransactionBarrier } from '../consensus/transactions/transaction-barrier.js';
 import { ProjectionTableReader } from '../projection/projection-table-reader.js';
 import { PeerOperation } from './admin-operation.js';
 import { memberNameSchema, partitionNumberSchema } from './schemas.js';
@@ -24,6 +25,11 @@ const statusBody = z.strictObject({
   partitions: z.array(partitionNumberSchema.transform(asPartitionId)).max(partitionsPerRequestMax),
 });
 const readIndexBody = statusBody.extend({ waitMs: z.number().int().min(1).max(10_000) });
+const listIndexBody = z.strictObject({
+  partition: partitionNumberSchema.transform(asPartitionId),
+  index: z.number().int().nonnegative().transform(asLogIndex),
+  namespace: z.string().nullable(),
+});
 const tablesBody = statusBody.extend({ projection: z.string().max(255) });
 const lookUpBody = z.strictObject({
   partition: partitionNumberSchema.transform(asPartitionId),
@@ -43,6 +49,7 @@ export class ReplicaOperations {
     @Inject(ProjectionTableReader) private readonly tableReader: ProjectionTableReader | null,
     private readonly queryBus: QueryBus,
     private readonly peerMemory: PeerMemoryPressure,
+    private readonly transactionBarrier: TransactionBarrier,
   ) {}
 
   @PeerOperation('replica.status', statusBody)
@@ -80,13 +87,18 @@ export class ReplicaOperations {
   async readIndexes(
     body: z.infer<typeof readIndexBody>,
   ): Promise<PartitionsReply<ReadIndexReport>> {
-    const { node, locator } = this;
+    const { node, locator, transactionBarrier } = this;
     const items = body.partitions.map(async (partition) => {
       if (!locator.isLocal(partition)) return null;
-      const index = await node.readIndex(partition, body.waitMs).catch(() => null);
-      return index === null ? null : { index, leader: node.leaderOf(partition) };
+      const confirmed = await transactionBarrier.confirmForPeer(partition, body.waitMs).catch(() => null);
+      return confirmed && { ...confirmed, leader: node.leaderOf(partition) };
     });
     return { items: await Promise.all(items) };
+  }
+
+  @PeerOperation('replica.list-index', listIndexBody)
+  listIndex({ partition, index, namespace }: z.infer<typeof listIndexBody>): Promise<object> {
+    return this.transactionBarrier.localListIndex(partition, index, namespace);
   }
 
   private tablesLagMs(projection: string): number | null {

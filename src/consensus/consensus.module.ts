@@ -49,6 +49,7 @@ import { RaftNodeResources, RAFT_NODE } from './raft-node-resources.js';
 import { PartitionDirectory } from './partition-directory.js';
 import { PartitionStateMachines, SUPPORTED_FEATURE_LEVELS } from './partition-state-machines.js';
 import { EntryReplicaAccess } from './placement/entry-replica-access.js';
+import { TransactionBarrier } from './transactions/transaction-barrier.js';
 import { RemotePartitions } from './placement/remote-partitions.js';
 import { ReplicaLagEstimator } from './placement/replica-lag-estimator.js';
 import { ReplicaLocator } from './placement/replica-locator.js';
@@ -114,6 +115,7 @@ const exported: Provider[] = [
   PeerAdminClient,
   PeerHandshake,
   RemotePartitions,
+  TransactionBarrier,
   ReplicaLagEstimator,
   ReplicaLocator,
   QuotaCache,

@@ -11,7 +11,7 @@ const barrier = {
   incarnation: () => 'abc',
   partitions: () => [...tables.keys()],
   appliedIndex: () => asLogIndex(9),
-  readIndex: async (partition) => {
+  listIndex: async (partition) => {
     if (partition === 2) return asLogIndex(9);
     throw new MetadError('NO_LEADER', 'this partition has no leader now; retry', { partition });
   },
@@ -83,7 +83,7 @@ describe('a point in time in a query', () => {
 
   it.each(MOMENTS)('is invalid unless it can apply to the record: %s %s', async (name, moment) => {
     // A time without a zone could mean a different instant on each node.
-    const places = ['m1.abc.1.4', 'm1.abc.3.4', 'm1.abc.9999999999.1', 'm1.abc.2.4,1.4'];
+    const places = ['m1.abc.1.4', 'm1.abc.3.4', 'm1.abc.9999999999.1', 'm1.abc.2.4,3.4'];
     for (const given of [...places, '2026-01-01T00:00:00', '2026-13-01']) {
       expect(await ask(name, { [moment]: given })).toMatchObject({
         code: 'INVALID_ARGUMENT',
@@ -98,7 +98,14 @@ describe('a point in time in a query', () => {
     expect(await ask('GetAsOf', { at: 'm1.abc.2.4' })).toMatchObject({ code: 'NOT_FOUND' });
   });
 
+  it.each(MOMENTS)("may be a transaction's position: %s %s", async (name, moment) => {
+    expect(await ask(name, { [moment]: 'm1.abc.1.7,2.4' })).toEqual(
+      await ask(name, { [moment]: 'm1.abc.2.4' }),
+    );
+  });
+
   it.each([
+    ['m1.abc.1.1,2.4', 'm1.abc.2.3'],
     ['m1.abc.2.4', 'm1.abc.2.3'],
     ['2026-01-02', '2026-01-01'],
   ])('is rejected if the range is empty: from %s to %s', async (from, to) => {

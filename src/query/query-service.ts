@@ -16,6 +16,7 @@ import {
 } from '@metad/contract/requests';
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
+import { partsDelayingLookup, partsDelayingOutcome } from '@metad/state-machine';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import type { ConcurrencyLimiter } from '../limits/concurrency-limiter.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
@@ -34,6 +35,7 @@ import {
 } from './read-consistency-enforcer.js';
 import { buildPageStatement, readPage } from './page/page-reader.js';
 import {
+  outcomeNotFoundError,
   queryCatalogOf,
   requireKindWithHistory,
   type ListQuery,
@@ -184,8 +186,10 @@ export class QueryService {
   ): Promise<QueryAnswer> {
     const { namespace } = request;
     const params = request.params as never;
-    await this.freshness.waitForMemory(partition, request);
     const key = query.key(params);
+    await this.freshness.waitForMemory(partition, request, (transactions, readIndex) =>
+      partsDelayingLookup(transactions, readIndex, { kind: query.kind, namespace, key }),
+    );
     const { position, lagMs } = this.positionAndLag(partition);
     // Use the node's declarations, because a partition adopts a changed kind only at its next write.
     const { registry } = this.kinds.now;
@@ -215,10 +219,10 @@ export class QueryService {
     lookUpRemotely: (partition: PartitionId) => Promise<QueryReply> | null,
   ): Promise<QueryReply> {
     checkQueryNamespaceScope(request.namespace, query.name);
-    const { key } = request.params as { key: string };
-    // Search two candidate partitions. Some kinds (record types) are partitioned by the whole key
+    const { key } = request.params as { key?: string };
+    // A key has two candidate partitions. Some kinds (record types) are partitioned by the whole key
     // and others by a key prefix, and this request does not name the kind.
-    const candidates = [this.lookup.partitionOf(key, false), this.lookup.partitionOf(key, true)];
+    const candidates = key === undefined ? this.barrier.partitions() : [this.lookup.partitionOf(key, false), this.lookup.partitionOf(key, true)];
     const partitions = [...new Set(candidates)];
     this.requireOwningPartition(at, partitions);
     let missing: unknown;
@@ -237,12 +241,11 @@ export class QueryService {
     partition: PartitionId,
     request: ValidatedQueryRequest,
   ): Promise<QueryReply> {
-    const { commandId, key } = request.params as { commandId: string; key: string };
-    await this.freshness.waitForMemory(partition, request);
+    const { commandId, key } = request.params as { commandId: string; key?: string };
+    await this.freshness.waitForMemory(partition, request, (transactions) => partsDelayingOutcome(transactions, request.namespace, commandId));
     const item = this.lookup.outcomeOf(partition, request.namespace, commandId);
     if (item) return { item, ...this.positionAndLag(partition) };
-    const message = `the outcome of command ${commandId} is not stored under this key; it may have expired`;
-    throw new MetadError('NOT_FOUND', message, { commandId, key });
+    throw outcomeNotFoundError(commandId, key);
   }
 
   private async readList(query: ListQuery, request: ValidatedQueryRequest): Promise<QueryReply> {

@@ -34,6 +34,7 @@ function freshness(given: { leader?: boolean; absorbed?: number; behindMs?: numb
     directory as unknown as PartitionDirectory,
     { monotonic: () => now } as Clock,
     { lagMs: () => 0 } as never,
+    {} as never,
   );
   const fresh = new ReadConsistencyEnforcer(barrier, 100, noRemoteReplicas, noBufferedChanges);
   const model = { lagMs: () => behindMs } as Partial<ReadModel> as ReadModel;
@@ -59,14 +60,14 @@ const messageOf = (asked: Promise<void>) =>
 describe('a bounded query that allows no lag', () => {
   it('is answered once the leader has confirmed the state of this node', async () => {
     const { fresh, read } = freshness();
-    expect(await messageOf(fresh.waitForMemory(one, within(0)))).toBe('answered');
+    expect(await messageOf(fresh.waitForMemory(one, within(0), () => []))).toBe('answered');
     expect(await messageOf(read(within(0)))).toBe('answered');
   });
 
   it('asks the leader again for every query', async () => {
     const { fresh, pass } = freshness();
     for (let asked = 0; asked < 3; asked += 1) {
-      expect(await messageOf(fresh.waitForMemory(one, within(0)))).toBe('answered');
+      expect(await messageOf(fresh.waitForMemory(one, within(0), () => []))).toBe('answered');
       pass(50);
     }
   });
@@ -86,9 +87,9 @@ describe('a bounded query that allows no lag', () => {
 describe('a bounded query', () => {
   it('reuses a confirmation that is younger than its bound', async () => {
     const { fresh, read, pass } = freshness();
-    await fresh.waitForMemory(one, within(0));
+    await fresh.waitForMemory(one, within(0), () => []);
     pass(40);
-    expect(await messageOf(fresh.waitForMemory(one, within(50)))).toBe('answered');
+    expect(await messageOf(fresh.waitForMemory(one, within(50), () => []))).toBe('answered');
     expect(await messageOf(read(within(50)))).toBe('answered');
   });
 
@@ -102,7 +103,7 @@ describe('a bounded query', () => {
 describe('a list query on a partition that another node holds', () => {
   /** Lists a partition whose replica has applied ten entries, from tables that hold `absorbed`. */
   async function lagOf(request: object, absorbed: number, boundMs = 0): Promise<number> {
-    const barrier = { incarnation: () => 'abc', readIndex: async () => 10 };
+    const barrier = { incarnation: () => 'abc', listIndex: async () => 10 };
     const head = { index: asLogIndex(10), lagMs: 7, tablesLagMs: () => 300 };
     const fresh = new ReadConsistencyEnforcer(
       barrier as never,

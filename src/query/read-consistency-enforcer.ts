@@ -1,4 +1,5 @@
 import {
+  ALL_NAMESPACES,
   formatMultiPartitionPosition,
   validateLogPosition,
   invalidFieldError,
@@ -11,6 +12,7 @@ import type { ValidatedQueryRequest } from '@metad/contract/requests';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { ListQuery } from '@metad/kinds/queries';
 import { noLocalReplicaError } from '../consensus/placement/replica-requests.js';
+import type { PartSelector } from '../consensus/transactions/transaction-barrier.js';
 import type { ChangeTest, UnwrittenChanges } from './local/unwritten-changes.js';
 import type { ProjectionCheckpointsByPartition, ReadBarrier, ReadModel } from './query-ports.js';
 import type { RemoteReplicaReader, RemoteTablesHead } from './remote-replica-reader.js';
@@ -61,14 +63,20 @@ export class ReadConsistencyEnforcer {
     private readonly unwritten: Pick<UnwrittenChanges, 'lowestEquivalentIndex'>,
   ) {}
 
-  /** Waits until the partition's in-memory state machine is fresh enough for the request. */
-  async waitForMemory(partition: PartitionId, request: ValidatedQueryRequest): Promise<void> {
+  /**
+   * Waits until the partition's in-memory state machine is fresh enough for the request. A
+   * linearizable request also waits for the parts of transactions that `selectParts` returns.
+   */
+  async waitForMemory(partition: PartitionId, request: ValidatedQueryRequest, selectParts: PartSelector): Promise<void> {
     const { barrier, waitMs } = this;
     const index = this.positionOf(request)?.get(partition);
     if (index !== undefined) await this.reach(partition, index);
     if (request.consistency === 'linearizable') {
-      const applied = this.reach(partition, await this.confirm(partition));
+      const readIndex = await explainFailure(partition, barrier.readIndex(partition, waitMs));
+      const applied = this.reach(partition, readIndex);
       if (applied !== undefined) await applied;
+      const resolved = barrier.waitForParts(partition, readIndex, selectParts);
+      if (resolved !== undefined) await explainFailure(partition, resolved);
     }
     if (request.consistency === 'bounded') {
       const { maxLagMs = 0 } = request;
@@ -205,7 +213,7 @@ export class ReadConsistencyEnforcer {
   }
 
   /**
-   * Validates the log positions in a query's parameters. Each must refer to a partition that the
+   * Validates the log positions in a query's parameters. Each must include a partition that the
    * query reads, and to the cluster's current incarnation (the id that changes when the cluster is
    * restored).
    */
@@ -218,13 +226,12 @@ export class ReadConsistencyEnforcer {
       const value = params[name];
       if (typeof value !== 'string' || !value.startsWith('m1.')) continue;
       const field = `params.${name}`;
-      for (const partition of this.oursOf(parseLogPosition(value, field), field).keys()) {
-        if (partitions.includes(partition)) continue;
-        throw invalidFieldError(
-          field,
-          `is a log position in partition ${partition}, but the queried record is in another partition`,
-        );
-      }
+      const indexes = this.oursOf(parseLogPosition(value, field), field);
+      if (partitions.some((partition) => indexes.has(partition))) continue;
+      throw invalidFieldError(
+        field,
+        `is a log position in partition ${[...indexes.keys()].join(', ')}, but the queried record is in another partition`,
+      );
     }
   }
 
@@ -243,25 +250,12 @@ export class ReadConsistencyEnforcer {
   ): Promise<Map<PartitionId, LogIndex>> {
     const given = this.positionOf(request);
     const isStrict = request.consistency === 'linearizable';
+    const namespace = request.namespace === ALL_NAMESPACES ? null : request.namespace;
     const indexes = partitions.map(async (partition) => {
-      const confirmed = isStrict ? await this.confirm(partition) : 0;
+      const confirmed = isStrict ? await explainFailure(partition, this.barrier.listIndex(partition, namespace, this.waitMs)) : 0;
       return [partition, Math.max(confirmed, given?.get(partition) ?? 0) as LogIndex] as const;
     });
     return new Map((await Promise.all(indexes)).filter(([, index]) => index > 0));
-  }
-
-  /**
-   * Returns a read index that covers all acknowledged writes. Throws NO_LEADER, naming the
-   * partition.
-   */
-  private async confirm(partition: PartitionId): Promise<LogIndex> {
-    try {
-      return await this.barrier.readIndex(partition, this.waitMs);
-    } catch (error) {
-      if (!(error instanceof MetadError)) throw error;
-      const message = `partition ${partition} cannot serve a linearizable read, because no leader confirmed which writes are committed: ${error.message}`;
-      throw new MetadError(error.code, `${message}${staleReadHint}`, error.details);
-    }
   }
 
   private positionOf({
@@ -291,6 +285,20 @@ export class ReadConsistencyEnforcer {
 /** A hint in error messages for callers that would accept a stale answer. */
 const staleReadHint =
   '; set consistency to "session" or "any" to accept an answer that may be stale';
+
+/** Adds the cause and a remedy to the error of one step of a linearizable read. */
+async function explainFailure<Result>(partition: PartitionId, step: Promise<Result>): Promise<Result> {
+  try {
+    return await step;
+  } catch (error) {
+    if (!(error instanceof MetadError)) throw error;
+    const message =
+      error.code === 'POSITION_NOT_REACHED'
+        ? error.message
+        : `partition ${partition} cannot serve a linearizable read, because no leader confirmed which writes are committed: ${error.message}`;
+    throw new MetadError(error.code, `${message}${staleReadHint}`, error.details);
+  }
+}
 
 function notReached(
   partition: PartitionId,

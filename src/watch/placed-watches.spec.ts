@@ -93,14 +93,14 @@ describe.each([
       return consumer.all('snapshot', 'record');
     };
     expect(await snapshot()).toHaveLength(0);
+    const barrier = { listIndex: async (partition) => cluster.log.head(partition) };
     const consensus = {
-      readIndex: async (partition) => cluster.log.head(partition),
       reach: async () => {
         lagging.isLagging = false;
         lagging.applyAll();
       },
     };
-    await new SnapshotBarrier(consensus, cluster.nodes[at].source).wait([one, two]);
+    await new SnapshotBarrier(consensus, barrier, cluster.nodes[at].source).wait([one, two], null);
     expect(await snapshot()).toHaveLength(1);
   });
 });

@@ -1,30 +1,35 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { PartitionId } from '@metad/foundation';
 import { ConsensusService } from '../consensus/consensus.service.js';
+import { TransactionBarrier } from '../consensus/transactions/transaction-barrier.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 
-/** The limit for each of the two steps. Together they fit into a client's timeout for opening. */
+/**
+ * The limit for obtaining a read index, and for reaching it. With the wait for transactions, both
+ * fit into a client's timeout for opening.
+ */
 const stepTimeoutMs = 2_000;
 
 /** The read barrier before the snapshot of a linearizable watch. */
 @Injectable()
 export class SnapshotBarrier {
   constructor(
-    @Inject(ConsensusService)
-    private readonly consensusService: Pick<ConsensusService, 'readIndex' | 'reach'>,
+    @Inject(ConsensusService) private readonly consensusService: Pick<ConsensusService, 'reach'>,
+    @Inject(TransactionBarrier)
+    private readonly transactionBarrier: Pick<TransactionBarrier, 'listIndex'>,
     private readonly clusterEntrySource: ClusterEntrySource,
   ) {}
 
   /**
-   * Ensures that every later snapshot of the partitions contains all writes that were acknowledged
-   * before this call. A snapshot is never older than its partition's head, so it is enough that the
-   * head reaches the read index. Throws NO_LEADER or POSITION_NOT_REACHED.
+   * Ensures that every later snapshot of the partitions contains all writes to the namespace that
+   * took effect before this call. A snapshot is never older than its partition's head, so it is
+   * enough to advance the head. Throws NO_LEADER or POSITION_NOT_REACHED.
    */
-  async wait(partitions: readonly PartitionId[]): Promise<void> {
-    const { consensusService, clusterEntrySource } = this;
+  async wait(partitions: readonly PartitionId[], namespace: string | null): Promise<void> {
+    const { consensusService, transactionBarrier, clusterEntrySource } = this;
     await Promise.all(
       partitions.map(async (partition) => {
-        const index = await consensusService.readIndex(partition, stepTimeoutMs);
+        const index = await transactionBarrier.listIndex(partition, namespace, stepTimeoutMs, stepTimeoutMs);
         if (!clusterEntrySource.isLocal(partition)) clusterEntrySource.raiseHead(partition, index);
         else await consensusService.reach(partition, index, stepTimeoutMs);
       }),

@@ -121,7 +121,7 @@ export class WatchService implements OnModuleInit {
   ): Promise<void> {
     await this.sessions.prepare(filter);
     if (from !== 'snapshot' || consistency !== 'linearizable') return;
-    await this.snapshotBarrier.wait(partitionsForFilter(filter, this.partitions));
+    await this.snapshotBarrier.wait(partitionsForFilter(filter, this.partitions), filter.namespace);
   }
 
   private async openInbox(

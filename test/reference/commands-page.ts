@@ -150,6 +150,8 @@ the other filters select. \`Browse\` then adds \`waiting: { since, orEarlier? }\
 \`longestFirst\` sorts by that [time](../operations/dashboard.md#find-waiting-records).
 
 \`key\` of \`GetCommandOutcome\` is the [partition key](protocol.md#partition-of-a-record) of the
-command's record.
+command's record. Omit it for a transaction, whose outcome only one of its partitions stores. All
+partitions are then searched in turn. The outcome's \`position\` names only that partition; send the
+transaction again with the same \`commandId\` to get its complete position.
 `;
 }

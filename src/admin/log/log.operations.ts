@@ -7,7 +7,7 @@ import { entryPartToJson, entryToJson, type Entry } from '@metad/raft';
 import { NATS_CONNECTION } from '../../common/tokens.js';
 import { readHistory } from '../../consensus/log/archive-backfill.js';
 import { RaftNodeResources } from '../../consensus/raft-node-resources.js';
-import { decodeStateMachineEntry, type CarriedEntry } from '@metad/state-machine';
+import { decodeStateMachineEntry, type CarriedEntry, type PrepareEntryPayload, type ResolveEntryPayload } from '@metad/state-machine';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { isHolder } from '../../consensus/replica-holders.js';
 import { PeerOperation, ReadOnlyAdminOperation } from '../admin-operation.js';
@@ -176,6 +176,14 @@ function describeCommand(data: Uint8Array): Record<string, unknown> {
   if (decoded.type === 'carried') {
     const { commandId, command } = JSON.parse(decoded.body) as CarriedEntry;
     return { type: decoded.type, ...(commandId !== null && { commandId, command }) };
+  }
+  if (decoded.type === 'prepare') {
+    const { commandId, command, namespace } = JSON.parse(decoded.body) as PrepareEntryPayload;
+    return { type: decoded.type, commandId, command, namespace };
+  }
+  if (decoded.type === 'resolve') {
+    const { part, commit } = JSON.parse(decoded.body) as ResolveEntryPayload;
+    return { type: decoded.type, part, commit };
   }
   if (decoded.type !== 'command') return { type: decoded.type };
   const { commandId } = JSON.parse(decoded.body) as { commandId: string };

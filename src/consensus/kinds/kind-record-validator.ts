@@ -10,6 +10,7 @@ import {
   findOutdatedRecords,
   findRecordsLackingDefaults,
   parentWithRemainders,
+  partsDelayingKindCheck,
   type ApplyResult,
   type PartitionStateMachine,
 } from '@metad/state-machine';
@@ -135,7 +136,7 @@ export class KindRecordValidator {
   /**
    * Waits until the partition has applied the proposed change to a kind (record type), and returns
    * the kind's definition. Returns null if the partition's records cannot be validated now, for
-   * example because this node no longer leads it.
+   * example because this node no longer leads it, or a transaction from before the change is open.
    */
   private async changing(
     { partition, machine }: Replica,
@@ -147,7 +148,8 @@ export class KindRecordValidator {
       if (error instanceof MetadError) return null;
       throw error;
     }
-    const { kinds } = machine;
+    const { kinds, transactions } = machine;
+    if (partsDelayingKindCheck(transactions, generation).length > 0) return null;
     return kinds.find(kind)?.generation === generation ? kinds.registry.kind(kind) : null;
   }
 

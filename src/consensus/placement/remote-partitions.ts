@@ -26,6 +26,7 @@ import { SYSTEM_PARTITION } from '../system-partition.js';
 import { ReplicaLocator } from './replica-locator.js';
 import {
   noReplicaAnswersError,
+  type ConfirmedIndex,
   type ReadIndexReport,
   type ReplicaReport,
 } from './replica-requests.js';
@@ -132,14 +133,19 @@ export class RemotePartitions implements OnModuleInit, OnApplicationShutdown {
    * NO_LEADER if there is none within `timeoutMs`.
    */
   async readIndex(partition: PartitionId, timeoutMs: number): Promise<LogIndex> {
+    return (await this.confirm(partition, timeoutMs)).index;
+  }
+
+  /** Like `readIndex`, but also tells whether transactions may be open at the index. */
+  async confirm(partition: PartitionId, timeoutMs: number): Promise<ConfirmedIndex> {
     const { locator, clock } = this;
     const dueAt = clock.monotonic() + timeoutMs;
     do {
       // The replica may have moved to this node since the last attempt.
-      const index = locator.isLocal(partition)
-        ? await this.node.readIndex(partition, confirmMsMax).catch(() => undefined)
+      const confirmed = locator.isLocal(partition)
+        ? await this.node.readIndex(partition, confirmMsMax).then((index): ConfirmedIndex => ({ index, mayHaveOpenParts: true }), () => undefined)
         : await this.readIndexInBatch(partition);
-      if (index !== undefined) return index;
+      if (confirmed !== undefined) return confirmed;
       await delay(clock, retryMs);
     } while (clock.monotonic() < dueAt && !this.isStopped);
     const reason = 'no leader confirmed the read; retry';
@@ -147,7 +153,7 @@ export class RemotePartitions implements OnModuleInit, OnApplicationShutdown {
   }
 
   /** Combines the calls that are made before the next microtask into one request per node. */
-  private async readIndexInBatch(partition: PartitionId): Promise<LogIndex | undefined> {
+  private async readIndexInBatch(partition: PartitionId): Promise<ConfirmedIndex | undefined> {
     if (this.batch === null) {
       const partitions = new Set<PartitionId>();
       const reports = Promise.resolve().then(() => {
@@ -167,6 +173,6 @@ export class RemotePartitions implements OnModuleInit, OnApplicationShutdown {
     this.batch.partitions.add(partition);
     const report = (await this.batch.reports).get(partition);
     if (report !== undefined) this.locator.noteLeader(partition, report.leader);
-    return report?.index;
+    return report;
   }
 }

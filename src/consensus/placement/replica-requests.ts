@@ -40,10 +40,16 @@ export interface TablesReport extends ReplicaReport {
   readonly tablesLagMs: number;
 }
 
-/** An item of the reply to `replica.read-index`. */
-export interface ReadIndexReport {
-  readonly leader: NodeName | null;
+/** An index that covers every entry that was acknowledged before the index was requested. */
+export interface ConfirmedIndex {
   readonly index: LogIndex;
+  /** Set if the index may not cover every decided transaction. See `TransactionBarrier`. */
+  readonly mayHaveOpenParts?: true;
+}
+
+/** An item of the reply to `replica.read-index`. */
+export interface ReadIndexReport extends ConfirmedIndex {
+  readonly leader: NodeName | null;
 }
 
 export const noLocalReplicaError = (partition: PartitionId): MetadError =>

@@ -5,6 +5,7 @@ import { CLOCK } from '../../common/tokens.js';
 import { ConsensusService } from '../../consensus/consensus.service.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { ReplicaLagEstimator } from '../../consensus/placement/replica-lag-estimator.js';
+import { TransactionBarrier, type PartSelector } from '../../consensus/transactions/transaction-barrier.js';
 
 /**
  * Measures how fresh this node's state machines are, and waits until they are fresh enough for a
@@ -23,6 +24,7 @@ export class LocalReadBarrier {
     private readonly directory: PartitionDirectory,
     @Inject(CLOCK) private readonly clock: Clock,
     private readonly lag: ReplicaLagEstimator,
+    private readonly transactionBarrier: TransactionBarrier,
   ) {}
 
   incarnation(): string {
@@ -44,6 +46,16 @@ export class LocalReadBarrier {
    */
   readIndex(partition: PartitionId, timeoutMs: number): Promise<LogIndex> {
     return this.consensus.readIndex(partition, Math.min(timeoutMs, leaderSearchTimeoutMs));
+  }
+
+  /** Like `readIndex`, but the index also covers the namespace's decided transactions. */
+  listIndex(partition: PartitionId, namespace: string | null, timeoutMs: number): Promise<LogIndex> {
+    const leaderMs = Math.min(timeoutMs, leaderSearchTimeoutMs);
+    return this.transactionBarrier.listIndex(partition, namespace, leaderMs, timeoutMs);
+  }
+
+  waitForParts(partition: PartitionId, readIndex: LogIndex, select: PartSelector): Promise<void> | undefined {
+    return this.transactionBarrier.waitForParts(partition, readIndex, select);
   }
 
   /** Resolves when this node has applied `index`. Throws POSITION_NOT_REACHED. */

@@ -28,8 +28,8 @@ const unprojectedMax = 20_000;
  */
 export class CommandTracer {
   /**
-   * Maps the commandId of each command whose rows are not yet in PostgreSQL to the time at which
-   * this node applied the command.
+   * The time at which this node applied each entry whose rows are not yet in PostgreSQL. The key is
+   * the entry's position, because a transaction has one commandId in several partitions.
    */
   private readonly unprojected = new Map<string, number>();
 
@@ -51,13 +51,13 @@ export class CommandTracer {
    * Records when this node applied a log entry. That time becomes the start of the entry's
    * `project` tracing span.
    */
-  applied({ commandId }: AppliedEntry): void {
+  applied({ commandId, partition, index }: AppliedEntry): void {
     if (commandId === null || commandSpanContext(commandId, this.ratio) === null) return;
     if (this.unprojected.size >= unprojectedMax) {
       const [oldest] = this.unprojected.keys();
       this.unprojected.delete(oldest ?? '');
     }
-    this.unprojected.set(commandId, performance.now());
+    this.unprojected.set(`${partition}/${index}`, performance.now());
   }
 
   /**
@@ -68,9 +68,9 @@ export class CommandTracer {
     const endTime = performance.now();
     for (const entry of entries) {
       const { commandId, command, partition, index } = entry;
-      const startTime = commandId === null ? undefined : this.unprojected.get(commandId);
+      const startTime = commandId === null ? undefined : this.unprojected.get(`${partition}/${index}`);
       if (commandId === null || startTime === undefined) continue;
-      this.unprojected.delete(commandId);
+      this.unprojected.delete(`${partition}/${index}`);
       const attributes = attributesOf({ command: command ?? '', commandId, partition, index });
       this.write('project', commandSpanContext(commandId, this.ratio), endTime, {
         startTime,

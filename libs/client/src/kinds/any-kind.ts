@@ -52,7 +52,8 @@ export interface QueriesForAllRecordKinds {
     items: Plain;
   };
   GetCommandOutcome: {
-    params: { readonly commandId: string; readonly key: string };
+    /** Omit `key` for a transaction. All partitions are then searched. */
+    params: { readonly commandId: string; readonly key?: string };
     item: Plain;
   };
   Browse: {

@@ -16,6 +16,7 @@ const count = z.number().min(0);
 const storeUsage = z.object({ bytes: count.nullable(), bytesPerDay: z.number().nullable() });
 
 export const maxReplicasPerStatusReport = 8_192;
+export const maxTransactionPartsPerStatusReport = 32;
 
 /**
  * The metrics in a node's status report. Each field has the same name as in the component that
@@ -173,6 +174,21 @@ const command = z.object({
   message: why,
 });
 
+/** What one replica knows of an open transaction. */
+const transactionPart = z.object({
+  partition: count,
+  commandId: name,
+  namespace: name,
+  ageMs: count,
+  /** The coordinating partition and the index of its part, which identify the transaction. */
+  home: count,
+  homeIndex: count,
+  /** The home's part is `undecided` or `committed`. Any other part is `prepared`. */
+  state: z.enum(['undecided', 'committed', 'prepared']),
+  /** The partitions from which the home may still need an answer. */
+  awaited: z.array(count).max(maxReplicasPerStatusReport),
+});
+
 /**
  * The schema of a node's status report, which the `node.report` operation returns once per second
  * while a dashboard is open. The sending node uses the schema to strip other fields, and the
@@ -200,6 +216,8 @@ export const nodeReportSchema = z.object({
   jobs: z.array(job).max(64),
   /** Recent commands, newest first. */
   commands: z.array(command).max(256),
+  /** The oldest open transactions. Absent if there are none. */
+  transactions: z.array(transactionPart).max(maxTransactionPartsPerStatusReport).optional(),
 });
 
 export type NodeReport = Frozen<z.infer<typeof nodeReportSchema>>;
@@ -209,4 +227,5 @@ export type ReplicaStatusTuple = NodeReport['replicas'][number];
 export type PlacementReport = NonNullable<NodeReport['placement']>;
 export type ProjectionSummary = NodeReport['projections'][number];
 export type JobSummary = NodeReport['jobs'][number];
+export type TransactionPartReport = NonNullable<NodeReport['transactions']>[number];
 export type CommandSummary = NodeReport['commands'][number];

@@ -6,7 +6,7 @@ export { queriesForKind } from './coded-queries.js';
 export { buildBrowseRecordsQuery } from './search/browse.js';
 export { queryCatalogOf } from './query-catalog.js';
 export type { QueryCatalog } from './query-catalog.js';
-export { catchupQueryParamsSchema } from './shared-queries.js';
+export { catchupQueryParamsSchema, outcomeNotFoundError } from './shared-queries.js';
 export {
   cursorHorizon,
   decodeCursor,

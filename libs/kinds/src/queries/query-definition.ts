@@ -120,7 +120,7 @@ export interface DelegatingListQuery<P = never> {
 export interface CommandOutcomeQuery {
   readonly mode: 'outcome';
   readonly name: string;
-  readonly params: z.ZodType<{ readonly commandId: string; readonly key: string }>;
+  readonly params: z.ZodType<{ readonly commandId: string; readonly key?: string | undefined }>;
 }
 
 /** A query that returns a single row from SQL. */

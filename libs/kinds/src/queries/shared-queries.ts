@@ -1,3 +1,4 @@
+import { MetadError } from '@metad/contract';
 import { z } from 'zod';
 import { BUILT_IN_DECLARATIONS, isLockKind, type KindDeclaration } from '../index.js';
 import { nonEmptyTextSchema } from '../rules/fields.js';
@@ -30,7 +31,8 @@ const example = 'tenants/acme/resources';
 /**
  * Definition of the `GetCommandOutcome` query, which looks up an earlier command's result. The
  * `key` parameter must be the command's partition key. A record id is rejected, because it would
- * select the wrong partition and an applied command would be reported as not found.
+ * select the wrong partition and an applied command would be reported as not found. Without a key,
+ * all partitions are searched, because only one partition of a transaction stores its outcome.
  */
 const getCommandOutcome: QueryDefinition = {
   mode: 'outcome',
@@ -42,9 +44,18 @@ const getCommandOutcome: QueryDefinition = {
         isRoutingKey,
         `must be the command's partition key, such as ${example}, not a record id`,
       )
-      .meta({ example }),
+      .meta({ example }).optional(),
   }),
 };
+
+export function outcomeNotFoundError(commandId: string, key: string | undefined): MetadError {
+  const subject = `the outcome of command ${commandId} is not stored`;
+  const message =
+    key === undefined
+      ? `${subject}; it may have expired`
+      : `${subject} under this key; it may have expired; omit the key if the command is a Transaction`;
+  return new MetadError('NOT_FOUND', message, { commandId, ...(key !== undefined && { key }) });
+}
 
 /**
  * Parameters of the `Catchup` query, which returns the events after the log position `after`.

@@ -1,9 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { HistoryCopies, JobReply } from '@metad/contract';
-import { type PartitionView, maxReplicaLag } from '@metad/contract/status';
+import { buildOpenTransactionViews, type OpenTransactionView, type PartitionView, maxReplicaLag } from '@metad/contract/status';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { CheckFailedError } from '../../errors.js';
 import { integerFlag } from '../flags.js';
+import { formatDuration } from '../output/progress-bar.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { fetchClusterOverview, fetchHistoryCopies, type ClusterOverview } from './overview.js';
 import { fetchTableReports, findProjectionFailures, findTableProblems } from './table-problems.js';
@@ -48,6 +49,23 @@ export function findHealthProblems({
   return faults;
 }
 
+/** Twice the time after which a coordinator gives up on an undecided transaction. */
+const transactionOpenMsMax = 10_000;
+
+/** Describes the oldest of the overdue transactions that wait for the same partitions. */
+export function findTransactionProblems(oldestFirst: readonly OpenTransactionView[]): string[] {
+  const problems = new Map<string, string>();
+  for (const { commandId, namespace, ageMs, waitingFor } of oldestFirst) {
+    const partitions = waitingFor.join(', ');
+    if (ageMs <= transactionOpenMsMax || problems.has(partitions)) continue;
+    problems.set(
+      partitions,
+      `transaction ${commandId} in ${namespace} has been open for ${formatDuration(ageMs)} and waits for partition ${partitions}`,
+    );
+  }
+  return [...problems.values()];
+}
+
 interface JobList {
   readonly items?: readonly Pick<JobReply, 'jobId' | 'node' | 'projection' | 'state'>[];
   readonly erasureBlockers?: readonly string[] | undefined;
@@ -83,6 +101,7 @@ export const checkHealth = subcommandWithRequestTimeout({}, async (session) => {
   ]);
   printCheckResult(session, 'health', [
     ...findHealthProblems(overview),
+    ...findTransactionProblems(buildOpenTransactionViews(overview.reports, overview.partitions)),
     ...findProjectionFailures(tables),
     ...findJobProblems(jobs, nodes),
   ]);

@@ -1,6 +1,8 @@
 import {
+  buildOpenTransactionViews,
   latestReportedBackupTime,
   maxReplicaLag,
+  type OpenTransactionView,
   type PartitionView,
 } from '@metad/contract/status';
 import {
@@ -9,6 +11,7 @@ import {
 } from '../../../compat/cli/status-fields.js';
 import { EXIT_CODES } from '../../errors.js';
 import { NODE_FLAG, subcommandWithRequestTimeout } from '../action.js';
+import { formatDuration } from '../output/progress-bar.js';
 import {
   fieldColumn,
   fieldColumns,
@@ -46,6 +49,17 @@ function summary(view: PartitionView): OutputTableRow {
   const names = all.filter(({ state }) => state !== null).map(({ node }) => node);
   return { partition, leader, term, commit, lag: maxReplicaLag([view]), replicas: names, problems };
 }
+
+/** Maximum number of open transactions in the table of `cluster status`. */
+const transactionRowsMax = 10;
+
+const transactionRow = (view: OpenTransactionView): OutputTableRow => ({
+  'open transaction': view.commandId,
+  namespace: view.namespace,
+  age: formatDuration(view.ageMs),
+  state: view.state,
+  'waiting for': `partition ${view.waitingFor.join(', ')}`,
+});
 
 /** Returns the partitions to print. JSON and YAML also have release 0.1's fields. */
 function partitionRows(
@@ -90,12 +104,14 @@ export const showClusterStatus = subcommandWithRequestTimeout({}, async (session
     fetchPlacementSummary(session, reports),
   ]);
   const historyCopies = history?.copies ?? null;
+  const openTransactions = buildOpenTransactionViews(reports, groups);
   if (printer.format !== 'table') {
     printer.value({
       nodes: all,
       partitions: rows,
       backedUpUntil: backup || null,
       historyCopies,
+      ...(openTransactions.length > 0 && { openTransactions }),
       ...(placement !== null && { placement }),
     });
   } else {
@@ -109,6 +125,11 @@ export const showClusterStatus = subcommandWithRequestTimeout({}, async (session
     if (placement !== null && placement.moving > 0) {
       printer.text('');
       printPlacementTable(printer, placement.moves);
+    }
+    if (openTransactions.length > 0) {
+      printer.text('');
+      printer.rows(openTransactions.slice(0, transactionRowsMax).map(transactionRow));
+      if (openTransactions.length > transactionRowsMax) printer.text('more transactions are open');
     }
   }
   const leaderless = groups.filter(({ leader }) => leader === null);

@@ -20,6 +20,7 @@ import { toCommandReply, toApiRecordBody } from '@metad/state-machine';
 import type { PartitionId } from '@metad/foundation';
 import { compareFieldValues } from '@metad/kinds';
 import {
+  outcomeNotFoundError,
   queryCatalogOf,
   decodeCursor,
   encodeCursor,
@@ -83,8 +84,9 @@ export class MemoryQueryHandler {
   private outcome(name: string, { namespace, params }: ValidatedQueryRequest): QueryReply {
     const { partitions: state } = this;
     checkQueryNamespaceScope(namespace, name);
-    const { commandId, key } = params as { commandId: string; key: string };
-    for (const partition of [state.partitionOf(key, false), state.partitionOf(key)]) {
+    const { commandId, key } = params as { commandId: string; key?: string };
+    const candidates = key === undefined ? state.partitions() : [state.partitionOf(key, false), state.partitionOf(key)];
+    for (const partition of candidates) {
       const outcome = state.machine(partition).outcomeOf(namespace, commandId);
       if (outcome === null) continue;
       const positionAndLag = this.positionAndLag([partition]);
@@ -99,8 +101,7 @@ export class MemoryQueryHandler {
         throw error;
       }
     }
-    const message = `the outcome of command ${commandId} is not stored under this key; it may have expired`;
-    throw new MetadError('NOT_FOUND', message, { commandId, key });
+    throw outcomeNotFoundError(commandId, key);
   }
 
   private list(

@@ -36,25 +36,25 @@ const integerMax = 2 ** 31 - 1;
 
 /**
  * Parses a point in history, given as an ISO 8601 time with a zone, a UTC date, or the log position
- * that a command returned. Returns null if the text is invalid.
+ * that a command returned. A transaction's position yields one point for each of its partitions.
+ * The result is empty if the text is invalid.
  */
-function momentOf(given: string): HistoryMoment | null {
+function momentsOf(given: string): HistoryMoment[] {
   if (!given.startsWith('m1.')) {
     const at = parseIsoTime(/^[\d-]+$/.test(given) ? `${given}T00:00Z` : given);
-    return at === null ? null : { partition: null, at };
+    return at === null ? [] : [{ partition: null, at }];
   }
   try {
-    const [[partition, at] = [0, 0], ...others] = parseLogPosition(given).indexes;
-    return others.length === 0 ? { partition, at } : null;
+    return Array.from(parseLogPosition(given).indexes, ([partition, at]) => ({ partition, at }));
   } catch {
-    return null;
+    return [];
   }
 }
 
 const momentParam = z
   .string()
   .refine(
-    (given) => momentOf(given) !== null,
+    (given) => momentsOf(given).length > 0,
     'must be an ISO 8601 time with a time zone, or a log position returned by a command',
   )
   .meta({ example: '2030-01-01T00:00:00Z' });
@@ -63,9 +63,12 @@ const momentParam = z
 const moment =
   (comparison: '<=' | '>=') =>
   (given: string, bind: BindSqlParameter): string => {
-    const { partition, at } = momentOf(given) as HistoryMoment;
-    if (partition === null) return `valid_from ${comparison} ${bind(new Date(at))}`;
-    return `(partition = ${bind(partition)} AND valid_from_index ${comparison} ${bind(at)})`;
+    const conditions = momentsOf(given).map(({ partition, at }) =>
+      partition === null
+        ? `valid_from ${comparison} ${bind(new Date(at))}`
+        : `partition = ${bind(partition)} AND valid_from_index ${comparison} ${bind(at)}`,
+    );
+    return `(${conditions.join(' OR ')})`;
   };
 
 /**
@@ -79,8 +82,9 @@ function isInOrder({
   from?: string | undefined;
   to?: string | undefined;
 }): boolean {
-  const [first, last] = [momentOf(from), momentOf(to)];
-  return first === null || first.partition !== last?.partition || first.at <= last.at;
+  const ends = new Map(momentsOf(to).map(({ partition, at }) => [partition, at]));
+  const starts = momentsOf(from).filter(({ partition }) => ends.has(partition));
+  return starts.length === 0 || starts.some(({ partition, at }) => at <= (ends.get(partition) ?? at));
 }
 
 /** Describes a request for the history of `kind` at the given points, which must be valid. */
@@ -90,7 +94,7 @@ export const historyScopeOf = (
   moments: readonly (string | undefined)[],
 ): HistoryScope => ({
   kindWithoutHistory: kinds.find((one) => one.kind === kind && one.history === false)?.kind ?? null,
-  moments: moments.flatMap((given) => (given === undefined ? [] : (momentOf(given) ?? []))),
+  moments: moments.flatMap((given) => (given === undefined ? [] : momentsOf(given))),
 });
 
 /** Throws RULE_VIOLATED if a request names a kind that keeps no history. */
