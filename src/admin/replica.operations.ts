@@ -90,7 +90,9 @@ export class ReplicaOperations {
     const { node, locator, transactionBarrier } = this;
     const items = body.partitions.map(async (partition) => {
       if (!locator.isLocal(partition)) return null;
-      const confirmed = await transactionBarrier.confirmForPeer(partition, body.waitMs).catch(() => null);
+      const confirmed = await transactionBarrier
+        .confirmForPeer(partition, body.waitMs)
+        .catch(() => null);
       return confirmed && { ...confirmed, leader: node.leaderOf(partition) };
     });
     return { items: await Promise.all(items) };

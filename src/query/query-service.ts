@@ -222,7 +222,10 @@ export class QueryService {
     const { key } = request.params as { key?: string };
     // A key has two candidate partitions. Some kinds (record types) are partitioned by the whole key
     // and others by a key prefix, and this request does not name the kind.
-    const candidates = key === undefined ? this.barrier.partitions() : [this.lookup.partitionOf(key, false), this.lookup.partitionOf(key, true)];
+    const candidates =
+      key === undefined
+        ? this.barrier.partitions()
+        : [this.lookup.partitionOf(key, false), this.lookup.partitionOf(key, true)];
     const partitions = [...new Set(candidates)];
     this.requireOwningPartition(at, partitions);
     let missing: unknown;
@@ -242,7 +245,9 @@ export class QueryService {
     request: ValidatedQueryRequest,
   ): Promise<QueryReply> {
     const { commandId, key } = request.params as { commandId: string; key?: string };
-    await this.freshness.waitForMemory(partition, request, (transactions) => partsDelayingOutcome(transactions, request.namespace, commandId));
+    await this.freshness.waitForMemory(partition, request, (transactions) =>
+      partsDelayingOutcome(transactions, request.namespace, commandId),
+    );
     const item = this.lookup.outcomeOf(partition, request.namespace, commandId);
     if (item) return { item, ...this.positionAndLag(partition) };
     throw outcomeNotFoundError(commandId, key);

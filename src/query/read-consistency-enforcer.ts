@@ -67,7 +67,11 @@ export class ReadConsistencyEnforcer {
    * Waits until the partition's in-memory state machine is fresh enough for the request. A
    * linearizable request also waits for the parts of transactions that `selectParts` returns.
    */
-  async waitForMemory(partition: PartitionId, request: ValidatedQueryRequest, selectParts: PartSelector): Promise<void> {
+  async waitForMemory(
+    partition: PartitionId,
+    request: ValidatedQueryRequest,
+    selectParts: PartSelector,
+  ): Promise<void> {
     const { barrier, waitMs } = this;
     const index = this.positionOf(request)?.get(partition);
     if (index !== undefined) await this.reach(partition, index);
@@ -252,7 +256,9 @@ export class ReadConsistencyEnforcer {
     const isStrict = request.consistency === 'linearizable';
     const namespace = request.namespace === ALL_NAMESPACES ? null : request.namespace;
     const indexes = partitions.map(async (partition) => {
-      const confirmed = isStrict ? await explainFailure(partition, this.barrier.listIndex(partition, namespace, this.waitMs)) : 0;
+      const confirmed = isStrict
+        ? await explainFailure(partition, this.barrier.listIndex(partition, namespace, this.waitMs))
+        : 0;
       return [partition, Math.max(confirmed, given?.get(partition) ?? 0) as LogIndex] as const;
     });
     return new Map((await Promise.all(indexes)).filter(([, index]) => index > 0));
@@ -287,7 +293,10 @@ const staleReadHint =
   '; set consistency to "session" or "any" to accept an answer that may be stale';
 
 /** Adds the cause and a remedy to the error of one step of a linearizable read. */
-async function explainFailure<Result>(partition: PartitionId, step: Promise<Result>): Promise<Result> {
+async function explainFailure<Result>(
+  partition: PartitionId,
+  step: Promise<Result>,
+): Promise<Result> {
   try {
     return await step;
   } catch (error) {

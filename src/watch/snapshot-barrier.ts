@@ -29,7 +29,12 @@ export class SnapshotBarrier {
     const { consensusService, transactionBarrier, clusterEntrySource } = this;
     await Promise.all(
       partitions.map(async (partition) => {
-        const index = await transactionBarrier.listIndex(partition, namespace, stepTimeoutMs, stepTimeoutMs);
+        const index = await transactionBarrier.listIndex(
+          partition,
+          namespace,
+          stepTimeoutMs,
+          stepTimeoutMs,
+        );
         if (!clusterEntrySource.isLocal(partition)) clusterEntrySource.raiseHead(partition, index);
         else await consensusService.reach(partition, index, stepTimeoutMs);
       }),

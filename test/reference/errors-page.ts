@@ -26,7 +26,7 @@ const MEANINGS: Readonly<Record<ErrorCode, string>> = {
   TOO_LARGE: 'A size or count exceeds a limit. `limit` names it and `max` is its value.',
   RULE_VIOLATED: 'The command breaks a rule. `rule` is the stable id of that rule.',
   POSITION_NOT_REACHED:
-    'The node is too far behind for the requested consistency. Retry after `retryAfterMs`.',
+    'The node is too far behind for the requested consistency, or a transaction is still open (`limit: transactionWait`). Retry after `retryAfterMs`.',
   RATE_LIMITED: 'The caller exceeded a rate limit. Retry after `retryAfterMs`.',
   QUOTA_EXCEEDED:
     'The namespace or partition is full. `limit` names the quota and `max` is its value.',

@@ -345,6 +345,16 @@ function readRows(): Row[] {
       INVALID,
     ],
     [
+      'Wait of a linearizable read for open transactions',
+      seconds(
+        sourceConstant(
+          'src/consensus/transactions/transaction-barrier.ts',
+          'transactionReadWaitMs',
+        ),
+      ),
+      error('POSITION_NOT_REACHED', 'transactionWait'),
+    ],
+    [
       'Wait for the requested consistency',
       seconds(sourceConstant('src/query/query.module.ts', 'consistencyWaitMs')),
       `${error('POSITION_NOT_REACHED')} or ${error('NO_LEADER')}`,

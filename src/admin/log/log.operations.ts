@@ -7,7 +7,12 @@ import { entryPartToJson, entryToJson, type Entry } from '@metad/raft';
 import { NATS_CONNECTION } from '../../common/tokens.js';
 import { readHistory } from '../../consensus/log/archive-backfill.js';
 import { RaftNodeResources } from '../../consensus/raft-node-resources.js';
-import { decodeStateMachineEntry, type CarriedEntry, type PrepareEntryPayload, type ResolveEntryPayload } from '@metad/state-machine';
+import {
+  decodeStateMachineEntry,
+  type CarriedEntry,
+  type PrepareEntryPayload,
+  type ResolveEntryPayload,
+} from '@metad/state-machine';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { isHolder } from '../../consensus/replica-holders.js';
 import { PeerOperation, ReadOnlyAdminOperation } from '../admin-operation.js';

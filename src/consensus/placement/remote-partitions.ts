@@ -143,7 +143,10 @@ export class RemotePartitions implements OnModuleInit, OnApplicationShutdown {
     do {
       // The replica may have moved to this node since the last attempt.
       const confirmed = locator.isLocal(partition)
-        ? await this.node.readIndex(partition, confirmMsMax).then((index): ConfirmedIndex => ({ index, mayHaveOpenParts: true }), () => undefined)
+        ? await this.node.readIndex(partition, confirmMsMax).then(
+            (index): ConfirmedIndex => ({ index, mayHaveOpenParts: true }),
+            () => undefined,
+          )
         : await this.readIndexInBatch(partition);
       if (confirmed !== undefined) return confirmed;
       await delay(clock, retryMs);

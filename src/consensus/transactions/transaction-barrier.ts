@@ -96,10 +96,7 @@ export class TransactionBarrier {
   }
 
   /** Performs the first step of `listIndex` for another node, and tells it if it needs the second. */
-  async confirmForPeer(
-    partition: PartitionId,
-    leaderMs: number,
-  ): Promise<ConfirmedIndex> {
+  async confirmForPeer(partition: PartitionId, leaderMs: number): Promise<ConfirmedIndex> {
     const readIndex = await this.consensusService.linearize(partition, leaderMs);
     const { transactions } = requireLocalMachine(this.partitionStateMachines, partition);
     return partsDelayingList(transactions, readIndex, null).length > 0
@@ -139,5 +136,9 @@ function stillOpenError(partition: PartitionId, { commandId, home }: OpenPart): 
     `the read waited ${transactionReadWaitMs} ms in partition ${partition} for the open ` +
     `transaction ${commandId}, which partition ${home?.partition ?? partition} coordinates`;
   const limit = { limit: 'transactionWait', max: transactionReadWaitMs };
-  return new MetadError('POSITION_NOT_REACHED', message, { partition, ...limit, retryAfterMs: 100 });
+  return new MetadError('POSITION_NOT_REACHED', message, {
+    partition,
+    ...limit,
+    retryAfterMs: 100,
+  });
 }

@@ -5,7 +5,10 @@ import { CLOCK } from '../../common/tokens.js';
 import { ConsensusService } from '../../consensus/consensus.service.js';
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { ReplicaLagEstimator } from '../../consensus/placement/replica-lag-estimator.js';
-import { TransactionBarrier, type PartSelector } from '../../consensus/transactions/transaction-barrier.js';
+import {
+  TransactionBarrier,
+  type PartSelector,
+} from '../../consensus/transactions/transaction-barrier.js';
 
 /**
  * Measures how fresh this node's state machines are, and waits until they are fresh enough for a
@@ -49,12 +52,20 @@ export class LocalReadBarrier {
   }
 
   /** Like `readIndex`, but the index also covers the namespace's decided transactions. */
-  listIndex(partition: PartitionId, namespace: string | null, timeoutMs: number): Promise<LogIndex> {
+  listIndex(
+    partition: PartitionId,
+    namespace: string | null,
+    timeoutMs: number,
+  ): Promise<LogIndex> {
     const leaderMs = Math.min(timeoutMs, leaderSearchTimeoutMs);
     return this.transactionBarrier.listIndex(partition, namespace, leaderMs, timeoutMs);
   }
 
-  waitForParts(partition: PartitionId, readIndex: LogIndex, select: PartSelector): Promise<void> | undefined {
+  waitForParts(
+    partition: PartitionId,
+    readIndex: LogIndex,
+    select: PartSelector,
+  ): Promise<void> | undefined {
     return this.transactionBarrier.waitForParts(partition, readIndex, select);
   }
 

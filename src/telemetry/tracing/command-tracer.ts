@@ -68,7 +68,8 @@ export class CommandTracer {
     const endTime = performance.now();
     for (const entry of entries) {
       const { commandId, command, partition, index } = entry;
-      const startTime = commandId === null ? undefined : this.unprojected.get(`${partition}/${index}`);
+      const startTime =
+        commandId === null ? undefined : this.unprojected.get(`${partition}/${index}`);
       if (commandId === null || startTime === undefined) continue;
       this.unprojected.delete(`${partition}/${index}`);
       const attributes = attributesOf({ command: command ?? '', commandId, partition, index });

@@ -38,7 +38,9 @@ const mostCurrentNode = (view: PartitionView | undefined): string | undefined =>
 
 function viewOf(parts: Parts, lacksLeader: (partition: number) => boolean): OpenTransactionView {
   const [{ commandId, namespace, home }] = parts;
-  const [state = 'unknown'] = parts.flatMap((part) => (part.state === 'prepared' ? [] : [part.state]));
+  const [state = 'unknown'] = parts.flatMap((part) =>
+    part.state === 'prepared' ? [] : [part.state],
+  );
   const prepared = parts.flatMap((part) => (part.state === 'prepared' ? [part.partition] : []));
   const awaited = parts.flatMap((part) => part.awaited);
   const causes = [

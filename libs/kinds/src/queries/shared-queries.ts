@@ -44,7 +44,8 @@ const getCommandOutcome: QueryDefinition = {
         isRoutingKey,
         `must be the command's partition key, such as ${example}, not a record id`,
       )
-      .meta({ example }).optional(),
+      .meta({ example })
+      .optional(),
   }),
 };
 

@@ -1,6 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { HistoryCopies, JobReply } from '@metad/contract';
-import { buildOpenTransactionViews, type OpenTransactionView, type PartitionView, maxReplicaLag } from '@metad/contract/status';
+import {
+  buildOpenTransactionViews,
+  type OpenTransactionView,
+  type PartitionView,
+  maxReplicaLag,
+} from '@metad/contract/status';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { CheckFailedError } from '../../errors.js';
 import { integerFlag } from '../flags.js';

@@ -85,7 +85,10 @@ export class MemoryQueryHandler {
     const { partitions: state } = this;
     checkQueryNamespaceScope(namespace, name);
     const { commandId, key } = params as { commandId: string; key?: string };
-    const candidates = key === undefined ? state.partitions() : [state.partitionOf(key, false), state.partitionOf(key)];
+    const candidates =
+      key === undefined
+        ? state.partitions()
+        : [state.partitionOf(key, false), state.partitionOf(key)];
     for (const partition of candidates) {
       const outcome = state.machine(partition).outcomeOf(namespace, commandId);
       if (outcome === null) continue;

@@ -84,7 +84,9 @@ function isInOrder({
 }): boolean {
   const ends = new Map(momentsOf(to).map(({ partition, at }) => [partition, at]));
   const starts = momentsOf(from).filter(({ partition }) => ends.has(partition));
-  return starts.length === 0 || starts.some(({ partition, at }) => at <= (ends.get(partition) ?? at));
+  return (
+    starts.length === 0 || starts.some(({ partition, at }) => at <= (ends.get(partition) ?? at))
+  );
 }
 
 /** Describes a request for the history of `kind` at the given points, which must be valid. */

@@ -1,0 +1,177 @@
+import { describe, expect, it } from '@jest/globals';
+import { ManualClock } from '@metad/client/testing';
+import { ReplicaOperations } from '../../src/admin/replica.operations.js';
+import { KnownKinds } from '../../src/consensus/known-kinds.js';
+import { RemotePartitions } from '../../src/consensus/placement/remote-partitions.js';
+import {
+  TransactionBarrier,
+  transactionReadWaitMs,
+} from '../../src/consensus/transactions/transaction-barrier.js';
+import { InMemoryRecordLookup } from '../../src/query/local/in-memory-record-lookup.js';
+import { LocalReadBarrier } from '../../src/query/local/local-read-barrier.js';
+import { createQueryService } from '../../src/query/testing/create-query-service.js';
+import { SnapshotBarrier } from '../../src/watch/snapshot-barrier.js';
+import { AT_HOME, PartitionWithParts } from '../fixtures/open-parts.js';
+
+const place = (cell, tenantId = 'acme') => ({ command: 'PlaceTenant', data: { tenantId, cell } });
+
+/** Connects the read side to one partition, in which the tenant acme is in the cell `old`. */
+function createNode(isLocal = true) {
+  const clock = new ManualClock();
+  const log = new PartitionWithParts();
+  log.send('PlaceTenant', place('old').data);
+  const { machines } = log;
+  const applied = () => log.machine.appliedIndex();
+  /** Runs after the leader has chosen a read index, and before the reader receives it. */
+  const hooks = { whileConfirming: () => undefined };
+  const readIndex = async () => {
+    const index = applied();
+    hooks.whileConfirming();
+    return index;
+  };
+  const node = { appliedIndex: applied, leaderOf: () => 'n1' };
+  const consensus = { node, readIndex, linearize: readIndex, reach: async () => undefined };
+  const directory = {
+    partitionOf: () => 1,
+    map: () => ({ partitions: () => [1] }),
+    cluster: () => ({ incarnation: 'abc' }),
+  };
+  const atReplica = { isLocal: () => true };
+  const local = new TransactionBarrier(consensus, machines, atReplica, null, clock);
+  const peer = new ReplicaOperations(node, atReplica, null, null, null, null, local);
+  const locator = {
+    isLocal: () => false,
+    noteLeader: () => undefined,
+    askEach: async (partitions) =>
+      new Map([[1, (await peer.readIndexes({ partitions })).items[0]]]),
+    runOnReplica: (_partition, [, , body]) => peer.listIndex(body),
+  };
+  const remote = new RemotePartitions(null, locator, null, null, { hints: () => '' }, {}, clock);
+  const barrier = isLocal ? local : new TransactionBarrier(null, null, locator, remote, clock);
+  /** The tables are never further than a list has waited for. */
+  const at = new Map();
+  const tables = {
+    select: async () => ({ rows: [], at }),
+    awaitAbsorbed: async (_projection, partition, index) => void at.set(partition, index),
+    writtenIndex: () => 0,
+    lagMs: () => 0,
+  };
+  const service = createQueryService(
+    new KnownKinds(),
+    new InMemoryRecordLookup(machines, directory),
+    new LocalReadBarrier(consensus, directory, clock, { lagMs: () => 0 }, barrier),
+    tables,
+  );
+  /** Returns the reply or error of a read as JSON, or `waiting`. */
+  const answerOf = (read) =>
+    Promise.race([
+      read.then(
+        (reply) => JSON.stringify(reply).replaceAll('\\', ''),
+        (error) => JSON.stringify(error.toBody()),
+      ),
+      clock.advance(0).then(() => 'waiting'),
+    ]);
+  return { log, clock, hooks, service, barrier, answerOf };
+}
+
+describe.each([
+  ['on this node', (service, request) => service.execute('prod', 'GetTenant', request)],
+  ['for a peer', (service, request) => service.lookUpLocally(1, 'prod', 'GetTenant', request)],
+])('a lookup %s', (_where, lookUp) => {
+  const params = { tenantId: 'acme' };
+
+  it.each([
+    ['commitPart', '"cell":"new"'],
+    ['abortPart', '"cell":"old"'],
+  ])('waits for the part that changes its record: %s', async (resolve, expected) => {
+    const { log, service, answerOf } = createNode();
+    const part = log.prepare(place('new'));
+    const read = lookUp(service, { params });
+    expect(await answerOf(read)).toBe('waiting');
+    log[resolve](part);
+    log.prepare(place('later'));
+    expect(await answerOf(read)).toContain(expected);
+  });
+
+  it.each([
+    ['only reads the record', { command: 'get', data: { kind: 'tenant', id: 'acme' } }, {}],
+    ['changes another record', place('new', 'other'), {}],
+    ['is in another namespace', place('new'), { namespace: 'test' }],
+    ['is undecided at its home', place('new'), AT_HOME],
+  ])('does not wait for a part that %s', async (_why, step, more) => {
+    const { log, service, answerOf } = createNode();
+    log.prepare(step, more);
+    expect(await answerOf(lookUp(service, { params }))).toContain('"cell":"old"');
+  });
+
+  it('does not wait for a part after its read index, or with a weaker consistency', async () => {
+    const { log, hooks, service, answerOf } = createNode();
+    hooks.whileConfirming = () => log.prepare(place('new'));
+    for (const consistency of ['linearizable', 'any']) {
+      expect(await answerOf(lookUp(service, { params, consistency }))).toContain('"cell":"old"');
+    }
+  });
+
+  it('fails with the transaction and its coordinator if the part stays open', async () => {
+    const { log, clock, service, answerOf } = createNode();
+    log.prepare(place('new'), { commandId: 'stuck' });
+    const read = lookUp(service, { params });
+    expect(await answerOf(read)).toBe('waiting');
+    await clock.advance(transactionReadWaitMs);
+    await expect(read).rejects.toMatchObject({
+      code: 'POSITION_NOT_REACHED',
+      message: expect.stringMatching(/transaction stuck, which partition 7 coordinates; set/),
+      details: { partition: 1, limit: 'transactionWait' },
+    });
+  });
+});
+
+describe('the lookup of an outcome', () => {
+  it('waits for the decision, and needs no key', async () => {
+    const { log, service, answerOf } = createNode();
+    const commandId = log.freshId();
+    const part = log.prepare(place('new'), { ...AT_HOME, commandId });
+    const read = service.execute('prod', 'GetCommandOutcome', { params: { commandId } });
+    expect(await answerOf(read)).toBe('waiting');
+    log.commitPart(part);
+    expect(await answerOf(read)).toContain('"outcome":"applied"');
+  });
+});
+
+describe.each([
+  ['with a replica', true],
+  ['without a replica', false],
+])('a node %s', (_which, isLocal) => {
+  it.each(['prod', '_all'])('lists %s only after its open parts', async (namespace) => {
+    const { log, service, answerOf } = createNode(isLocal);
+    const [first, second] = [log.prepare(place('new')), log.prepare(place('new', 'other'))];
+    const read = service.execute(namespace, 'ListTenants', {});
+    expect(await answerOf(service.execute('test', 'ListTenants', {}))).toContain('"items"');
+    log.commitPart(first);
+    expect(await answerOf(read)).toBe('waiting');
+    const committed = log.commitPart(second);
+    log.prepare(place('later'));
+    expect(await answerOf(read)).toMatch(new RegExp(`m1.abc.1.[${committed}-9]`));
+  });
+
+  it('lists a part that is committed just after the read index', async () => {
+    const { log, hooks, service, answerOf } = createNode(isLocal);
+    const part = log.prepare(place('new'));
+    hooks.whileConfirming = () => log.commitPart(part);
+    const answer = await answerOf(service.execute('prod', 'ListTenants', {}));
+    expect(answer).toContain(`m1.abc.1.${part + 1}`);
+  });
+
+  it('takes the snapshot of a linearizable watch after the commit', async () => {
+    const { log, barrier, answerOf } = createNode(isLocal);
+    const part = log.prepare(place('new'));
+    let head = 0;
+    const advance = (_partition, index) => void (head = index);
+    const source = { isLocal: () => isLocal, raiseHead: advance };
+    const wait = new SnapshotBarrier({ reach: advance }, barrier, source).wait([1], 'prod');
+    const read = wait.then(() => head);
+    expect(await answerOf(read)).toBe('waiting');
+    const committed = log.commitPart(part);
+    expect(await read).toBe(committed);
+  });
+});
