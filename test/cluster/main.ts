@@ -26,7 +26,9 @@ async function main(): Promise<void> {
 
 async function runOnce(options: RunOptions): Promise<keyof typeof EXIT> {
   const { seed, minutes, nodes, partitions, plant } = options;
-  say(`seed ${seed}, ${minutes} minutes, ${nodes} nodes, ${partitions} partitions, plant ${plant}`);
+  say(
+    `seed ${seed}, ${minutes} minutes, ${nodes} nodes, replicas ${options.replicas}, ${partitions} partitions, plant ${plant}`,
+  );
   const directory = mkdtempSync(join(tmpdir(), 'metad-cluster-'));
   chmodSync(directory, 0o755); // PostgreSQL runs as another user.
   const findings = await runCluster(options, directory, say);

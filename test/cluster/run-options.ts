@@ -2,7 +2,14 @@ import { parseArgs } from 'node:util';
 import { BASIC_FAULT_KINDS, FAULT_KINDS, type FaultKind } from './nemesis/fault.js';
 
 export const NODES_MAX = 8;
-export const PLANTS = ['none', 'no-fsync', 'double-apply', 'early-preconditions'] as const;
+export const PLANTS = [
+  'none',
+  'no-fsync',
+  'double-apply',
+  'early-preconditions',
+  'unlocked-lookups',
+  'unclaimed-values',
+] as const;
 export type Plant = (typeof PLANTS)[number];
 
 export interface RunOptions {
@@ -24,21 +31,21 @@ export interface RunOptions {
 
 /** Run profiles. `ci` is short enough for every change; `nightly` has pauses of up to a minute. */
 const PROFILES = {
-  ci: { minutes: 1.5, faultMsMax: 8_000, faults: BASIC_FAULT_KINDS },
+  ci: { minutes: 1.25, faultMsMax: 8_000, faults: BASIC_FAULT_KINDS },
   nightly: { minutes: 30, faultMsMax: 60_000, faults: FAULT_KINDS },
 } as const;
 
 export const usage = `usage: npm run test:cluster -- [options]
   --seed N             the same seed generates the same faults and operations (default: random)
-  --profile ci|nightly 1.5 minutes and faults up to 8 s, or 30 minutes and up to 60 s
+  --profile ci|nightly 75 seconds and faults up to 8 s, or 30 minutes and up to 60 s
   --minutes N          override the profile's duration
-  --nodes N (3)        3 to ${NODES_MAX}
+  --nodes N (5)        3 to ${NODES_MAX}
   --partitions N (8)
-  --replicas all|3|5   the replication factor (all)
+  --replicas all|3|5   the replication factor (3); with more nodes than replicas, replicas keep moving
   --change-members     remove members and add them again during the faults; needs 4 nodes or more
   --faults a,b         inject only these kinds of fault; older-database, read-only-database
                        and reject-rows are otherwise injected only by the nightly profile
-  --teeth              three short runs with planted bugs, each of which must be detected
+  --teeth              one short run with each planted bug, which must be detected
   --plant ${PLANTS.join('|')}
                        plant a bug in the product, which the run must detect`;
 
@@ -50,8 +57,8 @@ export function readRunOptions(args: readonly string[]): RunOptions {
       seed: { type: 'string' },
       profile: { type: 'string', default: 'ci' },
       minutes: { type: 'string' },
-      nodes: { type: 'string', default: '3' },
-      replicas: { type: 'string', default: 'all' },
+      nodes: { type: 'string', default: '5' },
+      replicas: { type: 'string', default: '3' },
       'change-members': { type: 'boolean', default: false },
       partitions: { type: 'string', default: '8' },
       faults: { type: 'string' },

@@ -20,6 +20,7 @@ import { checkHistory, checkLogs, type LogCheckResult } from './verify/check-his
 import { checkLists } from './verify/lists.js';
 import { LogCollector } from './verify/log-collector.js';
 import { loseADisk } from './verify/lost-disk.js';
+import { awaitNoOpenTransaction } from './verify/open-transactions.js';
 import { awaitEvenPlacement } from './verify/placement.js';
 import { rebuildAll } from './verify/rebuild.js';
 import { awaitConvergence } from './verify/settled.js';
@@ -141,6 +142,7 @@ async function exercise(
       await awaitEvenPlacement(administration, options, options.replicas);
     await leasesExpired;
     await bank.finish();
+    await awaitNoOpenTransaction(cluster);
     violations.push(
       ...(await awaitConvergence(administration, options.nodes, workload.history.acknowledged)),
     );

@@ -59,7 +59,7 @@ export async function connectMetad(address: PeerAddress): Promise<PeerClient> {
       `${brief}"data":${JSON.stringify({ commands })}}`;
     // The leader of the lowest partition coordinates a transaction.
     const home = Math.min(...records.map((record) => ofTenant[record % tenantsUsed] as number));
-    command[ofTenant.indexOf(home)]?.ask(body, done);
+    command[ofTenant.indexOf(home)]?.askAlone(body, done);
   };
   return {
     insert: put,
@@ -94,6 +94,13 @@ class Leader {
     this.bodies.push(body);
     this.asked.push(done);
     if (this.bodies.length === DEFAULT_API_LIMITS.listRequestsMax) this.send();
+  }
+
+  /** The client library never puts a transaction into a batch. */
+  askAlone(body: string, done: Done): void {
+    this.requester.request(this.subject, body, requestMsMax, (error, message) =>
+      done(message === null ? error : (errorsIn(message, 1)[0] ?? null)),
+    );
   }
 
   private send(): void {

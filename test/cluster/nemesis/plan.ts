@@ -74,9 +74,11 @@ function draw(random: Random, kind: FaultKind, nodes: number): Fault {
         apartMs: random.below(Math.floor(restartsMsMax / (nodes - 1))),
       };
     }
-    case 'move-votes':
+    case 'move-votes': {
       // Choose an odd number of voters, and never all nodes.
-      return { kind, voters: someOf(random, nodes, nodes > 3 && random.below(2) > 0 ? 3 : 1) };
+      const chosen = someOf(random, nodes, nodes > 3 && random.below(2) > 0 ? 3 : 1);
+      return { kind, voters: chosen.length === 2 ? chosen.slice(1) : chosen };
+    }
     case 'older-database':
     case 'reject-rows':
       return { kind, node: random.below(nodes) };

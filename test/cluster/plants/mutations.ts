@@ -14,9 +14,11 @@ export interface Mutation {
 
 export const BUNDLE = 'src/bundled';
 
-export type PlantName = 'double-apply' | 'early-preconditions' | 'next-level';
+export type PlantName =
+  'double-apply' | 'early-preconditions' | 'unlocked-lookups' | 'unclaimed-values' | 'next-level';
 
 const machine = 'libs/state-machine/src/partition-state-machine.js';
+const executor = 'libs/state-machine/src/request-executor.js';
 
 export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
   /** Simulates a future release with one more feature level. This mutation is not a bug. */
@@ -30,9 +32,9 @@ export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
   /** Disables deduplication by command id, so that a retried command is applied twice. */
   'double-apply': [
     {
-      module: machine,
-      find: 'known({ namespace, request }) {',
-      replace: 'known({ namespace, request }) { return null;',
+      module: executor,
+      find: 'answerRetry(addressed, execution) {',
+      replace: 'answerRetry(addressed, execution) { return null;',
     },
   ],
   /** Checks `expect` on the leader before proposing, instead of when the entry is applied. */
@@ -49,18 +51,29 @@ export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
     },
     {
       module: 'libs/state-machine/src/command-runner.js',
-      find: 'const unmet = command.expect === null ?',
-      replace: 'const unmet = command.expect === null || globalThis.metadApplies ?',
+      find: 'if (expect === null)',
+      replace: 'if (expect === null || globalThis.metadApplies)',
     },
     {
       module: 'src/command/command-proposer.js',
-      find: 'const work = this.admit(routed, bytes.length);',
-      replace: `const work = this.admit(routed, bytes.length);
-        if (request.expect !== undefined) {
-            const early = this.machines.user(partition)
-                .dryRun(namespace, command, request, this.stamp());
+      find: 'const work = this.admit(routed, length);',
+      replace: `const work = this.admit(routed, length);
+        if (routed.request.expect !== undefined) {
+            const early = this.admission.predict(routed);
             if (!early.outcome.accepted) return Promise.resolve(early);
         }`,
     },
+  ],
+  /** Lets a linearizable lookup ignore a prepared part, so that it can see half a transaction. */
+  'unlocked-lookups': [
+    {
+      module: 'libs/state-machine/src/transactions/transactions-reader.js',
+      find: 'partChanging(kind, namespace, key) {',
+      replace: 'partChanging(kind, namespace, key) { return null;',
+    },
+  ],
+  /** Writes unique values without claiming them. */
+  'unclaimed-values': [
+    { module: executor, find: 'return claimChangesOf(', replace: 'return [] ?? claimChangesOf(' },
   ],
 };
