@@ -106,8 +106,7 @@ module.exports = {
       severity: 'error',
       from: {
         path: '^libs/(contract|eventsourcing|state-machine/src/off-heap)/',
-
-        pathNot: [SPEC, '/testing/', '^libs/contract/src/(requests|node-report)/'],
+        pathNot: [SPEC, '/testing/', '/sha256\\.ts$', '^libs/contract/src/(requests|node-report)/'],
       },
       to: {
         pathNot: [
