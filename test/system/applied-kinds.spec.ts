@@ -185,6 +185,7 @@ describe('kinds that are applied to a running cluster', () => {
     });
     expect(found['record']).toMatchObject({ data: { ...a100, size: 8, state: 'ready' } });
     await cluster.settled();
+    await cluster.jobsEnded();
     for (const name of ['gpu_pool', 'feature_flag']) {
       const { jobId } = await cluster.request('admin.n2.projection.rebuild', { name });
       const job = await eventually('the rebuild has ended', async () => {

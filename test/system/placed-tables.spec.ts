@@ -125,6 +125,7 @@ describe('a node without a replica', () => {
       return true;
     });
     await cluster.settled();
+    await cluster.jobsEnded();
     await expectEqualRebuild('memo');
   });
 

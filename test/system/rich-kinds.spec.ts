@@ -225,6 +225,7 @@ describe('kinds that are converted from CRDs', () => {
   it('have the same rows after a rebuild', async () => {
     const before = await allRecords();
     expect(before).toHaveLength(14);
+    await cluster.jobsEnded();
     for (const kind of ['signing-key', 'traffic-policy']) {
       await metactl('projection', 'rebuild', kind);
       await metactl('projection', 'verify', kind);
