@@ -9,6 +9,7 @@ import {
   DEFAULT_NAMESPACE_QUOTA,
   maxRecordBytesPerCommand,
   RETENTION_MINIMUMS,
+  TRANSACTION_LIMITS,
 } from '@metad/state-machine';
 import { logBufferBytesMax } from '../../src/common/log-output.js';
 import { parseEnvironmentVariables } from '../../src/config/configuration.js';
@@ -190,6 +191,31 @@ function requestRows(): Row[] {
       error('TOO_LARGE', 'batchCommandsMax'),
     ],
     ['Partitions in a `Batch`', '1', error('CROSS_PARTITION')],
+    [
+      'Wait for a key that transactions lock',
+      seconds(TRANSACTION_LIMITS.lockWaitMs),
+      error('OVERLOADED', 'transactionWait'),
+    ],
+    [
+      'Time from the first lock of a transaction to its decision',
+      seconds(TRANSACTION_LIMITS.decisionWaitMs),
+      error('OVERLOADED', 'transactionWait'),
+    ],
+    [
+      'Open transactions in a partition',
+      `${count(TRANSACTION_LIMITS.openPartsMax)}, with ${bytes(TRANSACTION_LIMITS.openPartBytesMax)} of changes`,
+      error('OVERLOADED', 'transactionsMax'),
+    ],
+    [
+      'Unique values that a command takes or releases',
+      count(TRANSACTION_LIMITS.uniqueValuesMax),
+      error('TOO_LARGE', 'uniqueValuesMax'),
+    ],
+    [
+      'Work of a `Transaction` in one partition; records that all its `get` steps return',
+      `${bytes(maxRecordBytesPerCommand)} each`,
+      error('TOO_LARGE', 'work'),
+    ],
     [
       'Work of a `Batch` or `RenewInstances`',
       bytes(maxRecordBytesPerCommand),

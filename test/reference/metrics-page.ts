@@ -2,7 +2,10 @@ import { code, table } from './markdown.js';
 import { exportedMetrics } from './exported-metrics.js';
 
 const SECTIONS: readonly [prefix: RegExp, title: string][] = [
-  [/^metad_(commands?|quer(y|ies)|requests?|unanswerable)_/, 'Commands, queries, requests'],
+  [
+    /^metad_(commands?|quer(y|ies)|requests?|transactions?|unanswerable)_/,
+    'Commands, queries, requests',
+  ],
   [/^metad_(raft|snapshots?|event_loop)_/, 'Consensus'],
   [/^metad_placement_/, 'Replica placement'],
   [/^metad_(log|disk|retention)_/, 'Log and disk'],

@@ -81,7 +81,7 @@ export class TransactionParticipant {
       effects: JSON.stringify(effects),
       effectsHash: hashContent(effects),
     };
-    if (!transactions.hasRoomFor(part)) return { status: 'full' };
+    if (!transactions.hasRoomFor(part, request.claims !== undefined)) return { status: 'full' };
     transactions.add(part);
     this.state.version = execution.version;
     return this.resultOf(part, effects);

@@ -43,11 +43,13 @@ export class TransactionTable {
     return this.byIndex;
   }
 
-  hasRoomFor({ effects }: StoredPart): boolean {
+  /** Claims get twice the room, because the parts that fill the partition may be waiting for them. */
+  hasRoomFor({ effects }: StoredPart, hasClaims: boolean): boolean {
+    const factor = hasClaims ? 2 : 1;
     const { openPartsMax, openPartBytesMax } = TRANSACTION_LIMITS;
     return (
-      this.byIndex.size < openPartsMax &&
-      this.bytes + Buffer.byteLength(effects) <= openPartBytesMax
+      this.byIndex.size < openPartsMax * factor &&
+      this.bytes + Buffer.byteLength(effects) <= openPartBytesMax * factor
     );
   }
 
