@@ -133,7 +133,6 @@ export {
   decideToCommit,
   decideToReject,
   highestNeeds,
-  needsOfEntry,
 } from './transactions/transaction-entries.js';
 export {
   indexRequiredByList,

@@ -7,7 +7,6 @@ import type { CommandMeta, CommandRequest } from '@metad/contract';
 import type { Rejection } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId, Term } from '@metad/foundation';
 import type { PartSteps } from '@metad/kinds/rules';
-import type { DecodedStateMachineEntry } from '../command-codec.js';
 import type { RequestHash } from '../deduplication/repeated-command.js';
 import type { AcceptedCommandOutcome } from '../outcome.js';
 import type { ClaimChange } from './claims.js';
@@ -129,12 +128,3 @@ export function highestNeeds(needs: Iterable<EntryReference>): EntryReference[] 
   }
   return [...highest.values()].sort((a, b) => a.partition - b.partition);
 }
-
-/** Returns the needs of an entry of any type. An `incarnation` entry cancels all earlier needs. */
-export const needsOfEntry = ({
-  type,
-  body,
-}: DecodedStateMachineEntry): readonly EntryReference[] =>
-  type === 'resolve' || type === 'forget'
-    ? (JSON.parse(body) as ResolveEntryPayload | ForgetEntryPayload).needs
-    : [];
