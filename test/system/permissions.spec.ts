@@ -243,6 +243,14 @@ describeWith(missingNatsServer(), 'each user', () => {
     expect((await changes.next()).value).toMatchObject({ event: 'snapshot-end' });
     await client.command('PlaceTenant', { tenantId: 'of-ann', cell: 'eu' });
     expect((await changes.next()).value).toMatchObject({ actor: 'bob', provedBy: 'nats:ann' });
+    const commands = [...'abcdefgh'].map((tenantId) => ({
+      command: 'PlaceTenant' as const,
+      data: { tenantId, cell: 'eu' },
+    }));
+    expect((await client.transaction(commands)).position).toContain(',');
+    for (let left = commands.length; left > 0; left -= 1) {
+      expect((await changes.next()).value).toMatchObject({ actor: 'bob', provedBy: 'nats:ann' });
+    }
     const claimed = { meta: { actor: 'nats:bob' } };
     await expect(
       client.command('PlaceTenant', { tenantId: 'of-bob', cell: 'eu' }, claimed),

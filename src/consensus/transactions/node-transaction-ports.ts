@@ -62,6 +62,10 @@ export class NodeTransactionPorts implements TransactionPorts {
     );
   }
 
+  lacksLeader(partition: PartitionId): boolean {
+    return !this.leads(partition) && this.consensusService.leaderOf(partition) === null;
+  }
+
   partitionOf({ key, prefix }: PartitionRouting): PartitionId {
     return this.partitionDirectory.partitionOf(key, prefix);
   }

@@ -1,4 +1,5 @@
-import type { PartitionId } from '@metad/foundation';
+import { MetadError } from '@metad/contract';
+import { delay, type PartitionId } from '@metad/foundation';
 import { encodeJsonLogEntry } from '../../command-codec.js';
 import type { ApplyResult, DryRunResult } from '../../outcome.js';
 import type { PartitionStateMachine } from '../../partition-state-machine.js';
@@ -15,11 +16,17 @@ import { KeyQueue } from './key-queue.js';
 import { notLeaderError, partitionFullError } from './transaction-errors.js';
 import type { PartOperations, StatusRequest, TransactionPorts } from './transaction-ports.js';
 
+/** A `resolve` is repeated while Raft has too many entries in flight, because it releases locks. */
+const resolveAttemptsMax = 50;
+const resolveRetryMs = 20;
+
 /** Prepares and resolves parts in the partitions that this node leads, for any coordinator. */
 export class PartLeader implements PartOperations {
   /** The number of transactions that this node has decided as the leader of their home. */
   readonly decisions = { committed: 0, rejected: 0, aborted: 0 };
   private readonly queues = new WeakMap<PartitionStateMachine, KeyQueue>();
+  /** A repeated call joins the pending one. In the queue, it would wait for its own part. */
+  private readonly preparing = new Map<string, Promise<ApplyResult | PreparedResult>>();
 
   constructor(private readonly ports: TransactionPorts) {}
 
@@ -38,7 +45,43 @@ export class PartLeader implements PartOperations {
     return queue;
   }
 
-  async prepare(
+  prepare(
+    partition: PartitionId,
+    payload: PrepareEntryPayload,
+    onWait?: () => void,
+  ): Promise<ApplyResult | PreparedResult> {
+    const { home } = payload;
+    if (home === null) return this.prepareInTurn(partition, payload, onWait);
+    const name = `${home.partition}.${home.index}.${partition}.${'claims' in payload}`;
+    const pending =
+      this.preparing.get(name) ??
+      this.prepareInTurn(partition, payload).finally(() => this.preparing.delete(name));
+    this.preparing.set(name, pending);
+    return pending;
+  }
+
+  async resolve(partition: PartitionId, payload: ResolveEntryPayload): Promise<ResolveResult> {
+    const isHome = this.ledMachine(partition).transactions.openPart(payload.part)?.home === null;
+    const result = await this.proposeResolve(partition, payload);
+    if (isHome && result.status !== 'unknown') {
+      this.decisions[payload.rejection === undefined ? result.status : 'rejected'] += 1;
+    }
+    return result;
+  }
+
+  async status(partition: PartitionId, { home, part }: StatusRequest): Promise<PartStatus> {
+    // A replica that has yet to apply the home's `prepare` would report the part as aborted.
+    const machine = await this.currentMachine(partition);
+    return machine.transactions.statusOf(home, part);
+  }
+
+  async dryRun(partition: PartitionId, payload: PrepareEntryPayload): Promise<DryRunResult> {
+    const machine = await this.currentMachine(partition);
+    this.ports.admit(partition, payload, true);
+    return machine.dryRunPart(payload, this.ports.stamp());
+  }
+
+  private async prepareInTurn(
     partition: PartitionId,
     payload: PrepareEntryPayload,
     onWait?: () => void,
@@ -63,29 +106,23 @@ export class PartLeader implements PartOperations {
     return result;
   }
 
-  async resolve(partition: PartitionId, payload: ResolveEntryPayload): Promise<ResolveResult> {
-    const isHome = this.ledMachine(partition).transactions.openPart(payload.part)?.home === null;
-    const queue = this.queueOf(partition);
-    const entry = encodeJsonLogEntry('resolve', this.ports.stamp(), payload);
-    const proposal = this.ports.propose(partition, entry) as Promise<ResolveResult>;
-    queue.followResolve(payload.part, proposal);
-    const result = await proposal;
-    if (isHome && result.status !== 'unknown') {
-      this.decisions[payload.rejection === undefined ? result.status : 'rejected'] += 1;
+  private async proposeResolve(
+    partition: PartitionId,
+    payload: ResolveEntryPayload,
+  ): Promise<ResolveResult> {
+    for (let attempt = 1; ; attempt += 1) {
+      const queue = this.queueOf(partition);
+      const entry = encodeJsonLogEntry('resolve', this.ports.stamp(), payload);
+      const proposal = this.ports.propose(partition, entry) as Promise<ResolveResult>;
+      queue.followResolve(payload.part, proposal);
+      try {
+        return await proposal;
+      } catch (error) {
+        const isOverloaded = error instanceof MetadError && error.code === 'OVERLOADED';
+        if (!isOverloaded || attempt === resolveAttemptsMax) throw error;
+      }
+      await delay(this.ports.clock, resolveRetryMs);
     }
-    return result;
-  }
-
-  async status(partition: PartitionId, { home, part }: StatusRequest): Promise<PartStatus> {
-    // A replica that has yet to apply the home's `prepare` would report the part as aborted.
-    const machine = await this.currentMachine(partition);
-    return machine.transactions.statusOf(home, part);
-  }
-
-  async dryRun(partition: PartitionId, payload: PrepareEntryPayload): Promise<DryRunResult> {
-    const machine = await this.currentMachine(partition);
-    this.ports.admit(partition, payload, true);
-    return machine.dryRunPart(payload, this.ports.stamp());
   }
 
   private async currentMachine(partition: PartitionId): Promise<PartitionStateMachine> {

@@ -1,14 +1,15 @@
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import { asPartitionId, type LogIndex, type PartitionId } from '@metad/foundation';
 import { encodeCommandLogEntry } from '../../command-codec.js';
 import type { ApplyResult, DryRunResult } from '../../outcome.js';
 import { lockKeysOfCommand } from '../lock-keys.js';
+import { TRANSACTION_LIMITS } from '../transaction-limits.js';
 import type { CommandResult, LockedResult } from '../transaction-results.js';
 import { dryRunOtherParts } from './dry-run-parts.js';
 import type { QueuedEntry } from './key-queue.js';
 import { LeaderCaller } from './leader-caller.js';
 import { PartLeader } from './part-leader.js';
 import { TransactionCoordinator } from './transaction-coordinator.js';
-import { partitionFullError } from './transaction-errors.js';
+import { notLeaderError, partitionFullError } from './transaction-errors.js';
 import { homePrepareOf, type DrivenCommand } from './transaction-plan.js';
 import type { TransactionPorts } from './transaction-ports.js';
 import { TransactionSweeper } from './transaction-sweeper.js';
@@ -54,6 +55,10 @@ export class TransactionDriver {
       }
       if (result.status === undefined) return result;
     } else {
+      const leaderless = parts
+        .map((part) => asPartitionId(part.partition))
+        .filter(this.lacksLeader);
+      if (leaderless.length > 0) await this.awaitLeaders(driven, leaderless);
       result = await this.partLeader.prepare(partition, homePrepareOf(driven, parts[0]), onWait);
       if (result.status === undefined) return this.coordinator.answerRetry(driven, result);
     }
@@ -96,14 +101,35 @@ export class TransactionDriver {
     this.leaderCaller.stop();
   }
 
+  private readonly lacksLeader = (partition: PartitionId): boolean =>
+    this.ports.lacksLeader?.(partition) === true;
+
+  /** Waits without locks, so that an unavailable partition does not block keys of the others. */
+  private async awaitLeaders(
+    driven: DrivenCommand,
+    partitions: readonly PartitionId[],
+  ): Promise<void> {
+    if (this.isRemembered(driven)) return;
+    driven.onWait?.();
+    const dueAt = this.ports.clock.monotonic() + TRANSACTION_LIMITS.decisionWaitMs;
+    for (const partition of partitions) {
+      await this.leaderCaller.call(partition, dueAt, () =>
+        this.lacksLeader(partition) ? Promise.reject(notLeaderError(partition)) : Promise.resolve(),
+      );
+    }
+  }
+
+  private isRemembered({ partition, namespace, request }: DrivenCommand): boolean {
+    return this.ports.machine(partition).outcomeOf(namespace, request.commandId) !== null;
+  }
+
   private queuedEntryOf(
     driven: DrivenCommand,
     propose: ProposeCommand,
   ): QueuedEntry<UnlockedResult> {
     const { partition, namespace, command, request, onWait } = driven;
     const machine = this.ports.machine(partition);
-    const isRetry = machine.outcomeOf(namespace, request.commandId) !== null;
-    const keys = isRetry
+    const keys = this.isRemembered(driven)
       ? []
       : lockKeysOfCommand(machine.kinds.registry, namespace, command, request.data);
     const { kinds } = machine;

@@ -37,6 +37,8 @@ export interface TransactionPorts {
   /** Reaches the `partLeader` of the node that leads a partition. Not needed if this node leads all. */
   readonly peers?: PartOperations;
   leads(partition: PartitionId): boolean;
+  /** Returns true if this node knows of no leader of a partition. The answer may be outdated. */
+  lacksLeader?(partition: PartitionId): boolean;
   partitionOf(routing: PartitionRouting): PartitionId;
   /** Returns this node's replica, or throws if there is none. */
   machine(partition: PartitionId): PartitionStateMachine;
