@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { encodeJsonLogEntry, type SystemCommand } from '@metad/state-machine';
+import { TransactionDriver, encodeJsonLogEntry, type SystemCommand } from '@metad/state-machine';
 import type { NodeName, PartitionId } from '@metad/foundation';
 import { BUILT_IN_COMPILED_KINDS } from '@metad/kinds/custom';
 import type { MemoryNetwork } from '@metad/raft/testing';
@@ -16,6 +16,7 @@ import {
   KindRecordValidator,
   type KindRecordValidationRequest,
 } from '../../src/consensus/kinds/kind-record-validator.js';
+import { NodeTransactionPorts } from '../../src/consensus/transactions/node-transaction-ports.js';
 import { KindsPropagator } from '../../src/consensus/kinds/kinds-propagator.js';
 import { GPU_POOL_TEST_KIND } from '../../src/consensus/kinds/testing/applied.js';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
@@ -138,7 +139,18 @@ describe('a node that was stalled while a kind changed', () => {
       silent,
     );
     node.consensus = consensus;
-    node.check = new KindRecordValidator(consensus, machines, propagator, directory, clock, silent);
+    const driver = new TransactionDriver(
+      new NodeTransactionPorts(consensus, directory, machines, propagator, null, clock),
+    );
+    node.check = new KindRecordValidator(
+      consensus,
+      machines,
+      propagator,
+      directory,
+      clock,
+      silent,
+      driver,
+    );
     const allLocal = {
       runOnReplica: (_id: number, _ask: unknown, local: () => unknown) => local(),
     };

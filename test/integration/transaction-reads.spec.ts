@@ -81,11 +81,12 @@ describe.each([
   const params = { tenantId: 'acme' };
 
   it.each([
-    ['commitPart', '"cell":"new"'],
-    ['abortPart', '"cell":"old"'],
-  ])('waits for the part that changes its record: %s', async (resolve, expected) => {
+    ['commitPart', '"cell":"new"', {}],
+    ['commitPart', '"cell":"new"', AT_HOME],
+    ['abortPart', '"cell":"old"', {}],
+  ])('waits for the part that changes its record: %s', async (resolve, expected, more) => {
     const { log, service, answerOf } = createNode();
-    const part = log.prepare(place('new'));
+    const part = log.prepare(place('new'), more);
     const read = lookUp(service, { params });
     expect(await answerOf(read)).toBe('waiting');
     log[resolve](part);
@@ -97,7 +98,6 @@ describe.each([
     ['only reads the record', { command: 'get', data: { kind: 'tenant', id: 'acme' } }, {}],
     ['changes another record', place('new', 'other'), {}],
     ['is in another namespace', place('new'), { namespace: 'test' }],
-    ['is undecided at its home', place('new'), AT_HOME],
   ])('does not wait for a part that %s', async (_why, step, more) => {
     const { log, service, answerOf } = createNode();
     log.prepare(step, more);

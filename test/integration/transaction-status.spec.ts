@@ -12,7 +12,9 @@ const place = (tenantId) => ({ command: 'PlaceTenant', data: { tenantId, cell: '
 
 /** Returns the transactions after `node` has reported partition 1. n1 is ahead of n2 everywhere. */
 function viewsOf(log, { ageMs = 12_000, leaderless = [], node = 'n1', awaited = null } = {}) {
-  const reported = reportTransactions(log.machines, log.now + ageMs, () => awaited);
+  const reported = reportTransactions(log.machines, log.now + ageMs, {
+    awaitedPartition: () => awaited,
+  });
   const replicas = [
     { node: 'n2', applied: 1 },
     { node: 'n1', applied: 2 },

@@ -172,6 +172,7 @@ export type {
   PartStatus,
   TransactionsView,
 } from './transactions/transactions-view.js';
+export { lockKeyOfRecord } from './transactions/lock-keys.js';
 export { TransactionDriver } from './transactions/driver/transaction-driver.js';
 export type { DrivenCommand } from './transactions/driver/transaction-plan.js';
 export type {

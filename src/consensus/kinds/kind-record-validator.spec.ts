@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { decideKindCommand } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';
+import { createSinglePartitionDriver } from '../testing/create-single-partition-driver.js';
 import { KindRecordValidator } from './kind-record-validator.js';
 
 const text = { type: 'text' };
@@ -21,15 +22,13 @@ const applyCommand = (fields: object, more: object = {}) =>
 class Partition {
   readonly log = new StateMachineHarness(BUILT_IN_KINDS);
   private readonly validator = new KindRecordValidator(
-    {
-      serves: () => true,
-      propose: async (_: number, entry: Buffer) => this.log.commit(entry),
-    } as never,
+    { serves: () => true } as never,
     { has: () => true, user: () => this.log.machine } as never,
     { propagate: () => null } as never,
     { cluster: () => ({ featureLevel: 3 }) } as never,
     { now: () => this.log.now, monotonic: () => 0 } as never,
     { warn: () => undefined } as never,
+    createSinglePartitionDriver(this.log, 3),
   );
 
   constructor(fields: object, ...records: object[]) {

@@ -4,14 +4,13 @@ import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { asPartitionId, type Clock, type PartitionId } from '@metad/foundation';
 import {
-  encodeCommandLogEntry,
   findBlockingRecords,
   findConstraintViolations,
   findOutdatedRecords,
   findRecordsLackingDefaults,
   parentWithRemainders,
   partsDelayingKindCheck,
-  type ApplyResult,
+  TransactionDriver,
   type PartitionStateMachine,
 } from '@metad/state-machine';
 import { keyFieldsOf, type CommandVerb } from '@metad/kinds';
@@ -25,7 +24,6 @@ import {
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { ConsensusService } from '../consensus.service.js';
-import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
 import { KindsPropagator } from './kinds-propagator.js';
@@ -91,6 +89,7 @@ export class KindRecordValidator {
     private readonly directory: PartitionDirectory,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
+    private readonly transactionDriver: TransactionDriver,
   ) {}
 
   /**
@@ -232,14 +231,16 @@ export class KindRecordValidator {
       const owner = machine.lookup(kind, namespace, id)?.ownership?.owner;
       const request = {
         commandId: randomUUID(),
-        data: keyFieldsOf(declaration, id),
+        data: keyFieldsOf(declaration, id) ?? {},
         ...(verb === 'delete' && owner !== undefined && { expect: { owner } }),
         meta: { reason },
       };
-      const stamp = createLogEntryHeaderFields(this.clock, this.directory.cluster().featureLevel);
-      const body = Buffer.from(JSON.stringify(request));
-      const entry = encodeCommandLogEntry({ ...stamp, namespace, command, body });
-      const { outcome } = await this.consensus.propose<ApplyResult>(partition, entry);
+      const { outcome } = await this.transactionDriver.execute({
+        partition,
+        namespace,
+        command,
+        request,
+      });
       // A record that was deleted since the scan needs no command.
       if (outcome.accepted || outcome.rejection.code === 'NOT_FOUND') return;
       rejected.push({ namespace, id, rule: outcome.rejection.rule });

@@ -4,6 +4,7 @@ import { compileKinds } from '@metad/kinds/custom';
 import { BUILT_IN_KINDS, type RawKindDeclaration } from '@metad/kinds/rules';
 import { decideKindCommand } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';
+import { createSinglePartitionDriver } from '../testing/create-single-partition-driver.js';
 import { KindRecordValidator } from './kind-record-validator.js';
 
 const cpu = { type: 'integer', min: 0 };
@@ -38,12 +39,13 @@ function start(kinds: RawKindDeclaration[], registry = BUILT_IN_KINDS): void {
   log.level = 4;
   warnings = [];
   validator = new KindRecordValidator(
-    { serves: () => true, propose: async (_: number, entry: Buffer) => log.commit(entry) } as never,
+    { serves: () => true } as never,
     { has: () => true, user: () => log.machine } as never,
     { propagate: () => null } as never,
     { cluster: () => ({ featureLevel: 4 }) } as never,
     { now: () => log.now, monotonic: () => log.now } as never,
     { warn: (about: object) => warnings.push(about) } as never,
+    createSinglePartitionDriver(log, 4),
   );
   kinds.forEach(begin);
   expect([send('PutMachine', { cpu: 8 }), send('PutJob', { name: 'a', cpu: 3 })]).toEqual([

@@ -1,10 +1,13 @@
 import { Inject, Injectable } from '@nestjs/common';
+import type { StoredRecord } from '@metad/eventsourcing';
 import { PeriodicTask, type Clock, type PartitionId, type Term } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
 import type { LeaderChange } from '@metad/raft';
 import {
   CONTINUOUS_LEASES_FEATURE_LEVEL,
   encodeJsonLogEntry,
+  lockKeyOfRecord,
+  TransactionDriver,
   type LeaseExpiryEntryPayload,
   type LogEntryHeaderFields,
   type PartitionStateMachine,
@@ -14,6 +17,7 @@ import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
+import { requireLocalMachine } from '../placement/local-machine.js';
 import { ConsensusService } from '../consensus.service.js';
 import { LeaderTimeTracker } from './leader-time-tracker.js';
 
@@ -57,6 +61,8 @@ export class LeaseExpiryProposer implements BackgroundTask {
    */
   private readonly catchingUp = new Map<PartitionId, number>();
   private peerReturns = 0;
+  /** The due records that wait for a transaction, by namespace and partition key. */
+  private readonly locked = new Map<string, Map<string, ExpiringRecord>>();
 
   constructor(
     private readonly consensus: ConsensusService,
@@ -64,6 +70,7 @@ export class LeaseExpiryProposer implements BackgroundTask {
     private readonly directory: PartitionDirectory,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
+    private readonly transactionDriver: TransactionDriver,
   ) {
     this.rounds = new PeriodicTask(clock, roundMs, () => this.round());
     this.elapsed = new LeaderTimeTracker(clock);
@@ -117,7 +124,7 @@ export class LeaseExpiryProposer implements BackgroundTask {
     if (!this.directory.known || !this.machines.has(partition)) return;
     const machine = this.machines.user(partition);
     if (!machine.records.leases.hasLeases || this.proposing.get(partition) === term) return;
-    const stamp = createLogEntryHeaderFields(this.clock, this.directory.cluster().featureLevel);
+    const stamp = this.stamp();
     const elapsedMs = this.elapsed.of(partition);
     if (!machine.isLeaseClockStarted(term)) {
       // Replicas ignore the inherited age below feature level 3.
@@ -125,19 +132,55 @@ export class LeaseExpiryProposer implements BackgroundTask {
       void this.propose(partition, stamp, { term, records: [], inherited });
       return;
     }
-    const due = machine.takeDueExpiries(term, stamp.monotonic, expiriesPerEntryMax);
+    const due = machine
+      .takeDueExpiries(term, stamp.monotonic, expiriesPerEntryMax)
+      .filter((record) => !this.deferIfLocked(partition, term, record));
     const isCheckpointDue =
       stamp.level >= CONTINUOUS_LEASES_FEATURE_LEVEL &&
       elapsedMs >= (this.catchingUp.get(partition) ?? checkpointIntervalMs(machine));
     if (due.length === 0 && !isCheckpointDue) return;
     if (this.catchingUp.has(partition)) this.catchingUp.set(partition, checkpointMsMin);
-    const records = due.map(({ kind, namespace, key, version }) => ({
-      kind,
-      namespace,
-      key,
-      version,
-    }));
-    void this.propose(partition, stamp, { term, records });
+    void this.propose(partition, stamp, { term, records: due.map(toExpiringRecord) });
+  }
+
+  /**
+   * If a transaction locks a due record, queues its expiry and returns true. An expiry entry skips
+   * locked records, so without a turn in the queue, a lease on a busy key would never end.
+   */
+  private deferIfLocked(partition: PartitionId, term: Term, record: StoredRecord): boolean {
+    const { kinds, transactions } = this.machines.user(partition);
+    if (transactions.openPartCount === 0) return false;
+    const { kind, namespace, key: id } = record;
+    const key = lockKeyOfRecord(kinds.registry, kind, namespace, id);
+    if (key === null || transactions.partLocking(namespace, key) === null) return false;
+    const name = `${namespace}/${key}`;
+    const records = this.locked.get(name) ?? new Map<string, ExpiringRecord>();
+    if (records.size < expiriesPerEntryMax) records.set(`${kind}/${id}`, toExpiringRecord(record));
+    if (this.locked.has(name)) return true;
+    this.locked.set(name, records);
+    const propose = (): Promise<void> => this.expireInTurn(partition, term, records);
+    this.transactionDriver
+      .proposeInTurn(partition, { namespace, keys: [key], opensPart: () => true, propose })
+      .catch((err: unknown) =>
+        this.logger.debug({ partition, err }, 'failed to expire a locked record'),
+      )
+      .finally(() => this.locked.delete(name));
+    return true;
+  }
+
+  /** Runs while later entries for the records' key are held back. */
+  private async expireInTurn(
+    partition: PartitionId,
+    term: Term,
+    due: ReadonlyMap<string, ExpiringRecord>,
+  ): Promise<void> {
+    // An expiry names versions, which the entries in flight may change. A checkpoint waits for them.
+    await this.commit(partition, this.stamp(), { term, records: [] });
+    const store = requireLocalMachine(this.machines, partition).records;
+    const current = [...due.values()].flatMap(
+      ({ kind, namespace, key }) => store.get(kind, namespace, key) ?? [],
+    );
+    await this.commit(partition, this.stamp(), { term, records: current.map(toExpiringRecord) });
   }
 
   private async propose(
@@ -148,8 +191,7 @@ export class LeaseExpiryProposer implements BackgroundTask {
     const term = payload.term as Term;
     this.proposing.set(partition, term);
     try {
-      await this.consensus.propose(partition, encodeJsonLogEntry('expiry', stamp, payload));
-      this.expired += payload.records.length;
+      await this.commit(partition, stamp, payload);
     } catch (error) {
       // Ignore the failure: the partition's leader proposes the expired leases again later.
       this.logger.debug({ partition, term, err: error }, 'failed to commit a lease expiry');
@@ -162,7 +204,29 @@ export class LeaseExpiryProposer implements BackgroundTask {
       this.expire(partition, term);
     }
   }
+
+  private async commit(
+    partition: PartitionId,
+    stamp: LogEntryHeaderFields,
+    payload: LeaseExpiryEntryPayload,
+  ): Promise<void> {
+    await this.consensus.propose(partition, encodeJsonLogEntry('expiry', stamp, payload));
+    this.expired += payload.records.length;
+  }
+
+  private stamp(): LogEntryHeaderFields {
+    return createLogEntryHeaderFields(this.clock, this.directory.cluster().featureLevel);
+  }
 }
+
+type ExpiringRecord = LeaseExpiryEntryPayload['records'][number];
+
+const toExpiringRecord = ({ kind, namespace, key, version }: StoredRecord): ExpiringRecord => ({
+  kind,
+  namespace,
+  key,
+  version,
+});
 
 function checkpointIntervalMs(machine: PartitionStateMachine): number {
   const remainingMs = (machine.records.leases.nextCheckAt ?? Infinity) - machine.age();

@@ -3,8 +3,11 @@ import { PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
 import {
   encodeJsonLogEntry,
   featureLevelError,
+  lockKeyOfRecord,
   RETENTION_FEATURE_LEVEL,
   retentionPolicyOf,
+  TransactionDriver,
+  type EraseResult,
   type EraseEntryPayload,
   type LogEntryHeaderFields,
   type RetainEntryPayload,
@@ -17,6 +20,7 @@ import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
+import { requireLocalMachine } from '../placement/local-machine.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 
 const roundMs = 100;
@@ -40,6 +44,7 @@ export class RetentionProposer implements BackgroundTask {
     private readonly directory: PartitionDirectory,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
+    private readonly transactionDriver: TransactionDriver,
   ) {
     this.rounds = new PeriodicTask(clock, roundMs, () => this.round());
   }
@@ -72,8 +77,20 @@ export class RetentionProposer implements BackgroundTask {
     return this.consensus.propose(partition, encodeJsonLogEntry('retain', this.stamp(), payload));
   }
 
+  /** Waits for the open parts in the scope, because they can hold the values. */
   erase(partition: PartitionId, payload: EraseEntryPayload): Promise<RetentionEntryResult> {
-    return this.consensus.propose(partition, encodeJsonLogEntry('erase', this.stamp(), payload));
+    const { namespace, kind = '', key: id = '' } = payload.scope;
+    const { registry } = requireLocalMachine(this.machines, partition).kinds;
+    const key = lockKeyOfRecord(registry, kind, namespace, id);
+    return this.transactionDriver.proposeInTurn<RetentionEntryResult>(partition, {
+      namespace,
+      keys: key === null ? [] : [key],
+      propose: () =>
+        this.consensus.propose<EraseResult>(
+          partition,
+          encodeJsonLogEntry('erase', this.stamp(), payload),
+        ),
+    });
   }
 
   private stamp(): LogEntryHeaderFields {

@@ -9,7 +9,7 @@ import {
   type NodeReport,
   type ReplicaStatusTuple,
 } from '@metad/contract/node-report';
-import { newestBackupTime } from '@metad/state-machine';
+import { newestBackupTime, TransactionDriver } from '@metad/state-machine';
 import type { Clock } from '@metad/foundation';
 import { DiskUsageMonitor } from '../../admin/disk-usage/disk-usage-monitor.js';
 import { RetentionMonitor } from '../../admin/disk-usage/retention-monitor.js';
@@ -32,6 +32,7 @@ import {
   isShownInRecentCommands,
   recentCommands,
 } from './recent-commands.js';
+import { reportTransactions } from './transaction-report.js';
 
 /** Maximum number of projection jobs in one report. The newest are included. */
 const jobsMax = 20;
@@ -64,6 +65,7 @@ export class NodeReporter {
     private readonly retention: RetentionMonitor,
     @Inject(ProjectionService) private readonly projections: ProjectionService | null,
     @Inject(CLOCK) private readonly clock: Clock,
+    private readonly transactionDriver: TransactionDriver,
   ) {}
 
   report(ageMsMax: number): NodeReport {
@@ -86,6 +88,7 @@ export class NodeReporter {
         retention: this.retention.summary(),
       },
       ...this.replicas(),
+      ...reportTransactions(this.machines, this.clock.now(), this.transactionDriver),
       placement: encodePlacement(this.machines.system.state()),
       projections: (this.projections?.list() ?? []).map(summarizeProjection),
       writers: this.projections?.schema().nodes ?? [],

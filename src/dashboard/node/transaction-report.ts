@@ -3,7 +3,7 @@ import {
   type NodeReport,
   type TransactionPartReport,
 } from '@metad/contract/node-report';
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import type { TransactionDriver } from '@metad/state-machine';
 import type { PartitionStateMachines } from '../../consensus/partition-state-machines.js';
 
 /** Younger transactions are in their ordinary course, and are not reported. */
@@ -11,13 +11,12 @@ const reportedAfterMs = 1_000;
 
 /**
  * Reports the oldest open parts and commit records of a node's replicas. Followers report too,
- * because the partition of a stuck transaction may have no leader. `awaitedBy` returns the partition
- * whose `prepare` this node awaits for a home's part.
+ * because the partition of a stuck transaction may have no leader.
  */
 export function reportTransactions(
   machines: Pick<PartitionStateMachines, 'localPartitions' | 'user'>,
   now: number,
-  awaitedBy: (partition: PartitionId, part: LogIndex) => PartitionId | null,
+  driver: Pick<TransactionDriver, 'awaitedPartition'>,
 ): Pick<NodeReport, 'transactions'> {
   const reports: TransactionPartReport[] = [];
   const isOld = ({ time }: { readonly time: number }): boolean => now - time >= reportedAfterMs;
@@ -25,7 +24,7 @@ export function reportTransactions(
     const { transactions } = machines.user(partition);
     for (const part of transactions.openParts().filter(isOld)) {
       const { commandId, namespace, home, index, time } = part;
-      const awaited = home === null ? awaitedBy(partition, index) : null;
+      const awaited = driver.awaitedPartition(partition, index);
       reports.push({
         partition,
         commandId,

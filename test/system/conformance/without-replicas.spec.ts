@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { GPU_POOL_TEST_KIND } from '../../../src/consensus/kinds/testing/applied.js';
-import { eventually } from '../../fixtures/eventually.js';
+import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { partitions, type Bench } from './checklist/bench.js';
 import { commandsChapter } from './checklist/commands.js';
@@ -190,6 +190,81 @@ describe('a node that holds nothing', () => {
       expect(horizon).toBeGreaterThan(0);
       expect((nodes as Fields[]).map(({ node }) => node)).toEqual(HOLDERS);
     }
+  });
+});
+
+describe('transactions over several partitions', () => {
+  const namespace = 'atomic';
+  const tenants = TENANTS.slice(0, 8);
+  let round = 0;
+  /** Moves all tenants to the cell with the next number. */
+  function advance(commandId = randomUUID()): Promise<Fields> {
+    const cell = String((round += 1));
+    const commands = tenants.map((tenantId) => ({
+      command: 'PlaceTenant',
+      data: { tenantId, cell },
+    }));
+    return wire.done('Transaction', { commands }, { commandId }, namespace);
+  }
+  const roundOf = (record: unknown) => Number((record as { data: Fields }).data['cell']);
+  const find = async (node: NodeWire, query: string, params: Fields) =>
+    replyOf(await node.query(query, { params }, namespace))['item'];
+
+  it('are whole at the position of their reply, and have an outcome', async () => {
+    const commandId = randomUUID();
+    const position = String((await advance(commandId))['position']);
+    expect(position).toContain(',');
+    const listed = await wire.list('ListTenants', {}, namespace, {
+      consistency: 'session',
+      position,
+    });
+    expect(listed.map(roundOf)).toEqual(tenants.map(() => 1));
+    const sql = `SELECT wait_for('${position}', ${patienceMs});
+      SELECT record_id FROM change WHERE command_id = '${commandId}'`;
+    expect(await cluster.rows('n4', sql)).toHaveLength(tenants.length);
+    await advance();
+    for (const id of tenants) {
+      expect(roundOf(await find(wire, 'GetAsOf', { kind: 'tenant', id, at: position }))).toBe(1);
+    }
+    expect(await find(wire, 'GetCommandOutcome', { commandId })).toMatchObject({
+      outcome: 'applied',
+    });
+  });
+
+  it('are whole in every linearizable read once any read has shown them, also during a trim', async () => {
+    let seen = 0;
+    let isOver = false;
+    async function read(node: NodeWire): Promise<void> {
+      for (let at = 0; !isOver; at += 1) {
+        const [tenantId, before] = [tenants[at % (tenants.length + 1)], seen];
+        const records =
+          tenantId === undefined
+            ? await node.list('ListTenants', {}, namespace, {})
+            : [await find(node, 'GetTenant', { tenantId })];
+        expect(Math.min(...records.map(roundOf))).toBeGreaterThanOrEqual(before);
+        seen = Math.max(seen, ...records.map(roundOf));
+      }
+    }
+    async function write(): Promise<void> {
+      const trim = wire.admin('_any', 'retention.trim', { before: 'now' });
+      while (round < 20) await advance();
+      isOver = true;
+      await untilCarriedOut((await trim)['targets']);
+    }
+    await Promise.all([write().finally(() => (isOver = true)), ...wires.map(read)]);
+  });
+
+  it.each(['tenant', 'history'])('leave a log that rebuilds the table %s', async (name) => {
+    await cluster.settled();
+    const { jobId } = await wire.admin('n4', 'projection.rebuild', { name, source: 'log' });
+    const job = await eventually('the rebuild has ended', async () => {
+      const shown = await wire.admin('n4', 'job.show', { jobId });
+      return shown['state'] !== 'running' && shown;
+    });
+    expect(job).toMatchObject({
+      state: 'done',
+      report: { verification: { equal: true }, equalsLive: true },
+    });
   });
 });
 

@@ -2,16 +2,13 @@
  * The open parts for which a linearizable read must wait. The state machine must have applied the
  * read index before any of these functions is called.
  *
- * A transaction takes effect at its decision, so a read may ignore a transaction that was undecided
- * when the read began. This holds for a part that was prepared after the read index, and for the
- * home's part, whose `resolve` is the decision. Any other part may have been decided already.
+ * A part that was prepared after the read index was undecided when the read began, so the read may
+ * ignore it. The home's open part is undecided too, but a read waits for it: the part can commit
+ * after its deadline, when a caller takes the absence of its changes as final.
  */
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex } from '@metad/foundation';
 import type { OpenPart, TransactionsView } from './transactions-view.js';
-
-const mayBeDecided = ({ home, index }: OpenPart, readIndex: LogIndex): boolean =>
-  home !== null && index <= readIndex;
 
 export function partsDelayingLookup(
   transactions: TransactionsView,
@@ -19,7 +16,7 @@ export function partsDelayingLookup(
   { kind, namespace, key }: Pick<StoredRecord, 'kind' | 'namespace' | 'key'>,
 ): OpenPart[] {
   const part = transactions.partChanging(kind, namespace, key);
-  return part !== null && mayBeDecided(part, readIndex) ? [part] : [];
+  return part !== null && part.index <= readIndex ? [part] : [];
 }
 
 /** Also applies to the snapshot of a watch. A null namespace stands for all namespaces. */
@@ -27,8 +24,7 @@ export const partsDelayingList = (
   transactions: TransactionsView,
   readIndex: LogIndex,
   namespace: string | null,
-): OpenPart[] =>
-  transactions.partsChanging(namespace).filter((part) => mayBeDecided(part, readIndex));
+): OpenPart[] => transactions.partsChanging(namespace).filter((part) => part.index <= readIndex);
 
 /**
  * Returns the index that a list must reflect once no part delays it. A part that was open at the
@@ -40,10 +36,6 @@ export const indexRequiredByList = (
   appliedIndex: LogIndex,
 ): LogIndex => (transactions.needs().length === 0 ? readIndex : appliedIndex);
 
-/**
- * A lookup of a command's outcome waits for the home's part too. A prepared command can commit
- * after its deadline, when the caller would take a missing outcome as final.
- */
 export const partsDelayingOutcome = (
   transactions: TransactionsView,
   namespace: string,
