@@ -54,6 +54,10 @@ export class LeaderCaller {
       }
       await delay(this.clock, retryMs);
     }
-    throw decisionWaitError(partition);
+    if (!this.isStopped) throw decisionWaitError(partition);
+    throw new MetadError('NO_LEADER', 'this node is stopping; retry', {
+      partition,
+      retryAfterMs: retryMs,
+    });
   }
 }
