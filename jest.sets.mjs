@@ -38,6 +38,7 @@ export const SYSTEM_ONLY = [
   'test/property/changing-kinds.spec.ts',
   'test/property/written-kinds.spec.ts',
   'test/simulation/planted-bugs.spec.ts',
+  'test/simulation/transactions.spec.ts',
 ];
 
 /** Suites that run in both sets and divide their cases with `test/fixtures/share.ts`. */
