@@ -9,6 +9,7 @@ const FORKS = [
   { incarnation: 'first', lastIndexes: [0, 10] },
   { incarnation: 'second', lastIndexes: [0, 30] },
 ];
+const RESOLVED = { forks: [{ ...FORKS[1], markerIndexes: [1, 33] }], atStart: 33 };
 
 /** Delivers a log of 40 entries. `stored` holds the database's cursors by incarnation. */
 async function deliver(stored, { forks = FORKS, atStart = 31, lowest = 0 } = {}) {
@@ -65,6 +66,8 @@ describe('event delivery', () => {
     ['a restore to before the cursor', { second: 38 }, {}, 31, 0, 0],
     ['a restore with an empty database', {}, {}, 1, 0, 1],
     ['a restore beside an unrelated cursor', { other: 25 }, {}, 1, 0, 1],
+    ['a restore that resolved parts', { second: 38 }, RESOLVED, 31, 0, 0],
+    ['a restore that resolved parts, with an empty database', {}, RESOLVED, 1, 0, 1],
     ['a restore of a trimmed log', { second: 20 }, { lowest: 25 }, 26, 5, 1],
     ['a return to an older database', { now: 5 }, { forks: [] }, 6, 0, 0],
     ['the loss of the database', {}, { forks: [] }, 32, 31, 1],

@@ -276,8 +276,8 @@ export class EventDelivery implements OnApplicationBootstrap {
 
     const isFounder = began.disks[node.self] === disk.own;
     const index = this.indexAtStart.get(partition) ?? (isFounder ? 0 : this.source.head(partition));
-    // At the first start after a restore, the log ends with the one entry that the restore added.
-    if (ends.at(-1) === index - 1) {
+    // At the first start after a restore, the log ends with the restore's marker.
+    if (forks.at(-1)?.markerIndexes?.[partition] === index || ends.at(-1) === index - 1) {
       this.logger.warn(
         { partition },
         'the database has no event cursor from before the restore, so the event handlers of the ' +

@@ -93,6 +93,16 @@ export class BackupFault extends Error {
   }
 }
 
+/**
+ * Wraps an error that occurred while reading a partition in a `BackupFault`, which reports the
+ * backup as damaged. I/O errors are returned unchanged.
+ */
+export function partitionFault(partition: number, fault: unknown): unknown {
+  if ((fault as NodeJS.ErrnoException).errno !== undefined) return fault;
+  const message = `partition ${partition} cannot be restored: ${(fault as Error).message}`;
+  return new BackupFault(message, { cause: fault });
+}
+
 /** Returns every time range to which all partitions can be restored, oldest first. */
 export function allRestorableTimeRanges({
   partitions,

@@ -17,16 +17,17 @@ import { ProgressBar } from './metactl/output/progress-bar.js';
 /** Options of `metad restore`, parsed from its arguments and environment. */
 type RestoreArgs = Pick<
   RestoreOptions,
-  'backup' | 'secret' | 'moment' | 'directory' | 'node' | 'expected' | 'cluster'
+  'backup' | 'secret' | 'moment' | 'directory' | 'node' | 'expected' | 'cluster' | 'keepsPartialTransactions'
 >;
 
 /**
- * Parses the arguments of `metad restore`: `<backup> [--at <time>]`, followed by node settings.
- * Reads METAD_BACKUP and METAD_BACKUP_SECRET as metactl does. Throws `UnknownFlagError` or
- * `ConfigurationError`.
+ * Parses the arguments of `metad restore`: `<backup> [--at <time>] [--keep-partial-transactions]`,
+ * followed by node settings. Reads METAD_BACKUP and METAD_BACKUP_SECRET as metactl does. Throws
+ * `UnknownFlagError` or `ConfigurationError`.
  */
 export function parseRestoreArgs(args: readonly string[], process: NodeJS.ProcessEnv): RestoreArgs {
-  const flags = [...args];
+  const flags = args.filter((arg) => arg !== '--keep-partial-transactions');
+  const keepsPartialTransactions = flags.length < args.length;
   const named = flags[0]?.startsWith('--') === false ? flags.shift() : undefined;
   const backup = named ?? process['METAD_BACKUP'] ?? '';
   if (backup === '') {
@@ -52,6 +53,7 @@ export function parseRestoreArgs(args: readonly string[], process: NodeJS.Proces
     node,
     expected: members.filter((member) => member !== node),
     cluster: readNonEmptyEnvVariable(environment, 'METAD_CLUSTER') ?? null,
+    ...(keepsPartialTransactions && { keepsPartialTransactions }),
   };
 }
 

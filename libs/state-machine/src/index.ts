@@ -139,6 +139,7 @@ export type {
   ResolveEntryPayload,
   StepsPrepare,
 } from './transactions/transaction-entries.js';
+export { readEntryNeeds } from './command-codec.js';
 export { findConsistentCut } from './transactions/consistent-cut.js';
 export type { AvailableLog, ConsistentCut } from './transactions/consistent-cut.js';
 export { RestoredTransactions } from './transactions/restored-transactions.js';

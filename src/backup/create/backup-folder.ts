@@ -1,5 +1,5 @@
 import { asLogIndex, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
-import { readSnapshotClock } from '@metad/state-machine';
+import { readSnapshotClock, readSnapshotNeeds } from '@metad/state-machine';
 import {
   parseArchiveFileName,
   openArchive,
@@ -10,7 +10,6 @@ import {
   parseSnapshotFileName,
   writeFileAtomically,
   SnapshotCorruption,
-  type Entry,
   type LogEntryArchive,
   type FileSystem,
   type SnapshotStore,
@@ -24,6 +23,7 @@ import {
   serializeManifestWithChecksum,
   type BackupManifest,
 } from '../manifest.js';
+import { entriesUpTo } from '../read/stores.js';
 import type { S3BackupLocation } from '../s3/s3-backup-location.js';
 import type { ClusterIdentityAndVersion } from './backup-source.js';
 import type { BackupArchiveFile } from '../span.js';
@@ -150,6 +150,12 @@ export class BackupFolder {
     return this.readSnapshot(partition, index, readSnapshotClock);
   }
 
+  /** Returns true if a snapshot depends on entries of other partitions. */
+  async hasNeeds(partition: PartitionId, index: number): Promise<boolean> {
+    if (partition === 0) return false;
+    return (await this.readSnapshot(partition, index, readSnapshotNeeds)).length > 0;
+  }
+
   /** Reads a whole snapshot to verify its checksums. Throws `BackupFault` if it is damaged. */
   verifySnapshot(partition: PartitionId, index: number): Promise<void> {
     return this.readSnapshot(partition, index, async (chunks) => {
@@ -179,19 +185,13 @@ export class BackupFolder {
 
   /** Copies the backed-up entries from `first` to `last` into one new archive file. */
   async rewriteEntries(partition: PartitionId, first: LogIndex, last: number): Promise<void> {
-    await this.archive.write(partition, upTo(this.archive.read(partition, first), last));
+    await this.archive.write(partition, entriesUpTo(this.archive.read(partition, first), last));
   }
 
-  /**
-   * Completes a backup run. Writes a manifest that lists the files in `paths`, and then deletes all
-   * other log archive and snapshot files from the backup directory.
-   */
-  async publish(
-    manifest: Omit<BackupManifest, 'files'>,
-    paths: readonly string[],
-  ): Promise<BackupManifest> {
+  /** Returns the sizes and checksums of files, as the manifest lists them. */
+  describeFiles(paths: readonly string[]): BackupManifest['files'] {
     const { fileSystem, directory } = this;
-    const files = Object.fromEntries(
+    return Object.fromEntries(
       [...paths]
         .sort()
         .map((path) => [
@@ -199,18 +199,24 @@ export class BackupFolder {
           this.known.get(path) ?? hashFile(fileSystem, `${directory}/${path}`),
         ]),
     );
-    const whole = { ...manifest, files };
-    const sealed = Buffer.from(serializeManifestWithChecksum(whole, this.options.secret));
+  }
+
+  /**
+   * Completes a backup run. Writes the manifest, and then deletes the log archive and snapshot files
+   * that it does not list.
+   */
+  async publish(manifest: BackupManifest): Promise<void> {
+    const { fileSystem, directory } = this;
+    const sealed = Buffer.from(serializeManifestWithChecksum(manifest, this.options.secret));
     for (const folder of BACKUP_FOLDERS) await fileSystem.syncDirectory(`${directory}/${folder}`);
     await writeFileAtomically(fileSystem, directory, MANIFEST_FILE_NAME, sealed);
     for (const folder of BACKUP_FOLDERS) {
       for (const name of fileSystem.list(`${directory}/${folder}`)) {
-        const isPart = Object.hasOwn(files, `${folder}/${name}`);
+        const isPart = Object.hasOwn(manifest.files, `${folder}/${name}`);
         if (!isPart && OWN_FILE_NAME.test(name))
           fileSystem.remove(`${directory}/${folder}/${name}`);
       }
     }
-    return whole;
   }
 }
 
@@ -262,13 +268,3 @@ function textOf(fileSystem: FileSystem, path: string): string | null {
   return bytes === null ? null : Buffer.from(bytes).toString('utf8');
 }
 
-async function* upTo(
-  runs: AsyncIterable<readonly Entry[]>,
-  last: number,
-): AsyncGenerator<readonly Entry[]> {
-  for await (const run of runs) {
-    const wanted = run.filter(({ index }) => index <= last);
-    if (wanted.length > 0) yield wanted;
-    if (wanted.length < run.length || wanted.at(-1)?.index === last) return;
-  }
-}

@@ -14,6 +14,7 @@ import {
   type CopiedPartition,
   type PartitionCopyOptions,
 } from './partition-copier.js';
+import { withoutUnrestorableTimes } from './restorable-times.js';
 
 export interface MakeBackupOptions
   extends BackupFolderOptions, Omit<PartitionCopyOptions, 'onEntries' | 'expiry'> {
@@ -34,6 +35,8 @@ export interface MakeBackupOptions
  * snapshot can start later than the others end, and a further pass extends the others to that time.
  */
 const passesMax = 3;
+/** Replaces `passesMax` while the logs may lack entries that a starting snapshot needs. */
+const passesForNeedsMax = 6;
 
 /**
  * Creates a backup in a directory, or updates an existing one. A backup consists of the log entries
@@ -60,10 +63,7 @@ export async function makeBackup(options: MakeBackupOptions): Promise<BackupMani
     if (expiry !== null && (await requestDueSnapshots(options, expiry, marks))) {
       marks = await markAll(source, ids);
     }
-    let pulled = await copyAll(copier, marks);
-    for (let pass = 2; pass <= passesMax && !haveCommonTime(pulled); pass += 1) {
-      pulled = await copyAll(copier, await markAll(source, ids));
-    }
+    const pulled = await copyInPasses(folder, copier, marks, () => markAll(source, ids));
     const { partitions: _all, ...facts } = await source.cluster();
     if (facts.incarnation !== cluster.incarnation) {
       const message = `cluster ${facts.cluster} was restored while this backup was being created`;
@@ -71,8 +71,10 @@ export async function makeBackup(options: MakeBackupOptions): Promise<BackupMani
     }
     const partitions = partitionsOf(pulled);
     const madeAt = new Date(clock.now()).toISOString();
-    const files = pulled.flatMap((each) => each.files);
-    const made = await folder.publish({ format: 1, ...facts, madeAt, partitions }, files);
+    const files = folder.describeFiles(pulled.flatMap((each) => each.files));
+    const copied: BackupManifest = { format: 1, ...facts, madeAt, partitions, files };
+    const made = await withoutUnrestorableTimes(copied, folder);
+    await folder.publish(made);
     await remote?.send(options.directory);
     await source.note(Date.parse(restorableTimeRange(made).until));
     const lost = folder.lostFiles();
@@ -128,10 +130,32 @@ async function requestDueSnapshots(
   return hasTaken;
 }
 
-async function copyAll(copier: PartitionCopier, marks: Marks): Promise<CopiedPartition[]> {
-  const copied: CopiedPartition[] = [];
-  for (const [partition, mark] of marks) copied.push(await copier.run(partition, mark));
-  return copied;
+/**
+ * Copies all partitions until their latest ranges can be restored together. Whatever a snapshot needs
+ * was committed before it was taken, so a pass reaches those entries if the backup had the snapshot
+ * before the pass read its marks.
+ */
+async function copyInPasses(
+  folder: BackupFolder,
+  copier: PartitionCopier,
+  firstMarks: Marks,
+  markAgain: () => Promise<Marks>,
+): Promise<CopiedPartition[]> {
+  for (let pass = 1; pass <= passesForNeedsMax; pass += 1) {
+    const copied: CopiedPartition[] = [];
+    let mayLackNeeds = false;
+    for (const [partition, mark] of pass === 1 ? firstMarks : await markAgain()) {
+      const earlierStarts = [0, ...folder.snapshotsOf(partition)];
+      const one = await copier.run(partition, mark);
+      copied.push(one);
+      mayLackNeeds ||=
+        !earlierStarts.includes(one.after) && (await folder.hasNeeds(partition, one.after));
+    }
+    if (!mayLackNeeds && (pass >= passesMax || haveCommonTime(copied))) return copied;
+  }
+  const message =
+    'the cluster deleted log entries faster than the backup could read all parts of its transactions';
+  throw new BackupFault(message, { code: 'BACKUP_INCOMPLETE' });
 }
 
 /** Returns true if there is a time to which all partitions can be restored. */
@@ -148,8 +172,8 @@ function haveCommonTime(copied: readonly CopiedPartition[]): boolean {
 function partitionsOf(pulled: readonly CopiedPartition[]): BackedUpPartition[] {
   const began = pulled.find(({ about }) => about.partition === 0)?.about.from ?? '';
   return pulled
-    .map(({ about, isWhole }) =>
-      isWhole && began !== '' && began < about.from ? { ...about, from: began } : about,
+    .map(({ about, after }) =>
+      after === 0 && began !== '' && began < about.from ? { ...about, from: began } : about,
     )
     .sort((a, b) => a.partition - b.partition);
 }

@@ -17,8 +17,8 @@ import {
 
 export interface CopiedPartition {
   readonly about: BackedUpPartition;
-  /** True if the backup contains the partition's log from the very first entry. */
-  readonly isWhole: boolean;
+  /** Index of the snapshot at which the latest range begins, or 0 if it has the whole log. */
+  readonly after: number;
   /**
    * True if the cluster had deleted entries that the backup lacked, so that the backup of the
    * partition begins again at a snapshot.
@@ -355,7 +355,7 @@ export class PartitionCopier {
         ? held.filter((index) => index >= after)
         : selectSnapshotsToKeep(held, after);
     return {
-      isWhole: after === 0,
+      after,
       about: { partition, last, from, until: new Date(time).toISOString() },
       files: [
         ...files.map(({ path }) => path),

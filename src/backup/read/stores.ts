@@ -4,6 +4,7 @@ import {
   openArchive,
   openSnapshotStore,
   realFileSystem,
+  type Entry,
   type LogEntryArchive,
   type FileSystem,
   type SnapshotStore,
@@ -44,4 +45,16 @@ export function openBackupStores(
     archive: openArchive({ ...where, clock, retention: 'keep' }),
     snapshots: openSnapshotStore(where),
   };
+}
+
+/** Yields the entries up to index `last`, and reads no further. */
+export async function* entriesUpTo(
+  runs: AsyncIterable<readonly Entry[]>,
+  last: number,
+): AsyncGenerator<readonly Entry[]> {
+  for await (const run of runs) {
+    const wanted = run.filter(({ index }) => index <= last);
+    if (wanted.length > 0) yield wanted;
+    if (wanted.length < run.length || wanted.at(-1)?.index === last) return;
+  }
 }

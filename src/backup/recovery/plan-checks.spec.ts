@@ -43,14 +43,14 @@ describe('the search for writes since a plan', () => {
       node === 'n2' && from >= firstIndex ? entries.slice(from - 6, from - 4) : [];
     return findWrittenPartitions(plan, [follower, leader], read, () => copied);
   }
-  const own = [undefined, 'digest', 'retain', 'expiry', 'kinds', 'system'];
+  const own = [undefined, 'digest', 'retain', 'expiry', 'kinds', 'system', 'resolve', 'forget'];
 
   it("ignores the cluster's own entries, and commands that the plan includes", async () => {
     expect(await search(['command', ...own])).toEqual([]);
     expect(await search(own, { term: 3 })).toEqual([]);
   });
 
-  it.each(['command', 'renewals', 'erase'])('finds an entry of type %s', async (type) => {
+  it.each(['command', 'prepare', 'renewals', 'erase'])('finds an entry of type %s', async (type) => {
     expect(await search([...own, type])).toEqual([1]);
   });
 

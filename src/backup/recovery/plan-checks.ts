@@ -19,7 +19,7 @@ export type ReadEntrySummaries = (
   from: number,
 ) => Promise<readonly LogEntrySummary[]>;
 
-const CLIENT_ENTRY_TYPES = ['command', 'renewals', 'erase'];
+const CLIENT_ENTRY_TYPES = ['command', 'prepare', 'renewals', 'erase'];
 
 /** Returns true if `current` recovers the same cluster as `accepted`, from logs that are no older. */
 export function coversPlan(current: RecoveryPlan, accepted: RecoveryPlan): boolean {

@@ -1,22 +1,18 @@
-import { asLogIndex, asRaftTerm, type LogTime, type PartitionId } from '@metad/foundation';
+import type { LogTime, PartitionId } from '@metad/foundation';
 import {
   encodeJsonLogEntry,
   FEATURE_LEVELS,
-  initialPartitionReplicas,
+  type LogEntryHeaderFields,
   type SystemCommand,
   type SystemState,
 } from '@metad/state-machine';
 import type { DynamicKindSet } from '@metad/kinds/rules';
 import type {
   DiskIdsByNode,
-  Entry,
   NodeWriteAheadLog,
   SnapshotMeta,
-  StateMachine,
 } from '@metad/raft';
-import type { LogAndSnapshotStores } from '../read/stores.js';
 import { CLOCK_ERROR_MS_MAX } from './incarnation-id.js';
-import type { LastLogEntryPosition } from './replayed-partition.js';
 import { RestoreRefused } from './restore-time.js';
 
 /**
@@ -106,44 +102,9 @@ export class RestoreMarkerEntryEncoder {
    * Timestamp for the log entries that a restore appends. The monotonic clock reading is 0, because
    * no running leader wrote these entries.
    */
-  private get stamp() {
+  get stamp(): LogEntryHeaderFields {
     return { time: this.now, monotonic: 0, level: FEATURE_LEVELS.length };
   }
-}
-
-interface IncarnationTarget {
-  readonly partition: PartitionId;
-  readonly end: LastLogEntryPosition;
-  /** Data directory ids of the nodes that may vote in the restored cluster, keyed by node name. */
-  readonly disks: DiskIdsByNode;
-  readonly to: LogAndSnapshotStores;
-}
-
-/**
- * Finishes restoring a partition. Appends a restore marker entry to the partition's log, in a new
- * Raft term, and then writes a snapshot that includes the marker. Nodes that join later install
- * this snapshot, so they never act on the state from before the restore. Returns the snapshot's
- * metadata; the new log starts directly after the snapshot.
- */
-export async function writeRestoreMarkerAndSnapshot(
-  machine: StateMachine,
-  data: Uint8Array,
-  { partition, end, disks, to }: IncarnationTarget,
-): Promise<SnapshotMeta> {
-  const place = { index: asLogIndex(end.index + 1), term: asRaftTerm(end.term + 1) };
-  const entry: Entry = { ...place, kind: 'command', data, change: null };
-  await to.archive.write(partition, only([entry]));
-  machine.apply(entry, undefined);
-  const conf = { votersOutgoing: [], learnersNext: [], autoLeave: false };
-  const meta = { ...place, conf: { ...initialPartitionReplicas({ disks }, partition), ...conf } };
-  const image = machine.capture();
-  await to.snapshots.write(partition, meta, image.chunks());
-  image.release();
-  return meta;
-}
-
-async function* only<T>(item: T): AsyncGenerator<T> {
-  yield item;
 }
 
 /**

@@ -1,28 +1,30 @@
 import { asLogIndex, asPartitionId, type LogTime, type PartitionId } from '@metad/foundation';
 import { hasSameJsonContent, type StoredRecord } from '@metad/eventsourcing';
-import { PartitionStateMachine, SystemStateMachine, type SystemState } from '@metad/state-machine';
+import { encodeJsonLogEntry, findConsistentCut, PartitionStateMachine, RestoredTransactions, SystemStateMachine, type AvailableLog, type ConsistentCut, type SystemState } from '@metad/state-machine';
 import type { KindRegistry } from '@metad/kinds/rules';
-import type { DiskIdsByNode, SnapshotMeta, StateMachine } from '@metad/raft';
-import { BackupFault, type BackupManifest } from '../manifest.js';
+import type { DiskIdsByNode, SnapshotMeta } from '@metad/raft';
+import { BackupFault, partitionFault, type BackupManifest } from '../manifest.js';
+import { describeLosses, describeMissingEntry, openBackedUpLog, openUserLogs } from '../read/backup-cut.js';
 import { findBackedUpLogRange, type BackedUpLogRange } from '../read/history.js';
 import type { LogAndSnapshotStores } from '../read/stores.js';
 import {
-  writeRestoreMarkerAndSnapshot,
   RestoreMarkerEntryEncoder,
   buildBeginIncarnationCommand,
 } from './begin-incarnation.js';
 import { createIncarnationId, incarnationStartTime } from './incarnation-id.js';
-import { latestRestorableTime, RestoreRefused } from './restore-time.js';
-import { replayPartition, type LastLogEntryPosition } from './replayed-partition.js';
+import { OverruledDecisions } from './overruled-decisions.js';
+import { PartialTransactions } from './partial-transactions.js';
+import { recomputeClaims } from './recompute-claims.js';
+import { isBeyondCutoff, latestRestorableTime, RestoreRefused, type RestoreCutoff } from './restore-time.js';
+import { replayPartition, type LastLogEntryPosition, type ReplayTarget } from './replayed-partition.js';
 import { RestoredKindsResolver } from './restored-kinds-resolver.js';
+import { RestoredLog } from './restored-log.js';
 
 const SYSTEM = asPartitionId(0);
 
-export interface ClusterRestorerOptions {
-  /** Time to restore to, or null to restore everything in the backup. */
-  readonly moment: LogTime | null;
-  /** Highest generation of the dynamic kinds to restore. Only `retryUntilKindsAgree` sets it. */
-  readonly generationMax?: number | null;
+export interface ClusterRestorerOptions extends RestoreCutoff {
+  /** True to shorten no log, even if a transaction is then restored only in part. */
+  readonly keepsPartialTransactions?: boolean;
   /**
    * Name of the restored cluster, or null to keep the original name. A different name creates a
    * copy of the cluster.
@@ -51,8 +53,8 @@ export interface ClusterRestorerOptions {
 }
 
 /**
- * Restores all partitions to a point in time. They are processed in turn, so only one partition's
- * records are in memory.
+ * Restores all partitions to a point in time. They are processed in turn, and a partition stays in
+ * memory only if it depends on the others, as it does with an open part of a transaction.
  */
 export class ClusterRestorer {
   /**
@@ -64,7 +66,9 @@ export class ClusterRestorer {
   records = 0;
   /** The longest time to live of a lock or an owner's lease in the replayed entries and records. */
   longestLeaseMs = 0;
-  notes: readonly string[] = [];
+  notes: string[] = [];
+  /** The index of the last entry that each partition took from the backup. */
+  private readonly lastIndexes: number[] = [];
   private readonly startedAt: number;
   private readonly first: RestoreMarkerEntryEncoder;
   private readonly histories: ReadonlyMap<PartitionId, BackedUpLogRange>;
@@ -92,7 +96,8 @@ export class ClusterRestorer {
   async run(): Promise<SystemState> {
     const { options, disks, manifest } = this;
     const system = new SystemStateMachine(() => undefined);
-    const end = await this.replay(system, SYSTEM);
+    const systemLog = await openBackedUpLog(manifest, this.stores.from, SYSTEM, options.moment);
+    const end = await this.replay(system, SYSTEM, await this.findCut([systemLog]));
     const state = system.state();
     if (state === null)
       throw new RestoreRefused('the cluster had not been initialized at the requested time');
@@ -100,37 +105,88 @@ export class ClusterRestorer {
     checkCluster(state, manifest, program.fingerprint);
     const { snapshots } = this.stores.to;
     const resolver = new RestoredKindsResolver(state.kinds, program.registry, snapshots);
-    for (const partition of this.histories.keys()) {
-      if (partition !== SYSTEM) resolver.add(partition, await this.restoreUsers(partition));
-    }
+    await this.restoreUsers(resolver);
     const kinds = await resolver.resolve();
-    this.notes = resolver.notes;
+    this.notes.push(...resolver.notes);
     const clusterId = options.cluster ?? manifest.clusterId;
     const incarnation = createIncarnationId(manifest, state, clusterId, this.startedAt);
     const after = { incarnation, clusterId, disks, expected, kinds, rules: program.fingerprint };
-    const lastIndexes = [end.index, ...[...this.begun.values()].map(({ index }) => index - 1)];
+    const { lastIndexes } = this;
+    const markerIndexes = lastIndexes.map((last, at) => this.begun.get(asPartitionId(at))?.index ?? last + 1);
+    const hasAddedEntries = lastIndexes.some((last, at) => markerIndexes[at] !== last + 1);
     // A lossless restore migrates release 0.1, which has no event delivery to continue.
     const command = {
       ...buildBeginIncarnationCommand(state, after),
       ...(!options.isLossless && { lastIndexes }),
+      ...(hasAddedEntries && { markerIndexes }),
     };
-    await this.begin(system, SYSTEM, end, this.first.ofSystem(command));
+    await this.begin(new RestoredLog(SYSTEM, system, end), this.first.ofSystem(command));
     return system.state() ?? state;
   }
 
-  private async restoreUsers(partition: PartitionId): Promise<PartitionStateMachine> {
+  private findCut(logs: readonly AvailableLog[]): Promise<ConsistentCut> {
+    return findConsistentCut(
+      logs.map((log) => ({
+        ...log,
+        isUnwanted: (entry) => isBeyondCutoff(this.options, log.partition, entry),
+      })),
+    );
+  }
+
+  private async restoreUsers(resolver: RestoredKindsResolver): Promise<void> {
+    const { moment, keepsPartialTransactions } = this.options;
+    const cut = await this.findCut(await openUserLogs(this.manifest, this.stores.from, moment));
+    const transactions = new RestoredTransactions();
+    const partial = keepsPartialTransactions ? new PartialTransactions(cut, transactions) : null;
+    if (partial === null && cut.missing !== null) {
+      throw new RestoreRefused(
+        `${describeMissingEntry(cut.missing)}: use another backup or time, or --keep-partial-transactions`,
+      );
+    }
+
+    const waiting: UserLog[] = [];
+    for (const partition of cut.logs.keys()) {
+      const log = await this.replayUser(partition, cut, partial);
+      transactions.add(partition, log.machine.transactions);
+      if (partial !== null || log.machine.transactions.openPartCount > 0) waiting.push(log);
+      else await this.finishUser(log, resolver);
+    }
+    const overruled = transactions.unfulfillableDecisions().map(({ decision }) => decision);
+    if (partial === null && overruled.length > 0) throw new OverruledDecisions(overruled);
+
+    // Parts are resolved before the marker, so that the owners in their records get new fences too.
+    const { stamp } = this.first;
+    for (const log of waiting) {
+      for (const resolution of transactions.resolutionsOf(log.partition))
+        log.append(encodeJsonLogEntry('resolve', stamp, resolution));
+    }
+    this.notes =
+      partial === null ? describeLosses(cut) : [...partial.describe(), ...recomputeClaims(waiting, stamp)];
+    for (const log of waiting) await this.finishUser(log, resolver);
+  }
+
+  private async replayUser(
+    partition: PartitionId,
+    cut: ConsistentCut,
+    partial: PartialTransactions | null,
+  ): Promise<UserLog> {
     const { registry } = this.options.program;
     const machine = new PartitionStateMachine({
       partition,
       registry,
       sink: ({ changes }) => changes.forEach(({ before }) => this.recordLease(before)),
     });
-    const end = await this.replay(machine, partition);
+    const end = await this.replay(partial?.observe(partition, machine) ?? machine, partition, cut);
     await this.copyBase(partition, machine.horizon().index);
-    await this.begin(machine, partition, end, this.first.ofUsers(this.options.isLossless));
+    return new RestoredLog(partition, machine, end);
+  }
+
+  private async finishUser(log: UserLog, resolver: RestoredKindsResolver): Promise<void> {
+    const { partition, machine } = log;
+    await this.begin(log, this.first.ofUsers(this.options.isLossless));
     this.records += machine.records.size;
     for (const record of machine.records.records()) this.recordLease(record);
-    return machine;
+    resolver.add(partition, machine);
   }
 
   private recordLease(record: StoredRecord | null): void {
@@ -151,51 +207,42 @@ export class ClusterRestorer {
   }
 
   private async replay(
-    machine: StateMachine,
+    machine: ReplayTarget,
     partition: PartitionId,
+    cut: ConsistentCut,
   ): Promise<LastLogEntryPosition> {
     const { stores, steps, stepsMax } = this;
-    const { onReplayed, moment, generationMax = null } = this.options;
+    const { onReplayed, keepsPartialTransactions } = this.options;
     const history = this.histories.get(partition) ?? NO_HISTORY;
-    const onProgress = (done: number): void => onReplayed((this.steps += done), stepsMax);
-    const options = { partition, history, moment, generationMax, ...stores, onProgress };
-    const end = await replayPartition(machine, options).catch((fault: unknown) => {
-      throw faultOf(partition, fault);
+    const { limit = 0, end: consistentEnd = 0 } = cut.logs.get(partition) ?? {};
+    const end = await replayPartition(machine, {
+      ...stores,
+      partition,
+      after: history.after,
+      last: keepsPartialTransactions ? limit : consistentEnd,
+      // A later snapshot would hide the entries of partial transactions.
+      snapshotIndexMax: consistentEnd,
+      onProgress: (done) => onReplayed((this.steps += done), stepsMax),
+    }).catch((fault: unknown) => {
+      throw partitionFault(partition, fault);
     });
+    this.lastIndexes[partition] = end.index;
     // Advance the progress count to the end of this partition. Some entries were never counted,
     // because a snapshot covers them or they are later than the restore time.
     this.steps = steps + stepsOf(history);
     return end;
   }
 
-  private async begin(
-    machine: StateMachine,
-    partition: PartitionId,
-    end: LastLogEntryPosition,
-    data: Uint8Array,
-  ): Promise<void> {
-    const { disks } = this;
-    const { to } = this.stores;
-    this.begun.set(
-      partition,
-      await writeRestoreMarkerAndSnapshot(machine, data, { partition, end, disks, to }),
-    );
+  private async begin(log: RestoredLog, marker: Uint8Array): Promise<void> {
+    this.begun.set(log.partition, await log.finish(marker, this.disks, this.stores.to));
   }
 }
+
+type UserLog = RestoredLog<PartitionStateMachine>;
 
 const NO_HISTORY: BackedUpLogRange = { after: 0, last: 0, snapshots: [] };
 
 const stepsOf = ({ after, last }: BackedUpLogRange): number => 2 * (last - after);
-
-/**
- * Wraps an error that occurred while restoring a partition in a `BackupFault`, which reports the
- * backup as damaged. I/O errors are returned unchanged.
- */
-function faultOf(partition: PartitionId, fault: unknown): unknown {
-  if ((fault as NodeJS.ErrnoException).errno !== undefined) return fault;
-  const message = `partition ${partition} cannot be restored: ${(fault as Error).message}`;
-  return new BackupFault(message, { cause: fault });
-}
 
 /**
  * Throws unless the backup contains every partition, and this binary defines the same

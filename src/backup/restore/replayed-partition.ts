@@ -1,8 +1,6 @@
 import { asLogIndex, asRaftTerm, type PartitionId } from '@metad/foundation';
 import { replayLog, type Entry, type LogEntryArchive, type StateMachine } from '@metad/raft';
-import type { BackedUpLogRange } from '../read/history.js';
-import type { LogAndSnapshotStores } from '../read/stores.js';
-import { entriesBeforeCutoff, type RestoreCutoff } from './restore-time.js';
+import { entriesUpTo, type LogAndSnapshotStores } from '../read/stores.js';
 
 /**
  * Maximum number of log entries per restored archive file, the same as on a running node. Files are
@@ -10,9 +8,13 @@ import { entriesBeforeCutoff, type RestoreCutoff } from './restore-time.js';
  */
 const fileEntriesMax = 10_000;
 
-export interface PartitionReplayOptions extends Omit<RestoreCutoff, 'last'> {
+export interface PartitionReplayOptions {
   readonly partition: PartitionId;
-  readonly history: BackedUpLogRange;
+  /** The entries from `after + 1` to `last` are restored. */
+  readonly after: number;
+  readonly last: number;
+  /** The replay begins at the newest snapshot up to this index. */
+  readonly snapshotIndexMax: number;
   readonly from: LogAndSnapshotStores;
   readonly to: LogAndSnapshotStores;
   /**
@@ -22,6 +24,8 @@ export interface PartitionReplayOptions extends Omit<RestoreCutoff, 'last'> {
   readonly onProgress: (entries: number) => void;
 }
 
+export type ReplayTarget = Pick<StateMachine, 'apply' | 'appliedIndex' | 'restore'>;
+
 /** Index and term of the last entry of a log. */
 export type LastLogEntryPosition = Pick<Entry, 'index' | 'term'>;
 
@@ -30,12 +34,12 @@ export type LastLogEntryPosition = Pick<Entry, 'index' | 'term'>;
  * machine. Also copies the log entries up to that time into the new data directory.
  */
 export async function replayPartition(
-  machine: StateMachine,
+  machine: ReplayTarget,
   options: PartitionReplayOptions,
 ): Promise<LastLogEntryPosition> {
   const { partition, from, to, onProgress } = options;
   const end = await copyEntries(options);
-  const meta = from.snapshots.newestUpTo(partition, end.index)?.meta ?? null;
+  const meta = from.snapshots.newestUpTo(partition, asLogIndex(options.snapshotIndexMax))?.meta ?? null;
   const last = await replayLog(machine, {
     snapshot: meta && { meta, chunks: from.snapshots.read(partition, meta.index) },
     read: (first) => to.archive.read(partition, first),
@@ -46,12 +50,11 @@ export async function replayPartition(
 }
 
 async function copyEntries(options: PartitionReplayOptions): Promise<LastLogEntryPosition> {
-  const { partition, history, moment, generationMax, from, to, onProgress } = options;
-  const { after, last } = history;
+  const { partition, after, last, from, to, onProgress } = options;
   let end: LastLogEntryPosition = { index: asLogIndex(after), term: asRaftTerm(0) };
   if (after === last) return end;
   const entries = from.archive.read(partition, asLogIndex(after + 1));
-  const runs = entriesBeforeCutoff({ last: asLogIndex(last), moment, generationMax }, entries);
+  const runs = entriesUpTo(entries, last);
   await writeArchiveFiles(to.archive, partition, runs, (run) => {
     end = run.at(-1) ?? end;
     onProgress(run.length);

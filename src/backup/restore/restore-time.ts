@@ -1,6 +1,6 @@
-import type { LogIndex, LogTime } from '@metad/foundation';
+import type { LogTime, PartitionId } from '@metad/foundation';
 import type { DynamicKindsDiff } from '@metad/kinds/rules';
-import { decodeStateMachineEntry, type SystemCommand } from '@metad/state-machine';
+import { decodeStateMachineEntry, readEntryTime, type EntryReference, type SystemCommand } from '@metad/state-machine';
 import { formatIsoTime, parseIsoTime } from '@metad/eventsourcing';
 import type { Entry } from '@metad/raft';
 import { allRestorableTimeRanges, restorableTimeRange, type BackupManifest } from '../manifest.js';
@@ -18,11 +18,12 @@ export class RestoreRefused extends Error {
  * entry that exceeds any of these limits.
  */
 export interface RestoreCutoff {
-  readonly last: LogIndex;
   /** Latest entry timestamp to restore, or null for no time limit. */
   readonly moment: LogTime | null;
-  /** Highest generation of the dynamic kinds to restore, or null for no limit. */
-  readonly generationMax: number | null;
+  /** Highest generation of the dynamic kinds to restore. Only `retryUntilKindsAgree` sets it. */
+  readonly generationMax?: number | null;
+  /** Entries that must not be restored. Only `retryWithoutOverruledDecisions` sets them. */
+  readonly overruled?: readonly EntryReference[];
 }
 
 /** Returns the latest time to which all partitions can be restored. */
@@ -57,20 +58,13 @@ function kindsGenerationOf(data: Uint8Array): number {
   return command.type === 'BeginIncarnation' ? (command.kinds?.generation ?? 0) : 0;
 }
 
-/** Yields the log entries that precede the restore cutoff. */
-export async function* entriesBeforeCutoff(
-  { last, moment, generationMax }: RestoreCutoff,
-  runs: AsyncIterable<readonly Entry[]>,
-): AsyncGenerator<readonly Entry[]> {
-  const isBeyond = ({ index, kind, data }: Entry): boolean => {
-    if (index > last) return true;
-    if (kind !== 'command') return false;
-    if (moment !== null && decodeStateMachineEntry(data, false).time > moment) return true;
-    return generationMax !== null && kindsGenerationOf(data) > generationMax;
-  };
-  for await (const run of runs) {
-    const end = run.findIndex(isBeyond);
-    if (end !== 0) yield end < 0 ? run : run.slice(0, end);
-    if (end >= 0 || run.at(-1)?.index === last) return;
-  }
+export function isBeyondCutoff(
+  { moment, generationMax = null, overruled }: RestoreCutoff,
+  partition: PartitionId,
+  { index, kind, data }: Entry,
+): boolean {
+  if (kind !== 'command') return false;
+  if (moment !== null && readEntryTime(data) > moment) return true;
+  if (overruled?.some((one) => one.partition === partition && one.index === index)) return true;
+  return generationMax !== null && kindsGenerationOf(data) > generationMax;
 }

@@ -7,6 +7,7 @@ import { initializeRestoredLogs } from './begin-incarnation.js';
 import { checkRestoreTime } from './restore-time.js';
 import { checkRestoreTarget, createDataDirectory } from './new-directory.js';
 import { ClusterRestorer, type ClusterRestorerOptions } from './cluster-restorer.js';
+import { retryWithoutOverruledDecisions } from './overruled-decisions.js';
 import { retryUntilKindsAgree } from './restored-kinds-resolver.js';
 
 export interface RestoreOptions extends ClusterRestorerOptions {
@@ -32,7 +33,7 @@ export interface RestoreResult {
   readonly moment: LogTime;
   /** See `ClusterRestorer.longestLeaseMs`. */
   readonly longestLeaseMs: number;
-  /** Messages for the operator about changes to kinds that the restore has cancelled. */
+  /** Messages for the operator about transactions, dropped entries and cancelled changes to kinds. */
   readonly notes: readonly string[];
 }
 
@@ -50,9 +51,9 @@ export async function restoreDataDirectoryFromBackup(
   return readBackup(backup, { secret, onProgress: onChecked }, (opened) => {
     if (moment !== null) checkRestoreTime(opened.manifest, moment);
     return retryUntilKindsAgree((generationMax) =>
-      createDataDirectory(directory, (work) =>
-        fillDataDirectory(work, opened, { ...options, generationMax }),
-      ),
+retryWithoutOverruledDecisions((overruled) => createDataDirectory(directory, (work) =>
+        fillDataDirectory(work, opened, { ...options, generationMax, overruled }),
+      )),
     );
   });
 }

@@ -43,9 +43,9 @@ export function beginClusterIncarnation(
   // copy therefore gets no earlier ids, which keeps it from taking over the original's tables.
   const isCopy = clusterId !== state.clusterId;
   const former = [...(state.former ?? []), from].slice(-formerMax);
-  const { lastIndexes } = command;
-  const forks =
-    lastIndexes && [...(state.forks ?? []), { incarnation: from, lastIndexes }].slice(-formerMax);
+  const { lastIndexes, markerIndexes } = command;
+  const fork = lastIndexes && { incarnation: from, lastIndexes, ...(markerIndexes && { markerIndexes }) };
+  const forks = fork && [...(state.forks ?? []), fork].slice(-formerMax);
   // The restored nodes hold every partition, whatever the replication factor at bootstrap was.
   const { replicas: _replicas, zones: _zones, ...formerBegan } = state.began;
   const began = { ...formerBegan, disks };

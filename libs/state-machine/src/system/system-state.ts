@@ -27,6 +27,8 @@ export interface SystemState {
   readonly forks?: readonly {
     readonly incarnation: string;
     readonly lastIndexes: readonly number[];
+    /** The last index that the restore wrote. Absent if it added only one entry to each log. */
+    readonly markerIndexes?: readonly number[];
   }[];
   /**
    * The cluster's feature level, a version number that enables new behaviour and data formats. See
@@ -193,6 +195,7 @@ export type SystemCommand =
       readonly type: 'BeginIncarnation';
       /** The last restored log index by partition number. Written from feature level 4 on. */
       readonly lastIndexes?: readonly number[];
+      readonly markerIndexes?: readonly number[];
       /** The cluster's incarnation id before the restore or forced recovery. */
       readonly from: string;
       readonly incarnation: string;

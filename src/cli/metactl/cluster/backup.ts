@@ -50,7 +50,7 @@ const CREATE_FLAGS = {
 const followEveryMs = 10_000;
 
 /** Reads the secret that signs new backups and authenticates existing ones. */
-const readBackupSecret = () => ({ secret: process.env['METAD_BACKUP_SECRET'] ?? '' });
+export const readBackupSecret = () => ({ secret: process.env['METAD_BACKUP_SECRET'] ?? '' });
 
 interface BackupSettings {
   readonly node?: string;

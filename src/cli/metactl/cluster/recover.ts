@@ -1,4 +1,6 @@
+import { systemClock } from '@metad/client';
 import { MetadError } from '@metad/contract';
+import { TRANSACTION_FEATURE_LEVEL } from '@metad/kinds/rules';
 import { BackupFault } from '../../../backup/manifest.js';
 import {
   describeMissingReplicas,
@@ -19,8 +21,10 @@ import {
   type LogEntrySummary,
   type ReadEntrySummaries,
 } from '../../../backup/recovery/plan-checks.js';
+import { describeRestoreLosses } from '../../../backup/recovery/restore-losses.js';
 import { findBackedUpLogRange } from '../../../backup/read/history.js';
 import { readManifest } from '../../../backup/read/open-backup.js';
+import { resolveStagingDirectory } from '../../../backup/s3/s3-backup-location.js';
 import { readJsonFile } from '../../../files/json-file.js';
 import { FILE_BYTES_MAX } from '../../../files/text-file.js';
 import { UsageError } from '../../errors.js';
@@ -28,7 +32,7 @@ import { subcommandWithRequestTimeout, subcommandWithClusterConnection } from '.
 import { stringFlag, booleanFlag } from '../flags.js';
 import { fieldColumn, fieldColumns } from '../output/table.js';
 import { nodeRepliesToTableRows, type MetactlSession } from '../session/metactl-session.js';
-import { backUpWithProgress } from './backup.js';
+import { backUpWithProgress, readBackupSecret } from './backup.js';
 
 const node = stringFlag(
   '<name>',
@@ -50,6 +54,7 @@ async function describeCluster(session: MetactlSession, by = '_any') {
   const reply = await session.admin(by, 'backup', 'cluster', { unconfirmed: true });
   return {
     about: { cluster: String(reply['cluster']), incarnation: String(reply['incarnation']) },
+    featureLevel: Number(reply['featureLevel']),
     members: reply['members'] as readonly string[],
     partitions: reply['partitions'] as readonly ClusterPartition[],
   };
@@ -112,8 +117,8 @@ async function planFor(
   session: MetactlSession,
   dead: readonly string[],
   by: string | undefined,
-): Promise<{ plan: RecoveryPlan; reports: readonly SurvivingReplicaStatus[] }> {
-  const { about, members, partitions } = await describeCluster(session, by);
+): Promise<{ plan: RecoveryPlan; reports: readonly SurvivingReplicaStatus[]; featureLevel: number }> {
+  const { about, featureLevel, members, partitions } = await describeCluster(session, by);
   try {
     const reports = await survey(session, by);
     const known = new Set([...members, ...reports.flatMap(({ voters }) => voters)]);
@@ -140,7 +145,7 @@ async function planFor(
           'Those replicas lack all commands since the move, so a backup may be more recent.',
       );
     }
-    return { plan, reports };
+    return { plan, reports, featureLevel };
   } catch (error) {
     if (error instanceof NoRecovery) throw new UsageError(error.message);
     throw error;
@@ -152,8 +157,14 @@ export const printRecoveryPlan = subcommandWithRequestTimeout(
   PLANNING,
   async (session, { dead = '', ...values }) => {
     const names = dead.split(',').filter((name) => name !== '');
-    const { plan } = await planFor(session, names, values.node);
+    const { plan, featureLevel } = await planFor(session, names, values.node);
     session.printer.value(plan);
+    if (featureLevel >= TRANSACTION_FEATURE_LEVEL) {
+      session.printer.note(
+        'If a surviving log lacks part of a transaction, the other partitions also lose all commands from that ' +
+          'transaction on, even if they have a majority. recover apply prints those losses and does not change the cluster.',
+      );
+    }
     session.printer.note(
       'Acknowledged commands that only the lost nodes had stored will be lost. The plan shows the last ' +
         'surviving entry of each partition. To proceed, run: metactl recover apply <plan> <folder> --i-accept-loss',
@@ -223,6 +234,8 @@ export const applyRecoveryPlan = subcommandWithClusterConnection(
           'policy has removed it, their earlier history exists only in PostgreSQL and in older backups, so keep both. The restored cluster preserves those rows.',
       );
     }
+    const { directory } = resolveStagingDirectory(place, readBackupSecret().secret);
+    for (const line of await describeRestoreLosses({ directory, manifest }, systemClock)) printer.note(line);
     const [first = ''] = [...new Set(survivors.values())].sort();
     printer.text(
       `Backed up cluster ${now.cluster} from its remaining nodes to ${place}. Stop all nodes before you restore this backup.`,

@@ -1,0 +1,55 @@
+import { asLogIndex, asRaftTerm, type PartitionId } from '@metad/foundation';
+import type { DiskIdsByNode, Entry, SnapshotMeta, StateMachine } from '@metad/raft';
+import { initialPartitionReplicas } from '@metad/state-machine';
+import type { LogAndSnapshotStores } from '../read/stores.js';
+import type { LastLogEntryPosition } from './replayed-partition.js';
+
+/** A replayed partition, to which the restore appends its own entries in a new Raft term. */
+export class RestoredLog<Machine extends StateMachine = StateMachine> {
+  private readonly appended: Entry[] = [];
+
+  constructor(
+    readonly partition: PartitionId,
+    readonly machine: Machine,
+    /** The last entry that was taken from the backup. */
+    private readonly end: LastLogEntryPosition,
+  ) {}
+
+  /** The position of the next appended entry. */
+  get next(): LastLogEntryPosition {
+    const { index, term } = this.end;
+    return { index: asLogIndex(index + this.appended.length + 1), term: asRaftTerm(term + 1) };
+  }
+
+  /** Appends and applies an entry, and returns the state machine's result. */
+  append(data: Uint8Array): unknown {
+    const entry: Entry = { ...this.next, kind: 'command', data, change: null };
+    this.appended.push(entry);
+    return this.machine.apply(entry, undefined);
+  }
+
+  /**
+   * Appends the restore marker, and writes the appended entries and a snapshot that includes them.
+   * Nodes that join later install this snapshot, so they never act on the state from before the
+   * restore. `disks` names the nodes that may vote. The new log starts directly after the snapshot.
+   */
+  async finish(
+    marker: Uint8Array,
+    disks: DiskIdsByNode,
+    to: LogAndSnapshotStores,
+  ): Promise<SnapshotMeta> {
+    const { partition, next } = this;
+    this.append(marker);
+    await to.archive.write(partition, only(this.appended));
+    const conf = { votersOutgoing: [], learnersNext: [], autoLeave: false };
+    const meta = { ...next, conf: { ...initialPartitionReplicas({ disks }, partition), ...conf } };
+    const snapshot = this.machine.capture();
+    await to.snapshots.write(partition, meta, snapshot.chunks());
+    snapshot.release();
+    return meta;
+  }
+}
+
+async function* only<T>(item: T): AsyncGenerator<T> {
+  yield item;
+}
