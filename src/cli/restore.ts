@@ -17,7 +17,14 @@ import { ProgressBar } from './metactl/output/progress-bar.js';
 /** Options of `metad restore`, parsed from its arguments and environment. */
 type RestoreArgs = Pick<
   RestoreOptions,
-  'backup' | 'secret' | 'moment' | 'directory' | 'node' | 'expected' | 'cluster' | 'keepsPartialTransactions'
+  | 'backup'
+  | 'secret'
+  | 'moment'
+  | 'directory'
+  | 'node'
+  | 'expected'
+  | 'cluster'
+  | 'keepsPartialTransactions'
 >;
 
 /**

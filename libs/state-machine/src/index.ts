@@ -119,7 +119,7 @@ export { retentionPolicyOf } from './system/retention-rules.js';
 export { DEFAULT_STATE_MACHINE_SETTINGS } from './machine-settings.js';
 export type { CommandOutcome, DryRunResult, RejectedCommandOutcome } from './outcome.js';
 export { hashRequest } from './deduplication/repeated-command.js';
-export { claimRouting, sumClaimChanges } from './transactions/claims.js';
+export { claimChangesOf, claimRouting, sumClaimChanges } from './transactions/claims.js';
 export type { ClaimChange } from './transactions/claims.js';
 export {
   abortPart,

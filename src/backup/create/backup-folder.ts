@@ -267,4 +267,3 @@ function textOf(fileSystem: FileSystem, path: string): string | null {
   const bytes = readWholeFile(fileSystem, path);
   return bytes === null ? null : Buffer.from(bytes).toString('utf8');
 }
-

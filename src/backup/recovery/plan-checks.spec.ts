@@ -50,9 +50,12 @@ describe('the search for writes since a plan', () => {
     expect(await search(own, { term: 3 })).toEqual([]);
   });
 
-  it.each(['command', 'prepare', 'renewals', 'erase'])('finds an entry of type %s', async (type) => {
-    expect(await search([...own, type])).toEqual([1]);
-  });
+  it.each(['command', 'prepare', 'renewals', 'erase'])(
+    'finds an entry of type %s',
+    async (type) => {
+      expect(await search([...own, type])).toEqual([1]);
+    },
+  );
 
   it('finds a command that replaced an uncommitted entry', async () => {
     expect(await search(['command'], { term: 3 })).toEqual([1]);

@@ -7,11 +7,7 @@ import {
   type SystemState,
 } from '@metad/state-machine';
 import type { DynamicKindSet } from '@metad/kinds/rules';
-import type {
-  DiskIdsByNode,
-  NodeWriteAheadLog,
-  SnapshotMeta,
-} from '@metad/raft';
+import type { DiskIdsByNode, NodeWriteAheadLog, SnapshotMeta } from '@metad/raft';
 import { CLOCK_ERROR_MS_MAX } from './incarnation-id.js';
 import { RestoreRefused } from './restore-time.js';
 

@@ -1,22 +1,42 @@
 import { asLogIndex, asPartitionId, type LogTime, type PartitionId } from '@metad/foundation';
 import { hasSameJsonContent, type StoredRecord } from '@metad/eventsourcing';
-import { encodeJsonLogEntry, findConsistentCut, PartitionStateMachine, RestoredTransactions, SystemStateMachine, type AvailableLog, type ConsistentCut, type SystemState } from '@metad/state-machine';
+import {
+  encodeJsonLogEntry,
+  findConsistentCut,
+  PartitionStateMachine,
+  RestoredTransactions,
+  SystemStateMachine,
+  type AvailableLog,
+  type ConsistentCut,
+  type SystemState,
+} from '@metad/state-machine';
 import type { KindRegistry } from '@metad/kinds/rules';
 import type { DiskIdsByNode, SnapshotMeta } from '@metad/raft';
 import { BackupFault, partitionFault, type BackupManifest } from '../manifest.js';
-import { describeLosses, describeMissingEntry, openBackedUpLog, openUserLogs } from '../read/backup-cut.js';
+import {
+  describeLosses,
+  describeMissingEntry,
+  openBackedUpLog,
+  openUserLogs,
+} from '../read/backup-cut.js';
 import { findBackedUpLogRange, type BackedUpLogRange } from '../read/history.js';
 import type { LogAndSnapshotStores } from '../read/stores.js';
-import {
-  RestoreMarkerEntryEncoder,
-  buildBeginIncarnationCommand,
-} from './begin-incarnation.js';
+import { RestoreMarkerEntryEncoder, buildBeginIncarnationCommand } from './begin-incarnation.js';
 import { createIncarnationId, incarnationStartTime } from './incarnation-id.js';
 import { OverruledDecisions } from './overruled-decisions.js';
 import { PartialTransactions } from './partial-transactions.js';
 import { recomputeClaims } from './recompute-claims.js';
-import { isBeyondCutoff, latestRestorableTime, RestoreRefused, type RestoreCutoff } from './restore-time.js';
-import { replayPartition, type LastLogEntryPosition, type ReplayTarget } from './replayed-partition.js';
+import {
+  isBeyondCutoff,
+  latestRestorableTime,
+  RestoreRefused,
+  type RestoreCutoff,
+} from './restore-time.js';
+import {
+  replayPartition,
+  type LastLogEntryPosition,
+  type ReplayTarget,
+} from './replayed-partition.js';
 import { RestoredKindsResolver } from './restored-kinds-resolver.js';
 import { RestoredLog } from './restored-log.js';
 
@@ -112,7 +132,9 @@ export class ClusterRestorer {
     const incarnation = createIncarnationId(manifest, state, clusterId, this.startedAt);
     const after = { incarnation, clusterId, disks, expected, kinds, rules: program.fingerprint };
     const { lastIndexes } = this;
-    const markerIndexes = lastIndexes.map((last, at) => this.begun.get(asPartitionId(at))?.index ?? last + 1);
+    const markerIndexes = lastIndexes.map(
+      (last, at) => this.begun.get(asPartitionId(at))?.index ?? last + 1,
+    );
     const hasAddedEntries = lastIndexes.some((last, at) => markerIndexes[at] !== last + 1);
     // A lossless restore migrates release 0.1, which has no event delivery to continue.
     const command = {
@@ -161,7 +183,9 @@ export class ClusterRestorer {
         log.append(encodeJsonLogEntry('resolve', stamp, resolution));
     }
     this.notes =
-      partial === null ? describeLosses(cut) : [...partial.describe(), ...recomputeClaims(waiting, stamp)];
+      partial === null
+        ? describeLosses(cut)
+        : [...partial.describe(), ...recomputeClaims(waiting, stamp)];
     for (const log of waiting) await this.finishUser(log, resolver);
   }
 

@@ -34,7 +34,11 @@ export class PartialTransactions {
     };
   }
 
-  private examine(partition: PartitionId, view: TransactionsView, { index, kind, data }: Entry): void {
+  private examine(
+    partition: PartitionId,
+    view: TransactionsView,
+    { index, kind, data }: Entry,
+  ): void {
     const { cut } = this;
     if (kind !== 'command' || index <= (cut.logs.get(partition)?.end ?? 0)) return;
     if (readEntryNeeds(data).every((need) => cut.isWithinLimits(need))) return;

@@ -39,7 +39,8 @@ export async function replayPartition(
 ): Promise<LastLogEntryPosition> {
   const { partition, from, to, onProgress } = options;
   const end = await copyEntries(options);
-  const meta = from.snapshots.newestUpTo(partition, asLogIndex(options.snapshotIndexMax))?.meta ?? null;
+  const meta =
+    from.snapshots.newestUpTo(partition, asLogIndex(options.snapshotIndexMax))?.meta ?? null;
   const last = await replayLog(machine, {
     snapshot: meta && { meta, chunks: from.snapshots.read(partition, meta.index) },
     read: (first) => to.archive.read(partition, first),

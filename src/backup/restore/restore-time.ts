@@ -1,6 +1,11 @@
 import type { LogTime, PartitionId } from '@metad/foundation';
 import type { DynamicKindsDiff } from '@metad/kinds/rules';
-import { decodeStateMachineEntry, readEntryTime, type EntryReference, type SystemCommand } from '@metad/state-machine';
+import {
+  decodeStateMachineEntry,
+  readEntryTime,
+  type EntryReference,
+  type SystemCommand,
+} from '@metad/state-machine';
 import { formatIsoTime, parseIsoTime } from '@metad/eventsourcing';
 import type { Entry } from '@metad/raft';
 import { allRestorableTimeRanges, restorableTimeRange, type BackupManifest } from '../manifest.js';

@@ -51,9 +51,11 @@ export async function restoreDataDirectoryFromBackup(
   return readBackup(backup, { secret, onProgress: onChecked }, (opened) => {
     if (moment !== null) checkRestoreTime(opened.manifest, moment);
     return retryUntilKindsAgree((generationMax) =>
-retryWithoutOverruledDecisions((overruled) => createDataDirectory(directory, (work) =>
-        fillDataDirectory(work, opened, { ...options, generationMax, overruled }),
-      )),
+      retryWithoutOverruledDecisions((overruled) =>
+        createDataDirectory(directory, (work) =>
+          fillDataDirectory(work, opened, { ...options, generationMax, overruled }),
+        ),
+      ),
     );
   });
 }

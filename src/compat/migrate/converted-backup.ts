@@ -64,10 +64,19 @@ export async function writeConvertedBackup(
     const partitions = [{ partition: 0, lastIndex: 1 }, ...source.partitions].map(
       ({ partition, lastIndex }) => ({ partition, last: lastIndex, ...times }),
     );
-    const files = BACKUP_FOLDERS.flatMap((name) =>
+    const paths = BACKUP_FOLDERS.flatMap((name) =>
       readdirSync(join(directory, name)).map((file) => `${name}/${file}`),
     );
-    return await folder.publish({ format: 1, ...identity, madeAt: times.until, partitions }, files);
+    const files = folder.describeFiles(paths);
+    const manifest: BackupManifest = {
+      format: 1,
+      ...identity,
+      madeAt: times.until,
+      partitions,
+      files,
+    };
+    await folder.publish(manifest);
+    return manifest;
   } finally {
     folder.close();
   }

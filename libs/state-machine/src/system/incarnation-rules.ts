@@ -44,7 +44,11 @@ export function beginClusterIncarnation(
   const isCopy = clusterId !== state.clusterId;
   const former = [...(state.former ?? []), from].slice(-formerMax);
   const { lastIndexes, markerIndexes } = command;
-  const fork = lastIndexes && { incarnation: from, lastIndexes, ...(markerIndexes && { markerIndexes }) };
+  const fork = lastIndexes && {
+    incarnation: from,
+    lastIndexes,
+    ...(markerIndexes && { markerIndexes }),
+  };
   const forks = fork && [...(state.forks ?? []), fork].slice(-formerMax);
   // The restored nodes hold every partition, whatever the replication factor at bootstrap was.
   const { replicas: _replicas, zones: _zones, ...formerBegan } = state.began;

@@ -117,7 +117,11 @@ async function planFor(
   session: MetactlSession,
   dead: readonly string[],
   by: string | undefined,
-): Promise<{ plan: RecoveryPlan; reports: readonly SurvivingReplicaStatus[]; featureLevel: number }> {
+): Promise<{
+  plan: RecoveryPlan;
+  reports: readonly SurvivingReplicaStatus[];
+  featureLevel: number;
+}> {
   const { about, featureLevel, members, partitions } = await describeCluster(session, by);
   try {
     const reports = await survey(session, by);
@@ -235,7 +239,8 @@ export const applyRecoveryPlan = subcommandWithClusterConnection(
       );
     }
     const { directory } = resolveStagingDirectory(place, readBackupSecret().secret);
-    for (const line of await describeRestoreLosses({ directory, manifest }, systemClock)) printer.note(line);
+    for (const line of await describeRestoreLosses({ directory, manifest }, systemClock))
+      printer.note(line);
     const [first = ''] = [...new Set(survivors.values())].sort();
     printer.text(
       `Backed up cluster ${now.cluster} from its remaining nodes to ${place}. Stop all nodes before you restore this backup.`,
