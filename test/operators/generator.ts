@@ -41,8 +41,8 @@ const overlapRate = 0.4;
 const capacityRate = 0.25;
 
 /**
- * Generates rounds of random steps and a scenario. Each round ends with a check, because a later
- * trim or restore could hide the damage.
+ * Generates rounds of random steps and a scenario. Each round runs beside transfers and ends with a
+ * check, because a later trim or restore could hide the damage.
  */
 export function generateSequence(seed: number): string {
   const random = seededRandom(seed);
@@ -50,6 +50,7 @@ export function generateSequence(seed: number): string {
   const capacityRandom = seededRandom(seed + 6_000_000);
   const words: string[] = [];
   for (let round = 0; round < rounds; round += 1) {
+    words.push('transfer:3');
     for (const word of Array.from({ length: randomStepsPerRound }, () => randomStep(random))) {
       words.push(word);
       if (!word.endsWith('&') && capacityRandom.fraction() < capacityRate) {

@@ -8,6 +8,7 @@ import { runMetactl } from '../fixtures/cli/metactl.js';
 import { answerMs } from '../fixtures/cluster/replies.js';
 import { tablesHolding } from '../fixtures/marked-value.js';
 import { execute } from '../fixtures/test-database.js';
+import { checkRestoredTotal } from './bank.js';
 import { checkRemainders, checkRestoredRemainders } from './capacity.js';
 import { countedGaps, loggedGaps } from './handler-gaps.js';
 import { allowedHistories, KEYS, recordsOf, splitKey } from './model.js';
@@ -49,6 +50,7 @@ const INVARIANTS: readonly Invariant[] = [
     },
   },
   { name: 'every remainder equals its capacity minus its children', check: checkRemainders },
+  { name: 'the accounts have their initial total', check: ({ bank }) => bank.checkTotal() },
   {
     name: "the retained history equals the model's",
     async check({ deployment, model }) {
@@ -86,6 +88,7 @@ const INVARIANTS: readonly Invariant[] = [
         const at = `${point.location} at ${new Date(point.moment).toISOString()}`;
         expect({ [at]: Object.fromEntries(found) }).toEqual({ [at]: recordsOf(point.state) });
         checkRestoredRemainders(at, users, point.state.cpu);
+        checkRestoredTotal(at, users);
         await rm(directory, { recursive: true });
       }
       deployment.changedBackups.clear();
@@ -121,8 +124,9 @@ const INVARIANTS: readonly Invariant[] = [
   },
 ];
 
-/** Releases the handler, cancels the held jobs, and checks every invariant. */
+/** Ends the transfers, releases the handler, cancels the held jobs, and checks every invariant. */
 export async function checkInvariants(world: World): Promise<void> {
+  world.bank.transfersPerAction = 0;
   await world.deployment.releaseHandler();
   for (const invariant of INVARIANTS) {
     const check = () => invariant.check(world);

@@ -35,6 +35,7 @@ export interface State {
 export interface RestorePoint {
   readonly location: string;
   readonly moment: number;
+  readonly isInTransfer?: true;
   readonly state: State;
 }
 

@@ -2,6 +2,7 @@ import { appendFileSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Bank } from './bank.js';
 import { Deployment } from './deployment.js';
 import { findHealthFaults } from './invariants.js';
 import { Model } from './model.js';
@@ -26,7 +27,7 @@ export async function runSequence(sequence: string, options: RunOptions): Promis
   const calls = parseSequence(sequence.endsWith('check') ? sequence : `${sequence} check`);
   const folder = await mkdtemp(join(tmpdir(), 'metad-operators-'));
   const deployment = await Deployment.open(folder, options.program);
-  const world = { deployment, model: new Model() };
+  const world = { deployment, model: new Model(), bank: new Bank(deployment) };
 
   const log = (text: string): void => {
     const line = `${new Date().toISOString()} ${text}\n`;
@@ -45,6 +46,7 @@ export async function runSequence(sequence: string, options: RunOptions): Promis
     await perform('the setup', async () => {
       await deployment.startFounder(deployment.newName('n'));
       await setUpCapacity(world);
+      await world.bank.open();
       await applyKind(world, []);
       await deployment.settled();
     });

@@ -1,3 +1,4 @@
+import type { Bank } from './bank.js';
 import type { Deployment } from './deployment.js';
 import type { Model } from './model.js';
 
@@ -5,6 +6,7 @@ import type { Model } from './model.js';
 export interface World {
   readonly deployment: Deployment;
   readonly model: Model;
+  readonly bank: Bank;
 }
 
 /**

@@ -11,6 +11,7 @@ import { restoreInto } from '../restore-into.js';
 import type { Step, World } from '../step.js';
 import { endJobs } from './jobs.js';
 import { growTo, untilReplicasArePlaced } from './members.js';
+import { findDecisionTimes } from './transfers.js';
 
 export const BACKUP_STEPS: readonly Step[] = [
   { name: 'back-up', lane: 'backup', weight: 5, run: (world) => backUp(world) },
@@ -33,21 +34,25 @@ export const BACKUP_STEPS: readonly Step[] = [
     choices: ['newest', 'middle', 'oldest'],
     async run(world, which) {
       if (world.model.restorePoints.length === 0) await backUp(world);
-      const points = world.model.restorePoints;
+      const all = world.model.restorePoints;
+      const preferred = all.filter(
+        ({ isInTransfer = false }) => isInTransfer === (which === 'middle'),
+      );
+      const points = preferred.length > 0 ? preferred : all;
       const point = points.at({ newest: -1, middle: points.length >> 1 }[which] ?? 0);
       assert(point, 'a backup of an idle cluster must be able to restore some moment');
-      await replaceCluster(world, point);
+      await world.bank.during(() => replaceCluster(world, point));
     },
   },
   { name: 'recover', lane: 'all', weight: 1, run: recover },
 ];
 
 /** Updates this incarnation's backup, and adds the moments of its newest range to the model. */
-async function backUp({ deployment, model }: World, keepMs?: number): Promise<void> {
+async function backUp({ deployment, model, bank }: World, keepMs?: number): Promise<void> {
   const location = join(deployment.folder, `backup-${model.incarnation}`);
   const flags = keepMs === undefined ? [] : ['--keep', `${keepMs}ms`];
   await deployment.until('the backup succeeds', () =>
-    deployment.metactl('backup', 'create', location, ...flags),
+    bank.during(() => deployment.metactl('backup', 'create', location, ...flags)),
   );
   deployment.changedBackups.add(location);
   const expiredBefore = Date.now() - (keepMs ?? Infinity);
@@ -60,6 +65,15 @@ async function backUp({ deployment, model }: World, keepMs?: number): Promise<vo
   for (const { moment, state } of model.statesBetween(Date.parse(from), Date.parse(until))) {
     if (model.restorePoints.some((point) => point.moment === moment)) continue;
     model.restorePoints.push({ location, moment, state });
+  }
+  const decisions = (await findDecisionTimes(location, manifest)).filter(
+    (time) => Date.parse(from) <= time && time <= Date.parse(until),
+  );
+  // Every restore point costs a restore at each check, so only the latest transfers get one.
+  for (const time of decisions.reverse().slice(0, bank.transfersPerAction / 3)) {
+    if (model.restorePoints.some(({ moment }) => moment === time)) continue;
+    for (const point of model.statesBetween(time, time))
+      model.restorePoints.push({ location, ...point, isInTransfer: true });
   }
   for (const point of model.restorePoints) {
     if (point.location !== location) continue;
@@ -76,7 +90,7 @@ async function recover(world: World): Promise<void> {
   const { deployment, model } = world;
   const { cluster, folder } = deployment;
   await growTo(world, 2);
-  // A recovery may lose what only the lost nodes had. After these waits, it must lose nothing.
+  // A recovery may lose what only the lost nodes had. After these waits, it can lose only transfers.
   await untilReplicasArePlaced(world);
   await deployment.until('the jobs have ended', () => endJobs(world));
   await deployment.settled();
@@ -90,7 +104,7 @@ async function recover(world: World): Promise<void> {
     partition: 1,
   });
   const dead = voters.slice(0, Math.ceil(voters.length / 2));
-  await cluster.kill(...dead);
+  await world.bank.during(() => cluster.kill(...dead));
   deployment.members = deployment.members.filter((name) => !dead.includes(name));
 
   const location = join(folder, deployment.newName('rescue-'));

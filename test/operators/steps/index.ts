@@ -7,10 +7,12 @@ import { MEMBER_STEPS } from './members.js';
 import { OUTAGE_STEPS } from './outages.js';
 import { RECORD_STEPS } from './records.js';
 import { RETENTION_STEPS } from './retention.js';
+import { TRANSFER_STEP } from './transfers.js';
 
 export const STEPS: readonly Step[] = [
   ...RECORD_STEPS,
   ...CAPACITY_STEPS,
+  TRANSFER_STEP,
   ...RETENTION_STEPS,
   ...BACKUP_STEPS,
   ...JOB_STEPS,

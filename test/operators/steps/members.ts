@@ -9,6 +9,9 @@ interface Member {
   readonly toVote?: number;
 }
 
+/** Spreads a few transfers over the seconds that a member change takes. */
+const transferPauseMs = 700;
+
 export const MEMBER_STEPS: readonly Step[] = [
   {
     name: 'grow-to',
@@ -32,11 +35,11 @@ export const MEMBER_STEPS: readonly Step[] = [
 ];
 
 /** Adds members until there are at least `count`. */
-export async function growTo({ deployment }: World, count: number): Promise<void> {
+export async function growTo({ deployment, bank }: World, count: number): Promise<void> {
   while (deployment.members.length < count) {
     const node = deployment.newName('n');
     await deployment.until(`${node} is accepted`, () => deployment.admin('member.add', { node }));
-    await deployment.startNode(node);
+    await bank.during(() => deployment.startNode(node), transferPauseMs);
     deployment.members.push(node);
   }
 }
@@ -50,7 +53,7 @@ async function removeOldestMember(world: World): Promise<void> {
   await deployment.until(`the removal of ${node} is accepted`, () =>
     deployment.admin('member.remove', { node }).catch(tolerate('NOT_FOUND')),
   );
-  await untilReplicasArePlaced(world);
+  await world.bank.during(() => untilReplicasArePlaced(world), transferPauseMs);
   await deployment.cluster.stop(node);
 }
 

@@ -44,9 +44,9 @@ export const OUTAGE_STEPS: readonly Step[] = [
   },
 ];
 
-async function restartNode({ deployment }: World, which: string, ending: 'stop' | 'kill') {
+async function restartNode({ deployment, bank }: World, which: string, ending: 'stop' | 'kill') {
   const [name] = deployment.members.slice(which === 'oldest' ? 0 : -1);
-  await deployment.cluster[ending](name);
+  await bank.during(() => deployment.cluster[ending](name));
   await pause(outageMs);
   await deployment.startNode(name);
 }
