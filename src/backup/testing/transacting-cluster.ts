@@ -88,7 +88,7 @@ export class TransactingCluster implements BackupSource {
     const { entries, machine, term, skewMs } = this.log(partition);
     this.now += 10;
     const stamp = { time: asLogTime(this.now + skewMs), monotonic: this.now, level: 4 };
-    const data = encodeJsonLogEntry(type, stamp, payload);
+    const data = encodeJsonLogEntry(type, stamp, payload as never);
     const position = { index: asLogIndex(entries.length + 1), term: asRaftTerm(term) };
     const entry: Entry = { ...position, kind: 'command', data, change: null };
     entries.push(entry);
