@@ -53,9 +53,7 @@ export class Bank {
 
   /** Makes one attempt at a transfer, and throws unless it is accepted. */
   async transfer(onSent = () => {}): Promise<void> {
-    const accounts: Account[] = await Promise.all(
-      NAMES.map(async (name) => (await this.request('query', 'GetAccount', { name })).item),
-    );
+    const accounts = await Promise.all(NAMES.map((name) => this.read(name)));
     // With equal amounts, the halves of two transfers could cancel out.
     const amount = randomInt(1, 10_000);
     const commands = accounts.map(({ version, data: { name, balance } }, at) => ({
@@ -93,6 +91,11 @@ export class Bank {
     expectTotal('a transaction', accounts);
     const sql = 'SELECT name, balance::int FROM metad.account ORDER BY name';
     expect(await execute(this.deployment.postgresServer.url, sql)).toEqual(accounts);
+  }
+
+  private async read(name: string): Promise<Account> {
+    const query = { params: { name }, consistency: 'linearizable' };
+    return (await this.request('query', 'GetAccount', query)).item;
   }
 
   private transaction(commands: object[]) {
