@@ -125,7 +125,7 @@ export { retentionPolicyOf } from './system/retention-rules.js';
 export { DEFAULT_STATE_MACHINE_SETTINGS } from './machine-settings.js';
 export type { CommandOutcome, DryRunResult, RejectedCommandOutcome } from './outcome.js';
 export { hashRequest } from './deduplication/repeated-command.js';
-export { claimRouting, sumClaimChanges } from './transactions/claims.js';
+export { claimChangesOf, claimRouting, sumClaimChanges } from './transactions/claims.js';
 export type { ClaimChange } from './transactions/claims.js';
 export {
   abortPart,
@@ -151,6 +151,7 @@ export type {
   ResolveEntryPayload,
   StepsPrepare,
 } from './transactions/transaction-entries.js';
+export { readEntryNeeds } from './command-codec.js';
 export { findConsistentCut } from './transactions/consistent-cut.js';
 export type { AvailableLog, ConsistentCut } from './transactions/consistent-cut.js';
 export { RestoredTransactions } from './transactions/restored-transactions.js';
