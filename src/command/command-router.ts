@@ -21,7 +21,7 @@ import {
   hasSteps,
   isTransaction,
   TRANSACTION_FEATURE_LEVEL,
-  usesManagedFields,
+  usesLevel4Rules,
   validateCommand,
   validateSetRecordCommand,
   SET_RECORD_COMMAND_NAME,
@@ -154,7 +154,7 @@ export class CommandRouter {
   /** A compiled-in kind exists at every feature level, even if its options need a higher one. */
   private checkKindLevel({ steps }: ValidatedCommand): void {
     if (this.directory.cluster().featureLevel >= MANAGED_FIELDS_FEATURE_LEVEL) return;
-    const step = steps.find(({ registered }) => usesManagedFields(registered.kind.declaration));
+    const step = steps.find(({ registered }) => usesLevel4Rules(registered.kind.declaration));
     if (step === undefined) return;
     this.requireLevel(MANAGED_FIELDS_FEATURE_LEVEL, `the kind ${step.registered.kind.kind}`);
   }

@@ -41,7 +41,7 @@ export function placementMetrics(
     machines
       .localPartitions()
       .filter((partition) => node.status(partition)?.role === 'leader')
-      .reduce((sum, partition) => sum + machines.user(partition).records.size, 0);
+      .reduce((sum, partition) => sum + machines.user(partition).records.sizeWithoutClaims, 0);
   return {
     metad_placement_replication_factor: [
       'The replication factor. It is absent if the factor is `all`.',

@@ -29,7 +29,10 @@ export function stateMachineMetrics(
       (use) => [use.namespace, use[of]] as const,
     );
   return {
-    metad_records: ['Records of all kinds held by this node.', sum(({ records }) => records.size)],
+    metad_records: [
+      'Records of all kinds held by this node.',
+      sum(({ records }) => records.sizeWithoutClaims),
+    ],
     'metad_namespace_records{namespace}': [
       'Records on this node, for the 50 namespaces that use most memory; the rest count as `_other`.',
       byNamespace('records'),

@@ -193,6 +193,8 @@ export interface KindDeclaration {
    * same partition key, and ignores records that lack one of its fields.
    */
   readonly unique?: readonly (readonly string[])[];
+  /** Unique constraints that apply among all records of the kind in a namespace. Never empty. */
+  readonly uniqueInNamespace?: readonly (readonly string[])[];
   /** False if changes to records of this kind are left out of the SQL history. */
   readonly history?: false;
   /** True if records have the managed fields `generation` and `observedGeneration`. */

@@ -10,7 +10,7 @@ import type { EntryExecution } from './state/entry-execution.js';
 export function applyUnchecked(
   store: RecordStore,
   address: RecordAddress,
-  before: StoredRecord,
+  before: StoredRecord | null,
   event: DomainEvent,
   execution: EntryExecution,
 ): void {
@@ -18,7 +18,11 @@ export function applyUnchecked(
   const after = recordAfterEvent(address, before, event, version, execution);
   const hash = after === null ? undefined : recordHash(after);
   store.replace(before, after, hash);
-  const { kind, namespace, key } = before;
+  const {
+    kind: { kind },
+    namespace,
+    key,
+  } = address;
   const { type, data } = event;
   execution.add({ type, kind, namespace, key, version, data, before, after }, hash?.bytes ?? 0);
 }

@@ -208,7 +208,7 @@ export class ClusterRestorer {
   private async finishUser(log: UserLog, resolver: RestoredKindsResolver): Promise<void> {
     const { partition, machine } = log;
     await this.begin(log, this.first.ofUsers(this.options.isLossless));
-    this.records += machine.records.size;
+    this.records += machine.records.sizeWithoutClaims;
     for (const record of machine.records.records()) this.recordLease(record);
     resolver.add(partition, machine);
   }

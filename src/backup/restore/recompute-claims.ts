@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { getPrefixPartitionKey, PartitionMap } from '@metad/contract';
 import type { StoredRecord } from '@metad/eventsourcing';
-import { TRANSACTION_COMMAND_NAME } from '@metad/kinds/rules';
+import { CLAIM_KIND, TRANSACTION_COMMAND_NAME } from '@metad/kinds/rules';
 import {
   claimChangesOf,
   commitPart,
@@ -31,7 +31,7 @@ export function recomputeClaims(logs: readonly UserLog[], stamp: LogEntryHeaderF
   const map = PartitionMap.withEqualRanges(logs.length);
   for (const log of logs) {
     const unused: StoredRecord[] = [];
-    for (const record of log.machine.records.records('_unique'))
+    for (const record of log.machine.records.records(CLAIM_KIND.kind))
       if (!wanted.delete(record.key)) unused.push(record);
     for (const { namespace, key: id, kind } of unused)
       changeClaim(log, namespace, { id, delta: -1, kind, fields: [] }, stamp);

@@ -1,6 +1,7 @@
 import { isJsonEqual } from '@metad/eventsourcing';
 import {
   ActiveKinds,
+  changesUniqueInNamespace,
   createFieldDefaultsApplier,
   immutablePropertyErrors,
   isInFinalRewrite,
@@ -245,6 +246,7 @@ export class RestoredKindsResolver {
     if (!registry || !definition?.next) return false;
     const [before, after] = [definition.declaration, definition.next.declaration];
     if (managedNameErrors(before, after).length > 0) return false;
+    if (changesUniqueInNamespace(before, after)) return false;
     const mayReject =
       isInFinalRewrite(declared) ||
       isStricterKindDeclaration(before, after) ||

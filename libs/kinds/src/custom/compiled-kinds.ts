@@ -7,6 +7,7 @@ import type { UntypedCustomProjection } from './custom-projection.js';
 import { buildCustomProjection } from './build-projection.js';
 import { withErrorPrefix, buildCustomKind, type CommandLogicErrorHandler } from './build-kind.js';
 import { validateProjections } from './validate-projections.js';
+import { namespaceConstraintNames } from '../rules/unique-in-namespace.js';
 
 /**
  * The kinds (record types) and projections that are compiled into a server binary, as opposed to
@@ -97,6 +98,7 @@ function permanentOptionsSuffix(kind: KindDeclaration): string {
       ({ remainder, capacity }) => `${remainder} remainderOf ${capacity}`,
     ),
     ...consumingFields(kind).map(({ name, remainder }) => `${name} consumes ${remainder}`),
+    ...namespaceConstraintNames(kind).map((name) => `uniqueInNamespace ${name}`),
   ];
   return options.length === 0 ? '' : OPTIONS_SEPARATOR + options.sort().join('; ');
 }

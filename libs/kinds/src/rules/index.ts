@@ -89,6 +89,8 @@ export {
   changesOnlyManagedFields,
   hasManagedFields,
   managedFieldsUpdate,
+  usesLevel4Rules,
   usesManagedFields,
 } from './declared/managed-values.js';
 export type { ManagedRecordState } from './declared/managed-values.js';
+export { changesUniqueInNamespace, CLAIM_KIND } from './unique-in-namespace.js';

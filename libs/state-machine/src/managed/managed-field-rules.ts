@@ -11,6 +11,7 @@ import { MANAGED_FIELDS_FEATURE_LEVEL, withoutManagedFields } from '@metad/kinds
 import {
   hasManagedFields,
   managedFieldsUpdate,
+  usesLevel4Rules,
   usesManagedFields,
   type ActiveKinds,
   type KindDefinition,
@@ -48,8 +49,7 @@ export class ManagedFieldRules {
 
   /** Rejects the commands of a compiled-in kind whose options need a higher feature level. */
   checkLevel({ kind, declaration }: KindDefinition, featureLevel: number): Rejection | null {
-    if (featureLevel >= MANAGED_FIELDS_FEATURE_LEVEL || !usesManagedFields(declaration))
-      return null;
+    if (featureLevel >= MANAGED_FIELDS_FEATURE_LEVEL || !usesLevel4Rules(declaration)) return null;
     const message = `the kind ${kind} requires feature level ${MANAGED_FIELDS_FEATURE_LEVEL}`;
     return rejection('RULE_VIOLATED', 'feature-level', message, { featureLevel });
   }

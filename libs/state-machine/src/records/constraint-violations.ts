@@ -2,6 +2,7 @@ import type { JsonRecordData, StoredRecord } from '@metad/eventsourcing';
 import { isBeingDeleted, type KindDeclaration } from '@metad/kinds';
 import {
   changesCapacity,
+  changesUniqueInNamespace,
   createFieldDefaultsApplier,
   hasManagedFields,
   needsFinalRewrite,
@@ -64,9 +65,11 @@ export function findConstraintViolations(store: RecordStore, definition: KindDef
   const withDefaults = createFieldDefaultsApplier(declaration);
   const asChanged = (value: JsonRecordData, after: KindDeclaration): JsonRecordData =>
     withoutRemovedDefaults(keepsDefaults ? withDefaults(value) : value, declaration, after);
+  const mustBeEmpty = next && changesUniqueInNamespace(declaration, next.declaration);
   // A newer version is checked too, because a change of managed fields alone runs no constraint.
   return scan(store, definition, (record) => {
     if (next === null) return 'is there';
+    if (mustBeEmpty) return 'uniqueInNamespace can change only while the kind has no records';
     const value = next ? asChanged(record.value, next.declaration) : record.value;
     return store.checkConstraints({ ...record, value }, false)?.message ?? null;
   });

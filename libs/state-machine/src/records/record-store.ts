@@ -8,7 +8,12 @@ import {
   type Rejection,
   type StoredRecord,
 } from '@metad/eventsourcing';
-import { UniqueIndex, type KindDefinition, type KindRegistry } from '@metad/kinds/rules';
+import {
+  CLAIM_KIND,
+  UniqueIndex,
+  type KindDefinition,
+  type KindRegistry,
+} from '@metad/kinds/rules';
 import { NO_ROW, RowIndex } from '../off-heap/row-index.js';
 import { ConsumedTotals } from './consumed-totals.js';
 import { parentKeyOf } from './parent-key.js';
@@ -74,6 +79,10 @@ export class RecordStore {
     return this.index.size;
   }
 
+  get sizeWithoutClaims(): number {
+    return this.size - this.names.countAll(this.names.select(CLAIM_KIND.kind, null));
+  }
+
   get(kind: string, namespace: string, key: string): StoredRecord | null {
     const { recent } = this;
     if (recent?.key === key && recent.namespace === namespace && recent.kind === kind) {
@@ -132,7 +141,7 @@ export class RecordStore {
   /** Replaces the set of kinds. A kind that is removed must have no records left. */
   setKinds(registry: KindRegistry): void {
     for (const { kind } of this.kinds.values()) {
-      if (registry.kind(kind.kind) !== null) continue;
+      if (kind === CLAIM_KIND || registry.kind(kind.kind) !== null) continue;
       const { names } = this;
       invariant(
         names.countAll(names.select(kind.kind, null)) === 0,
@@ -140,7 +149,7 @@ export class RecordStore {
       );
       this.kinds.delete(kind.kind);
     }
-    for (const kind of registry.kindsWithLocks) {
+    for (const kind of [...registry.kindsWithLocks, CLAIM_KIND]) {
       const known = this.kinds.get(kind.kind);
       if (known?.kind === kind) continue;
       const { digest = new RecordSetDigest(), dependents = new Map<string, ChildCounts>() } =
@@ -245,18 +254,20 @@ export class RecordStore {
     return sum;
   }
 
-  /**
-   * Takes a snapshot of the records with the given kind and namespace. A null argument matches
-   * every kind or every namespace.
-   */
-  image(kind: string | null = null, namespace: string | null = null): RecordStoreSnapshot {
-    const names = this.names.select(kind, namespace);
-    return this.heap.image(names, this.names.countAll(names));
+  /** Takes a snapshot of all records and claims. */
+  image(): RecordStoreSnapshot {
+    return this.heap.image(this.names.select(null, null), this.size);
   }
 
-  /** Iterates over the records as they are at the time of this call, even if they change later. */
+  /**
+   * Iterates over the records as they are at the time of this call, even if they change later. A
+   * null argument matches every namespace, or every kind except that of claims.
+   */
   records(kind: string | null = null, namespace: string | null = null): Iterable<StoredRecord> {
-    return releasing(this.image(kind, namespace));
+    const names = this.names
+      .select(kind, namespace)
+      .map((name) => (kind === null && name?.kind === CLAIM_KIND.kind ? null : name));
+    return releasing(this.heap.image(names, this.names.countAll(names)));
   }
 
   private keepRecent(row: number, record: StoredRecord): StoredRecord {

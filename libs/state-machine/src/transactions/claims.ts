@@ -1,5 +1,13 @@
-import type { RecordChange, Rejection } from '@metad/eventsourcing';
-import type { KindRegistry, PartitionRouting } from '@metad/kinds/rules';
+import {
+  rejection,
+  sha256Hex,
+  type RecordChange,
+  type Rejection,
+  type StoredRecord,
+} from '@metad/eventsourcing';
+import { valueAtPath } from '@metad/kinds';
+import { CLAIM_KIND, type KindRegistry, type PartitionRouting } from '@metad/kinds/rules';
+import { applyUnchecked } from '../apply-unchecked.js';
 import type { EntryExecution } from '../state/entry-execution.js';
 import type { UserPartitionState } from '../state/machine-state.js';
 
@@ -39,22 +47,65 @@ export function sumClaimChanges(changes: readonly ClaimChange[]): ClaimChange[] 
  * change, and is empty for a single command. This runs for every accepted command from level 4 on.
  */
 export function claimChangesOf(
-  _registry: KindRegistry,
-  _changes: readonly RecordChange[],
-  _positions: readonly number[],
+  registry: KindRegistry,
+  changes: readonly RecordChange[],
+  positions: readonly number[],
 ): readonly ClaimChange[] {
-  return NO_CLAIMS;
+  const constraintsOf = ({ kind }: RecordChange) =>
+    registry.kind(kind)?.declaration.uniqueInNamespace;
+  if (!changes.some(constraintsOf)) return NO_CLAIMS;
+  const claims: ClaimChange[] = [];
+  for (const [nth, change] of changes.entries()) {
+    const { kind, before, after } = change;
+    const at = positions[nth];
+    for (const fields of constraintsOf(change) ?? []) {
+      const [lost, gained] = [claimIdOf(before, fields), claimIdOf(after, fields)];
+      if (lost === gained) continue;
+      if (lost !== null) claims.push({ id: lost, delta: -1, kind, fields });
+      if (gained !== null)
+        claims.push({ id: gained, delta: 1, kind, fields, ...(at !== undefined && { at }) });
+    }
+  }
+  return sumClaimChanges(claims);
+}
+
+/** Returns null if the record lacks one of the fields. The id is stored and must keep its form. */
+function claimIdOf(record: StoredRecord | null, fields: readonly string[]): string | null {
+  if (record === null) return null;
+  const values = fields.map((path) => valueAtPath(record.value, path) ?? null);
+  if (values.includes(null)) return null;
+  return sha256Hex(JSON.stringify([record.namespace, record.kind, fields, values]));
 }
 
 /**
- * Creates and removes the records of claims, with `records.replace` and `execution.add`. Returns a
- * rejection if a value is taken. The caller undoes the execution in either case.
+ * Creates and removes the records of claims. Returns a rejection if a value is taken. The caller
+ * undoes the execution in either case.
  */
 export function applyClaimChanges(
-  _state: Pick<UserPartitionState, 'records' | 'kinds'>,
-  _namespace: string,
-  _claims: readonly ClaimChange[],
-  _execution: EntryExecution,
+  { records }: Pick<UserPartitionState, 'records'>,
+  namespace: string,
+  claims: readonly ClaimChange[],
+  execution: EntryExecution,
 ): Rejection | null {
+  for (const claim of claims) {
+    const before = records.get(CLAIM_KIND.kind, namespace, claim.id);
+    if (claim.delta + Number(before !== null) > 1) return takenValue(claim);
+    // After a restore of partial transactions, two records may release the same claim.
+    if (claim.delta < 0 && before === null) continue;
+    const event = { type: claim.delta > 0 ? '_ValueTaken' : '_ValueReleased', data: {} };
+    applyUnchecked(
+      records,
+      { kind: CLAIM_KIND, namespace, key: claim.id },
+      before,
+      event,
+      execution,
+    );
+  }
   return null;
+}
+
+function takenValue({ kind, fields, at }: ClaimChange): Rejection {
+  const step = at === undefined ? '' : `commands.${at}: `;
+  const message = `${step}another ${kind} in the namespace has the same ${fields.join(' and ')}`;
+  return rejection('RULE_VIOLATED', 'unique', message, { fields, ...(at !== undefined && { at }) });
 }

@@ -1,5 +1,6 @@
 import { hashContent } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
+import { CLAIM_KIND } from '@metad/kinds/rules';
 import { createDeduplicationEntry, type RequestHash } from '../deduplication/repeated-command.js';
 import type { AcceptedCommandOutcome, CommandOutcome } from '../outcome.js';
 import { NOTHING_DONE, type EntryEffect } from '../state/entry-effect.js';
@@ -124,7 +125,10 @@ export class TransactionParticipant {
       const record = { part: part.index, namespace, commandId, decision, time: clock.time, others };
       transactions.commitRecords.set(part.index, record);
     }
-    return this.resolution('committed', { ...effectOf(part), changes, prolonged }, outcome);
+    // Claims have no events, so they reach no table, history or watch.
+    const isOfClaims = changes[0]?.kind === CLAIM_KIND.kind;
+    const effect = isOfClaims ? NOTHING_DONE : { ...effectOf(part), changes, prolonged };
+    return this.resolution('committed', effect, outcome);
   }
 
   /** Stores the outcome for retries, if the part is the home's. */

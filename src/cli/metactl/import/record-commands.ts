@@ -91,7 +91,7 @@ function transitionCommands(kind: KindDeclaration, data: Data): readonly RecordC
       return Object.hasOwn(field.moves, from) ? (field.moves[from] ?? []) : [];
     });
     // An intermediate value of a field in a unique constraint could collide with another record.
-    if (path === null || kind.unique?.some((names) => names.includes(name))) return null;
+    if (path === null || [kind.unique, kind.uniqueInNamespace].flat(2).includes(name)) return null;
     if (isImmutable(kind, name)) return null;
     paths.set(name, path);
   }

@@ -32,9 +32,11 @@ export function findRichDeclarationFeature(written: unknown): string | null {
  * there is none. Even `reconciled: false` counts, because older binaries reject the property.
  */
 export function findLevel4DeclarationFeature(written: unknown): string | null {
-  const { fields, reconciled, finalizers } = kindDeclarationSchema.parse(written);
+  const { fields, reconciled, finalizers, uniqueInNamespace } =
+    kindDeclarationSchema.parse(written);
   if (reconciled !== undefined) return 'reconciled';
   if (finalizers !== undefined) return 'finalizers';
+  if (uniqueInNamespace !== undefined) return 'uniqueInNamespace';
   for (const [name, field] of Object.entries(fields)) {
     const options = field.type === 'id' ? ['pattern'] : ['remainderOf', 'consumes'];
     const option = options.find((one) => one in field);

@@ -2,6 +2,8 @@
 export const DECLARATION_LIMITS = {
   /** Top-level fields of a kind. */
   fieldsMax: 64,
+  /** Constraints in `uniqueInNamespace`. */
+  namespaceConstraintsMax: 4,
   /** Fields of one nested object. */
   objectFieldsMax: 256,
   /** Field declarations of a kind at all depths, including those of items and map values. */

@@ -8,6 +8,7 @@ import { DECLARATION_LIMITS } from './declaration-limits.js';
 const { fieldsMax, objectFieldsMax, indexesMax, valuesMax } = DECLARATION_LIMITS;
 const { aboutCharsMax, listMax, textLengthMax, patternCharsMax } = DECLARATION_LIMITS;
 const defaultListMax = 64;
+const { namespaceConstraintsMax } = DECLARATION_LIMITS;
 const finalizersMax = DELETION_FIELDS.finalizers.max;
 
 const NAME = '[a-z][a-zA-Z0-9_]{0,29}';
@@ -187,6 +188,10 @@ export const kindDeclarationSchema = z.strictObject({
     .array(fieldPaths)
     .max(indexesMax, `must have at most ${indexesMax} entries`)
     .default([]),
+  uniqueInNamespace: z
+    .array(z.union([fieldPathSchema, fieldPaths]))
+    .max(namespaceConstraintsMax, `must have at most ${namespaceConstraintsMax} entries`)
+    .optional(),
   owner: z.boolean().default(false),
   ttl: z.enum(['optional', 'required'], 'must be optional or required').optional(),
   reconciled: z.boolean().optional(),

@@ -14,6 +14,7 @@ import {
 import { textBytesMax } from '../fields.js';
 import { consumingFields, remainderFields } from '../capacity-fields.js';
 import type { DeclaredFields } from './read-fields.js';
+import { changesUniqueInNamespace } from '../unique-in-namespace.js';
 
 /** One field in two declarations of a kind. Only one of the declarations may lack the field. */
 interface FieldPair {
@@ -187,6 +188,7 @@ export const isStricterKindDeclaration = (
   someField(before, after, (pair) => narrows(pair) || changesDefault(pair)) ||
   changesManagedValues(before, after) ||
   removesFinalizer(before, after) ||
+  changesUniqueInNamespace(before, after) ||
   Object.entries(after.keyPatterns ?? {}).some(
     ([name, { pattern }]) => pattern !== before.keyPatterns?.[name]?.pattern,
   ) ||

@@ -1,5 +1,6 @@
 import { invalidArgumentError, parseWithSchema, type FieldError } from '@metad/contract';
 import {
+  fieldDefaultValue,
   isScalarField,
   itemDeclaration,
   type CommandVerb,
@@ -19,7 +20,8 @@ import { patternAndDefaultErrors } from './patterns-and-defaults.js';
 import { parseFields, type DeclaredFields } from './read-fields.js';
 
 /** A submitted kind declaration whose properties and fields are each well-formed. */
-type ParsedKindDeclaration = Omit<ValidatedKindProperties, 'fields'> & {
+type ParsedKindDeclaration = Omit<ValidatedKindProperties, 'fields' | 'uniqueInNamespace'> & {
+  readonly uniqueInNamespace: readonly string[][];
   readonly fields: DeclaredFields;
 };
 
@@ -80,6 +82,7 @@ export function parseKindDeclaration(
   if (misused.length > 0) throw invalidArgumentError(misused);
   const form = {
     ...whole,
+    uniqueInNamespace: (whole.uniqueInNamespace ?? []).map((names) => [names].flat()),
     fields: {
       ...submitted,
       ...(whole.reconciled && GENERATION_FIELDS),
@@ -87,7 +90,12 @@ export function parseKindDeclaration(
     },
   };
   const ofKey = fields.filter(isOfKey);
-  const faults = [...nameErrors(form, others), ...fieldErrors(form), ...indexErrors(form)];
+  const faults = [
+    ...nameErrors(form, others),
+    ...fieldErrors(form),
+    ...indexErrors(form),
+    ...uniqueInNamespaceErrors(form),
+  ];
   const parent = others.find(({ kind }) => kind === form.parent?.kind);
   faults.push(...ofKey.flatMap(keyFieldErrors), ...partitioningErrors(form, parent));
   const ids = ofKey.flatMap(([name, field]) =>
@@ -136,7 +144,7 @@ export function parseNewKindDeclaration(
   if (kind.unique !== undefined && liesAlone) {
     const reason =
       'has no effect, because it applies only among records with the same partition key; ' +
-      'add a key field that is not listed in "together"';
+      'use uniqueInNamespace, or add a key field that is not listed in "together"';
     faults.push({ field: 'unique', reason });
   }
   if (faults.length > 0) throw invalidArgumentError(faults);
@@ -198,7 +206,7 @@ function completed(
   form: ParsedKindDeclaration,
   parent: KindDeclaration | undefined,
 ): KindDeclaration {
-  const { kind, about, key, unique, owner, ttl, indexes } = form;
+  const { kind, about, key, unique, uniqueInNamespace, owner, ttl, indexes } = form;
   const alone = new Set(indexes.filter((index) => typeof index === 'string'));
   const together = indexes.filter((index) => typeof index !== 'string');
   return {
@@ -215,6 +223,7 @@ function completed(
     ...(form.parent && { parent: parentOf(form.parent) }),
     ...(together.length > 0 && { indexes: together }),
     ...(unique.length > 0 && { unique }),
+    ...(uniqueInNamespace.length > 0 && { uniqueInNamespace }),
     ...(form.history === false && { history: false }),
     ...(form.reconciled && { reconciled: true }),
     ...(form.finalizers && { finalizers: form.finalizers }),
@@ -329,7 +338,8 @@ function fieldErrors({ key, fields }: ParsedKindDeclaration): FieldError[] {
 }
 
 /** Checks that the fields in indexes and unique constraints exist and can be compared. */
-function indexErrors({ key, fields, indexes, unique, owner }: ParsedKindDeclaration): FieldError[] {
+function indexErrors(form: ParsedKindDeclaration): FieldError[] {
+  const { key, fields, indexes, unique, uniqueInNamespace, owner } = form;
   const check = (path: string, name: string, isAlone: boolean): FieldError[] => {
     const field = fieldAtPath({ fields }, name);
     if (field !== undefined && (isScalarField(field) || (isAlone && holdsScalars(field))))
@@ -343,25 +353,43 @@ function indexErrors({ key, fields, indexes, unique, owner }: ParsedKindDeclarat
           : whyPathIsUnknown(fields, name);
     return [{ field: path, reason }];
   };
+  const checkUnique = (path: string, name: string): FieldError[] =>
+    fields[name]?.managed
+      ? [{ field: path, reason: `${name} is a managed field, which cannot be unique` }]
+      : check(path, name, false);
   return [
     ...indexes.flatMap((index, at) =>
       typeof index === 'string'
         ? check(`indexes.${at}`, index, true)
         : index.flatMap((name) => check(`indexes.${at}`, name, false)),
     ),
-    ...unique.flatMap((names, at) =>
-      names.flatMap((name) =>
-        fields[name]?.managed
-          ? [
-              {
-                field: `unique.${at}`,
-                reason: `${name} is a managed field, which cannot be unique`,
-              },
-            ]
-          : check(`unique.${at}`, name, false),
+    ...Object.entries({ unique, uniqueInNamespace }).flatMap(([option, constraints]) =>
+      constraints.flatMap((names, at) =>
+        names.flatMap((name) => checkUnique(`${option}.${at}`, name)),
       ),
     ),
   ];
+}
+
+/** Only a command can take or release a unique value. A default or an expiry would bypass that. */
+function uniqueInNamespaceErrors(form: ParsedKindDeclaration): FieldError[] {
+  const hasDefault = (path: string): boolean => {
+    const field = fieldAtPath(form, path);
+    if (field !== undefined && fieldDefaultValue(field) !== null) return true;
+    return path.includes('.') && hasDefault(path.slice(0, path.lastIndexOf('.')));
+  };
+  const reasonOf = (names: string[], earlier: string[][]): string | null => {
+    if (form.ttl !== undefined) return 'is not possible in a kind with ttl';
+    if (earlier.some((other) => other.join() === names.join())) return 'is listed twice';
+    const name = names.find(hasDefault);
+    return name === undefined
+      ? null
+      : `${name} must not have a default, nor be in an object that has one`;
+  };
+  return form.uniqueInNamespace.flatMap((names, at, all) => {
+    const reason = reasonOf(names, all.slice(0, at));
+    return reason === null ? [] : [{ field: `uniqueInNamespace.${at}`, reason }];
+  });
 }
 
 const holdsScalars = (field: FieldDeclaration): boolean =>

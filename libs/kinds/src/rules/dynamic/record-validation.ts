@@ -3,6 +3,7 @@ import { withoutManagedFields } from '../../managed-fields.js';
 import { issuePath } from '../field-rules.js';
 import type { KindDefinition } from '../kind.js';
 import { withoutRemovedDefaults } from '../removed-fields.js';
+import { changesUniqueInNamespace } from '../unique-in-namespace.js';
 
 /**
  * Makes a kind that is declared at run time validate each record when a command is applied. This is
@@ -24,7 +25,12 @@ export function withRecordValidation(
 ): KindDefinition {
   const own = misfitOf(kind);
   if (next === undefined) return Object.assign(kind, { misfitOf: own });
-  const following = next === null ? refuseNew : misfitOf(next);
+  const following =
+    next === null
+      ? refuseNew
+      : changesUniqueInNamespace(kind.declaration, next.declaration)
+        ? refuseUnclaimed
+        : misfitOf(next);
   const asChanged = (record: StoredRecord): StoredRecord => {
     if (next === null) return record;
     // Managed fields never block a change, because its last step adds, drops or computes them.
@@ -58,6 +64,12 @@ function misfitOf({ declaration, form }: KindDefinition): RecordCheck {
 
 const refuseNew: RecordCheck = ({ kind }: StoredRecord, isNew) =>
   isNew ? rejection('RULE_VIOLATED', 'kind-goes', `the kind ${kind} is being removed`) : null;
+
+/** An existing record may change, because it blocks the change of its kind anyway. */
+const refuseUnclaimed: RecordCheck = ({ kind }, isNew) => {
+  const message = `uniqueInNamespace of the kind ${kind} is being changed; create the record when that change has finished`;
+  return isNew ? rejection('RULE_VIOLATED', 'unique-being-changed', message) : null;
+};
 
 const misfit = (kind: string, key: string, reason: string): Rejection =>
   rejection('RULE_VIOLATED', 'record-fits', `${kind} ${key} would not be as declared: ${reason}`, {
