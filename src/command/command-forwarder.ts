@@ -53,7 +53,14 @@ export class CommandForwarder {
       this.directory.cluster().featureLevel >= AUTHENTICATED_COMMAND_FEATURE_LEVEL;
     const toLeader = passesCaller ? provedCommand(partition, provedBy) : leaderCommand(partition);
     const subject = kind === 'command' ? toLeader : leaderQuery(partition);
-    return this.sendToLeader(partition, subject, withNames(body, names), kind === 'command');
+    const mayBeParked = names['command'] === '_AcquireLock';
+    return this.sendToLeader(
+      partition,
+      subject,
+      withNames(body, names),
+      kind === 'command',
+      mayBeParked,
+    );
   }
 
   /**
@@ -67,6 +74,7 @@ export class CommandForwarder {
     subject: string,
     body: Uint8Array,
     isCommand = true,
+    mayBeParked = false,
   ): Promise<Uint8Array | MetadError> {
     const { clock, requester } = this;
     const dueAt = clock.monotonic() + forwardTimeoutMs;
@@ -74,7 +82,7 @@ export class CommandForwarder {
     for (let isInDoubt = false; ; isInDoubt = true) {
       const leftMs = dueAt - clock.monotonic();
       if (leftMs <= 0) throw unknown();
-      const outcome = await requester.askLeader(subject, body, leftMs);
+      const outcome = await requester.askLeader(subject, body, leftMs, mayBeParked);
       const answer = readAnswer(outcome, partition);
       if (answer !== null && (!isInDoubt || isFinalReply(answer, isCommand))) {
         if (isNoLeaderError(answer)) throw answer;

@@ -1,7 +1,7 @@
 import { Injectable } from '@nestjs/common';
 import { MetadError, type CommandRequest } from '@metad/contract';
 import type { SetRecordRequest } from '@metad/contract/requests';
-import { SET_RECORD_COMMAND_FEATURE_LEVEL } from '@metad/state-machine';
+import { LOCK_QUEUE_FEATURE_LEVEL, SET_RECORD_COMMAND_FEATURE_LEVEL } from '@metad/state-machine';
 import { asPartitionId, type PartitionId } from '@metad/foundation';
 import { isLockKind, LOCK_FEATURE_LEVEL, MANAGED_FIELDS_FEATURE_LEVEL } from '@metad/kinds';
 import { KnownKinds } from '../consensus/known-kinds.js';
@@ -63,6 +63,7 @@ export class CommandRouter {
     );
     if (checked.steps.some(({ registered }) => isLockKind(registered.kind.kind))) {
       this.requireLevel(LOCK_FEATURE_LEVEL, 'a lock');
+      if (request.wait !== undefined) this.requireLevel(LOCK_QUEUE_FEATURE_LEVEL, 'the field wait');
     }
     this.checkKindLevel(checked);
     checkValuesAtLevel(command, request, checked, this.directory.cluster().featureLevel);

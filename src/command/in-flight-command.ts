@@ -60,7 +60,7 @@ export class InFlightCommand {
     const { namespace, command } = this.body.value;
     this.namespace = resolveRequestNamespace(isAtLeader ? null : this.namespace, namespace);
     this.command = resolveRequestName('command', isAtLeader ? null : this.command, command);
-    parseCommandEnvelope(this.body.value);
+    parseCommandEnvelope(this.body.value, this.command);
   }
 
   /** The command's parsed and validated request body. Valid only after `read()` has been called. */

@@ -1,36 +1,96 @@
-import { Injectable } from '@nestjs/common';
+import { Inject, Injectable } from '@nestjs/common';
 import type { MetadError } from '@metad/contract';
+import type { Clock } from '@metad/foundation';
+import { LockQueues, type ApplyResult } from '@metad/state-machine';
+import { CLOCK } from '../common/tokens.js';
+import { ConsensusService } from '../consensus/consensus.service.js';
+import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
+import { requireLocalMachine } from '../consensus/placement/local-machine.js';
+import { LocalEntrySource } from '../events/local-entry-source.js';
 import { CommandProposer } from './command-proposer.js';
 import type { RoutedCommand } from './command-router.js';
 import type { InFlightCommand } from './in-flight-command.js';
 
-type ReleaseSlots = (submission: InFlightCommand) => void;
+export { isLockCommand } from '@metad/state-machine';
 
-export const isLockCommand = (command: string): boolean =>
-  command === '_AcquireLock' || command === '_ReleaseLock';
+type ReleaseSlots = (submission: InFlightCommand) => void;
 
 /** Returns true if the error only tells a waiting claim to ask again. */
 export const isEndOfWait = ({ code, details }: MetadError): boolean =>
   code === 'ALREADY_OWNED' && 'ticket' in details;
 
-/** Decides when the claims and releases of locks are proposed. */
+/**
+ * Passes the claims and releases of locks through this node's `LockQueues`. A waiting claim gives
+ * up its in-flight slot, because waiters could otherwise keep out the holder's renewal and release.
+ */
 @Injectable()
 export class LockQueueService {
-  constructor(private readonly commandProposer: CommandProposer) {}
+  private readonly lockQueues: LockQueues;
+
+  constructor(
+    private readonly commandProposer: CommandProposer,
+    private readonly consensusService: ConsensusService,
+    machines: PartitionStateMachines,
+    localEntrySource: LocalEntrySource,
+    @Inject(CLOCK) clock: Clock,
+  ) {
+    this.lockQueues = new LockQueues(clock, (partition) =>
+      requireLocalMachine(machines, partition),
+    );
+    localEntrySource.onApplied((entry) => this.lockQueues.onApplied(entry));
+    consensusService.node.onLeaderChange(({ partition, serving }) => {
+      if (!serving) this.lockQueues.closePartition(partition);
+    });
+  }
 
   propose(
     routed: RoutedCommand,
     submission: InFlightCommand,
-    _releaseSlots: ReleaseSlots,
-  ): ReturnType<CommandProposer['propose']> {
-    return this.commandProposer.propose(routed, submission);
+    releaseSlots: ReleaseSlots,
+  ): Promise<ApplyResult> {
+    let isParked = false;
+    const propose = (): Promise<ApplyResult> => {
+      if (isParked) submission.startedAt = performance.now();
+      return this.commandProposer.propose(routed, submission);
+    };
+    if (!this.consensusService.serves(routed.partition)) return propose();
+    const onParked = (): void => {
+      isParked = true;
+      submission.request.markParked();
+      if (isSmall(submission)) releaseSlots(submission);
+    };
+    return this.lockQueues.submit({ ...routed, mayWait: mayWait(submission), propose, onParked });
   }
 
-  forward<Reply>(
+  /** Sends a command to the leader with `send`, and counts a claim that may wait there. */
+  async forward<Reply>(
     submission: InFlightCommand,
-    _releaseSlots: ReleaseSlots,
+    releaseSlots: ReleaseSlots,
     send: (body: Uint8Array) => Promise<Reply>,
   ): Promise<Reply> {
-    return send(submission.bytes);
+    const { namespace, envelope, bytes } = submission;
+    const { wait } = envelope;
+    if (wait === undefined || wait.ms === 0) return send(bytes);
+    if (!mayWait(submission)) {
+      // One millisecond is the shortest wait that always ends with a ticket.
+      return send(Buffer.from(JSON.stringify({ ...envelope, wait: { ...wait, ms: 1 } })));
+    }
+    const endReservation = this.lockQueues.reserve(namespace);
+    if (isSmall(submission)) releaseSlots(submission);
+    try {
+      return await send(bytes);
+    } finally {
+      endReservation();
+    }
   }
 }
+
+/**
+ * A claim must not wait if other requests wait for its reply: those of the same array, or those in
+ * the `LeaderWaitQueue`, which learns from the reply to a repeated attempt that a leader exists.
+ */
+const mayWait = ({ request, attempts }: InFlightCommand): boolean =>
+  !request.isBatched && attempts === 1;
+
+/** A large request keeps its slots, which limit the memory that a namespace's requests occupy. */
+const isSmall = ({ slots }: InFlightCommand): boolean => slots <= 1;

@@ -48,6 +48,8 @@ export abstract class IncomingRequest {
   abstract readonly via: 'nats' | 'http';
   readonly names: RequestRouteAndCaller['names'];
   readonly provedBy: RequestRouteAndCaller['provedBy'];
+  /** True if the request is an element of a list, whose replies are sent and limited as a whole. */
+  readonly isBatched: boolean = false;
   /** Fields that identify the request in the log if it fails unexpectedly. */
   logFields: object | null = null;
   private body: RequestBody | null = null;
@@ -64,6 +66,12 @@ export abstract class IncomingRequest {
 
   /** Returns the value of a header, or an empty string if the request does not have it. */
   abstract header(name: string): string;
+
+  /**
+   * Tells the transport that the request waits in a lock's queue. Standbys always have such a
+   * request, so it must neither delay a shutdown nor count as the oldest unanswered request.
+   */
+  markParked(): void {}
 
   /** Returns the parsed body. Throws TOO_LARGE or INVALID_ARGUMENT. */
   read(): RequestBody {

@@ -1,6 +1,7 @@
 import type {
   CommandMeta,
   CommandWarning,
+  LockWait,
   ReadConsistencyLevel,
   CommandPrecondition,
 } from '@metad/contract';
@@ -91,12 +92,14 @@ export interface CommandOptions {
   readonly dryRun?: boolean;
   /** If true, the reply has no events and no record, which saves time with large records. */
   readonly brief?: boolean;
+  /** Only for `_AcquireLock`, which `lock` and `elect` send. The wait extends `timeoutMs`. */
+  readonly wait?: LockWait;
   readonly timeoutMs?: number;
   /** Aborts the call with the signal's reason. A command already sent may still take effect. */
   readonly signal?: AbortSignal;
 }
 
-export interface UpdateOptions extends Omit<CommandOptions, 'commandId' | 'expect'> {
+export interface UpdateOptions extends Omit<CommandOptions, 'commandId' | 'expect' | 'wait'> {
   /** The timeout of each read and write, and the time after which a conflict is not retried. */
   readonly timeoutMs?: number;
 }

@@ -510,7 +510,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
 
   private commandCall(name: string, data: Fields, options: CommandOptions): SerializedRequest {
     const { core, namespace } = this;
-    const { expect, deadline, dryRun, brief = false } = options;
+    const { expect, deadline, dryRun, wait, brief = false } = options;
     const commandId = options.commandId ?? uuidV7(core.clock.now());
     if (name === 'Batch' && isObject(data)) checkStepNamespaces(data['commands'], namespace);
     const { actor, user } = core.options;
@@ -526,6 +526,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       ...(meta !== undefined && { meta }),
       ...(dryRun !== undefined && { dryRun }),
       ...(brief && { brief }),
+      ...(wait !== undefined && { wait }),
     };
     return {
       kind: 'command',
@@ -533,7 +534,9 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       name,
       payload: core.requestSerializer.serialize(name, body),
       isBrief: brief,
-      isSentAlone: name === 'Transaction',
+      // Most locks are free, so a first claim may share a message, where it only gets a ticket.
+      isSentAlone: name === 'Transaction' || wait?.ticket !== undefined,
+      parkedMsMax: wait?.ms ?? 0,
       subject:
         user === undefined
           ? core.subjects.command(namespace, name)

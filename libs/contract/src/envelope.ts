@@ -33,8 +33,21 @@ export interface CommandRequest<Data = Record<string, unknown>> {
   readonly dryRun?: boolean;
   /** If true, the reply omits the events and the record. A dry run ignores this field. */
   readonly brief?: boolean;
+  /** Only for `_AcquireLock`. */
+  readonly wait?: LockWait;
   readonly namespace?: string;
   readonly command?: string;
+}
+
+/** The longest time for which one request can wait for a lock. */
+export const LOCK_WAIT_MS_MAX = 2_000;
+
+/** Makes a claim wait for its turn in the lock's queue. Needs feature level 4. */
+export interface LockWait {
+  /** The longest wait, from 0 to 2,000 ms. The claim then fails with ALREADY_OWNED. */
+  readonly ms: number;
+  /** The `details.ticket` of the previous ALREADY_OWNED, which keeps the place in the queue. */
+  readonly ticket?: string;
 }
 
 export interface EventBody {

@@ -30,6 +30,7 @@ export type {
   QueryReply,
   ReadConsistencyLevel,
 } from './envelope.js';
+export { LOCK_WAIT_MS_MAX, type LockWait } from './envelope.js';
 export {
   formatLogPosition,
   formatMultiPartitionPosition,

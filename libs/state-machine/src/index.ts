@@ -9,6 +9,8 @@
  * - Rejection messages of user partitions are replicated state, because the deduplication table
  *   stores them in snapshots. Rewording one makes the replicas of two releases differ.
  */
+export { LockQueues } from './lock-queue/lock-queues.js';
+export { isLockCommand, LOCK_QUEUE_FEATURE_LEVEL } from './lock-queue/lock-request.js';
 export { PartitionStateMachine } from './partition-state-machine.js';
 export type { DigestCheckedStateMachine } from './digest-checked-state-machine.js';
 export {

@@ -28,7 +28,11 @@ import {
   WATCH_AND_ADMIN_OPENAPI_PATHS,
 } from './operations.js';
 import { joinPreconditionSchemas, OpenApiSchemaRegistry } from './openapi-schema-registry.js';
-import { commandEnvelopeSchema, queryOptionsSchema } from '@metad/contract/requests';
+import {
+  commandEnvelopeSchema,
+  lockWaitSchema,
+  queryOptionsSchema,
+} from '@metad/contract/requests';
 import type { AdminOperation } from '../../admin/admin-operation.js';
 import { ADMIN_REPLY_SCHEMAS } from '../../admin/reply-schemas.js';
 
@@ -131,7 +135,8 @@ class DescribedKinds {
         verb === 'rule'
           ? schemas.of(command.schema)
           : schemas.portable(commandDataJsonSchema(declaration, verb));
-      this.addCommand(command.name, tagOf(kind.kind), data, { reply, expect });
+      const own = command.name === '_AcquireLock' && { wait: schemas.of(lockWaitSchema) };
+      this.addCommand(command.name, tagOf(kind.kind), data, { reply, expect, ...own });
     }
     const { get, list } = queryNames(declaration);
     for (const query of queriesForKind(declaration).queries) {

@@ -63,14 +63,18 @@ export class NatsRequest extends IncomingRequest {
     data: Uint8Array,
     private readonly message: Msg,
     private readonly send: Send,
-    /** True if the reply is an element of a list, whose size is limited as a whole. */
-    private readonly isBatched = false,
+    override readonly isBatched = false,
+    private readonly onParked?: () => void,
   ) {
     super(endpoint.settings, address, data);
   }
 
   header(name: string): string {
     return this.message.headers?.get(name) ?? '';
+  }
+
+  override markParked(): void {
+    this.onParked?.();
   }
 
   /** Sends the controller's return value as the reply to this request. */
@@ -133,11 +137,27 @@ export function createUnbatchedNatsRequest(endpoint: NatsEndpoint, message: Msg)
   endpoint.statistics.inFlight += 1;
   endpoint.unanswered.add(arrival);
   const address = endpoint.addressOf(message.subject);
-  return new NatsRequest(endpoint, address, message.data, message, (payload, failure) => {
-    endpoint.unanswered.delete(arrival);
-    endpoint.statistics.ended(arrival.at, failure?.text ?? null);
-    endpoint.publish(message.reply ?? '', payload, failure);
-  });
+  return new NatsRequest(
+    endpoint,
+    address,
+    message.data,
+    message,
+    (payload, failure) => {
+      endInFlight(endpoint, arrival, failure);
+      endpoint.publish(message.reply ?? '', payload, failure);
+    },
+    false,
+    () => endInFlight(endpoint, arrival, null),
+  );
+}
+
+/** Stops counting a single request as in flight, unless that has happened already. */
+function endInFlight(
+  { unanswered, statistics }: NatsEndpoint,
+  arrival: { readonly at: number },
+  failure: ReplyError | null,
+): void {
+  if (unanswered.delete(arrival)) statistics.ended(arrival.at, failure?.text ?? null);
 }
 
 /**

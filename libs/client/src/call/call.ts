@@ -14,6 +14,8 @@ export interface SerializedRequest {
    * request, and may be shortened.
    */
   readonly isSentAlone?: boolean;
+  /** The time for which the leader may park the request, which extends the call's timeouts. */
+  readonly parkedMsMax?: number;
   /** The NATS subject on which any node accepts this call. */
   readonly subject: string;
   /**

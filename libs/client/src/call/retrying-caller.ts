@@ -75,7 +75,7 @@ export class RetryingCaller {
     const startedAt = this.parts.clock.monotonic();
     const progress: Progress = {
       startedAt,
-      dueAt: startedAt + call.timeoutMs,
+      dueAt: startedAt + call.timeoutMs + (call.parkedMsMax ?? 0),
       attempts: 0,
       partition: null,
       inDoubt: false,
@@ -162,23 +162,24 @@ export class RetryingCaller {
 
   private send(call: SerializedRequest, progress: Progress): Promise<RequestOutcome> {
     const { requester, routes, subjects, clock } = this.parts;
-    const { point } = call;
+    const { point, parkedMsMax = 0 } = call;
+    const mayBeParked = parkedMsMax > 0;
     const partition = point === null || progress.avoidsLeader ? null : routes.partitionOf(point);
     progress.partition = partition;
     progress.attempts += 1;
     const leftMs = progress.dueAt - clock.monotonic();
-    const timeoutMs = Math.max(1, Math.min(this.options.attemptTimeoutMs, leftMs));
+    const timeoutMs = Math.max(1, Math.min(this.options.attemptTimeoutMs + parkedMsMax, leftMs));
     if (partition === null) {
       const { subject, payload, namespace } = call;
-      const answer = requester.request(subject, payload, timeoutMs, namespace);
+      const answer = requester.request(subject, payload, timeoutMs, namespace, mayBeParked);
       return rejectOnAbort(answer, call.signal);
     }
     const isCommand = call.kind === 'command';
     const leader = isCommand ? subjects.leaderCommand(partition) : subjects.leaderQuery(partition);
     const answer =
       call.isSentAlone === true
-        ? requester.askLeader(leader, Buffer.from(call.payload), timeoutMs)
-        : requester.gather(leader, call.payload, timeoutMs);
+        ? requester.askLeader(leader, Buffer.from(call.payload), timeoutMs, mayBeParked)
+        : requester.gather(leader, call.payload, timeoutMs, mayBeParked);
     return rejectOnAbort(answer, call.signal);
   }
 

@@ -1,11 +1,20 @@
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import { MetadError } from '@metad/contract';
+import { LOCK_WAIT_MS_MAX, MetadError, type LockWait } from '@metad/contract';
 import { abortReason, rejectOnAbort } from '../call/abort.js';
 import type { CoordinationContext } from './context.js';
 import { explainMissingLocks } from './errors.js';
-import { describeKey, instantOf, Lease, usableMs, type LockKey } from './lease.js';
-import { LeaseRenewer } from './lease-renewer.js';
+import {
+  describeKey,
+  instantOf,
+  Lease,
+  usableMs,
+  type Claim,
+  type Instant,
+  type LockKey,
+} from './lease.js';
+import { LeaseRenewer, renewalsPerTtl } from './lease-renewer.js';
+import { isMissingLockQueue, mayHaveLockQueue, recordMissingLockQueue } from './queue-support.js';
 
 /** Maximum time for which the client tries to release a claim before leaving it to expire. */
 export const releaseTimeoutMsMax = 5_000;
@@ -29,19 +38,35 @@ export interface Leader {
   readonly fence: number;
 }
 
+/** A client's place in the cluster's queue for one lock. It outlasts a claim that fails. */
+export interface QueuePlace {
+  ticket: string | undefined;
+  /** Resolves when the latest claim, even an aborted one, has its answer and `ticket` is final. */
+  answered: Promise<unknown>;
+}
+
 /**
- * Claims a lock record without waiting. Returns a lease that renews itself, or null if another
- * owner holds the lock. A claim that succeeds after the signal has aborted is released.
+ * How a claim uses the cluster's queue: it waits at a place, it fails if others wait (`yield`), or
+ * it is for a lock that nobody queues for (`bypass`).
+ */
+export type QueueUse = QueuePlace | 'yield' | 'bypass';
+
+/**
+ * Claims a lock record, and returns a lease that renews itself. Returns null if the lock is taken
+ * and the claim does not wait, or cannot wait because the cluster has no queue. A claim that
+ * succeeds after the signal has aborted is released.
  */
 export async function tryClaim(
   context: CoordinationContext,
   key: LockKey,
   options: ClaimOptions,
+  queueUse: QueueUse = 'yield',
 ): Promise<Lease | null> {
   const { signal, renewer = new LeaseRenewer(context) } = options;
   if (signal.aborted) throw abortReason(signal);
-  // The command is not cancelled by the signal, because a release must not overtake the claim.
-  const claiming = claim(context, key, options);
+  // The command is not cancelled by the signal, because only its reply tells what to release.
+  const claiming = claim(context, key, options, queueUse);
+  if (typeof queueUse === 'object') queueUse.answered = claiming.catch(() => {});
   try {
     const lease = await rejectOnAbort(claiming, signal);
     if (lease !== null) renewer.add(lease);
@@ -56,15 +81,15 @@ async function claim(
   context: CoordinationContext,
   key: LockKey,
   { ttlMs, owner: label = `${hostname()}:${process.pid}`, signal }: ClaimOptions,
+  queueUse: QueueUse,
 ): Promise<Lease | null> {
-  const { client, core } = context;
+  const { core } = context;
   const owner = `${label}#${randomBytes(8).toString('hex')}`;
   const release = (): Promise<void> => releaseClaim(context, key, owner, ttlMs);
   let wasClaimed = false;
   try {
     for (let attempt = 1; attempt <= lateClaimsMax; attempt += 1) {
-      const sentAt = instantOf(core.clock);
-      const { fence } = await client.command('_AcquireLock', { ...key, owner, ttlMs });
+      const { fence, sentAt } = await requestLock(context, { key, owner, ttlMs }, queueUse, signal);
       wasClaimed = true;
       if (signal.aborted) throw abortReason(signal);
       // A reply that arrives late leaves too little time for the first renewal. Repeating the claim
@@ -78,11 +103,58 @@ async function claim(
     const message = `the cluster answers too slowly to hold ${describeKey(key)} with a ttlMs of ${ttlMs}`;
     throw new MetadError('DEADLINE_EXCEEDED', message, { ttlMs });
   } catch (error) {
-    if (error instanceof MetadError && error.code === 'ALREADY_OWNED') return null;
+    if (isAlreadyOwned(error)) return null;
     if (wasClaimed || (error instanceof MetadError && !error.definite)) void release();
     throw error;
   }
 }
+
+/**
+ * Sends `_AcquireLock`, again after each wait that ends without the lock. Returns the time at which
+ * the successful request was first sent, because the lease may have begun at any moment since then.
+ */
+async function requestLock(
+  context: CoordinationContext,
+  { key, owner, ttlMs }: Omit<Claim, 'fence'>,
+  queueUse: QueueUse,
+  signal: AbortSignal,
+): Promise<{ readonly fence: number | undefined; readonly sentAt: Instant }> {
+  const { client, core } = context;
+  const leaveQueue = (): void => void releaseClaim(context, key, owner, ttlMs);
+  while (!signal.aborted) {
+    const wait = mayHaveLockQueue(core) ? waitFor(queueUse, ttlMs) : undefined;
+    const place = wait !== undefined && typeof queueUse === 'object' ? queueUse : null;
+    if (place !== null) signal.addEventListener('abort', leaveQueue);
+    const sentAt = instantOf(core.clock);
+    try {
+      const { fence } = await client.command(
+        '_AcquireLock',
+        { ...key, owner, ttlMs },
+        wait && { wait },
+      );
+      return { fence, sentAt };
+    } catch (error) {
+      if (wait !== undefined && isMissingLockQueue(error)) recordMissingLockQueue(core);
+      else if (place === null || !isAlreadyOwned(error)) throw error;
+      else place.ticket = (error.details['ticket'] as string | undefined) ?? place.ticket;
+    } finally {
+      signal.removeEventListener('abort', leaveQueue);
+    }
+  }
+  throw abortReason(signal);
+}
+
+/** The wait counts against the lease, so it ends by the time at which the first renewal is due. */
+function waitFor(queueUse: QueueUse, ttlMs: number): LockWait | undefined {
+  if (queueUse === 'bypass') return undefined;
+  if (queueUse === 'yield') return { ms: 0 };
+  const { ticket } = queueUse;
+  const ms = Math.min(LOCK_WAIT_MS_MAX, Math.floor(ttlMs / renewalsPerTtl));
+  return ticket === undefined ? { ms } : { ms, ticket };
+}
+
+const isAlreadyOwned = (error: unknown): error is MetadError & { code: 'ALREADY_OWNED' } =>
+  error instanceof MetadError && error.code === 'ALREADY_OWNED';
 
 /**
  * Removes a claim if it still exists. The owner's name identifies the acquisition, so the command

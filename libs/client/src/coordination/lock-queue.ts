@@ -2,11 +2,12 @@ import { MetadError } from '@metad/contract';
 import { abortReason, waitOrAbort } from '../call/abort.js';
 import { retryBackoffMs } from '../call/backoff.js';
 import type { ClientCore } from '../client-core.js';
-import { tryClaim, type ClaimOptions } from './claim.js';
+import { tryClaim, type ClaimOptions, type QueuePlace } from './claim.js';
 import type { CoordinationContext } from './context.js';
 import { isTransient } from './errors.js';
 import { describeKey, type Lease, type LockKey } from './lease.js';
 import { LockWatch } from './lock-watch.js';
+import { mayHaveLockQueue } from './queue-support.js';
 
 /** Maximum number of calls of one client that wait for the same lock. */
 export const lockWaitersMax = 16_384;
@@ -39,10 +40,12 @@ export function acquire(
 
 /**
  * The callers of one client that want the same lock, in order of arrival. Only the first caller
- * talks to the cluster, and it stays first until its lease ends.
+ * waits in the cluster's queue, and it stays first until its lease ends. If it gives up, the next
+ * caller inherits its place; otherwise a backlog of callers with timeouts would never be served.
  *
- * The cluster keeps no queue. A client that releases a lock learns of the release before any
- * watcher does, and would win every race for the next claim. Two rules prevent starvation:
+ * A cluster below feature level 4 has no queue, so the first caller watches the lock and claims it
+ * when it is free. A client that releases a lock learns of the release before any watcher does, and
+ * would win every race for the next claim. Two rules prevent starvation in such a cluster:
  * - A client that had to wait for the lock does not claim it again until another client has had the
  *   lock, or a short pause has passed.
  * - A client that has kept taking the lock for `turnMs` makes the whole pause. This rule admits
@@ -51,6 +54,7 @@ export function acquire(
 class LockQueue {
   private readonly waiters = new Set<() => void>();
   private isBusy = false;
+  private readonly place: QueuePlace = { ticket: undefined, answered: Promise.resolve() };
   private watch: LockWatch | null = null;
   /** True if the latest acquisition found another client holding the lock. */
   private isContended = false;
@@ -72,11 +76,13 @@ class LockQueue {
     await this.becomeFirst(options.signal);
     try {
       const lease = await this.contend(context, options);
+      this.place.ticket = undefined;
       this.admitNextAfter(lease);
       return lease;
     } catch (error) {
       if (this.watch?.hasFailed === true) this.closeWatch();
-      this.admitNext();
+      if (this.waiters.size === 0) this.admitNext();
+      else void this.place.answered.then(() => this.admitNext());
       throw error;
     }
   }
@@ -142,12 +148,13 @@ class LockQueue {
     for (let failures = 0; ;) {
       try {
         if (heldAfter !== null) await this.untilFree(context, heldAfter, signal);
+        if (mayHaveLockQueue(this.core)) this.closeWatch();
         // The count is read before the claim, so a release during the claim's round trip is noticed.
         const changes = this.watch?.changes ?? 0;
         const sentAt = clock.monotonic();
-        const lease = await tryClaim(context, this.key, options);
+        const lease = await tryClaim(context, this.key, options, this.place);
         if (lease !== null) {
-          this.pauseMs = pauseMsFor(clock.monotonic() - sentAt);
+          this.pauseMs = mayHaveLockQueue(this.core) ? 0 : pauseMsFor(clock.monotonic() - sentAt);
           return lease;
         }
         failures = 0;

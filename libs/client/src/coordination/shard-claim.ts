@@ -46,7 +46,7 @@ async function claimWhenFree(
     await view.until(() => view.ownerOf(key) === undefined, signal);
     const { revision } = view;
     try {
-      const lease = await tryClaim(context, key, options);
+      const lease = await tryClaim(context, key, options, 'bypass');
       if (lease !== null) return lease;
       failures = 0;
       await view.untilCaughtUp(() => view.revision > revision, signal);

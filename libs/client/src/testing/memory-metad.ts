@@ -60,6 +60,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     this.kinds = parseKinds(kinds) as K[];
     this.strict = options.strict ?? false;
     this.partitions = new MemoryPartitions(this.kinds, partitions, now.getTime());
+    this.clocks.push(this.partitions.lockClock);
     const subjects = createNatsSubjectBuilders('metad.v1');
     const queries = new MemoryQueryHandler(this.partitions);
     const watches = new MemoryWatchHandler(this.partitions, this.service);
@@ -117,6 +118,9 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   /** Closes the clients created by `client()` and stops answering requests. */
   async close(): Promise<void> {
     await Promise.all(this.clients.map((client) => client.close()));
+    const { partitions } = this;
+    for (const partition of partitions.partitions())
+      partitions.lockQueues.closePartition(partition);
     this.service.close();
   }
 
@@ -125,20 +129,25 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
    */
   private serve(pattern: string, answer: Answer): void {
     const named = pattern.split('.').flatMap((token, at) => (token === '*' ? [at] : []));
-    const answered = (message: WireMessage): object => {
-      const tokens = message.subject.split('.');
-      const names = named.map((at) => tokens[at] ?? '');
-      try {
-        return answer(names, message.data);
-      } catch (error) {
-        if (error instanceof MetadError) return error.toBody();
-        throw error;
-      }
-    };
     this.service.subscribe(pattern, {
-      callback: (_error, message) => {
-        const reply = JSON.stringify(answered(message));
-        if (message.reply) this.service.publish(message.reply, reply);
+      callback: (_error, message: WireMessage) => {
+        const tokens = message.subject.split('.');
+        const names = named.map((at) => tokens[at] ?? '');
+        const reply = (body: object): void => {
+          if (!message.reply || this.service.isClosed()) return;
+          this.service.publish(message.reply, JSON.stringify(body));
+        };
+        const reject = (error: unknown): void => {
+          if (!(error instanceof MetadError)) throw error;
+          reply(error.toBody());
+        };
+        try {
+          const body = answer(names, message.data);
+          if (body instanceof Promise) body.then(reply, reject);
+          else reply(body);
+        } catch (error) {
+          reject(error);
+        }
       },
     });
   }

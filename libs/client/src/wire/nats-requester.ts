@@ -21,6 +21,8 @@ export type UnsentReason = 'nobody' | 'full' | 'closed' | 'disconnected' | 'forb
 
 interface Pending {
   dueAt: number;
+  /** True if the leader may keep the request in a lock's queue, if the request is sent alone. */
+  readonly mayBeParked: boolean;
   /** Resolves the request's promise. Null once the request has received a reply or failed. */
   resolve: ((outcome: RequestOutcome) => void) | null;
 }
@@ -95,6 +97,7 @@ export class NatsRequester {
   private readonly headers: { readonly headers?: NatsMessageHeaders };
   private sequence = 0;
   private cancelSweep: (() => void) | null = null;
+  private sweepDelayMs = sweepMs;
   private closed = false;
 
   /** `inboxName` must be a single subject token that is unique on the broker. */
@@ -117,24 +120,30 @@ export class NatsRequester {
 
   /**
    * Sends a request and resolves with the reply, a timeout or a delivery failure. The promise never
-   * rejects. The timeout is accurate to 50 ms. `namespace` selects the subject prefix on which the
-   * reply is received.
+   * rejects. The timeout is accurate to 50 ms, or to 300 ms if the request may be parked in a
+   * lock's queue. `namespace` selects the subject prefix on which the reply is received.
    */
   request(
     subject: string,
     payload: Uint8Array | string,
     timeoutMs: number,
     namespace?: string,
+    mayBeParked = false,
   ): Promise<RequestOutcome> {
-    return this.ask(subject, payload, timeoutMs, false, namespace);
+    return this.ask(subject, payload, timeoutMs, false, mayBeParked, namespace);
   }
 
   /**
    * Sends a request to a partition leader's subject. The request times out early if the client
    * detects that the leader has stopped or been replaced.
    */
-  askLeader(subject: string, payload: Uint8Array, timeoutMs: number): Promise<RequestOutcome> {
-    return this.ask(subject, payload, timeoutMs, true);
+  askLeader(
+    subject: string,
+    payload: Uint8Array,
+    timeoutMs: number,
+    mayBeParked = false,
+  ): Promise<RequestOutcome> {
+    return this.ask(subject, payload, timeoutMs, true, mayBeParked);
   }
 
   private ask(
@@ -142,6 +151,7 @@ export class NatsRequester {
     payload: Uint8Array | string,
     timeoutMs: number,
     isToLeader: boolean,
+    mayBeParked: boolean,
     namespace?: string,
   ): Promise<RequestOutcome> {
     const refusal = this.refusal();
@@ -149,7 +159,7 @@ export class NatsRequester {
     return new Promise((resolve) => {
       this.pending += 1;
       const at = this.clock.monotonic();
-      const requests = [{ dueAt: at + timeoutMs, resolve }];
+      const requests = [{ dueAt: at + timeoutMs, mayBeParked, resolve }];
       this.publish(subject, payload, { subject, at, requests, queue: null, isToLeader }, namespace);
     });
   }
@@ -158,13 +168,18 @@ export class NatsRequester {
    * Sends a request to a partition leader's subject. Under load, several requests to the same
    * leader are combined into one NATS message.
    */
-  gather(subject: string, payload: string, timeoutMs: number): Promise<RequestOutcome> {
+  gather(
+    subject: string,
+    payload: string,
+    timeoutMs: number,
+    mayBeParked = false,
+  ): Promise<RequestOutcome> {
     const refusal = this.refusal();
     if (refusal !== null) return Promise.resolve(refusal);
     return new Promise((resolve) => {
       this.pending += 1;
       const dueAt = this.clock.monotonic() + timeoutMs;
-      this.queueOf(subject).add({ payload, dueAt, resolve });
+      this.queueOf(subject).add({ payload, dueAt, mayBeParked, resolve });
     });
   }
 
@@ -230,7 +245,7 @@ export class NatsRequester {
     try {
       const reply = this.inboxes.subjectOf(token, namespace);
       this.connection.publish(subject, payload, { reply, ...this.headers });
-      this.cancelSweep ??= this.clock.after(sweepMs, this.sweep);
+      this.scheduleSweep(sweepDelayMsFor(sent));
     } catch (error) {
       this.endAll(token, sent, unsent(reasonOfPublishError(error, sent)));
     }
@@ -287,7 +302,8 @@ export class NatsRequester {
    *   leader received it. NATS keeps delivering some requests to such a node for a while.
    *
    * The second case applies only if the leader answered the probe quickly. After a slow answer, the
-   * current leader may itself have been stalled and may still be reading its requests.
+   * current leader may itself have been stalled and may still be reading its requests. It never
+   * applies to a request that may be parked, because the leader does not count parked requests.
    */
   private onProbeReply({ subject, at: askedAt }: Sent, message: WireMessage): void {
     const reply = readReply(message.data);
@@ -297,8 +313,8 @@ export class NatsRequester {
     const now = this.clock.monotonic();
     const knowsAge = typeof oldestMs === 'number' && now - askedAt <= transitAllowanceMs;
     const hasSince = knowsAge ? askedAt - oldestMs - transitAllowanceMs : 0;
-    const since = Math.max(now - listensForMs, hasSince);
     for (const [token, sent] of this.sent) {
+      const since = Math.max(now - listensForMs, isParkable(sent) ? 0 : hasSince);
       if (sent.subject === subject && sent.at < since) this.endAll(token, sent, TIMEOUT);
     }
   }
@@ -348,7 +364,15 @@ export class NatsRequester {
     queue?.ended(answerBytes);
   }
 
+  private scheduleSweep(delayMs: number): void {
+    if (this.cancelSweep !== null && this.sweepDelayMs <= delayMs) return;
+    this.cancelSweep?.();
+    this.sweepDelayMs = delayMs;
+    this.cancelSweep = this.clock.after(delayMs, this.sweep);
+  }
+
   private readonly sweep = (): void => {
+    this.cancelSweep = null;
     const now = this.clock.monotonic();
     const doubtful = new Set<string>();
     for (const [token, sent] of this.sent) {
@@ -364,9 +388,16 @@ export class NatsRequester {
       else if (isOld && sent.isToLeader) doubtful.add(sent.subject);
     }
     for (const subject of doubtful) this.probe(subject, now);
-    this.cancelSweep = this.sent.size > 0 ? this.clock.after(sweepMs, this.sweep) : null;
+    for (const sent of this.sent.values()) this.scheduleSweep(sweepDelayMsFor(sent));
   };
 }
+
+const isParkable = ({ requests }: Sent): boolean =>
+  requests.length === 1 && requests[0]?.mayBeParked === true;
+
+/** A standby always has a parked request, and should wake only to probe the leader. */
+const sweepDelayMsFor = (sent: Sent): number =>
+  isParkable(sent) || sent.requests.length === 0 ? probeAfterMs : sweepMs;
 
 /** Publishing throws if the message is too large, or while the NATS connection is draining. */
 function reasonOfPublishError(error: unknown, { requests }: Sent): UnsentReason {

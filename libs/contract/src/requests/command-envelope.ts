@@ -1,7 +1,7 @@
 import { ALL_NAMESPACES, INVALID_NAME_MESSAGE, NAME_PATTERN } from '../subjects.js';
 import { RESERVED_IDENTITY_PREFIX_MESSAGE, hasReservedIdentityPrefix } from '../identity.js';
 import { parseWithSchema } from '../schema-errors.js';
-import type { CommandRequest } from '../envelope.js';
+import { LOCK_WAIT_MS_MAX, type CommandRequest } from '../envelope.js';
 import { isObject } from '@metad/foundation';
 import { z } from 'zod';
 
@@ -52,6 +52,19 @@ export const commandEnvelopeSchema = z.strictObject({
   command: z.string().optional(),
 });
 
+/** Schema of the field `wait`, which only `_AcquireLock` has. */
+export const lockWaitSchema = z
+  .strictObject({
+    ms: z.int().min(0).max(LOCK_WAIT_MS_MAX),
+    ticket: z
+      .string()
+      .regex(/^[0-9a-z]{1,11}$/, 'must be the ticket of an earlier reply')
+      .optional(),
+  })
+  .describe("Waits in the lock's queue. After ALREADY_OWNED, ask again with details.ticket.");
+
+const claimEnvelopeSchema = commandEnvelopeSchema.extend({ wait: lockWaitSchema.optional() });
+
 /**
  * Schema of a request for `SetRecord`, the administrative command that overwrites or removes a
  * record. The request has the fields that all commands share.
@@ -99,7 +112,15 @@ function isSimpleValidEnvelope(value: Readonly<Record<string, unknown>>): boolea
 }
 
 /** Validates a command envelope. Throws INVALID_ARGUMENT that lists the invalid fields. */
-export function parseCommandEnvelope(value: Readonly<Record<string, unknown>>): CommandRequest {
-  if (!isSimpleValidEnvelope(value)) parseWithSchema(commandEnvelopeSchema, value);
+export function parseCommandEnvelope(
+  value: Readonly<Record<string, unknown>>,
+  command: string,
+): CommandRequest {
+  if (!isSimpleValidEnvelope(value)) {
+    parseWithSchema(
+      command === '_AcquireLock' ? claimEnvelopeSchema : commandEnvelopeSchema,
+      value,
+    );
+  }
   return value as unknown as CommandRequest;
 }

@@ -11,6 +11,7 @@ import {
   dryRunReply,
   encodeCommandLogEntry,
   encodeJsonLogEntry,
+  isLockCommand,
   toCommandReply,
   type ApplyResult,
 } from '@metad/state-machine';
@@ -21,17 +22,17 @@ import type { MemoryPartitions } from './memory-partitions.js';
 const RENEWALS = 'RenewInstances';
 
 /** Executes a command as a leader would. Throws the MetadError that a leader would return. */
-export function decideCommand(
+export async function decideCommand(
   partitions: MemoryPartitions,
   [sentTo = '', named = '']: readonly string[],
   data: Uint8Array,
   provedBy: string | null,
   strictBatches: boolean,
-): CommandReply {
+): Promise<CommandReply> {
   const { value, body } = readRequestBody(data, DEFAULT_API_LIMITS.requestBytesMax);
   const namespace = resolveRequestNamespace(sentTo, value['namespace']);
   const command = resolveRequestName('command', named, value['command']);
-  const request = parseCommandEnvelope(value);
+  const request = parseCommandEnvelope(value, command);
   requireSingleNamespaceForCommand(namespace);
   const { registry } = partitions.now;
   const checked = validateCommand(registry, namespace, command, request, ({ key, prefix }) =>
@@ -54,13 +55,27 @@ export function decideCommand(
     const [result] = partitions.apply(partition, entry) as readonly ApplyResult[];
     return toCommandReply(result as ApplyResult, scope, request.brief);
   }
-  const entry = encodeCommandLogEntry({
-    namespace,
-    command,
-    ...partitions.stamp(),
-    body,
-    provedBy,
-  });
-  const result = partitions.apply(partition, entry) as ApplyResult;
+  const propose = (): ApplyResult => {
+    const entry = encodeCommandLogEntry({
+      namespace,
+      command,
+      ...partitions.stamp(),
+      body,
+      provedBy,
+    });
+    return partitions.apply(partition, entry) as ApplyResult;
+  };
+  const onParked = partitions.lockClock.onLeaseUse;
+  const result = isLockCommand(command)
+    ? await partitions.lockQueues.submit({
+        partition,
+        namespace,
+        command,
+        request,
+        mayWait: true,
+        propose,
+        onParked,
+      })
+    : propose();
   return { ...toCommandReply(result, scope, request.brief), ...(warnings && { warnings }) };
 }

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import {
   encodeJsonLogEntry,
   FEATURE_LEVELS,
+  LockQueues,
   PartitionStateMachine,
   type LogEntryHeaderFields,
 } from '@metad/state-machine';
@@ -22,6 +23,7 @@ import {
   withRecordValidation,
 } from '@metad/kinds/rules';
 import { getPartitionKey, getPrefixPartitionKey, PartitionMap } from '@metad/contract';
+import { MemoryClientClock } from './memory-client-clock.js';
 
 type Entry = Parameters<PartitionStateMachine['apply']>[0];
 
@@ -36,6 +38,9 @@ export class MemoryPartitions {
   readonly incarnation = randomBytes(4).toString('hex');
   readonly level = FEATURE_LEVELS.length;
   readonly now: ActiveKinds;
+  /** Ends the waits for locks in real or simulated time, as the clients' clocks time their leases. */
+  readonly lockClock = new MemoryClientClock(() => this.time);
+  readonly lockQueues = new LockQueues(this.lockClock, (partition) => this.machine(partition));
   private readonly map: PartitionMap;
   private readonly machines = new Map<PartitionId, PartitionStateMachine>();
   private readonly entries = new Map<PartitionId, AppliedEntry[]>();
@@ -118,6 +123,7 @@ export class MemoryPartitions {
     const entries: AppliedEntry[] = [];
     const sink = (entry: AppliedEntry): void => {
       entries.push(entry);
+      this.lockQueues.onApplied(entry);
       for (const listener of this.listeners) listener(entry);
     };
     this.entries.set(partition, entries);
