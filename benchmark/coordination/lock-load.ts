@@ -8,7 +8,7 @@ import type { LockClient, PeerClient } from '../peers/peer.js';
 const waitMs = 250;
 /** Idle time before each timed step, in which the store finishes the previous step. */
 const idleMs = 20;
-/** Time at the start of a contended load that is not counted, in which the waiters open watches. */
+/** Time at the start of a contended load that is not counted, in which the waiters line up. */
 const leadInMs = 250;
 
 /** Latencies in milliseconds, one of each kind per sample. */
@@ -47,12 +47,23 @@ export async function sampleHandovers(
 
     await sleep(idleMs);
     const sentAt = performance.now();
-    await new Promise<void>((resolve, reject) => {
-      writer.put(sample, String(sentAt), (error) => (error ? reject(error) : resolve()));
-    });
+    await write(writer, sample);
     commandMs.push(performance.now() - sentAt);
   }
   return { commandMs, handoverMs };
+}
+
+const write = (writer: PeerClient, key: number): Promise<void> =>
+  new Promise((resolve, reject) => {
+    writer.put(key, String(performance.now()), (error) => (error ? reject(error) : resolve()));
+  });
+
+/** Writes one key with one request in flight. Returns the number of writes per second. */
+export async function sequentialWriteRate(writer: PeerClient, seconds: number): Promise<number> {
+  const startedAt = performance.now();
+  let writes = 0;
+  for (; performance.now() < startedAt + seconds * 1_000; writes += 1) await write(writer, 0);
+  return (writes * 1_000) / (performance.now() - startedAt);
 }
 
 /**
@@ -83,6 +94,8 @@ export interface Contention {
   readonly handoversPerSecond: number;
   /** Acquisitions of the least successful client divided by the average. A fair lock gives 1. */
   readonly leastShare: number;
+  /** Acquisitions of the least successful client. */
+  readonly leastTurns: number;
 }
 
 /**
@@ -123,6 +136,7 @@ export async function contend(
   return {
     acquisitionsPerSecond: total / seconds,
     handoversPerSecond: handovers / seconds,
+    leastTurns: Math.min(...counts),
     leastShare: total === 0 ? 0 : (Math.min(...counts) * clients.length) / total,
   };
 }

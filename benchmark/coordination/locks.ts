@@ -4,7 +4,7 @@ import { resumeExclusively } from '../load/wake.js';
 import { connectLocks, connectPeer } from '../peers/clients.js';
 import type { ClientKind, LockClient } from '../peers/peer.js';
 import type { Figure } from '../report/report.js';
-import { contend, sampleHandovers, uncontendedRate } from './lock-load.js';
+import { contend, sampleHandovers, sequentialWriteRate, uncontendedRate } from './lock-load.js';
 import type { Contention, HandoverSamples } from './lock-load.js';
 
 const uncontendedLoops = 64;
@@ -29,6 +29,7 @@ interface Round extends HandoverSamples {
   readonly uncontendedPerSecond: number;
   readonly few: Contention;
   readonly many: Contention;
+  readonly sequentialWritesPerSecond: number;
 }
 
 /**
@@ -74,6 +75,7 @@ async function measureRound(
       uncontendedPerSecond: await uncontendedRate(holder, uncontendedLoops, seconds),
       few: await contend(clients.slice(0, fewContenders), seconds),
       many: await contend(clients, seconds),
+      sequentialWritesPerSecond: await sequentialWriteRate(writer, seconds),
       ...(await sampleHandovers({ holder, waiter, writer }, handovers)),
     };
   } finally {
@@ -85,6 +87,7 @@ const formatRound = (round: Round): string =>
   `${round.uncontendedPerSecond.toFixed(0)}/s uncontended, ` +
   `${round.few.handoversPerSecond.toFixed(0)}/s among ${fewContenders}, ` +
   `${round.many.handoversPerSecond.toFixed(0)}/s among ${manyContenders}, ` +
+  `${round.sequentialWritesPerSecond.toFixed(0)} sequential writes/s, ` +
   `handover ${median(round.handoverMs).toFixed(2)} ms, write ${median(round.commandMs).toFixed(2)} ms`;
 
 function figuresOf(label: string, rounds: readonly Round[]): Figure[] {
@@ -133,6 +136,19 @@ function figuresOf(label: string, rounds: readonly Round[]): Figure[] {
     ...contended(
       manyContenders,
       rounds.map((round) => round.many),
+    ),
+    figure(`${manyContenders} contenders, turns of the least successful`, 'in the worst round', [
+      Math.min(...rounds.map((round) => round.many.leastTurns)),
+    ]),
+    figure(
+      'sequential writes',
+      'per second',
+      rounds.map((round) => round.sequentialWritesPerSecond),
+    ),
+    figure(
+      `${manyContenders} contenders, relative to sequential writes`,
+      'locks per write',
+      rounds.map((round) => round.many.handoversPerSecond / round.sequentialWritesPerSecond),
     ),
     command,
     handover,

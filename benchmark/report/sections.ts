@@ -221,7 +221,8 @@ export const SECTIONS: readonly Section[] = [
       '- **Contended:** clients with separate connections lock and release one name in a loop. ' +
       'Only acquisitions that change the holder count. etcd serves its waiters in order, but ' +
       'catches up a new watch only every 100 ms, which limits each client to about ten locks per ' +
-      'second. In metad, all waiting clients compete after each release.\n' +
+      'second. The ratio compares the rate with that of one client that writes one key in a ' +
+      'loop in the same round. The fewest turns are those of any client in any round.\n' +
       '- **Lock handover:** the median of 60 times from the call to release until a client that ' +
       'has waited for at least 250 ms has the lock.\n' +
       '- **Shards:** four worker processes share 64 shards with `ttlMs: 2000`, and one of them ' +
@@ -234,6 +235,26 @@ export const SECTIONS: readonly Section[] = [
       ['etcd: 8 contenders, changes of holder', 'Contended by 8 clients, etcd', 'per second'],
       ['metad: 64 contenders, changes of holder', 'Contended by 64 clients, metad', 'per second'],
       ['etcd: 64 contenders, changes of holder', 'Contended by 64 clients, etcd', 'per second'],
+      [
+        'metad: 64 contenders, relative to sequential writes',
+        '64 clients relative to sequential writes, metad',
+        '',
+      ],
+      [
+        'etcd: 64 contenders, relative to sequential writes',
+        '64 clients relative to sequential writes, etcd',
+        '',
+      ],
+      [
+        'metad: 64 contenders, turns of the least successful',
+        'Fewest turns among 64 clients, metad',
+        '',
+      ],
+      [
+        'etcd: 64 contenders, turns of the least successful',
+        'Fewest turns among 64 clients, etcd',
+        '',
+      ],
       ['metad: lock handover', 'Lock handover, metad', 'ms'],
       ['etcd: lock handover', 'Lock handover, etcd', 'ms'],
       ['metad: lock handover in commands', 'Lock handover relative to one write, metad', ''],

@@ -53,6 +53,16 @@ function lockRows(): Row[] {
       error('OVERLOADED', 'lockWaitersMax'),
     ],
     [
+      'Claims of one namespace that wait for locks on one node',
+      count(sourceConstant('libs/state-machine/src/lock-queue/lock-queues.ts', 'lockWaitersMax')),
+      `${error('OVERLOADED', 'lockWaitersMax')}, which the client retries`,
+    ],
+    [
+      'Wait of one request for a lock (`wait.ms`)',
+      seconds(sourceConstant('libs/contract/src/envelope.ts', 'LOCK_WAIT_MS_MAX')),
+      INVALID,
+    ],
+    [
       'Time to release a lock',
       `${seconds(constant('claim', 'releaseTimeoutMsMax'))}, or \`ttlMs\` if shorter`,
       'The lock is left to expire',

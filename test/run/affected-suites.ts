@@ -15,6 +15,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'libs/raft/': /raft-|simulation|test\/contract|kill-loop|disk|leader-moves|replica-moves/,
   'libs/state-machine/':
     /test\/property|managed-fields|once-only|clock|guarded|upgrade|releases\/compatibility/,
+  'libs/state-machine/src/lock-queue/': /coordination/,
   'migrations/': /projection-(entities|.*schema)|sql|upgrade/,
   'src/admin/': /cli-verbs|member|retention|eras|conformance|operators/,
   'src/application/': /application|event-handlers|operators/,

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
@@ -33,7 +34,7 @@ beforeAll(async () => {
   for (const name of MEMBERS) launch(name);
   await cluster.ready(...MEMBERS);
 });
-afterEach(() => workers.close());
+afterEach(() => workers?.close());
 afterAll(() => cluster.close());
 
 /** Creates the map `orders` in a new namespace, and starts the given workers. */
@@ -76,6 +77,88 @@ async function moveLeaders(): Promise<void> {
   );
   await Promise.all(transfers);
 }
+
+describe('the queue of a lock', () => {
+  const ttlMs = LONG_TTL_MS;
+
+  // A waiter whose request times out on a busy machine may be overtaken, so a failed run is repeated.
+  it('keeps the order of the tickets across a change of leader', async () => {
+    const queued = cluster.client.in('queue');
+    await eventually('the waiters are served in order', async () => {
+      const key = { group: randomUUID(), name: 'lock' };
+      const first = await queued.lock(key.group, { ttlMs });
+      const claim = (owner, wait) =>
+        queued.command('_AcquireLock', { ...key, owner, ttlMs }, { wait });
+      const waiters = [];
+      for (const owner of ['a', 'b', 'c', 'd']) {
+        const { details } = await claim(owner, { ms: 1 }).catch((error) => error);
+        waiters.unshift({ owner, ticket: details.ticket });
+      }
+      await moveLeaders();
+      await queued.leader(key.group);
+      const served = [];
+      const turns = waiters.map(async ({ owner, ticket }) => {
+        await claim(owner, { ms: 2_000, ticket });
+        served.push(owner);
+        await queued.command('_ReleaseLock', { ...key, owner });
+      });
+      await Promise.all([...turns, queued.leader(key.group).then(() => first.release())]);
+      expect(served).toEqual(['a', 'b', 'c', 'd']);
+      return true;
+    });
+  });
+
+  it('takes waiters over HTTP at every node', async () => {
+    const queued = cluster.client.in('queue');
+    const key = { group: 'http', name: 'lock' };
+    const first = await queued.lock(key.group, { ttlMs });
+    const claim = async (owner, wait) => {
+      const response = await fetch(`${cluster.httpOf(owner)}/api/v1/commands/queue/_AcquireLock`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify({ commandId: randomUUID(), data: { ...key, owner, ttlMs }, wait }),
+      });
+      return response.json();
+    };
+    const tickets = await Promise.all(
+      MEMBERS.map((owner) =>
+        eventually(
+          'the wait ends',
+          async () => (await claim(owner, { ms: 700 })).error.details.ticket,
+        ),
+      ),
+    );
+    const turns = MEMBERS.map(async (owner, at) => {
+      const wait = { ms: 2_000, ticket: tickets[at] };
+      const fence = await eventually(
+        'the lock is granted',
+        async () => (await claim(owner, wait)).fence,
+      );
+      await queued.command('_ReleaseLock', { ...key, owner });
+      return fence;
+    });
+    await first.release();
+    expect(new Set([first.fence, ...(await Promise.all(turns))]).size).toBe(4);
+  });
+
+  it('serves clients whose transactions check the lock while it is handed over', async () => {
+    const queued = cluster.client.in('queue');
+    const key = { group: 'fenced', name: 'lock' };
+    const first = await queued.lock(key.group, { ttlMs });
+    const next = eventually('the lock is granted', () =>
+      queued.command('_AcquireLock', { ...key, owner: 'next', ttlMs }, { wait: { ms: 2_000 } }),
+    );
+    const writes = Array.from({ length: 8 }, (_, at) => ({
+      command: 'PlaceTenant',
+      data: { tenantId: `t${at}`, cell: 'eu' },
+    }));
+    const write = () => queued.transaction([first.held, ...writes]);
+    await write();
+    await Promise.allSettled([write(), write().finally(() => first.release()), write(), write()]);
+    expect((await next).fence).toBeGreaterThan(first.fence);
+    await expect(write()).rejects.toMatchObject({ code: 'PRECONDITION_FAILED' });
+  });
+});
 
 describe('workers that start and stop gracefully', () => {
   it('move 12 of 64 shards to a fifth worker, and start a handler only after the previous one has ended', async () => {

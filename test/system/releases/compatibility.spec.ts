@@ -104,6 +104,18 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
     const replicasAreEqual = () =>
       eventually('the replicas are equal', () => metactl('check digest'));
 
+    /** Lets a current client wait for a lock of the release's client while `action` runs. */
+    async function passLockToCurrentClient(action?: () => Promise<unknown>): Promise<void> {
+      const current = (await cluster.connect(currentBuild)).in('queue');
+      const held = await oldClient.in('queue').lock('passed', { ttlMs: 120_000 });
+      expect(await current.tryLock('passed')).toBeNull();
+      const waiting = current.lock('passed');
+      await action?.();
+      await held.release();
+      expect((await waiting).fence).toBeGreaterThan(held.fence);
+      await current.close();
+    }
+
     async function expectCommandsRemembered(): Promise<void> {
       for (const { reply, ...command } of data.accepted) {
         const { version, fence } = reply;
@@ -126,6 +138,7 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
       cluster = await Cluster.open();
       await cluster.start(release);
       oldClient = await cluster.connect(release);
+      if (hasLevel3) await passLockToCurrentClient();
       data = await storeDataSet(cluster, release, oldClient, hasLevel3);
     });
 
@@ -419,7 +432,7 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
     if (hasLevel3)
       describe('the data of feature level 3', () => {
         it('keeps its rules at the highest feature level', async () => {
-          await metactl('cluster level --raise --no-backup');
+          await passLockToCurrentClient(() => metactl('cluster level --raise --no-backup'));
           const acquire = (owner: string) =>
             oldClient.command('_AcquireLock', { ...heldLock, owner });
           const held = data.accepted.find(({ name }) => name === '_AcquireLock');
@@ -435,6 +448,28 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
             },
           );
           expect(await cluster.sql(`SELECT * FROM history WHERE namespace = 'erased'`)).toEqual([]);
+        });
+
+        it("gives the release's client its turns at a lock whose queue is never empty", async () => {
+          const fences: number[] = [];
+          const takeTurn = async (contender: MetadClient) => {
+            const lock = await contender.in('queue').lock('busy');
+            fences.push(lock.fence);
+            await lock.release();
+          };
+          let isRunning = true;
+          const loops = Array.from({ length: 8 }, async () => {
+            const contender = await cluster.connect(currentBuild);
+            while (isRunning) await takeTurn(contender);
+          });
+          try {
+            await eventually('the queue is busy', () => fences.length > 16);
+            for (let turn = 0; turn < 3; turn += 1) await takeTurn(oldClient);
+          } finally {
+            isRunning = false;
+            await Promise.all(loops);
+          }
+          expect(fences).toEqual([...new Set(fences)].sort((a, b) => a - b));
         });
       });
 

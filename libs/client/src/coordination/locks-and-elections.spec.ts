@@ -7,11 +7,13 @@ import { ManualClock, MemoryMetad } from '../testing/index.js';
 import { acquire, turnMs } from './lock-queue.js';
 import { LeaseRenewer } from './lease-renewer.js';
 import { recheckMs } from './lock-watch.js';
+import { queueRetryMs } from './queue-support.js';
 
 const ttlMs = 900;
 let metad;
 let clock;
 let peers;
+const levelTooLow = new MetadError('RULE_VIOLATED', 'level 3', { rule: 'feature-level' });
 
 beforeEach(() => {
   metad = new MemoryMetad();
@@ -37,7 +39,8 @@ const settle = () => clock.advance(0);
 /**
  * Creates a client whose network a test controls. `onSend` returns a MetadError to answer a request
  * with, `drop` to lose the request, or a delay. `replyMs` and `eventMs` delay incoming messages,
- * and Infinity loses them. `skew` moves the client's clocks without running its timers.
+ * and Infinity loses them. `skew` moves the client's clocks without running its timers. If
+ * `noQueue` is an error, it is the answer to every request with `wait`, which is not recorded.
  */
 async function connect(options = {}) {
   const { connection } = metad.wire;
@@ -50,6 +53,9 @@ async function connect(options = {}) {
     const body = JSON.parse(Buffer.from(payload ?? '').toString() || '{}');
     const name = body.command ?? body.query ?? (body.watchId ? 'watch' : body.close && 'unwatch');
     if (name === undefined) return publish(subject, payload, publishOptions);
+    if (body.wait && peer.noQueue) {
+      return publish(publishOptions.reply, JSON.stringify(peer.noQueue.toBody()));
+    }
     peer.sent.push({ name, ...body });
     const action = peer.onSend({ name, ...body }) ?? 0;
     if (action instanceof MetadError) {
@@ -118,9 +124,7 @@ describe('a lock', () => {
     await first.release();
     await settle();
     expect(second.value.fence).toBeGreaterThan(first.fence);
-    expect(two.count('_AcquireLock')).toBe(3);
-    await advance(2_000);
-    expect([two.count('watch'), two.count('unwatch')]).toEqual([1, 1]);
+    expect([two.count('watch'), two.count('_GetLock')]).toEqual([0, 0]);
   });
 
   it('is separate in each namespace', async () => {
@@ -247,7 +251,8 @@ describe('an acquisition', () => {
     await settle();
     expect(lock.error.message).toBe('no longer needed');
     await advance(90);
-    expect(peer.count('_ReleaseLock')).toBe(1);
+    // The first release, which would have ended a wait, has overtaken the claim.
+    expect(peer.count('_ReleaseLock')).toBe(2);
     expect(await holder()).toBeNull();
   });
 
@@ -344,12 +349,141 @@ describe('an acquisition', () => {
   });
 });
 
-describe('a waiter', () => {
+describe("a waiter in the cluster's queue", () => {
+  let first;
+  beforeEach(async () => {
+    first = await (await connect()).client.lock('job');
+  });
+
+  it('is served in order of arrival, however often it has asked again', async () => {
+    const served = [];
+    for (const [at, ttlMs] of [300, 900, 15_000, 600].entries()) {
+      const { client } = await connect();
+      observe(client.lock('job', { ttlMs }).then((lock) => served.push(at) && lock.release()));
+      await settle();
+    }
+    await advance(1_020);
+    await first.release();
+    await advance(30);
+    expect(served).toEqual([0, 1, 2, 3]);
+  });
+
+  it('counts its lease from the sending of the claim, not from the reply', async () => {
+    const peer = await connect();
+    const lock = observe(peer.client.lock('job', { ttlMs }));
+    peer.replyMs = 200;
+    await first.release();
+    peer.onSend = () => 'drop';
+    await advance(809);
+    expect(lock.value.signal.aborted).toBe(false);
+    await advance(1);
+    expect(lock.value.signal.aborted).toBe(true);
+  });
+
+  it("waits longer than its client's timeouts without a retry", async () => {
+    const { client, sent } = await connect({ timeoutMs: 200, attemptTimeoutMs: 100 });
+    observe(client.lock('job'));
+    await advance(5_000, 100);
+    expect(client.statistics().timeouts).toBe(0);
+    expect(new Set(sent.map(({ data }) => data.owner)).size).toBe(1);
+  });
+
+  it.each([false, true])(
+    'leaves at once when its client closes (granted: %p)',
+    async (isGranted) => {
+      const peer = await connect();
+      const lock = observe(peer.client.lock('job'));
+      const next = observe((await connect()).client.lock('job'));
+      await settle();
+      peer.replyMs = 10;
+      if (isGranted) await first.release();
+      const closed = observe(peer.client.close());
+      await advance(30);
+      await first.release();
+      await settle();
+      expect([lock.error.name, closed.isSettled]).toEqual(['AbortError', true]);
+      expect(await holder()).toMatchObject({ owner: next.value.owner });
+    },
+  );
+
+  it('leaves its place to the next caller of its client, for one turn', async () => {
+    const [one, two] = [await connect(), await connect()];
+    const served = [];
+    const take = ({ client }, name, signal) =>
+      observe(client.lock('job', { signal }).then((lock) => served.push(name) && lock.release()));
+    const controller = new AbortController();
+    take(one, 'aborted', controller.signal);
+    take(one, 'heir');
+    take(one, 'last');
+    take(two, 'other');
+    await settle();
+    controller.abort();
+    await settle();
+    await first.release();
+    await settle();
+    expect(served).toEqual(['heir', 'other', 'last']);
+  });
+
+  it('delays the next one by one time to live if it dies', async () => {
+    const [dead, other] = [await connect(), await connect()];
+    observe(dead.client.lock('job', { ttlMs }));
+    const next = observe(other.client.lock('job'));
+    await settle();
+    dead.connection.cut();
+    await first.release();
+    await advance(ttlMs + 30);
+    expect(next.value.fence).toBeGreaterThan(first.fence);
+  });
+});
+
+describe('a waiter in a cluster without a queue', () => {
   let first;
   let peer;
   beforeEach(async () => {
     first = await (await connect()).client.lock('job');
     peer = await connect();
+    peer.noQueue = levelTooLow;
+  });
+
+  it.each([
+    levelTooLow,
+    new MetadError('INVALID_ARGUMENT', 'unknown', { faults: [{ field: 'wait' }] }),
+  ])('watches after $code, and uses the queue after an upgrade', async (error) => {
+    peer.noQueue = error;
+    expect(await peer.client.tryLock('job')).toBeNull();
+    const lock = observe(peer.client.lock('job'));
+    await settle();
+    peer.noQueue = null;
+    await advance(queueRetryMs, 2_000);
+    await first.release();
+    await advance(300);
+    expect(lock.value.fence).toBeGreaterThan(first.fence);
+    const claims = peer.sent.filter(({ name }) => name === '_AcquireLock');
+    expect(claims.map(({ wait }) => wait?.ms)).toEqual([undefined, undefined, 2_000]);
+    expect([peer.count('watch'), peer.count('unwatch')]).toEqual([1, 1]);
+  });
+
+  it('gets a turn among queued clients, although a new leader does not know of it', async () => {
+    const lock = observe(peer.client.lock('job'));
+    await settle();
+    const { partitions } = metad;
+    for (const partition of partitions.partitions())
+      partitions.lockQueues.closePartition(partition);
+    for (const { client } of [await connect(), await connect(), await connect()]) {
+      observe(
+        (async () => {
+          for (;;) {
+            const held = await client.lock('job');
+            await new Promise((resolve) => clock.after(10, resolve));
+            await held.release();
+          }
+        })(),
+      );
+    }
+    await settle();
+    await first.release();
+    await advance(300);
+    expect(lock.value.fence).toBeGreaterThan(first.fence);
   });
 
   it('notices a release between its rejected claim and its watch', async () => {
@@ -414,6 +548,7 @@ describe('a waiter', () => {
     let isRunning = true;
     const loop = async (name, eventMs) => {
       const looping = Object.assign(await connect(), { replyMs: 1, eventMs, onSend: () => 1 });
+      looping.noQueue = levelTooLow;
       while (isRunning) {
         const lock = await looping.client.lock('job');
         holders.push(name);
