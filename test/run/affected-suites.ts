@@ -15,7 +15,6 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'libs/raft/': /raft-|simulation|test\/contract|kill-loop|disk|leader-moves|replica-moves/,
   'libs/state-machine/':
     /test\/property|managed-fields|once-only|clock|guarded|upgrade|releases\/compatibility/,
-  'libs/state-machine/src/lock-queue/': /coordination/,
   'migrations/': /projection-(entities|.*schema)|sql|upgrade/,
   'src/admin/': /cli-verbs|member|retention|eras|conformance|operators/,
   'src/application/': /application|event-handlers|operators/,
@@ -23,7 +22,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'src/auth/': /secured|sign-in|two-tenants/,
   'src/backup/': /backup|restore|recover\.|disasters|placed-history|migrate|operators/,
   'src/cli/': /cli-|import|export|mirror|undo|guides|closed-output|image-health/,
-  'src/command/': /once-only|leader-moves|busy-cluster|conformance\/contract/,
+  'src/command/': /once-only|leader-moves|busy-cluster|coordination|conformance\/contract/,
   'src/common/': /node-start|going-away|closed-output/,
   'src/compat/': /first-release|migrat|flat-tools/,
   'src/config/': /node-start|broker-|database-url/,

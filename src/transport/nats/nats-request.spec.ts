@@ -2,7 +2,12 @@ import { describe, expect, it } from '@jest/globals';
 import { DEFAULT_API_LIMITS, MetadError } from '@metad/contract';
 import type { Msg } from '@nats-io/transport-node';
 import { EndpointStatistics } from './endpoint-statistics.js';
-import { handleRequestBatch, type NatsEndpoint, type NatsRequest } from './nats-request.js';
+import {
+  createUnbatchedNatsRequest,
+  handleRequestBatch,
+  type NatsEndpoint,
+  type NatsRequest,
+} from './nats-request.js';
 
 type Handler = NatsEndpoint['handle'];
 
@@ -35,7 +40,7 @@ function send(text: string, handle: Handler) {
   handleRequestBatch(endpoint, { data: Buffer.from(text), reply: '_INBOX.a' } as unknown as Msg);
   const ask = (): void =>
     handleRequestBatch(endpoint, { data: Buffer.from('[]'), reply: '_INBOX.a' } as unknown as Msg);
-  return { sent, statistics, ask };
+  return { sent, statistics, ask, endpoint };
 }
 
 /** Replies to `{"say": …}` with the given value, and to any other request with an error. */
@@ -51,6 +56,19 @@ const echo: Handler = (request) => {
 
 const codes = (body: unknown): unknown[] =>
   (body as { error?: { code: string } }[]).map((each) => each.error?.code ?? each);
+
+describe('a parked request', () => {
+  it('is neither in flight nor unanswered, and is counted once', () => {
+    const { sent, statistics, endpoint } = send('[]', echo);
+    const request = createUnbatchedNatsRequest(endpoint, {
+      data: Buffer.from('{"say":1}'),
+    } as never);
+    request.markParked();
+    expect([statistics.inFlight, endpoint.unanswered.size]).toEqual([0, 0]);
+    echo(request);
+    expect([sent.at(-1)?.body, statistics.inFlight, statistics.requests]).toEqual([1, 0, 1]);
+  });
+});
 
 describe('a message with a list of requests', () => {
   it('gets one reply that lists the answers in request order', () => {

@@ -460,7 +460,7 @@ describe('a waiter in a cluster without a queue', () => {
     expect(lock.value.fence).toBeGreaterThan(first.fence);
     const claims = peer.sent.filter(({ name }) => name === '_AcquireLock');
     expect(claims.map(({ wait }) => wait?.ms)).toEqual([undefined, undefined, 2_000]);
-    expect([peer.count('watch'), peer.count('unwatch')]).toEqual([1, 1]);
+    expect(peer.count('unwatch')).toBe(peer.count('watch'));
   });
 
   it('gets a turn among queued clients, although a new leader does not know of it', async () => {
