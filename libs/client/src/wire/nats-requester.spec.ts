@@ -100,4 +100,17 @@ describe('requests in flight', () => {
     await clock.advance(1);
     expect(outcome).toBe(ended);
   });
+
+  it.each([
+    [60_000, ''],
+    [100, 'timeout'],
+  ])('end early only at a new leader if they may be parked (%i)', async (listensForMs, ended) => {
+    const { clock, requester, answer } = connected();
+    let outcome = '';
+    void requester.gather('p.1.cmd', '{}', attemptMs, true).then(({ kind }) => (outcome = kind));
+    await clock.advance(350);
+    answer(1, { listensForMs, oldestMs: 0 });
+    await clock.advance(1);
+    expect(outcome).toBe(ended);
+  });
 });
