@@ -4,13 +4,13 @@ import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { asPartitionId, type Clock, type PartitionId } from '@metad/foundation';
 import {
-  encodeCommandLogEntry,
   findBlockingRecords,
   findConstraintViolations,
   findOutdatedRecords,
   findRecordsLackingDefaults,
   parentWithRemainders,
-  type ApplyResult,
+  partsDelayingKindCheck,
+  TransactionDriver,
   type PartitionStateMachine,
 } from '@metad/state-machine';
 import { keyFieldsOf, type CommandVerb } from '@metad/kinds';
@@ -24,7 +24,6 @@ import {
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { ConsensusService } from '../consensus.service.js';
-import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
 import { KindsPropagator } from './kinds-propagator.js';
@@ -90,6 +89,7 @@ export class KindRecordValidator {
     private readonly directory: PartitionDirectory,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
+    private readonly transactionDriver: TransactionDriver,
   ) {}
 
   /**
@@ -135,7 +135,7 @@ export class KindRecordValidator {
   /**
    * Waits until the partition has applied the proposed change to a kind (record type), and returns
    * the kind's definition. Returns null if the partition's records cannot be validated now, for
-   * example because this node no longer leads it.
+   * example because this node no longer leads it, or a transaction from before the change is open.
    */
   private async changing(
     { partition, machine }: Replica,
@@ -147,7 +147,8 @@ export class KindRecordValidator {
       if (error instanceof MetadError) return null;
       throw error;
     }
-    const { kinds } = machine;
+    const { kinds, transactions } = machine;
+    if (partsDelayingKindCheck(transactions, generation).length > 0) return null;
     return kinds.find(kind)?.generation === generation ? kinds.registry.kind(kind) : null;
   }
 
@@ -230,14 +231,16 @@ export class KindRecordValidator {
       const owner = machine.lookup(kind, namespace, id)?.ownership?.owner;
       const request = {
         commandId: randomUUID(),
-        data: keyFieldsOf(declaration, id),
+        data: keyFieldsOf(declaration, id) ?? {},
         ...(verb === 'delete' && owner !== undefined && { expect: { owner } }),
         meta: { reason },
       };
-      const stamp = createLogEntryHeaderFields(this.clock, this.directory.cluster().featureLevel);
-      const body = Buffer.from(JSON.stringify(request));
-      const entry = encodeCommandLogEntry({ ...stamp, namespace, command, body });
-      const { outcome } = await this.consensus.propose<ApplyResult>(partition, entry);
+      const { outcome } = await this.transactionDriver.execute({
+        partition,
+        namespace,
+        command,
+        request,
+      });
       // A record that was deleted since the scan needs no command.
       if (outcome.accepted || outcome.rejection.code === 'NOT_FOUND') return;
       rejected.push({ namespace, id, rule: outcome.rejection.rule });
