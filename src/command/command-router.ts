@@ -3,6 +3,7 @@ import { invalidFieldError, MetadError, type CommandRequest } from '@metad/contr
 import type { SetRecordRequest } from '@metad/contract/requests';
 import {
   claimRouting,
+  LOCK_QUEUE_FEATURE_LEVEL,
   SET_RECORD_COMMAND_FEATURE_LEVEL,
   type DrivenCommand,
   type PrepareEntryPayload,
@@ -75,6 +76,7 @@ export class CommandRouter {
     const checked = validateCommand(registry, namespace, command, request, this.partitionOf);
     if (checked.steps.some(({ registered }) => isLockKind(registered.kind.kind))) {
       this.requireLevel(LOCK_FEATURE_LEVEL, 'a lock');
+      if (request.wait !== undefined) this.requireLevel(LOCK_QUEUE_FEATURE_LEVEL, 'the field wait');
     }
     this.checkKindLevel(checked);
     checkValuesAtLevel(command, request, checked, this.directory.cluster().featureLevel);
