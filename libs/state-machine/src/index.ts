@@ -9,6 +9,8 @@
  * - Rejection messages of user partitions are replicated state, because the deduplication table
  *   stores them in snapshots. Rewording one makes the replicas of two releases differ.
  */
+export { LockQueues } from './lock-queue/lock-queues.js';
+export { isLockCommand, LOCK_QUEUE_FEATURE_LEVEL } from './lock-queue/lock-request.js';
 export { PartitionStateMachine } from './partition-state-machine.js';
 export type { DigestCheckedStateMachine } from './digest-checked-state-machine.js';
 export {
@@ -125,7 +127,7 @@ export { retentionPolicyOf } from './system/retention-rules.js';
 export { DEFAULT_STATE_MACHINE_SETTINGS } from './machine-settings.js';
 export type { CommandOutcome, DryRunResult, RejectedCommandOutcome } from './outcome.js';
 export { hashRequest } from './deduplication/repeated-command.js';
-export { claimRouting, sumClaimChanges } from './transactions/claims.js';
+export { claimChangesOf, claimRouting, sumClaimChanges } from './transactions/claims.js';
 export type { ClaimChange } from './transactions/claims.js';
 export {
   abortPart,
@@ -151,6 +153,7 @@ export type {
   ResolveEntryPayload,
   StepsPrepare,
 } from './transactions/transaction-entries.js';
+export { readEntryNeeds } from './command-codec.js';
 export { findConsistentCut } from './transactions/consistent-cut.js';
 export type { AvailableLog, ConsistentCut } from './transactions/consistent-cut.js';
 export { RestoredTransactions } from './transactions/restored-transactions.js';
