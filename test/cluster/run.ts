@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url';
 import { seededRandom } from '@metad/foundation';
 import { loadKeyHashFunction, PartitionMap } from '@metad/contract';
 import { checkLeases } from './check/leases.js';
-import type { Findings } from './check/verdict.js';
+import { judge, type Findings } from './check/verdict.js';
 import { DATABASE_FAULT_KINDS, FAULT_KINDS } from './nemesis/fault.js';
 import { MemberChanges } from './nemesis/member-changes.js';
 import { Nemesis, unsupportedFaults } from './nemesis/nemesis.js';
@@ -40,6 +40,8 @@ const timeoutMs = 4_000;
 const leaseEndMs = 2_000;
 const transfersMin = 20;
 const racesMin = 5;
+const extensionMs = 20_000;
+const extensionsMax = 6;
 
 /** Starts a cluster, runs the workload under faults, and returns the results of all checks. */
 export async function runCluster(
@@ -118,15 +120,20 @@ async function exercise(
   await Promise.all([faults, sleep(options.minutes * 60_000)]);
   const violations = await members.stop();
   if (options.changeMembers) say(`members removed and added again ${members.completed}`);
-  await moves.stop();
-  const coverage = {
-    'transfers across partitions': {
-      count: bank.transfers.transfersAcrossPartitions,
-      min: transfersMin,
+  const measure = (): Progress => ({
+    counts: Object.fromEntries(workload.history.tally()),
+    coverage: {
+      'transfers across partitions': {
+        count: bank.transfers.transfersAcrossPartitions,
+        min: transfersMin,
+      },
+      'races for a unique value': { count: bank.logins.decidedRaces, min: racesMin },
+      ...(movesReplicas && { 'replica moves': { count: moves.completed, min: 1 } }),
     },
-    'races for a unique value': { count: bank.logins.decidedRaces, min: racesMin },
-    ...(movesReplicas && { 'replica moves': { count: moves.completed, min: 1 } }),
-  };
+  });
+  if (options.plant === 'none') await extendWhileInconclusive(measure, nemesis, options, say);
+  const progress = measure();
+  await moves.stop();
   say('healing');
   try {
     // Healing restarts stopped nodes, but a node must survive a database fault without a restart.
@@ -178,9 +185,27 @@ async function exercise(
   return {
     violations: [...violations, ...nemesis.troubles, ...histories.violations, ...folded.violations],
     doubts: histories.doubts,
-    counts: Object.fromEntries(workload.history.tally()),
-    coverage,
+    ...progress,
   };
+}
+
+type Progress = Pick<Findings, 'counts' | 'coverage'>;
+
+/** On a slow machine, restarts can take most of the planned time. Each extension kills one node. */
+async function extendWhileInconclusive(
+  measure: () => Progress,
+  nemesis: Nemesis,
+  { faults, nodes }: RunOptions,
+  say: (line: string) => void,
+): Promise<void> {
+  for (let extension = 0; extension < extensionsMax; extension += 1) {
+    const [reason] = judge({ violations: [], doubts: [], ...measure() }).reasons;
+    if (reason === undefined) return;
+    say(`extending the run: ${reason}`);
+    const fault = { kind: 'kill', nodes: [extension % nodes] } as const;
+    const planned = faults.includes('kill') ? [{ at: extensionMs / 2, lasts: 500, fault }] : [];
+    await Promise.all([nemesis.carryOut(planned), sleep(extensionMs)]);
+  }
 }
 
 async function checkProjections(

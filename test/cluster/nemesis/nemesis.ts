@@ -115,13 +115,22 @@ export class Nemesis {
    */
   private async voteOnly(voters: readonly number[]): Promise<Undo> {
     const names = voters.map((at) => this.cluster.nodes[at]?.name ?? '');
-    await this.administration.pinVoters(names).catch(() => undefined);
+    const pinAll = async (): Promise<void> => {
+      for (let partition = 0; partition <= this.administration.partitions; partition += 1) {
+        await this.administration.pinVoters(partition, names);
+      }
+    };
+    await pinAll().catch(() => undefined);
     return () => this.unpinVoters();
   }
 
   async unpinVoters(): Promise<void> {
-    const unpin = (): Promise<boolean> => this.administration.pinVoters(null).then(() => true);
-    await eventually('as many voters as usual', unpin, unpinMsMax);
+    const { administration } = this;
+    for (let partition = 0; partition <= administration.partitions; partition += 1) {
+      const unpin = (): Promise<boolean> =>
+        administration.pinVoters(partition, null).then(() => true);
+      await eventually(`the voters of partition ${partition} to be unpinned`, unpin, unpinMsMax);
+    }
   }
 
   /** Restarts nodes that exited unexpectedly. Such an exit is an error unless a disk was full. */

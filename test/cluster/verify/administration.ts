@@ -18,7 +18,7 @@ export interface PartitionDescription {
 export class Administration {
   private constructor(
     private readonly connections: readonly NatsConnection[],
-    private readonly partitions: number,
+    readonly partitions: number,
   ) {}
 
   static async connect(urls: readonly string[], partitions: number): Promise<Administration> {
@@ -61,14 +61,12 @@ export class Administration {
     return items;
   }
 
-  /** Pins the voters of all partitions, or unpins them if null. Uses any reachable node. */
-  async pinVoters(voters: readonly string[] | null): Promise<void> {
-    const answers = await Promise.allSettled(this.connections.map((_, at) => this.describe(at)));
-    const node = answers.findIndex(({ status }) => status === 'fulfilled');
-    if (node === -1) throw new Error('no node is reachable');
-    for (let partition = 0; partition <= this.partitions; partition += 1) {
-      await this.ask(node, 'partition', 'pin', { partition, voters });
-    }
+  /** Pins the voters of a partition, or unpins them if null. Uses any reachable node. */
+  async pinVoters(partition: number, voters: readonly string[] | null): Promise<void> {
+    const node = await Promise.any(
+      this.connections.map((_, at) => this.describe(at).then(() => at)),
+    );
+    await this.ask(node, 'partition', 'pin', { partition, voters });
   }
 
   async close(): Promise<void> {
