@@ -10,6 +10,11 @@ import { restoreBackup, parseRestoreArgs } from './restore.js';
 const backup = '/backups/prod';
 
 describe('metad restore', () => {
+  it('accepts --keep-partial-transactions among the settings', () => {
+    const args = parseRestoreArgs([backup, '--keep-partial-transactions', '--node', 'n1'], {});
+    expect(args).toMatchObject({ backup, node: 'n1', keepsPartialTransactions: true });
+  });
+
   it('reads the settings of the first node', () => {
     const flags = ['--node', 'n2', '--at', '2026-12-22T12:00:00+01:00', '--data-dir', '/data'];
     const environment = { METAD_MEMBERS: 'n3,n1,n2', METAD_BACKUP_SECRET: 'sesame' };

@@ -59,7 +59,14 @@ it('reads the forks of a restored cluster from its log and from its snapshot', a
     const entries = [
       { type: 'InitCluster', incarnation: 'i1', began: { partitions: 1, disks: { n1: 'd1' } } },
       { ...restore, from: 'i1', incarnation: 'i2', disks: { n1: 'd2' }, lastIndexes: [1, 20] },
-      { ...restore, from: 'i2', incarnation: 'i3', disks: { n1: 'd3' }, lastIndexes: [2, 35] },
+      {
+        ...restore,
+        from: 'i2',
+        incarnation: 'i3',
+        disks: { n1: 'd3' },
+        lastIndexes: [2, 35],
+        markerIndexes: [3, 38],
+      },
       { type: 'ExpectMember', node: 'n2' },
     ].map((command) => {
       const stamp = { time: 1_000, monotonic: 0, level: 4 };
@@ -78,7 +85,7 @@ it('reads the forks of a restored cluster from its log and from its snapshot', a
     expect(machine.digest()).toBe(digest);
     expect(machine.state()?.forks).toEqual([
       { incarnation: 'i1', lastIndexes: [1, 20] },
-      { incarnation: 'i2', lastIndexes: [2, 35] },
+      { incarnation: 'i2', lastIndexes: [2, 35], markerIndexes: [3, 38] },
     ]);
   }
 });

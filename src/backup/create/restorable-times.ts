@@ -13,6 +13,7 @@ export async function withoutUnrestorableTimes(
   manifest: BackupManifest,
   folder: BackupFolder,
 ): Promise<BackupManifest> {
+  if (manifest.partitions.every(({ earlier }) => earlier === undefined)) return manifest;
   // The check reads whole logs, so it is repeated only when its result can have changed.
   if (folder.last && hasSameJsonContent(boundsOf(folder.last), boundsOf(manifest))) return manifest;
   const checked = structuredClone(manifest);
