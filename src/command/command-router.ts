@@ -3,6 +3,7 @@ import { invalidFieldError, MetadError, type CommandRequest } from '@metad/contr
 import type { SetRecordRequest } from '@metad/contract/requests';
 import {
   claimRouting,
+  LOCK_QUEUE_FEATURE_LEVEL,
   SET_RECORD_COMMAND_FEATURE_LEVEL,
   type DrivenCommand,
   type PrepareEntryPayload,
@@ -21,7 +22,7 @@ import {
   hasSteps,
   isTransaction,
   TRANSACTION_FEATURE_LEVEL,
-  usesManagedFields,
+  usesLevel4Rules,
   validateCommand,
   validateSetRecordCommand,
   SET_RECORD_COMMAND_NAME,
@@ -75,6 +76,7 @@ export class CommandRouter {
     const checked = validateCommand(registry, namespace, command, request, this.partitionOf);
     if (checked.steps.some(({ registered }) => isLockKind(registered.kind.kind))) {
       this.requireLevel(LOCK_FEATURE_LEVEL, 'a lock');
+      if (request.wait !== undefined) this.requireLevel(LOCK_QUEUE_FEATURE_LEVEL, 'the field wait');
     }
     this.checkKindLevel(checked);
     checkValuesAtLevel(command, request, checked, this.directory.cluster().featureLevel);
@@ -154,7 +156,7 @@ export class CommandRouter {
   /** A compiled-in kind exists at every feature level, even if its options need a higher one. */
   private checkKindLevel({ steps }: ValidatedCommand): void {
     if (this.directory.cluster().featureLevel >= MANAGED_FIELDS_FEATURE_LEVEL) return;
-    const step = steps.find(({ registered }) => usesManagedFields(registered.kind.declaration));
+    const step = steps.find(({ registered }) => usesLevel4Rules(registered.kind.declaration));
     if (step === undefined) return;
     this.requireLevel(MANAGED_FIELDS_FEATURE_LEVEL, `the kind ${step.registered.kind.kind}`);
   }

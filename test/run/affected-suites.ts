@@ -23,7 +23,8 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'src/auth/': /secured|sign-in|two-tenants/,
   'src/backup/': /backup|restore|recover\.|disasters|placed-history|migrate|operators/,
   'src/cli/': /cli-|import|export|mirror|undo|guides|closed-output|image-health/,
-  'src/command/': /once-only|transactions|leader-moves|busy-cluster|conformance\/contract/,
+  'src/command/':
+    /once-only|transactions|leader-moves|busy-cluster|coordination|conformance\/contract/,
   'src/common/': /node-start|going-away|closed-output/,
   'src/compat/': /first-release|migrat|flat-tools/,
   'src/config/': /node-start|broker-|database-url/,
