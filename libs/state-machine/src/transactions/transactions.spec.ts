@@ -453,3 +453,20 @@ describe('the home', () => {
     expect(one).not.toEqual(another);
   });
 });
+
+describe('the validation of steps', () => {
+  it.each([
+    ['Transaction', [], 'must be a list of at least one command'],
+    ['Transaction', [step('Transaction', {})], 'not a command that is allowed in a transaction'],
+    ['Transaction', [step('RenewInstances', {})], 'not a command that is allowed in a transaction'],
+    ['Transaction', [step('get', {})], 'the kind and id of the record to get'],
+    ['Transaction', [get('reservation', 'm')], 'must have the form <machine>/<name>'],
+    ['Transaction', Array(129).fill(get('machine', 'm')), 'the transaction has 129 commands'],
+    ['Batch', [get('machine', 'm')], 'send the steps as a Transaction'],
+  ])('rejects an invalid %s (%#)', (command, commands, message) => {
+    const { registry } = setUp().harness.machine.kinds;
+    expect(() =>
+      validateCommand(registry, 'prod', command, { data: { commands } }, () => 1),
+    ).toThrow(message);
+  });
+});

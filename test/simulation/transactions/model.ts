@@ -1,0 +1,69 @@
+// The kinds of the simulation, and a serial model of them that shares no code with metad.
+import type { StoredRecord } from '@metad/eventsourcing';
+import type { RequestStep } from '@metad/kinds/rules';
+import { machine, reservation } from '@metad/state-machine/testing';
+
+export const NAMESPACE = 'prod';
+export const MACHINE_CPU = 8;
+
+/** Every write stores a tag that no other write has. */
+const tag = { type: 'text' };
+
+export const noteKind = (max: number) => ({
+  kind: 'note',
+  about: 'A record whose kind keeps changing',
+  key: ['name'],
+  fields: { tag, size: { type: 'integer', max } },
+});
+
+export const KINDS = [
+  { ...machine, owner: true, fields: { ...machine.fields, tag } },
+  { ...reservation, fields: { ...reservation.fields, tag } },
+  {
+    kind: 'account',
+    about: 'A record with a unique value',
+    key: ['name'],
+    fields: { tag, email: { type: 'text', optional: true } },
+    uniqueInNamespace: [['email']],
+  },
+  noteKind(2),
+];
+
+export interface Step extends RequestStep {
+  /** The step's record, as `<kind>/<id>`. */
+  readonly name: string;
+}
+
+type Value = Readonly<Record<string, unknown>>;
+export type ModelState = ReadonlyMap<string, Value>;
+
+export const nameOf = ({ kind, key }: Pick<StoredRecord, 'kind' | 'key'>) => `${kind}/${key}`;
+
+/** Formats what identifies the state of a record, for comparing the model with metad. */
+export const describeValue = (value: Value | undefined) =>
+  JSON.stringify([value?.['tag'], value?.['owner']]);
+
+export const describeRecord = (record: StoredRecord | null | undefined) =>
+  describeValue({ ...record?.value, owner: record?.ownership?.owner });
+
+export const reservedCpu = (state: ModelState, machineName: unknown) =>
+  [...state]
+    .filter(([name, value]) => name.startsWith('reservation/') && value['machine'] === machineName)
+    .reduce((sum, [, value]) => sum + Number(value['cpu']), 0);
+
+/** Returns the state after the steps and what they read, or null if they must be rejected. */
+export function runSerially(before: ModelState, steps: readonly Step[]) {
+  const state = new Map(before);
+  const reads: string[] = [];
+  for (const { name, command, data, expect = {} } of steps) {
+    const value = state.get(name);
+    if (Object.entries(expect).some(([field, wanted]) => value?.[field] !== wanted)) return null;
+    if (command === 'get') reads.push(describeValue(value));
+    if (command.startsWith('Put')) state.set(name, { ...data, owner: value?.['owner'] });
+    if (command.startsWith('Claim')) state.set(name, { ...value, owner: data['owner'] });
+    if (command.startsWith('Delete') && !state.delete(name)) return null;
+    if (reservedCpu(state, data['machine']) > MACHINE_CPU) return null;
+  }
+  const emails = [...state.values()].flatMap(({ email }) => email ?? []);
+  return new Set(emails).size === emails.length ? { state, reads } : null;
+}

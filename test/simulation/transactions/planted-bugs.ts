@@ -1,0 +1,169 @@
+// Bugs that the simulation must find. They are patched in, so production code has no hooks for them.
+import { jest } from '@jest/globals';
+import {
+  decodeStateMachineEntry,
+  encodeJsonLogEntry,
+  PartitionStateMachine,
+  TransactionDriver,
+} from '@metad/state-machine';
+import { PartLeader } from '../../../libs/state-machine/src/transactions/driver/part-leader.js';
+import { TransactionCoordinator } from '../../../libs/state-machine/src/transactions/driver/transaction-coordinator.js';
+import { TransactionTable } from '../../../libs/state-machine/src/transactions/transaction-table.js';
+import { TransactionsReader } from '../../../libs/state-machine/src/transactions/transactions-reader.js';
+import { SimulatedPartition } from './simulated-partition.js';
+import { SimulatedRestore } from './simulated-restore.js';
+
+/** Replaces a method, even a private one, until `jest.restoreAllMocks`. */
+function patch(
+  { prototype }: { prototype: any },
+  method: string,
+  replacement: (self: any, original: (...args: any[]) => any, ...args: any[]) => unknown,
+) {
+  const original = prototype[method];
+  jest.spyOn(prototype, method).mockImplementation(function (this: unknown, ...args) {
+    return replacement(this, original.bind(this), ...args);
+  });
+}
+
+const dropNeeds =
+  (type: 'resolve' | 'forget', ofDecisions = false) =>
+  () =>
+    patch(SimulatedPartition, 'propose', (_, propose, node, data) => {
+      const decoded = data && decodeStateMachineEntry(data, false);
+      const payload = decoded?.type === type && JSON.parse(decoded.body);
+      const drops = payload && 'others' in payload === ofDecisions;
+      return propose(
+        node,
+        drops ? encodeJsonLogEntry(type, decoded, { ...payload, needs: [] }) : data,
+      );
+    });
+
+interface PlantedBug {
+  readonly bug: string;
+  /** Matches the violation by which the bug must be found. */
+  readonly violation: RegExp;
+  readonly plant: () => void;
+}
+
+export const PLANTED_BUGS: readonly PlantedBug[] = [
+  {
+    bug: 'a resolve finds its part by command id',
+    violation: /committed twice/,
+    plant: () =>
+      patch(TransactionTable, 'take', (table, take, index) => {
+        const ids = (table.commandIds ??= new Map());
+        if (table.parts.has(index)) ids.set(index, table.parts.get(index).commandId);
+        const late = [...table.parts.values()].find(
+          ({ commandId }) => commandId === ids.get(index),
+        );
+        return take(index) ?? take(late?.index);
+      }),
+  },
+  {
+    bug: 'a part aborts on a timer',
+    violation: /committed transaction was aborted/,
+    plant: () => patch(PartLeader, 'status', async () => ({ status: 'aborted' })),
+  },
+  {
+    bug: 'the home forgets before all acknowledgements',
+    violation: /committed transaction was aborted/,
+    plant: () =>
+      patch(
+        TransactionCoordinator,
+        'acknowledgementsOf',
+        (_, original, record) => original(record) ?? [],
+      ),
+  },
+  {
+    bug: 'a lookup ignores a prepared part',
+    violation: /stale lookup/,
+    plant: () => patch(TransactionsReader, 'partChanging', () => null),
+  },
+  {
+    bug: 'a list ignores a prepared part',
+    violation: /stale list/,
+    plant: () => patch(TransactionsReader, 'partsChanging', () => []),
+  },
+  {
+    bug: 'an expiry passes a lock',
+    violation: /serializability|capacity/,
+    plant: () =>
+      patch(PartitionStateMachine, 'expireOne', ({ transactions }, expire, ...args) => {
+        transactions.partLockingRecord = () => null;
+        expire(...args);
+        delete transactions.partLockingRecord;
+      }),
+  },
+  {
+    bug: 'a renewal passes a lock',
+    violation: /lease was shortened/,
+    plant() {
+      const isRenewal = ({ records }: any, { namespace, command, request: { data } }: any) =>
+        command === 'ClaimMachine' &&
+        records.get('machine', namespace, data.machine).ownership?.owner === data.owner;
+      patch(TransactionDriver, 'queuedEntryOf', ({ ports }, original, driven, ...args) => ({
+        ...original(driven, ...args),
+        ...(isRenewal(ports.machine(driven.partition), driven) && { keys: [] }),
+      }));
+      patch(
+        TransactionsReader,
+        'blockerOfCommand',
+        (reader, original, namespace, command, request) =>
+          isRenewal(reader.state(), { namespace, command, request })
+            ? null
+            : original(namespace, command, request),
+      );
+    },
+  },
+  {
+    bug: 'a decision does not need the prepares',
+    violation: /restore: half/,
+    plant: dropNeeds('resolve', true),
+  },
+  {
+    bug: 'a commit does not need the decision',
+    violation: /restore: half/,
+    plant: dropNeeds('resolve'),
+  },
+  {
+    bug: 'a forget does not need the commits',
+    violation: /restore: half/,
+    plant: dropNeeds('forget'),
+  },
+  {
+    bug: 'a kind check ignores a prepared record',
+    violation: /violates its kind/,
+    plant: () =>
+      patch(TransactionTable, 'add', (_, add, part) => add({ ...part, kindsGeneration: 1e9 })),
+  },
+  {
+    bug: 'a restore renews fences before it resolves parts',
+    violation: /restore:/,
+    plant: () =>
+      patch(SimulatedRestore, 'finalEntries', (_, original, resolutions) =>
+        original(resolutions).reverse(),
+      ),
+  },
+  {
+    bug: 'a snapshot loses the commit records',
+    violation: /snapshots:|atomicity|liveness/,
+    plant: () =>
+      patch(TransactionTable, 'restoreHeader', (_, restore, header) =>
+        restore({ ...header, commitRecords: [] }),
+      ),
+  },
+  {
+    bug: "the home stores another partition's record",
+    violation: /foreign value/,
+    plant: () =>
+      patch(TransactionCoordinator, 'reject', (_, reject, parts, { outcome, ...part }) => {
+        const rejection = {
+          ...outcome.rejection,
+          rule: 'unique',
+          details: { fields: [outcome.record] },
+        };
+        const leaks = outcome.rejection.rule === 'expect-field';
+        return reject(parts, { ...part, outcome: leaks ? { ...outcome, rejection } : outcome });
+      }),
+  },
+];

@@ -1,0 +1,76 @@
+import { TRANSACTION_LIMITS } from '@metad/state-machine';
+import { describeRecord, nameOf, NAMESPACE } from './model.js';
+import { Oracle } from './oracle.js';
+import { SimulatedCluster } from './simulated-cluster.js';
+import { NODES } from './simulated-partition.js';
+import { SimulatedRestore } from './simulated-restore.js';
+import { checkCapacity, checkClaims, checkNoForeignValues, checkReplicas } from './state-checks.js';
+import { Workload } from './workload.js';
+import { check, World } from './world.js';
+
+const activeRounds = 16;
+/** The sweeps within which everything must have finished once the faults have ended. */
+const roundsMax = activeRounds + 120;
+const restores = 3;
+
+/** Runs the schedule of a seed, and throws if it violates an invariant. Returns what happened. */
+export async function runSchedule(seed: number) {
+  const world = new World(seed);
+  const cluster = new SimulatedCluster(world);
+  const { partitions } = cluster;
+  const oracle = new Oracle(world, partitions);
+  const workload = new Workload(world, cluster, oracle);
+  world.spawn(workload.setUp());
+  await world.advance(1_000);
+
+  const inBackground = (task: () => Promise<unknown>) => async () => world.spawn(task());
+  const tasks = [
+    ...[1, 2, 3, 4].map(() => world.repeat(150, () => workload.write())),
+    world.repeat(400, () => workload.renew()),
+    world.repeat(600, () => workload.changeKind()),
+    world.repeat(
+      80,
+      inBackground(() => workload.lookUp()),
+    ),
+    world.repeat(
+      400,
+      inBackground(() => workload.list()),
+    ),
+    world.repeat(
+      150,
+      inBackground(() => cluster.expireLeases(world.pick(partitions))),
+    ),
+    world.repeat(1_500, () => world.pick(partitions).elect()),
+    world.repeat(6_000, () => cluster.crash(world.pick(NODES))),
+    world.repeat(5_000, () => world.pick(partitions).loseMajority(world.pick([700, 700, 7_000]))),
+  ];
+  for (const task of tasks) world.spawn(task);
+
+  const machines = partitions.map(({ committed }) => committed);
+  const unfinished = () =>
+    machines.flatMap(({ transactions }) => [
+      ...transactions.openParts(),
+      ...transactions.commitRecords(),
+    ]);
+  for (let round = 0; world.runningTasks + unfinished().length > 0; round += 1) {
+    check(round < roundsMax, 'liveness: the cluster does not come to rest', unfinished());
+    world.isActive = round < activeRounds;
+    cluster.sweep();
+    await world.advance(TRANSACTION_LIMITS.sweepIntervalMs);
+  }
+
+  oracle.checkAtRest();
+  for (const target of workload.targets) {
+    const record = target.partition.committed.lookup(target.kind, NAMESPACE, target.key);
+    oracle.checkRead('record at rest', oracle.now, nameOf(target), describeRecord(record));
+  }
+  checkCapacity(machines);
+  checkClaims(machines);
+  for (const partition of partitions) {
+    await checkNoForeignValues(partition);
+    await checkReplicas(world, partition);
+  }
+  for (let count = 0; count < restores; count += 1)
+    await new SimulatedRestore(world, partitions).run();
+  return world.counts;
+}

@@ -1,0 +1,58 @@
+// Checks of a cluster in which no transaction is open.
+import { isDeepStrictEqual } from 'node:util';
+import { encodeJsonLogEntry, type PartitionStateMachine } from '@metad/state-machine';
+import { claimChangesOf } from '../../../libs/state-machine/src/transactions/claims.js';
+import { MACHINE_CPU, nameOf, reservedCpu } from './model.js';
+import { NODES, type SimulatedPartition } from './simulated-partition.js';
+import { check, type World } from './world.js';
+
+export const recordsOf = (machines: readonly PartitionStateMachine[], kind: string) =>
+  machines.flatMap(({ records }) => [...records.records(kind)]);
+
+export function checkCapacity(machines: readonly PartitionStateMachine[]) {
+  const reservations = new Map(
+    recordsOf(machines, 'reservation').map((one) => [nameOf(one), one.value]),
+  );
+  for (const { key, value } of recordsOf(machines, 'machine')) {
+    const free = MACHINE_CPU - reservedCpu(reservations, key);
+    check(free >= 0 && value['freeCpu'] === free, 'capacity: wrong remainder', { value, free });
+  }
+}
+
+export function checkClaims(machines: readonly PartitionStateMachine[]) {
+  const values = machines.flatMap((machine) =>
+    recordsOf([machine], 'account')
+      .filter(({ value }) => 'email' in value)
+      .map((after) => {
+        const creation = { ...after, type: '', data: after.value, before: null, after };
+        return claimChangesOf(machine.kinds.registry, [creation], [])[0]?.id;
+      }),
+  );
+  const claims = recordsOf(machines, '_unique').map(({ key }) => key);
+  check(isDeepStrictEqual(claims.sort(), values.sort()), 'claims: they differ from the values', {
+    claims,
+    values,
+  });
+}
+
+/** Checks that neither the log nor the state has a value that a step wrote to another partition. */
+export async function checkNoForeignValues({ id, log, committed }: SimulatedPartition) {
+  const stored = log.map(({ data }) => data);
+  const snapshot = committed.capture();
+  for await (const chunk of snapshot.chunks()) stored.push(Buffer.from(chunk));
+  snapshot.release();
+  const found = new RegExp(`tag-of-(?!${id})[\\d-]+`).exec(
+    Buffer.concat(stored).toString('latin1'),
+  );
+  check(found === null, 'isolation: a partition holds a foreign value', { id, found });
+}
+
+/** Checks that replicas which have loaded snapshots reach the state that the log alone produces. */
+export async function checkReplicas(world: World, partition: SimulatedPartition) {
+  partition.commit(encodeJsonLogEntry('digest', world.stamp(), { agreed: null }));
+  for (const node of NODES.filter((one) => partition.replicas[one]!.appliedIndex() > 0)) {
+    await partition.catchUp(node, false);
+    const marks = [partition.replicas[node]!.mark, partition.committed.mark];
+    check(isDeepStrictEqual(marks[0], marks[1]), 'snapshots: replicas differ', marks);
+  }
+}

@@ -1,0 +1,63 @@
+import { MetadError } from '@metad/contract';
+import { asLogTime, delay, seededRandom } from '@metad/foundation';
+import { TRANSACTION_FEATURE_LEVEL } from '@metad/kinds/rules';
+import { ManualClock } from '../../../libs/client/src/testing/manual-clock.js';
+
+export function check(holds: boolean, invariant: string, facts: unknown): asserts holds {
+  if (!holds) throw new Error(`${invariant}: ${JSON.stringify(facts)}`);
+}
+
+/** Returns null for an error that faults explain, and throws any other. */
+export function ignoreFault(error: unknown) {
+  if (error instanceof MetadError) return null;
+  throw error;
+}
+
+/** The time, randomness and concurrent tasks of one schedule. */
+export class World {
+  readonly clock = new ManualClock();
+  /** False once the schedule starts no more requests and injects no more faults. */
+  isActive = true;
+  runningTasks = 0;
+  /** Counts what happened, so that a test can tell that the schedules are not trivial. */
+  readonly counts = new Map<string, number>();
+  private readonly errors: unknown[] = [];
+  private readonly random;
+
+  constructor(seed: number) {
+    this.random = seededRandom(seed);
+  }
+
+  below = (bound: number) => this.random.below(bound);
+  chance = (probability: number) => this.random.fraction() < probability;
+  pick = <Item>(items: readonly Item[]) => items[this.below(items.length)]!;
+  pause = (msMax: number) => delay(this.clock, 1 + this.below(msMax));
+  count = (event: string) => this.counts.set(event, (this.counts.get(event) ?? 0) + 1);
+
+  stamp = () => ({
+    time: asLogTime(this.clock.now()),
+    monotonic: this.clock.monotonic(),
+    level: TRANSACTION_FEATURE_LEVEL,
+  });
+
+  spawn(task: Promise<unknown>) {
+    this.runningTasks += 1;
+    void task
+      .catch(ignoreFault)
+      .catch((error) => this.errors.push(error))
+      .then(() => (this.runningTasks -= 1));
+  }
+
+  /** Repeats an action, with random pauses, while the schedule is active. */
+  async repeat(pauseMsMax: number, action: () => Promise<unknown>) {
+    for (await this.pause(pauseMsMax); this.isActive; await this.pause(pauseMsMax)) {
+      await action().catch(ignoreFault);
+    }
+  }
+
+  /** Advances the time, and throws the first error of a task. */
+  async advance(ms: number) {
+    await this.clock.advance(ms);
+    if (this.errors.length > 0) throw this.errors[0];
+  }
+}
