@@ -297,6 +297,7 @@ function kindRows(): Row[] {
     ['SQL columns of a kind', form('columnsMax'), INVALID],
     ['Fields in a key, index or unique constraint', '8', INVALID],
     ['Indexes of a kind; unique constraints of a kind', `${form('indexesMax')} each`, INVALID],
+    ['Constraints in `uniqueInNamespace`', form('namespaceConstraintsMax'), INVALID],
     ['Finalizers of a kind', count(DELETION_FIELDS.finalizers.max), INVALID],
     [
       'Kinds that a dry run of `kind.apply` assumes',

@@ -8,8 +8,9 @@ import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { eventually } from '../fixtures/eventually.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
 
-// Kinds with records gain managed fields, are rebuilt and restored, and lose the fields again. Each
-// test builds on the tests before it. The restore needs a cluster of its own.
+// Kinds with records gain managed fields, are rebuilt and restored, and lose the fields again. A kind
+// with unique values then follows. Each test builds on the tests before it. The restores need a
+// cluster of their own.
 
 const main = fileURLToPath(new URL('../../dist/src/main.js', import.meta.url));
 
@@ -69,6 +70,21 @@ const expectEventually = (read: () => Promise<unknown>, expected: Record<string,
   });
 const expectRows = (sql: string, rows: Record<string, unknown>[]) =>
   expectEventually(() => cluster.rows('n1', sql), rows);
+
+async function backUpAndRestore(name: string): Promise<void> {
+  const backup = join(cluster.folder, name);
+  await metactl('backup', 'create', backup);
+  await cluster.stop('n1');
+  renameSync(cluster.disk('n1'), cluster.disk(`before-${name}`));
+  const restoring = new ProcessUnderTest(main, ['restore', backup], {
+    METAD_NODE: 'n1',
+    METAD_CLUSTER: cluster.broker.cluster,
+    METAD_DATA_DIR: cluster.disk('n1'),
+  });
+  expect([await restoring.exited(), restoring.text]).toEqual([0, expect.any(String)]);
+  await cluster.start('n1');
+  await cluster.settled();
+}
 
 async function expectReadModel(): Promise<void> {
   for (const suffix of ['', "_as_of('2999-01-01Z')"]) {
@@ -153,18 +169,7 @@ describe('kinds that have records', () => {
   });
 
   it('keep their remainders and owed finalizers in a restore', async () => {
-    const backup = join(cluster.folder, 'backup');
-    await metactl('backup', 'create', backup);
-    await cluster.stop('n1');
-    renameSync(cluster.disk('n1'), cluster.disk('lost'));
-    const restoring = new ProcessUnderTest(main, ['restore', backup], {
-      METAD_NODE: 'n1',
-      METAD_CLUSTER: cluster.broker.cluster,
-      METAD_DATA_DIR: cluster.disk('n1'),
-    });
-    expect([await restoring.exited(), restoring.text]).toEqual([0, expect.any(String)]);
-    await cluster.start('n1');
-    await cluster.settled();
+    await backUpAndRestore('managed');
     await expectReadModel();
     expect((await send('PutJob', { machine: 'a', name: 'big', cpu: 4 })).error).toMatchObject({
       details: { rule: 'capacity', available: 3 },
@@ -182,5 +187,68 @@ describe('kinds that have records', () => {
       [{ managed: false }],
     );
     expect(await metactl('dead-letter', 'list')).toEqual([]);
+  });
+});
+
+describe('the values of uniqueInNamespace', () => {
+  const plainSite = {
+    kind: 'site',
+    about: 'Sites',
+    key: ['name'],
+    fields: { domain: { type: 'text' } },
+  };
+  const site = { ...plainSite, uniqueInNamespace: ['domain'] };
+  const expectTaken = async (domain: string) =>
+    expect((await send('PutSite', { name: 'other', domain })).error).toMatchObject({
+      details: { rule: 'unique', fields: ['domain'] },
+    });
+
+  it('are enforced in an import', async () => {
+    for (const kind of [plainSite, site]) expect(await apply(kind)).toMatchObject({ code: 0 });
+    const file = join(cluster.folder, 'sites.csv');
+    const rows = Array.from({ length: 12 }, (_, n) => `s${n},d${n % 6}\n`);
+    writeFileSync(file, `name,domain\n${rows.join('')}`);
+    const { out, err } = await run('import', file, '--command', 'PutSite');
+    expect(out + err).toContain('another site in the namespace has the same domain');
+    await expectRows('SELECT count(*)::int AS n, count(DISTINCT domain)::int AS d FROM site', [
+      { n: 6, d: 6 },
+    ]);
+    expect((await apply(plainSite)).err).toContain('only while the kind has no records');
+  });
+
+  it('are enforced in an undo', async () => {
+    for (const name of ['a', 'b']) {
+      await command('PutSite', { name, domain: name });
+      const request = { commandId: randomUUID(), data: { name }, meta: { actor: 'ann' } };
+      await cluster.request('cmd.prod.DeleteSite', request);
+    }
+    await command('PutSite', { name: 'c', domain: 'a' });
+    await cluster.settled();
+    await run('undo', '--since', '1h', '--actor', 'ann', '--apply', '--yes');
+    await expectRows('SELECT name FROM site WHERE length(name) = 1 ORDER BY name', [
+      { name: 'b' },
+      { name: 'c' },
+    ]);
+    await expectTaken('b');
+  });
+
+  it('outlast a trim and a restore, and leave no rows of their own', async () => {
+    const expectNoClaims = () => expectRows(`SELECT kind FROM history WHERE kind = '_unique'`, []);
+    await expectNoClaims();
+    await cluster.request('admin.n1.retention.trim', { before: 'now' });
+    await backUpAndRestore('unique');
+    await expectTaken('d1');
+    for (const name of ['site', 'history']) {
+      await eventually(`${name} is rebuilt`, () => metactl('projection', 'rebuild', name));
+      await metactl('projection', 'verify', name);
+    }
+    await expectNoClaims();
+  });
+
+  it('are released when their kind is removed', async () => {
+    await metactl('kind', 'remove', 'site', '--with-records', '--no-backup', '--yes');
+    expect(await apply(site)).toMatchObject({ code: 0 });
+    await command('PutSite', { name: 'new', domain: 'd1' });
+    await expectTaken('d1');
   });
 });
