@@ -13,9 +13,8 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'libs/kinds/': /kind|filters|one-line|test\/property/,
   'libs/projection/': /projection-|tables|sql/,
   'libs/raft/': /raft-|simulation|test\/contract|kill-loop|disk|leader-moves|replica-moves/,
-  'libs/state-machine/src/transactions/driver/': /transactions/,
   'libs/state-machine/':
-    /test\/property|simulation\/transactions|managed-fields|once-only|clock|guarded|upgrade|releases\/compatibility/,
+    /test\/property|simulation\/transactions|managed-fields|once-only|clock|transactions|guarded|upgrade|releases\/compatibility/,
   'migrations/': /projection-(entities|.*schema)|sql|upgrade/,
   'src/admin/': /cli-verbs|member|retention|eras|conformance|operators/,
   'src/application/': /application|event-handlers|operators/,
@@ -28,8 +27,8 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'src/common/': /node-start|going-away|closed-output/,
   'src/compat/': /first-release|migrat|flat-tools/,
   'src/config/': /node-start|broker-|database-url/,
-  'src/consensus/transactions/': /transactions/,
-  'src/consensus/': /member|placed-|replica|placement|history|archive|replay|node-versions|largest/,
+  'src/consensus/':
+    /member|placed-|replica|placement|history|archive|replay|node-versions|largest|transactions/,
   'src/dashboard/': /browser\//,
   'src/events/': /event-|watch|readers-after-trim|application/,
   'src/files/': /files/,
