@@ -1,6 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import { asLogIndex, asPartitionId, asRaftTerm } from '@metad/foundation';
-import { validateCommand, type RequestStep } from '@metad/kinds/rules';
+import { tenantKindDeclaration } from '@metad/kinds';
+import {
+  buildKindDefinition,
+  KindRegistry,
+  validateCommand,
+  type RequestStep,
+} from '@metad/kinds/rules';
 import { encodeJsonLogEntry } from '../command-codec.js';
 import { hashRequest } from '../deduplication/repeated-command.js';
 import type { AcceptedCommandOutcome, ApplyResult } from '../outcome.js';
@@ -23,7 +29,7 @@ import {
   type ResolveEntryPayload,
   type StepsPrepare,
 } from './transaction-entries.js';
-import { EMPTY_RAFT_CONFIG } from '../testing/state-machine-harness.js';
+import { EMPTY_RAFT_CONFIG, StateMachineHarness } from '../testing/state-machine-harness.js';
 import { TRANSACTION_LIMITS } from './transaction-limits.js';
 import {
   mergePartOutcomes,
@@ -108,6 +114,17 @@ describe('a transaction in one partition', () => {
     const retry = harness.send('Transaction', { commands }, { commandId });
     expect(retry).toMatchObject({ duplicate: true, outcome: { record: { key: 'm/a' } } });
     expect(retry.outcome).not.toHaveProperty('reads');
+  });
+
+  it("yields its name to a compiled kind's command", () => {
+    const declaration = { ...tenantKindDeclaration, commands: { Transaction: 'merge' } } as const;
+    const registry = new KindRegistry([buildKindDefinition(declaration)]);
+    const data = { tenantId: 'acme', cell: 'eu' };
+    expect(validateCommand(registry, 'prod', 'Transaction', { data }, () => 1).steps).toHaveLength(
+      1,
+    );
+    const { outcome } = new StateMachineHarness(registry).send('Transaction', data, { level: 4 });
+    expect(outcome).toMatchObject({ accepted: true, record: { value: data } });
   });
 
   it('is unknown below level 4', () => {
