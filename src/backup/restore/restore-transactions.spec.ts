@@ -233,7 +233,7 @@ describe('--keep-partial-transactions', () => {
 
 describe('the claims of unique values', () => {
   it.each([{}, KEEP])('equal the values of the restored records with %j', async (options) => {
-    const email = 'ann@example.org';
+    const email = 'bob@example.org';
     finish(cluster.transact({ 3: put('a', { email }) }));
     const first = cluster.logs.map(({ entries }) => entries.length).slice(1);
     finish(cluster.transact({ 3: put('a') }));
