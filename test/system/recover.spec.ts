@@ -56,7 +56,7 @@ describe('a cluster that has lost its majority', () => {
       return /lost/.test(out) && /metactl recover plan --dead n2,n3/.test(err);
     });
     const planned = await metactl('recover', 'plan', '--dead', 'n2,n3', ...alone);
-    expect(planned).toMatchObject({ code: 0 });
+    expect(planned).toMatchObject({ code: 0, err: expect.stringMatching(/part of a transaction/) });
     await writeFile(file, planned.out);
     expect(await metactl('recover', 'apply', file, rescue, ...alone)).toMatchObject({
       code: 1,

@@ -357,8 +357,9 @@ describe('a backup of a restored cluster', () => {
   it.each([false, true])(
     'takes the earlier restore from all logs or none (in a snapshot: %s)',
     async (trims) => {
-      cluster.log(2).skewMs = 500;
       advance(begin(1, 2), 3);
+      cluster.log(2).skewMs = 500;
+      advance(begin(2, 3), 1);
       await continueFrom(await restore(await backUp()));
       if (trims) await cluster.trim(1);
       await expectListedTimesToRestore(await backUp());
