@@ -233,7 +233,7 @@ describe('--keep-partial-transactions', () => {
 
 describe('the claims of unique values', () => {
   it.each([{}, KEEP])('equal the values of the restored records with %j', async (options) => {
-    const email = 'ann@example.org';
+    const email = 'bob@example.org';
     finish(cluster.transact({ 3: put('a', { email }) }));
     const first = cluster.logs.map(({ entries }) => entries.length).slice(1);
     finish(cluster.transact({ 3: put('a') }));
@@ -357,8 +357,9 @@ describe('a backup of a restored cluster', () => {
   it.each([false, true])(
     'takes the earlier restore from all logs or none (in a snapshot: %s)',
     async (trims) => {
-      cluster.log(2).skewMs = 500;
       advance(begin(1, 2), 3);
+      cluster.log(2).skewMs = 500;
+      advance(begin(2, 3), 1);
       await continueFrom(await restore(await backUp()));
       if (trims) await cluster.trim(1);
       await expectListedTimesToRestore(await backUp());
