@@ -70,8 +70,12 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     this.serve(subjects.commandsBy, ([user = '', ...names], data) =>
       decideCommand(this.partitions, names, data, formatIdentity('nats', user), strictBatches),
     );
-    this.serve(subjects.queries, (names, data) => queries.answer(names, data));
-    this.serve(subjects.watches, (names, data) => watches.take(names, data));
+    this.serve(subjects.queries, (names, data) =>
+      this.partitions.afterOpenParts(() => queries.answer(names, data)),
+    );
+    this.serve(subjects.watches, (names, data) =>
+      this.partitions.afterOpenParts(() => watches.take(names, data)),
+    );
   }
 
   /**
@@ -108,8 +112,10 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     do {
       const clocks = clocksWithLeases();
       const stepMs = Math.min(leftMs, ...clocks.map((clock) => clock.msUntilNextTimer()));
-      this.partitions.advance(stepMs);
-      for (const clock of clocks) clock.advance(stepMs);
+      await this.partitions.afterOpenParts(() => {
+        this.partitions.advance(stepMs);
+        for (const clock of clocks) clock.advance(stepMs);
+      });
       leftMs -= stepMs;
       await runPendingPromises();
     } while (leftMs > 0);

@@ -9,11 +9,11 @@ import {
 import {
   checkRecordBytesPerCommand,
   dryRunReply,
-  encodeCommandLogEntry,
   encodeJsonLogEntry,
   isLockCommand,
   toCommandReply,
   type ApplyResult,
+  type RenewalResult,
 } from '@metad/state-machine';
 import { validateCommand } from '@metad/kinds/rules';
 import { asPartitionId } from '@metad/foundation';
@@ -43,28 +43,25 @@ export async function decideCommand(
   if (strictBatches && spansKeys) throw new MetadError('CROSS_PARTITION', spansKeys.message);
   const partition = asPartitionId(checked.partition);
   const scope = { incarnation: partitions.incarnation, partition };
-  const machine = partitions.machine(partition);
-  checkRecordBytesPerCommand(machine.records, namespace, checked, partitions.level);
+  const { parts } = checked;
+  for (const part of parts ?? [checked]) {
+    const { records } = partitions.machine(asPartitionId(part.partition));
+    checkRecordBytesPerCommand(records, namespace, part, partitions.level);
+  }
+  const { transactionDriver } = partitions;
+  const driven = { partition, namespace, command, request, parts, provedBy };
   if (request.dryRun === true) {
-    const result = machine.dryRun(namespace, command, request, partitions.stamp());
+    const result = await transactionDriver.dryRun(driven);
     return { ...dryRunReply(result, scope), ...(warnings && { warnings }) };
   }
-  if (command === RENEWALS) {
+  const renew = (): Promise<RenewalResult> => {
     const requests = [{ namespace, body: Buffer.from(body).toString() }];
     const entry = encodeJsonLogEntry('renewals', partitions.stamp(), { command, requests });
-    const [result] = partitions.apply(partition, entry) as readonly ApplyResult[];
-    return toCommandReply(result as ApplyResult, scope, request.brief);
-  }
-  const propose = (): ApplyResult => {
-    const entry = encodeCommandLogEntry({
-      namespace,
-      command,
-      ...partitions.stamp(),
-      body,
-      provedBy,
-    });
-    return partitions.apply(partition, entry) as ApplyResult;
+    const [result] = partitions.apply(partition, entry) as [RenewalResult];
+    return Promise.resolve(result);
   };
+  const propose = (): Promise<ApplyResult> =>
+    transactionDriver.execute(driven, command === RENEWALS ? renew : undefined);
   const onParked = partitions.lockClock.onLeaseUse;
   const result = isLockCommand(command)
     ? await partitions.lockQueues.submit({
@@ -76,6 +73,6 @@ export async function decideCommand(
         propose,
         onParked,
       })
-    : propose();
+    : await propose();
   return { ...toCommandReply(result, scope, request.brief), ...(warnings && { warnings }) };
 }

@@ -4,6 +4,7 @@ import {
   FEATURE_LEVELS,
   LockQueues,
   PartitionStateMachine,
+  TransactionDriver,
   type LogEntryHeaderFields,
 } from '@metad/state-machine';
 import type { AppliedEntry } from '@metad/eventsourcing';
@@ -41,6 +42,18 @@ export class MemoryPartitions {
   /** Ends the waits for locks in real or simulated time, as the clients' clocks time their leases. */
   readonly lockClock = new MemoryClientClock(() => this.time);
   readonly lockQueues = new LockQueues(this.lockClock, (partition) => this.machine(partition));
+  /** No proposal is ever lost here, so the driver needs no sweep. */
+  readonly transactionDriver = new TransactionDriver({
+    clock: this.lockClock,
+    leads: () => true,
+    partitionOf: ({ key, prefix }) => this.partitionOf(key, prefix),
+    machine: (partition) => this.machine(partition),
+    stamp: () => this.stamp(),
+    propose: (partition, entry) => Promise.resolve(this.apply(partition, entry)),
+    linearize: () => Promise.resolve(),
+    readIndex: (partition) => Promise.resolve(this.machine(partition).appliedIndex()),
+    admit: () => null,
+  });
   private readonly map: PartitionMap;
   private readonly machines = new Map<PartitionId, PartitionStateMachine>();
   private readonly entries = new Map<PartitionId, AppliedEntry[]>();
@@ -86,6 +99,18 @@ export class MemoryPartitions {
   onApplied(listener: (entry: AppliedEntry) => void): () => void {
     this.listeners.add(listener);
     return () => void this.listeners.delete(listener);
+  }
+
+  /** Calls `work` once the parts that are open now have been resolved, or at once if there are none. */
+  afterOpenParts<Result>(work: () => Result): Result | Promise<Result> {
+    const resolved = [...this.machines.values()].flatMap(({ transactions }) =>
+      transactions
+        .openParts()
+        .map(
+          ({ index }) => new Promise<void>((resolve) => transactions.whenResolved(index, resolve)),
+        ),
+    );
+    return resolved.length === 0 ? work() : Promise.all(resolved).then(work);
   }
 
   stamp(): LogEntryHeaderFields {
