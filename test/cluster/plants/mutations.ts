@@ -71,6 +71,12 @@ export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
       find: 'partChanging(kind, namespace, key) {',
       replace: 'partChanging(kind, namespace, key) { return null;',
     },
+    // The delay is no bug. Without it, the other parts commit faster than two lookups in a row.
+    {
+      module: 'libs/state-machine/src/transactions/driver/transaction-coordinator.js',
+      find: 'const others = ',
+      replace: 'await new Promise((resolve) => setTimeout(resolve, 200)); const others = ',
+    },
   ],
   /** Writes unique values without claiming them. */
   'unclaimed-values': [
