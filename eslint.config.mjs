@@ -66,7 +66,8 @@ export default defineConfig(
       'libs/state-machine/src/**/*.ts',
       'libs/kinds/src/rules/**/*.decider.ts',
     ],
-    ignores: TESTS,
+    // The transaction driver and the lock queue run only on leaders, and apply no entries.
+    ignores: [...TESTS, 'libs/state-machine/src/{lock-queue,transactions/driver}/**'],
     rules: {
       'no-restricted-globals': [
         'error',

@@ -108,7 +108,7 @@ export class CommandRouter {
   routeAgain({ namespace, command, request, partition }: RoutedCommand): RoutedCommand {
     const routed =
       command === SET_RECORD_COMMAND_NAME && this.kinds.now.registry.command(command) === null
-        ? this.routeSetting({ ...request, namespace } as SetRecordRequest)
+        ? this.routeSetting({ ...request, namespace })
         : this.route(namespace, command, request);
     this.mustBelongTo(partition, routed);
     return routed;

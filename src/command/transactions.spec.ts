@@ -155,7 +155,7 @@ function cluster() {
   const submit = async ({ command, ...step }: Step, envelope: object) => {
     const request = { commandId: randomUUID(), ...step, ...envelope };
     if (command === 'SetRecord') {
-      const routed = router.routeSetting({ ...request, namespace: 'prod' } as never);
+      const routed = router.routeSetting({ ...request, namespace: 'prod' });
       return node(routed.partition).proposer.execute(routed, null);
     }
     const routed = router.route('prod', command, request);

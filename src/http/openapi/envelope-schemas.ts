@@ -25,7 +25,7 @@ export const BATCH_REPLY_PROPERTIES = {
 export const TRANSACTION_REPLY_PROPERTIES = {
   reads: {
     type: 'array',
-    description: 'The record, or null, of each get step; absent from a duplicate or brief reply',
+    description: 'The record, or null, of each get step; absent from a duplicate',
     items: { ...ANYTHING, nullable: true },
   },
 };

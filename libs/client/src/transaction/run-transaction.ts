@@ -50,9 +50,6 @@ function checkTransaction(steps: readonly TransactionStep[], options: Transactio
     }
     if (step['expect'] !== undefined) rejectUndefined({ [`steps.${at}.expect`]: step['expect'] });
   }
-  if (options.brief === true && steps.some(isGet)) {
-    throw invalidFieldError('brief', 'is not possible with get steps, whose results it would omit');
-  }
   if (options.commandId !== undefined && steps.some(isUpdate)) {
     throw invalidFieldError(
       'commandId',

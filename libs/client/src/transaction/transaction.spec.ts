@@ -77,7 +77,6 @@ describe('transaction', () => {
       'steps.0.expect.cpu is undefined',
       () => [[{ ...steps.delete('m1'), expect: { cpu: undefined } }]],
     ],
-    ['brief is not possible', () => [[steps.get('m1')], { brief: true }]],
     ['commandId is not possible', () => [[add('m1', 1)], { commandId: uuidV7(0) }]],
     ['namespace test, but would run in prod', () => [[machines.in('test').steps.delete('m1')]]],
     ['batchCommandsMax', () => [Array(129).fill(add('m1', 1))]],
