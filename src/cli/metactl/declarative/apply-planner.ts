@@ -1,5 +1,6 @@
 import { MetadError, type KindOutcome } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
+import { memoizeByObject } from '@metad/foundation';
 import { isBeingDeleted, valueAtPath, type KindDeclaration } from '@metad/kinds';
 import { hasManagedFields } from '@metad/kinds/rules';
 import { CliRejectedError } from '../../errors.js';
@@ -34,14 +35,15 @@ interface PlanOptions {
   /** The value of `--namespace`, which no document may contradict. */
   readonly namespace?: string;
   readonly ignoreVersions?: true;
+  readonly atomic?: true;
 }
 
 /** Validates all documents against the cluster and computes their effects, without any write. */
 export class ApplyPlanner {
   /** The declarations in the input that differ from those of the cluster, by name. */
   private readonly pendingKinds = new Map<string, { kind: KindDeclaration; isNew: boolean }>();
-  /** The data of each record in the input and its position in the order of writing, by name. */
-  private readonly inputs = new Map<string, { data: object; index: number }>();
+  /** The records of the input by name, in the order of writing. */
+  private readonly inputs = new Map<string, DesiredRecord>();
   private readonly problems: string[] = [];
   private hasStaleVersion = false;
 
@@ -58,9 +60,7 @@ export class ApplyPlanner {
     const resolved = await this.resolveRecords(documents.records);
     const isSkipped = ({ kind, data }: DesiredRecord): boolean => isBeingDeleted(kind, data);
     const desired = sortParentsFirst(resolved.filter((record) => !isSkipped(record)));
-    desired.forEach((record, index) =>
-      this.inputs.set(formatRecordName(record), { data: record.data, index }),
-    );
+    for (const record of desired) this.inputs.set(formatRecordName(record), record);
     const records: PlannedChange[] = [];
     for (let start = 0; start < desired.length; start += planConcurrency) {
       const group = desired.slice(start, start + planConcurrency);
@@ -170,34 +170,52 @@ export class ApplyPlanner {
       try {
         return await this.writer.plan(record);
       } catch (error) {
-        if (!this.dependsOnEarlierRecord(record, error)) throw error;
-        const { rule, id } = (error as MetadError).details;
-        if (rule === 'unique') order = { follows: formatRecordName({ ...record, id: String(id) }) };
+        const follows = await this.findEarlierHolder(record, error);
+        if (follows !== null) order = { follows };
+        else if (!this.dependsOnOtherRecords(record, error)) throw error;
       }
     }
     return { ...predictChange(record, await readStoredRecord(this.session, record)), ...order };
   }
 
   /**
-   * Returns true if an earlier document may remove the cause of a rejection, by creating a missing
-   * parent, giving up a unique value or releasing capacity. `orderWrites` checks the capacity.
+   * Returns true if other documents may remove the cause of a rejection, by creating a missing
+   * parent or releasing capacity, which `orderWrites` checks. A transaction checks its unique
+   * values itself.
    */
-  private dependsOnEarlierRecord(record: DesiredRecord, error: unknown): boolean {
+  private dependsOnOtherRecords({ kind, namespace, data }: DesiredRecord, error: unknown): boolean {
     if (!(error instanceof MetadError)) return false;
-    const { kind, namespace, data } = record;
-    const { rule, id, fields } = error.details;
-    if (rule === 'capacity') return true;
+    const { rule, id } = error.details;
     if (rule === 'parent-exists' && kind.parent !== undefined) {
       return this.inputs.has(`${kind.parent.kind} ${namespace}/${parentIdOf(kind, data)}`);
     }
-    if (rule !== 'unique') return false;
-    const holder = this.inputs.get(formatRecordName({ ...record, id: String(id) }));
-    const index = this.inputs.get(formatRecordName(record))?.index ?? 0;
-    if (holder === undefined || holder.index > index) return false;
-    return (fields as string[]).some(
-      (path) => !isJsonEqual(valueAtPath(holder.data, path), valueAtPath(data, path)),
+    return (
+      rule === 'capacity' || (rule === 'unique' && id === undefined && this.options.atomic === true)
     );
   }
+
+  /** Returns the name of an earlier record that gives up the unique value which `record` needs. */
+  private async findEarlierHolder(record: DesiredRecord, error: unknown): Promise<string | null> {
+    if (!(error instanceof MetadError) || error.details['rule'] !== 'unique') return null;
+    const { id, fields } = error.details;
+    const hasValue = (data: object = {}): boolean =>
+      (fields as string[]).every((path) =>
+        isJsonEqual(valueAtPath(data, path), valueAtPath(record.data, path)),
+      );
+    for (const [name, other] of this.inputs) {
+      if (other.kind.kind !== record.kind.kind || other.namespace !== record.namespace) continue;
+      if (other.id === record.id) break;
+      // The rejection names the holder only if the constraint applies within a partition key.
+      const holds =
+        id === undefined ? hasValue((await this.readStored(other))?.data) : other.id === id;
+      if (holds) return hasValue(other.data) ? null : name;
+    }
+    return null;
+  }
+
+  private readonly readStored = memoizeByObject((record: DesiredRecord) =>
+    readStoredRecord(this.session, record),
+  );
 
   private addProblems(error: unknown, document: RecordDocument, record?: DesiredRecord): void {
     this.hasStaleVersion ||= error instanceof StaleVersionError;

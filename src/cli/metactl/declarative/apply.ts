@@ -8,6 +8,7 @@ import { formatTableCell } from '../output/table.js';
 import { HISTORY_FLAGS } from '../sending/send.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { ApplyPlanner, type ApplyPlan } from './apply-planner.js';
+import { checkFitsTransaction, writeAtomically } from './atomic-write.js';
 import { changeToOutput, changeWarnings, formatChange } from './change-text.js';
 import { describeDocumentError, type DesiredRecord } from './desired-record.js';
 import { formatProblems, readDocuments } from './documents.js';
@@ -27,6 +28,7 @@ const FLAGS = {
     'n',
   ),
   dryRun: booleanFlag('show the differences without changing anything'),
+  atomic: booleanFlag('write all records in one transaction, after the declarations'),
   ignoreVersions: booleanFlag('write a record even if the version in its document is stale'),
   ...HISTORY_FLAGS,
 };
@@ -35,19 +37,28 @@ const FLAGS = {
 export const applyDocuments = subcommandWithRequestTimeout(
   FLAGS,
   async (session, values) => {
-    const { file: paths = [], recursive, dryRun } = values;
+    const { file: paths = [], recursive, dryRun, atomic } = values;
     const documents = readDocuments(paths, recursive);
     if (documents.kinds.length + documents.records.length === 0) {
       throw new UsageError(`no record or kind declaration was found in ${paths.join(', ')}`);
     }
     const writer = await RecordWriter.open(session, values);
     const plan = await new ApplyPlanner(session, writer, values).plan(documents);
+    if (atomic) checkFitsTransaction(plan.records);
+    // The cluster can evaluate the records only under declarations that it already has.
+    if (atomic && dryRun && plan.kinds.every(({ planned }) => planned.outcome === 'unchanged')) {
+      await writeAtomically(writer, plan.records, { dryRun });
+    }
     const report = new ApplyReport(session.printer, dryRun === true);
     try {
       for (const record of plan.skipped) report.addSkipped(record);
       if (dryRun === true) {
         for (const { planned } of plan.kinds) report.addKind(planned);
         for (const change of plan.records) report.addRecord(change);
+      } else if (atomic) {
+        await execute(session, writer, { ...plan, records: [] }, report);
+        for (const change of await writeAtomically(writer, plan.records, {}))
+          report.addRecord(change);
       } else await execute(session, writer, plan, report);
     } finally {
       report.end();

@@ -33,7 +33,7 @@ export function formatChange(change: RecordChange, isDryRun: boolean): string {
   const { desired, outcome, version, before, after } = change;
   const name = formatTableCell(formatRecordName(desired));
   if (outcome === 'unchanged') return `${name} unchanged`;
-  if (!isDryRun) return `${name} ${outcome}, version ${version}`;
+  if (!isDryRun) return `${name} ${outcome}${version === undefined ? '' : `, version ${version}`}`;
   const textOf = (data: RecordData): string =>
     `${formatYamlDocument(new Document(inDeclaredOrder(desired.kind, data)), { lineWidth: 0 })}\n`;
   const lines = diffLines(

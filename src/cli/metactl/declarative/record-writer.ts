@@ -29,7 +29,7 @@ export interface RecordChange {
   readonly before: RecordBody | null;
   /** The data that is written, with defaults filled in and values in their stored form. */
   readonly after: RecordData;
-  /** The resulting version. It is absent if the change has not been written. */
+  /** The resulting version. It is absent unless the change has been written by itself. */
   readonly version?: number;
 }
 
@@ -82,6 +82,21 @@ function isStale({ kind, version, baseData }: DesiredRecord, stored: RecordBody 
   );
 }
 
+/** Returns the command that replaces `before`, and that fails if its desired state has changed. */
+export function commandToWrite(desired: DesiredRecord, before: RecordBody | null): RecordCommand {
+  const { kind } = desired;
+  const status = requiredStatusOf(kind, before);
+  const data = { ...writableData(kind, desired.data, before), ...status };
+  return toAtomicCommand(
+    commandsToReplaceRecord(kind, before && desiredStateOf(kind, before.data), data),
+    { ...expectSameDesiredState(kind, before), ...status },
+  );
+}
+
+/** Writing an unchanged record that has a time to live renews its lease. */
+export const needsWrite = ({ outcome, after }: RecordChange): boolean =>
+  outcome !== 'unchanged' || after['ttlMs'] !== undefined;
+
 /**
  * Replaces records with their desired state. Every write expects the state that it was planned
  * against, so that it has exactly the planned effect.
@@ -108,11 +123,15 @@ export class RecordWriter {
     return retryOnConflict(async (attempt) => {
       const isUsable = attempt === 1 && planned?.command !== undefined;
       const change = isUsable ? planned : await this.planOnce(desired);
-      // Writing an unchanged record that has a time to live renews its lease.
-      if (change.outcome === 'unchanged' && change.after['ttlMs'] === undefined) return change;
+      if (!needsWrite(change)) return change;
       const { version } = await this.send(desired, change.command as RecordCommand, {});
       return { ...change, version };
     });
+  }
+
+  /** Compares the planned data with the record as it is stored now. */
+  async compareAgain({ desired, after }: RecordChange): Promise<RecordChange> {
+    return compareWithStored(desired, await readStoredRecord(this.session, desired), after);
   }
 
   private async planOnce(desired: DesiredRecord): Promise<PlannedChange> {
@@ -125,12 +144,7 @@ export class RecordWriter {
       throw withKeyErrorsInData(error);
     });
     const { kind } = desired;
-    const status = requiredStatusOf(kind, before);
-    const data = { ...writableData(kind, desired.data, before), ...status };
-    const command = toAtomicCommand(
-      commandsToReplaceRecord(kind, before && desiredStateOf(kind, before.data), data),
-      { ...expectSameDesiredState(kind, before), ...status },
-    );
+    const command = commandToWrite(desired, before);
     const reply = await this.send(desired, command, { dryRun: true }).catch((error: unknown) => {
       // A stale version explains a violated rule better than the rule's own message does.
       const isRule = error instanceof MetadError && error.code === 'RULE_VIOLATED';
@@ -143,7 +157,7 @@ export class RecordWriter {
     return { ...compareWithStored(desired, before, after?.data ?? desired.data), command };
   }
 
-  private send(
+  send(
     { namespace }: DesiredRecord,
     { command, ...body }: RecordCommand,
     options: Pick<CommandRequest, 'dryRun'>,
@@ -166,7 +180,7 @@ function withKeyErrorsInData(error: unknown): unknown {
   );
 }
 
-async function retryOnConflict<T>(run: (attempt: number) => Promise<T>): Promise<T> {
+export async function retryOnConflict<T>(run: (attempt: number) => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       return await run(attempt);
