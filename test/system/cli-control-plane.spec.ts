@@ -36,6 +36,12 @@ about: A part of a voyage
 key: [voyage, name]
 parent: { kind: voyage, by: [voyage], required: true }
 fields: {}
+---
+kind: pilot
+about: A pilot
+key: [pilot]
+fields: { badge: { type: integer } }
+uniqueInNamespace: [badge]
 `;
 
 let cluster: SharedCluster;
@@ -75,6 +81,7 @@ const get = async (what: string) => JSON.parse((await succeed(`get ${what} -o js
 const barge = (tons) => ({ kind: 'barge', id: 'b', data: { tons } });
 const cargo = (name, tons) => ({ kind: 'cargo', id: `b/${name}`, data: { tons } });
 const voyage = (data, id = 'v') => ({ kind: 'voyage', id, data });
+const pilot = (id, badge) => ({ kind: 'pilot', id, data: { badge } });
 const report = (place) => send('PatchVoyage', { voyage: 'v', status: { place } });
 async function finalize() {
   for (const finalizer of ['crew', 'port'])
@@ -193,13 +200,88 @@ describe('delete', () => {
   });
 });
 
+describe('apply with unique values or --atomic', () => {
+  const applyAtomically = (...documents) => metactl(`apply --atomic -f ${input(...documents)}`);
+
+  it('passes a value on in the order of the input, and swaps values only in a transaction', async () => {
+    await apply(pilot('a', 1), pilot('b', 2));
+    await apply(pilot('a', 3), pilot('b', 1));
+    const swap = [pilot('a', 1), pilot('b', 3)];
+    expect((await metactl(`apply -f ${input(...swap)}`)).err).toMatch(/input.yaml:1:.*same badge/);
+    expect(await applyAtomically(...swap)).toEqual({
+      code: 0,
+      out: 'pilot a changed\npilot b changed\n',
+      err: '',
+    });
+    expect((await get('pilot b')).data.badge).toBe(3);
+  });
+
+  it.each(['', ' --dry-run'])('writes no record if one is rejected%s', async (flag) => {
+    const path = input(barge(1), pilot('a', 1), pilot('b', 1));
+    const { code, out, err } = await metactl(`apply --atomic -f ${path}${flag}`);
+    expect([code, out]).toEqual([4, '']);
+    expect(err).toMatch(/no record was changed.*input.yaml:[35]:.*same badge/s);
+    expect((await metactl('get barge b')).err).toContain('NOT_FOUND');
+  });
+
+  it('moves capacity between children, beside an unchanged record', async () => {
+    expect((await applyAtomically(cargo('x', 4), barge(4), voyage({ days: 1 }))).code).toBe(0);
+    const { out } = await applyAtomically(
+      barge(3),
+      cargo('y', 2),
+      cargo('x', 1),
+      voyage({ days: 1 }),
+    );
+    expect(out).toContain('voyage v unchanged');
+    expect((await get('barge b')).data).toMatchObject({ tons: 3, freeTons: 0 });
+  });
+
+  it('compares again after a declaration in the input has rewritten the records', async () => {
+    const buoy = {
+      kind: 'buoy',
+      about: 'A buoy',
+      key: ['buoy'],
+      fields: { depth: { type: 'integer' } },
+    };
+    const record = (depth) => ({ kind: 'buoy', id: 'a', data: { depth } });
+    expect((await applyAtomically(buoy, record(1))).out).toContain('buoy a created');
+    expect((await applyAtomically({ ...buoy, reconciled: true }, record(2))).out).toContain(
+      'buoy a changed',
+    );
+  });
+
+  it('rejects input that does not fit into one transaction', async () => {
+    const elsewhere = { ...pilot('b', 2), namespace: `${namespace}-other` };
+    expect((await applyAtomically(pilot('a', 1), elsewhere)).err).toContain('needs one namespace');
+    const many = Array.from({ length: 129 }, (_, n) => pilot(`p${n}`, n));
+    expect((await applyAtomically(...many)).err).toContain('the input needs 129');
+  });
+});
+
 describe('undo', () => {
-  async function undo() {
+  async function undo(flags = '--apply --yes') {
     await succeed(
       'query ChangedSince --where since=2020-01-01T00:00:00Z --consistency linearizable',
     );
-    return metactl('undo --since 1h --actor ann --apply --yes');
+    return metactl(`undo --since 1h --actor ann ${flags}`);
   }
+
+  it('names the batches and transactions that it would split', async () => {
+    await apply(barge(10));
+    const load = (name) => ({ command: 'PutCargo', data: { barge: 'b', name, tons: 1 } });
+    const hire = { command: 'PutPilot', data: { pilot: 'a', badge: 1 } };
+    await send('Transaction', { commands: [load('x'), hire] }, 'ann');
+    await send('Batch', { commands: [load('y'), load('z')] }, 'ann');
+    const split = async (flags) => JSON.parse((await undo(flags)).out).partialBatches;
+    expect(await split('-o json')).toBeUndefined();
+    expect(await split('-o json --kind cargo')).toMatchObject([
+      { command: 'Transaction', reverted: [{ id: 'b/x' }], kept: [{ kind: 'pilot', id: 'a' }] },
+    ]);
+    await send('PatchCargo', { barge: 'b', name: 'z', tons: 2 });
+    expect((await undo()).err).toMatch(
+      /only part of batch [-0-9a-f]{36}; it does not revert cargo b\/z\n/,
+    );
+  });
 
   it('ignores the statuses and remainders that changed, whoever changed them', async () => {
     await apply(barge(10), voyage({ days: 1 }));

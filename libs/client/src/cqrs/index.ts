@@ -21,6 +21,7 @@ export {
 export { Transaction } from './transaction.js';
 export {
   Browse,
+  BatchesSince,
   ChangedSince,
   CountBy,
   Facets,

@@ -3,6 +3,7 @@ import { createQueryClass } from './classes.js';
 // Every built-in query has a class here. metadata-cqrs.module.spec.ts fails if one is missing.
 
 export class Browse extends createQueryClass('Browse') {}
+export class BatchesSince extends createQueryClass('BatchesSince') {}
 export class ChangedSince extends createQueryClass('ChangedSince') {}
 export class CountBy extends createQueryClass('CountBy') {}
 export class Facets extends createQueryClass('Facets') {}

@@ -42,15 +42,8 @@ export interface QueriesForAllRecordKinds {
     params: { readonly kind: KindName; readonly id: string; readonly at: string };
     item: Plain;
   };
-  ChangedSince: {
-    params: {
-      readonly since: string;
-      readonly kind?: KindName;
-      readonly id?: string;
-      readonly actor?: string;
-    };
-    items: Plain;
-  };
+  ChangedSince: RecentChanges;
+  BatchesSince: RecentChanges;
   GetCommandOutcome: {
     /** Omit `key` for a transaction. All partitions are then searched. */
     params: { readonly commandId: string; readonly key?: string };
@@ -62,4 +55,14 @@ export interface QueriesForAllRecordKinds {
   };
   Facets: { params: Selection; items: Plain };
   CountBy: { params: Selection & { readonly field: string }; items: Plain };
+}
+
+interface RecentChanges {
+  params: {
+    readonly since: string;
+    readonly kind?: KindName;
+    readonly id?: string;
+    readonly actor?: string;
+  };
+  items: Plain;
 }

@@ -4,6 +4,7 @@ import { BUILT_IN_DECLARATIONS, isLockKind, type KindDeclaration } from '../inde
 import { nonEmptyTextSchema } from '../rules/fields.js';
 import type { QueryDefinition } from './query-definition.js';
 import { buildBrowseRecordsQuery } from './search/browse.js';
+import { buildBatchesQuery } from './search/batches-since.js';
 import { buildChangedRecordsQuery } from './search/changed-since.js';
 import { buildCountByFieldQuery, buildFacetCountsQuery } from './search/counts.js';
 import { buildPointInTimeQuery, buildRecordHistoryQuery } from './search/history-queries.js';
@@ -78,6 +79,7 @@ export const crossKindQueries = (kinds: Kinds): readonly QueryDefinition[] => [
   buildRecordHistoryQuery(kinds),
   buildPointInTimeQuery(kinds),
   buildChangedRecordsQuery(kinds.filter(({ kind }) => !isLockKind(kind))),
+  buildBatchesQuery(kinds.filter(({ kind }) => !isLockKind(kind))),
   buildBrowseRecordsQuery(kinds),
   buildCountByFieldQuery(kinds),
   buildFacetCountsQuery(kinds),

@@ -1,8 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { uuidV7 } from '@metad/client';
+import { MetadError } from '@metad/contract';
 import { executeUndoPlan, type RevertRecordFunction } from '../../undo/execute-plan.js';
 import { conflictToReportRow, buildUndoReport, type UndoReportRow } from '../../undo/report.js';
 import { fetchKindDeclarationsWithAncestors } from '../../undo/declarations.js';
+import {
+  findPartialBatches,
+  formatPartialBatch,
+  type PastBatch,
+  type PartialBatch,
+} from '../../undo/partial-batches.js';
 import { planUndo, type UndoPlan } from '../../undo/plan.js';
 import { buildRevertRequest, type ChangedRecord } from '../../undo/changed-record.js';
 import { EXIT_CODES, isPermanentRejection, isTransientError, UsageError } from '../../errors.js';
@@ -15,6 +22,7 @@ import { ProgressBar } from '../output/progress-bar.js';
 import {
   fieldColumn,
   fieldColumns,
+  formatTableCell,
   markColumnToTruncateFirst,
   type OutputTableColumn,
   type OutputTableRow,
@@ -66,7 +74,7 @@ export const undoChanges = subcommandWithRequestTimeout(
   FLAGS,
   async (session, { apply, yes, ...which }) => {
     const { printer } = session;
-    const { since, records } = await fetchChangedRecords(session, which);
+    const { since, records, request } = await fetchChangedRecords(session, which);
     if (which.kind === undefined) await warnAboutKindsWithoutHistory(session);
     const names = records.map(({ kind }) => kind);
     const plan = planUndo(
@@ -76,10 +84,19 @@ export const undoChanges = subcommandWithRequestTimeout(
     const planned = plan.rounds.flat().length;
     const isTable = printer.format === 'table';
     if (isTable) show(session, buildUndoReport(plan));
+    const batches = planned === 0 ? [] : await fetchBatches(session, request);
+    const expected = findPartialBatches(batches, { since, records, plan, refused: [] });
+    warnAboutPartialBatches(session, expected);
     if (apply && planned > 0 && !yes) await confirm(`Revert ${planned} records?`);
     const by = which.actor === undefined ? '' : ` by ${which.actor}`;
     const reason = `undo of changes${by} since ${since}`;
     const refused = apply ? await executeWithProgress(session, plan, reason) : [];
+    const partialBatches = findPartialBatches(batches, { since, records, plan, refused });
+    const warned = new Set(expected.map(({ commandId }) => commandId));
+    warnAboutPartialBatches(
+      session,
+      partialBatches.filter(({ commandId }) => !warned.has(commandId)),
+    );
     const count = planned - refused.length;
     const conflicts = plan.conflicts.length + refused.length;
     if (isTable) {
@@ -90,7 +107,14 @@ export const undoChanges = subcommandWithRequestTimeout(
         printer.note('nothing was changed: pass --apply to revert the records');
     } else {
       const records = buildUndoReport(plan, refused);
-      printer.value({ since, isApplied: apply === true, count, conflicts, records });
+      printer.value({
+        since,
+        isApplied: apply === true,
+        count,
+        conflicts,
+        records,
+        ...(partialBatches.length > 0 && { partialBatches }),
+      });
     }
     if (plan.keptStatuses > 0) {
       printer.note(
@@ -115,6 +139,36 @@ async function warnAboutKindsWithoutHistory({ kinds, printer }: MetactlSession):
   const names = all.filter(({ history }) => history === false).map(({ kind }) => String(kind));
   if (names.length === 0) return;
   printer.note(`these kinds keep no history, so their changes are not undone: ${names.join(', ')}`);
+}
+
+function warnAboutPartialBatches(
+  { printer }: MetactlSession,
+  batches: readonly PartialBatch[],
+): void {
+  for (const batch of batches) printer.note(formatTableCell(formatPartialBatch(batch)));
+}
+
+/** Nodes before release 0.4 lack the query, and a user's permissions may predate it. */
+async function fetchBatches(
+  session: MetactlSession,
+  request: Parameters<typeof fetchQueryPages>[2],
+): Promise<PastBatch[]> {
+  const batches: PastBatch[] = [];
+  const warn = (reason: string): void =>
+    session.printer.note(
+      `warning: the undo may cover only part of a batch or transaction, because ${reason}`,
+    );
+  try {
+    for await (const { items } of fetchQueryPages(session, 'BatchesSince', request, recordsMax)) {
+      batches.push(...(items as unknown as readonly PastBatch[]));
+    }
+    if (batches.length >= recordsMax) warn(`only the first ${recordsMax} were checked`);
+  } catch (error) {
+    const isUnknown = error instanceof MetadError && error.code === 'UNKNOWN_QUERY';
+    if (!isUnknown && !isPermissionDeniedError(error)) throw error;
+    warn(`the query BatchesSince is not ${isUnknown ? 'supported by the node' : 'permitted'}`);
+  }
+  return batches;
 }
 
 async function executeWithProgress(session: MetactlSession, plan: UndoPlan, reason: string) {
@@ -147,7 +201,7 @@ async function fetchChangedRecords(
   for await (const { items } of fetchQueryPages(session, 'ChangedSince', request, recordsMax + 1)) {
     records.push(...(items as unknown as readonly ChangedRecord[]));
   }
-  if (records.length <= recordsMax) return { since, records };
+  if (records.length <= recordsMax) return { since, records, request };
   const narrower = 'narrow the selection with --kind, --actor or a later --since';
   throw new UsageError(`cannot undo more than ${recordsMax} records at once: ${narrower}`);
 }

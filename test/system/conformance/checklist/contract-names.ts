@@ -19,6 +19,7 @@ export const QUERIES = {
   ListRoutes: ['backend'],
   GetHistory: ['kind', 'id', 'from?', 'to?', 'newestFirst?'],
   GetAsOf: ['kind', 'id', 'at'],
+  BatchesSince: ['since', 'kind?', 'id?', 'actor?'],
   ChangedSince: ['since', 'kind?', 'id?', 'actor?'],
   GetCommandOutcome: ['commandId', 'key'],
   CountBy: ['kind', 'field'],

@@ -145,6 +145,10 @@ export function lookUpsChapter(bench: () => Bench): void {
       for (const which of [one, {}]) {
         const found = await wire.list('ChangedSince', { ...since, ...which }, 'prod', { position });
         expect(found).toContainEqual(changed);
+        const batches = await wire.list('BatchesSince', { ...since, ...which }, 'prod', {
+          position,
+        });
+        expect(JSON.stringify(batches)).not.toContain(one.id);
       }
       const asOf = (at: string | undefined, more: Fields) =>
         item('GetAsOf', { kind: 'resource', id: 't-0/aged', at }, { position, ...more });

@@ -20,12 +20,25 @@ import {
   historyScopeOf,
 } from './history-queries.js';
 
-interface ChangedParams {
+export interface ChangedParams {
   readonly since: string;
   readonly kind?: string | undefined;
   readonly id?: string | undefined;
   readonly actor?: string | undefined;
 }
+
+export const changedParamsSchema = (kinds: readonly KindDeclaration[]): z.ZodType<ChangedParams> =>
+  z
+    .strictObject({
+      since: z.iso.datetime({ offset: true, error: 'must be an ISO 8601 time' }),
+      kind: kindParamSchema(kinds).optional(),
+      id: nonEmptyTextSchema.optional(),
+      actor: nonEmptyTextSchema.optional(),
+    })
+    .refine(({ kind, id }) => id === undefined || kind !== undefined, {
+      path: ['kind'],
+      error: 'is required with id',
+    });
 
 /**
  * Builds the `ChangedSince` query, which finds the records that changed after a given time. For
@@ -41,17 +54,7 @@ interface ChangedParams {
 export const buildChangedRecordsQuery = (kinds: readonly KindDeclaration[]): QueryDefinition =>
   defineListQuery<ChangedParams>({
     name: 'ChangedSince',
-    params: z
-      .strictObject({
-        since: z.iso.datetime({ offset: true, error: 'must be an ISO 8601 time' }),
-        kind: kindParamSchema(kinds).optional(),
-        id: nonEmptyTextSchema.optional(),
-        actor: nonEmptyTextSchema.optional(),
-      })
-      .refine(({ kind, id }) => id === undefined || kind !== undefined, {
-        path: ['kind'],
-        error: 'is required with id',
-      }),
+    params: changedParamsSchema(kinds),
     partitionKey: (namespace, { kind, id }) =>
       kind === undefined || id === undefined
         ? null
@@ -102,25 +105,44 @@ function desiredStateSql(
   };
 }
 
-function changedRecords(
+const managedKindsOf = (kinds: readonly KindDeclaration[]): KindDeclaration[] =>
+  kinds.filter((kind) => managedFieldNames(kind).length > 0);
+
+/** Returns a condition that is false if the row `c` changes only managed fields or a status. */
+export function desiredChangeSql(
   kinds: readonly KindDeclaration[],
-  { since, actor }: ChangedParams,
   bind: BindSqlParameter,
 ): string {
-  const omitted = [lockKindDeclaration, ...kinds.filter(({ history }) => history === false)];
-  const by = actor === undefined ? null : bind(actor);
-  const name = actor !== undefined && hasReservedIdentityPrefix(actor) ? 'c.proved_by' : 'c.actor';
-  const managed = by ? kinds.filter((kind) => managedFieldNames(kind).length > 0) : [];
+  const managed = managedKindsOf(kinds);
+  if (managed.length === 0) return 'true';
   const stateOf = desiredStateSql(managed, bind);
-  let isMeant = `c.changed_at > ${bind(new Date(since))}${by ? ` AND ${name} = ${by}` : ''}`;
-  if (managed.length > 0) {
-    isMeant += ` AND (c.kind <> ALL (${bind(managed.map(({ kind }) => kind))}::text[]) OR (
+  return `(c.kind <> ALL (${bind(managed.map(({ kind }) => kind))}::text[]) OR (
       SELECT p.record::text IS DISTINCT FROM c.record::text
         AND ${stateOf('p')} IS NOT DISTINCT FROM ${stateOf('c')}
       FROM change p WHERE p.kind = c.kind AND p.namespace = c.namespace
         AND p.record_id = c.record_id AND (p.index, p.step) < (c.index, c.step)
       ORDER BY p.index DESC, p.step DESC LIMIT 1) IS NOT TRUE)`;
-  }
+}
+
+/** Returns a condition that is false if the row `c` is of a lock or of a kind without history. */
+export function hasHistorySql(kinds: readonly KindDeclaration[], bind: BindSqlParameter): string {
+  const omitted = [lockKindDeclaration, ...kinds.filter(({ history }) => history === false)];
+  return `c.kind <> ALL (${bind(omitted.map(({ kind }) => kind))}::text[])`;
+}
+
+export const actorColumnOf = (actor: string): string =>
+  hasReservedIdentityPrefix(actor) ? 'c.proved_by' : 'c.actor';
+
+function changedRecords(
+  kinds: readonly KindDeclaration[],
+  { since, actor }: ChangedParams,
+  bind: BindSqlParameter,
+): string {
+  const by = actor === undefined ? null : bind(actor);
+  const name = actorColumnOf(actor ?? '');
+  const stateOf = desiredStateSql(by ? managedKindsOf(kinds) : [], bind);
+  const byActor = by ? ` AND ${name} = ${by} AND ${desiredChangeSql(kinds, bind)}` : '';
+  const isMeant = `c.changed_at > ${bind(new Date(since))}${byActor}`;
   const newest = 'ORDER BY c.index DESC, c.step DESC LIMIT 1';
   const others = `SELECT * FROM (
       SELECT ${CHANGE}, lag(${stateOf('c')}) OVER (ORDER BY c.index, c.step) AS previous
@@ -132,7 +154,7 @@ function changedRecords(
   return `(SELECT r.namespace, r.kind, r.record_id, row_to_json(first) AS first,
       row_to_json(before) AS before, row_to_json(now) AS now, row_to_json(other) AS other
     FROM (SELECT DISTINCT c.namespace, c.kind, c.record_id FROM change c
-      WHERE ${isMeant} AND c.kind <> ALL (${bind(omitted.map(({ kind }) => kind))}::text[])) r
+      WHERE ${isMeant} AND ${hasHistorySql(kinds, bind)}) r
     CROSS JOIN LATERAL (SELECT ${CHANGE} FROM change c WHERE ${SAME} AND ${isMeant}
       ORDER BY c.index, c.step LIMIT 1) first
     LEFT JOIN LATERAL (SELECT ${CHANGE} FROM change c

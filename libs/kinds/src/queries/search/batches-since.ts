@@ -1,0 +1,66 @@
+import type { KindDeclaration } from '../../index.js';
+import {
+  defineListQuery,
+  type BindSqlParameter,
+  type QueryDefinition,
+  type SqlRow,
+} from '../query-definition.js';
+import { databaseTimeToIsoString } from '../record-columns.js';
+import {
+  actorColumnOf,
+  changedParamsSchema,
+  desiredChangeSql,
+  hasHistorySql,
+  type ChangedParams,
+} from './changed-since.js';
+import { historyScopeOf } from './history-queries.js';
+
+/**
+ * Builds the `BatchesSince` query, which finds the batches and transactions that changed several
+ * records, including one that `ChangedSince` selects with the same parameters. Each item lists all
+ * those records. A change of only managed fields or a reconciled status does not count.
+ */
+export const buildBatchesQuery = (kinds: readonly KindDeclaration[]): QueryDefinition =>
+  defineListQuery<ChangedParams>({
+    name: 'BatchesSince',
+    params: changedParamsSchema(kinds),
+    partitionKey: () => null,
+    projection: 'history',
+    from: (params, bind) => batches(kinds, params, bind),
+    columns: 'namespace, command_id, command, changes',
+    order: ['namespace', 'command_id'],
+    filters: { kind: () => '', id: () => '', since: () => '', actor: () => '' },
+    historyScope: ({ kind }) => historyScopeOf(kinds, kind, []),
+    toItem: ({ namespace, command_id: commandId, command, changes }) => ({
+      namespace,
+      commandId,
+      command,
+      changes: (changes as SqlRow[]).map((one) => ({
+        ...one,
+        at: databaseTimeToIsoString(one['at']),
+      })),
+    }),
+  });
+
+function batches(
+  kinds: readonly KindDeclaration[],
+  { since, kind, id, actor }: ChangedParams,
+  bind: BindSqlParameter,
+): string {
+  const conditions = [
+    `c.changed_at > ${bind(new Date(since))} AND c.command IN ('Batch', 'Transaction')`,
+    ...(kind === undefined ? [] : [`c.kind = ${bind(kind)}`]),
+    ...(id === undefined ? [] : [`c.record_id = ${bind(id)}`]),
+    ...(actor === undefined ? [] : [`${actorColumnOf(actor)} = ${bind(actor)}`]),
+  ];
+  return `(SELECT b.*, r.changes
+    FROM (SELECT DISTINCT c.namespace, c.command_id, c.command FROM change c
+      WHERE ${conditions.join(' AND ')}) b
+    CROSS JOIN LATERAL (SELECT json_agg(one ORDER BY one.kind, one.id) AS changes FROM (
+        SELECT c.kind, c.record_id AS id, max(c.version) AS version, max(c.changed_at) AS at
+        FROM change c WHERE c.command_id = b.command_id AND c.namespace = b.namespace
+          AND ${hasHistorySql(kinds, bind)} AND ${desiredChangeSql(kinds, bind)}
+        GROUP BY c.kind, c.record_id
+      ) one HAVING count(*) > 1) r
+  ) batches`;
+}

@@ -1,0 +1,64 @@
+import type { ChangedRecord } from './changed-record.js';
+import type { UndoConflict, UndoPlan } from './plan.js';
+
+type RecordName = Pick<ChangedRecord, 'kind' | 'id'>;
+
+/** A batch or transaction that changed several records, as returned by the `BatchesSince` query. */
+export interface PastBatch {
+  readonly namespace: string;
+  readonly commandId: string;
+  readonly command: string;
+  readonly changes: readonly (RecordName & { readonly version: number; readonly at: string })[];
+}
+
+/** A batch or transaction of which an undo reverts only some changes. */
+export interface PartialBatch extends Omit<PastBatch, 'changes'> {
+  readonly reverted: readonly RecordName[];
+  readonly kept: readonly RecordName[];
+}
+
+interface Undo {
+  readonly since: string;
+  /** The records that the undo has selected. */
+  readonly records: readonly ChangedRecord[];
+  readonly plan: UndoPlan;
+  /** The planned reverts that the cluster has rejected. */
+  readonly refused: readonly UndoConflict[];
+}
+
+const keyOf = (namespace: string, { kind, id }: RecordName): string => `${kind} ${namespace}/${id}`;
+const indexRecords = (records: readonly ChangedRecord[]): Map<string, ChangedRecord> =>
+  new Map(records.map((record) => [keyOf(record.namespace, record), record]));
+
+/**
+ * Finds the batches that an undo splits. A change stays if its record is not selected or is in
+ * conflict, or if it precedes `since`, which can fall between the commits of two partitions.
+ */
+export function findPartialBatches(
+  batches: readonly PastBatch[],
+  { since, records, plan, refused }: Undo,
+): PartialBatch[] {
+  const selected = indexRecords(records);
+  const written = indexRecords(plan.rounds.flat());
+  const conflicting = indexRecords([...plan.conflicts, ...refused].map(({ record }) => record));
+  return batches.flatMap(({ changes, ...batch }) => {
+    const [reverted, kept]: [RecordName[], RecordName[]] = [[], []];
+    for (const { version, at, ...name } of changes) {
+      const key = keyOf(batch.namespace, name);
+      const record = selected.get(key);
+      const isLater = at > since && version > (record?.before?.version ?? 0);
+      if (record === undefined || conflicting.has(key) || !isLater) kept.push(name);
+      else if (written.has(key)) reverted.push(name);
+    }
+    return reverted.length > 0 && kept.length > 0 ? [{ ...batch, reverted, kept }] : [];
+  });
+}
+
+/** Number of records that a warning names. The output in JSON or YAML has them all. */
+const namedRecordsMax = 3;
+
+export function formatPartialBatch({ command, commandId, namespace, kept }: PartialBatch): string {
+  const names = kept.slice(0, namedRecordsMax).map((name) => keyOf(namespace, name));
+  const more = kept.length > names.length ? ` and ${kept.length - names.length} more` : '';
+  return `warning: the undo covers only part of ${command.toLowerCase()} ${commandId}; it does not revert ${names.join(', ')}${more}`;
+}
