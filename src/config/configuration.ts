@@ -4,7 +4,14 @@ import {
   INVALID_NAME_MESSAGE,
   NAME_PATTERN,
 } from '@metad/contract';
-import { asNodeName, isBrokerUrl, parseByteSize, splitBrokerUrls } from '@metad/foundation';
+import {
+  asNodeName,
+  DURATION_PATTERN,
+  isBrokerUrl,
+  parseByteSize,
+  parseDuration,
+  splitBrokerUrls,
+} from '@metad/foundation';
 import { isLoopback, isHttpsOrLoopbackUrl } from './loopback.js';
 import { z } from 'zod';
 import type { TracingSettings } from '../telemetry/tracing/open-tracing.js';
@@ -28,14 +35,7 @@ const onOrOff = z.enum(['on', 'off'], { error: 'must be on or off' });
 
 const integer = (low: number, high: number) =>
   z.coerce.number(`must be a whole number`).int('must be a whole number').min(low).max(high);
-const durationUnits = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
-export const durationSchema = z
-  .string()
-  .regex(/^\d{1,9}(ms|s|m|h|d)$/)
-  .transform((text) => {
-    const unit = /[a-z]+$/.exec(text)?.[0] as keyof typeof durationUnits;
-    return parseInt(text, 10) * durationUnits[unit];
-  });
+export const durationSchema = z.string().regex(DURATION_PATTERN).transform(parseDuration);
 const memoryMin = 320 * 1024 * 1024;
 const memoryRule = 'must be a size of at least 320MiB, such as 2GiB';
 const optional = z.string().optional();

@@ -13,7 +13,7 @@ const EXIT_MEANINGS: Readonly<Record<keyof typeof EXIT_CODES, string>> = {
   serverFault: 'The service cannot handle the request at the moment.',
   outcomeUnknown: 'The command may have taken effect. Retry it with the same `--command-id`.',
   degraded:
-    'A check found a problem, the condition of `wait` was not met in time, or `lock` did not acquire its lock.',
+    'A check found a problem, `diff` found a difference, the condition of `wait` was not met in time, or `lock` did not acquire its lock.',
 };
 
 /** The environment variables that metactl reads. */
@@ -122,6 +122,8 @@ export async function metactlPage(): Promise<string> {
 
 Run \`metactl <noun> <verb>\`. It connects to the broker given by \`--context\`, \`NATS_URL\` or the
 current NATS context.
+
+A duration is a whole number with the unit \`ms\`, \`s\`, \`m\`, \`h\` or \`d\`, as in \`--timeout 30s\`.
 
 ## Output
 

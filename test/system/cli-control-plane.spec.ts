@@ -163,7 +163,75 @@ it('compares fields in --expect, and waits for a reconciler', async () => {
   await succeed('wait voyage v --for reconciled');
 });
 
+describe('diff', () => {
+  it('prints only differences, and reports them in its exit code', async () => {
+    const diff = (...documents) => metactl(`diff -f ${input(...documents)}`);
+    await apply(barge(10), pilot('a', 1));
+    expect(await diff(KINDS, barge(10))).toEqual({ code: 0, out: '', err: '' });
+    expect(await diff(barge(10), { ...pilot('a', 2), version: 1 })).toMatchObject({
+      code: 7,
+      out: 'pilot a would be changed\n    pilot: a\n  - badge: 1\n  + badge: 2\n',
+    });
+    expect((await diff(KINDS.replace('A pilot', 'Pilots'))).code).toBe(7);
+    expect((await diff(pilot('a', 'x'))).code).toBe(4);
+    expect((await get('pilot a')).data.badge).toBe(1);
+  });
+});
+
+describe('a command line', () => {
+  it('can name labels that contain dots', async () => {
+    const labels = 'labels.app.example.org/team=a labels.app=b';
+    const data = { labels: { 'app.example.org/team': 'a', app: 'b' } };
+    await succeed(`cmd PutBarge --timeout 2m --set barge=b tons=1 ${labels}`);
+    await succeed(`cmd PatchBarge --set barge=b tons=2 --expect ${labels}`);
+    await succeed(
+      `import ${file('c.csv', 'barge,tons\nc,1\n')} --command PutBarge --set ${labels}`,
+    );
+    await succeed(
+      `import ${file('d.csv', 'barge,tons,labels.app,labels.app.example.org/team\nd,1,b,a\n')} --command PutBarge`,
+    );
+    for (const id of 'bcd') expect(await get(`barge ${id}`)).toMatchObject({ data });
+  });
+
+  it.each([
+    ['barge --sort labels', 'labels is of type labels, which has no order'],
+    ['cargo --sort=-tons', 'tons has no index of its own'],
+    ['cargo --sort name', 'name ends the key'],
+    ['cargo --sort updatedAt', 'has no such field'],
+    ['cargo --timeout 2h', 'from 1 to 3600000 ms'],
+    ['cargo --timeout soon', 'a duration such as 30s'],
+  ])('gets the reason why list %s fails', async (words, reason) => {
+    expect((await metactl(`list ${words}`)).err).toContain(reason);
+  });
+});
+
 describe('delete', () => {
+  it('removes the records in a file, children first, and keeps the kinds', async () => {
+    await apply(barge(10), cargo('x', 1), cargo('y', 1));
+    const remove = (flags, ...more) =>
+      metactl(`delete -f ${input(KINDS, barge(1), cargo('x', 1), ...more)}${flags}`);
+    expect((await remove('', { kind: 'cargp', id: 'b/y', data: {} })).err).toContain(
+      'nothing was changed',
+    );
+    expect((await remove(' --dry-run')).err).toMatch(/stopped after 1 of 2.*input.yaml:\d+/s);
+    expect((await remove(' --dry-run', cargo('y', 1))).out).toContain('barge b would be deleted');
+    expect(await remove('', cargo('y', 1), cargo('z', 1))).toEqual({
+      code: 4,
+      out: 'cargo b/z does not exist\ncargo b/y deleted\ncargo b/x deleted\nbarge b deleted\n',
+      err: expect.stringContaining('the kind barge is kept'),
+    });
+    expect((await remove(' --ignore-not-found')).code).toBe(0);
+    expect((await metactl('delete barge')).code).toBe(1);
+  });
+
+  it("waits for cleanups in a document's own namespace", async () => {
+    await apply(voyage({ days: 1 }));
+    const path = input({ ...voyage({}), namespace });
+    const deleting = metactl(`delete -f ${path} --timeout 4m`, { METAD_NAMESPACE: '' });
+    await eventually('the cleanups', () => finalize().then(() => true));
+    expect(await deleting).toMatchObject({ code: 0, out: 'voyage v deleted\n' });
+  });
+
   it('says "deleted" only after the cleanups', async () => {
     await apply(voyage({ days: 1 }));
     expect((await succeed('delete voyage v --dry-run')).out).toContain(
@@ -237,16 +305,16 @@ describe('apply with unique values or --atomic', () => {
   });
 
   it('compares again after a declaration in the input has rewritten the records', async () => {
-    const buoy = {
-      kind: 'buoy',
-      about: 'A buoy',
-      key: ['buoy'],
+    const shoal = {
+      kind: 'shoal',
+      about: 'A shoal',
+      key: ['shoal'],
       fields: { depth: { type: 'integer' } },
     };
-    const record = (depth) => ({ kind: 'buoy', id: 'a', data: { depth } });
-    expect((await applyAtomically(buoy, record(1))).out).toContain('buoy a created');
-    expect((await applyAtomically({ ...buoy, reconciled: true }, record(2))).out).toContain(
-      'buoy a changed',
+    const record = (depth) => ({ kind: 'shoal', id: 'a', data: { depth } });
+    expect((await applyAtomically(shoal, record(1))).out).toContain('shoal a created');
+    expect((await applyAtomically({ ...shoal, reconciled: true }, record(2))).out).toContain(
+      'shoal a changed',
     );
   });
 

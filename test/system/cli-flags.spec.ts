@@ -26,6 +26,21 @@ beforeEach(async () => {
 });
 afterEach(() => service.close());
 
+describe('metactl --help', () => {
+  it('lists every command under a task, and only examples whose flags exist', async () => {
+    const { out } = await metactl('--help');
+    expect(out).toMatch(/^Read records:\n {2}get +print a record$/m);
+    expect(out).not.toMatch(/^Commands:/m);
+    for (const line of out.match(/(?<=^ {2}metactl ).*/gm)!) {
+      const words = line.split(' ');
+      const help = await helpOf(...words);
+      expect(help).toContain(`Usage: metactl ${words[0]}`);
+      for (const flag of words.filter((word) => word.startsWith('-')))
+        expect(help).toContain(` ${flag}`);
+    }
+  });
+});
+
 describe('metactl history', () => {
   it('shows every version across several pages', async () => {
     service.history = Array.from({ length: 1_100 }, (_, at) => ({

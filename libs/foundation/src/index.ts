@@ -27,6 +27,7 @@ export type { Clock } from './clock.js';
 export { PeriodicTask } from './periodic-task.js';
 export { seededRandom } from './random.js';
 export type { Random } from './random.js';
+export { DURATION_PATTERN, parseDuration } from './duration.js';
 export { formatByteSize, parseByteSize } from './byte-size.js';
 export { escapeControlCharacters, escapeControlCharactersInLines } from './control-characters.js';
 export { findClosestName } from './closest-name.js';

@@ -86,6 +86,7 @@ export {
   isOrderedField,
   keyFieldsOf,
   sortableFields,
+  whyNotSortable,
   partitionKeyOf,
   toPascalCase,
   queryNames,

@@ -111,6 +111,18 @@ export function isOrderedField(kind: KindDeclaration, path: string): boolean {
 export const sortableFields = (kind: KindDeclaration): readonly string[] =>
   indexedFields(kind).filter((path) => isOrderedField(kind, path));
 
+/** Returns the reason why lists cannot be sorted by `sort`, or null if they can. */
+export function whyNotSortable(kind: KindDeclaration, sort: string): string | null {
+  const path = sort.replace(/^-/, '');
+  if (sortableFields(kind).includes(path)) return null;
+  if (kind.key.includes(path)) return `${path} ends the key, by which a list is sorted by default`;
+  const field = fieldAtPath(kind, path);
+  if (field === undefined) return `the data of ${kind.kind} has no such field`;
+  if (!isScalarField(field)) return `${path} is of type ${field.type}, which has no order`;
+  if (!isLongTextField(field)) return `${path} has no index of its own`;
+  return `${path} has a maxLength above ${orderedTextLengthMax}, which is too long for an ordered index`;
+}
+
 /** Returns the fields that lists can be filtered by, including those in multi-column indexes. */
 export const filterableFields = (kind: KindDeclaration): readonly string[] => [
   ...new Set([...indexedFields(kind), ...(kind.indexes ?? []).flat()]),

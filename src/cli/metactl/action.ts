@@ -1,7 +1,7 @@
 import {
   enumFlag,
   stringFlag,
-  integerFlag,
+  timeSpanFlag,
   type FlagDefinition,
   type FlagDefinitions,
   type FlagValues,
@@ -63,7 +63,7 @@ export const subcommandWithClusterConnection = <F extends FlagDefinitions>(
 });
 
 export const timeoutFlag = (about: string): FlagDefinition<number> =>
-  integerFlag('<ms>', about, 1, 3_600_000);
+  timeSpanFlag('ms', about, 1, 3_600_000);
 
 /**
  * Defines a subcommand that sends requests to the cluster and accepts `--timeout`, which defaults

@@ -1,4 +1,4 @@
-import { parseByteSize } from '@metad/foundation';
+import { parseByteSize, parseDuration } from '@metad/foundation';
 import { UsageError } from '../errors.js';
 
 /**
@@ -61,6 +61,26 @@ export const integerFlag = (
   value,
   about,
   read: (given, flag) => parseIntegerInRange(flag, given, min, max),
+});
+
+/** Defines a flag that takes a number of `unit`, or a duration with its own unit such as `30s`. */
+export const timeSpanFlag = (
+  unit: 'ms' | 'seconds',
+  about: string,
+  min: number,
+  max: number,
+): FlagDefinition<number> => ({
+  value: `<${unit}|duration>`,
+  about,
+  read(given, flag) {
+    const value = /^\d+$/.test(given)
+      ? Number(given)
+      : parseDuration(given) / (unit === 'ms' ? 1 : 1_000);
+    if (Number.isInteger(value) && value >= min && value <= max) return value;
+    throw new UsageError(
+      `${flag} must be from ${min} to ${max} ${unit}, as a whole number or a duration such as 30s, not "${given}"`,
+    );
+  },
 });
 
 export const byteSizeFlag = (about: string): FlagDefinition<number> => ({

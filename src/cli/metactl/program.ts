@@ -3,6 +3,7 @@ import { Command, Option } from 'commander';
 import { readPackageVersion } from '../version.js';
 import type { SubcommandAction } from './action.js';
 import type { FlagDefinition } from './flags.js';
+import { HELP_EXAMPLES, HELP_GROUPS } from './help-groups.js';
 import { SUBCOMMANDS, type SubcommandDefinition } from './subcommands.js';
 
 /** Loader functions of the subcommands that have not been loaded yet. */
@@ -25,7 +26,22 @@ export function createMetactlProgram(): Command {
       outputError: (text, write) =>
         write(escapeControlCharactersInLines(text.replace(/^error/, 'metactl'))),
     });
-  addAll(root, SUBCOMMANDS);
+  const order = Object.values(HELP_GROUPS).flat();
+  const rankOf = ([usage]: SubcommandDefinition): number => order.indexOf(usage.replace(/ .*/, ''));
+  addAll(
+    root,
+    [...SUBCOMMANDS].sort((a, b) => rankOf(a) - rankOf(b)),
+  );
+  for (const [task, names] of Object.entries(HELP_GROUPS)) {
+    for (const command of root.commands)
+      if (names.includes(command.name())) command.helpGroup(`${task}:`);
+  }
+  root.commandsGroup('Other commands:').addHelpText('after', HELP_EXAMPLES);
+  // The list has one line per subcommand. Its own help shows its arguments and whole description.
+  root.configureHelp({
+    subcommandTerm: (command) => command.name(),
+    subcommandDescription: (command) => command.description().replace(/;.*/, ''),
+  });
   root
     .command('version')
     .description('print the version of metactl')

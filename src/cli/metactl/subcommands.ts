@@ -37,19 +37,24 @@ const retention = () => import('./retention/retention.js');
 const recover = () => import('./cluster/recover.js');
 
 /** Help text for the record id argument. */
-const ID = 'its full id, such as <tenant>/<resource>, <service>/<instance> or <map>';
+const ID = 'the id is the whole key, such as <tenant>/<resource>, <service>/<instance> or <map>';
 
-/** The subcommands of metactl, in the order in which the help lists them. */
+/** The subcommands of metactl. The overview in the help ends a description at its first semicolon. */
 export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
   [
     'cmd <Command>',
-    'send a command and wait for its outcome, retrying with the same command id; cmd <Command> --help lists its fields',
+    'send a command and wait for its outcome; retries use the same command id; cmd <Command> --help lists its fields',
     from(() => import('./sending/cmd.js'), 'runCommand'),
   ],
   [
     'apply',
-    'create or replace the records and kinds that YAML or JSON files describe',
+    'create or replace the records and kinds in YAML or JSON files',
     from(() => import('./declarative/apply.js'), 'applyDocuments'),
+  ],
+  [
+    'diff',
+    'show what apply would change; exits with code 7 if there are differences',
+    from(() => import('./declarative/apply.js'), 'diffDocuments'),
   ],
   [
     'edit <kind> <id>',
@@ -57,13 +62,13 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
     from(() => import('./declarative/edit.js'), 'editRecord'),
   ],
   [
-    'delete <kind> <id>',
-    'delete a record without asking for confirmation',
+    'delete [kind] [id]',
+    'delete a record, or the records in files; does not ask for confirmation',
     from(() => import('./declarative/delete.js'), 'deleteRecord'),
   ],
   [
     'erase [kind] [id]',
-    'permanently erase the history of a deleted record, or of a namespace without records',
+    'permanently erase history; applies to a deleted record, or to a namespace without records',
     from(() => import('./retention/erase.js'), 'eraseHistory'),
   ],
   [
@@ -73,13 +78,13 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
   ],
   [
     'lock <name> <command...>',
-    'run a command while holding a lock, as in lock nightly -- ./backup.sh; METAD_LOCK_FENCE holds the fence',
+    'run a command while holding a lock; for example, lock nightly -- ./backup.sh; METAD_LOCK_FENCE holds the fence',
     from(() => import('./lock/lock.js'), 'runWithLock'),
   ],
-  ['get <kind> <id>', `print a record by ${ID}`, from(reading, 'getRecord')],
+  ['get <kind> <id>', `print a record; ${ID}`, from(reading, 'getRecord')],
   [
     'list <kind>',
-    'list the records of a kind, optionally filtered by indexed fields',
+    'list the records of a kind; indexed fields can filter them',
     from(reading, 'listRecords'),
   ],
   [
@@ -89,10 +94,10 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
   ],
   [
     'history <kind> <id>',
-    `list the changes of a record by ${ID}`,
+    `list the changes of a record; ${ID}`,
     from(reading, 'showRecordHistory'),
   ],
-  ['as-of <kind> <id>', `print a past state of a record by ${ID}`, from(reading, 'getRecordAsOf')],
+  ['as-of <kind> <id>', `print a past state of a record; ${ID}`, from(reading, 'getRecordAsOf')],
   ['query <Query>', 'run any query by name', from(reading, 'runQuery')],
   ['watch', 'print changes as they are committed', from(watching, 'watchChanges')],
   [
@@ -102,17 +107,17 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
   ],
   [
     'import <file>',
-    'send the commands or exported records in a file (- for stdin), keeping their order for each record; an interrupted import can be resumed',
+    'send the commands or exported records in a file (- for stdin); each record keeps its order, and an interrupted import can be resumed',
     from(() => import('./import/import.js'), 'importFile'),
   ],
   [
     'mirror <etcd|consul> <url>',
-    'copy keys from etcd or Consul into records and keep them in sync until your clients move to metad',
+    'copy keys from etcd or Consul into records; keeps them in sync until your clients move to metad',
     from(() => import('./import/mirror.js'), 'mirrorStore'),
   ],
   [
     'export [kinds...]',
-    'export records as NDJSON or CSV, or as commands that recreate them',
+    'export records as NDJSON, CSV or commands that recreate them',
     from(() => import('./records/export.js'), 'exportRecords'),
   ],
   [
@@ -146,7 +151,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
   ],
   [
     'cluster',
-    'show the cluster status, and manage the feature level and the replication factor',
+    'show the status, or set the feature level or replication factor',
     [
       ['status', 'show nodes, partition leaders and problems', from(cluster, 'showClusterStatus')],
       [
@@ -398,7 +403,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
   ],
   [
     'recover',
-    'recover a cluster that has permanently lost a majority of its nodes',
+    'recover a cluster that has lost its majority for good',
     [
       [
         'inspect',

@@ -89,7 +89,7 @@ function listOf(kind: KindDeclaration): QueryDefinition {
   }
   const sortParam = sortParameterOf(kind);
   const sortable = sortableFields(kind);
-  if (sortable.length > 0) params[sortParam] = sortParamSchema(sortable).optional();
+  if (sortable.length > 0) params[sortParam] = sortParamSchema(kind).optional();
   return defineListQuery<Params>({
     name: queryNames(kind).list,
     params: z.strictObject(params),

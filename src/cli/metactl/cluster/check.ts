@@ -8,7 +8,7 @@ import {
 } from '@metad/contract/status';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { CheckFailedError } from '../../errors.js';
-import { integerFlag } from '../flags.js';
+import { integerFlag, timeSpanFlag } from '../flags.js';
 import { formatDuration } from '../output/progress-bar.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { fetchClusterOverview, fetchHistoryCopies, type ClusterOverview } from './overview.js';
@@ -114,8 +114,8 @@ export const checkHealth = subcommandWithRequestTimeout({}, async (session) => {
 
 export const checkTables = subcommandWithRequestTimeout(
   {
-    maxAge: integerFlag(
-      '<seconds>',
+    maxAge: timeSpanFlag(
+      'seconds',
       'maximum age of the last successful verification (default: no limit)',
       1,
       1_000_000_000,

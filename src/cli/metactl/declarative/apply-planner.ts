@@ -81,6 +81,13 @@ export class ApplyPlanner {
     return { kinds, records: ordered, skipped: resolved.filter(isSkipped) };
   }
 
+  /** Returns the records that the documents name, parents first, without validating their data. */
+  async resolve(documents: Documents): Promise<DesiredRecord[]> {
+    const records = await this.resolveRecords(documents.records);
+    this.throwProblems();
+    return sortParentsFirst(records);
+  }
+
   private async readRemainder(namespace: string, demand: CapacityDemand): Promise<number> {
     const { kind: name, id, remainder } = demand;
     if (this.pendingKinds.get(name)?.isNew === true) return 0;

@@ -1,7 +1,7 @@
 import type { KindOutcome } from '@metad/contract';
-import { CliRejectedError, UsageError } from '../../errors.js';
+import { CliRejectedError, EXIT_CODES, UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
-import { booleanFlag, stringFlag, stringListFlag } from '../flags.js';
+import { booleanFlag, stringFlag, stringListFlag, type FlagValues } from '../flags.js';
 import { applyKind, kindDeclarationChangeTimeoutMs, printKindOutcomes } from '../kinds/apply.js';
 import type { Printer } from '../output/printer.js';
 import { formatTableCell } from '../output/table.js';
@@ -11,22 +11,30 @@ import { ApplyPlanner, type ApplyPlan } from './apply-planner.js';
 import { checkFitsTransaction, writeAtomically } from './atomic-write.js';
 import { changeToOutput, changeWarnings, formatChange } from './change-text.js';
 import { describeDocumentError, type DesiredRecord } from './desired-record.js';
-import { formatProblems, readDocuments } from './documents.js';
+import { formatProblems, readDocuments, type Documents } from './documents.js';
 import { RecordWriter, type RecordChange } from './record-writer.js';
 import { formatRecordName } from './stored-record.js';
 
-const FLAGS = {
+export const FILE_FLAGS = {
   file: {
     ...stringListFlag('<paths...>', 'YAML or JSON files, folders of such files, or - for stdin'),
     short: 'f',
-    isRequired: true as const,
   },
   recursive: { ...booleanFlag('also read the subfolders of a folder'), short: 'R' },
+};
+
+const INPUT_FLAGS = {
+  ...FILE_FLAGS,
+  file: { ...FILE_FLAGS.file, isRequired: true as const },
   namespace: stringFlag(
     '<name>',
     'namespace of the records that name none (default: METAD_NAMESPACE)',
     'n',
   ),
+};
+
+const FLAGS = {
+  ...INPUT_FLAGS,
   dryRun: booleanFlag('show the differences without changing anything'),
   atomic: booleanFlag('write all records in one transaction, after the declarations'),
   ignoreVersions: booleanFlag('write a record even if the version in its document is stale'),
@@ -37,11 +45,8 @@ const FLAGS = {
 export const applyDocuments = subcommandWithRequestTimeout(
   FLAGS,
   async (session, values) => {
-    const { file: paths = [], recursive, dryRun, atomic } = values;
-    const documents = readDocuments(paths, recursive);
-    if (documents.kinds.length + documents.records.length === 0) {
-      throw new UsageError(`no record or kind declaration was found in ${paths.join(', ')}`);
-    }
+    const { dryRun, atomic } = values;
+    const documents = readInput(values);
     const writer = await RecordWriter.open(session, values);
     const plan = await new ApplyPlanner(session, writer, values).plan(documents);
     if (atomic) checkFitsTransaction(plan.records);
@@ -66,6 +71,38 @@ export const applyDocuments = subcommandWithRequestTimeout(
   },
   kindDeclarationChangeTimeoutMs,
 );
+
+/** `metactl diff -f config/` shows how the files differ from the cluster, whatever their versions. */
+export const diffDocuments = subcommandWithRequestTimeout(
+  INPUT_FLAGS,
+  async (session, values) => {
+    const documents = readInput(values);
+    const writer = await RecordWriter.open(session, values as { timeout?: number });
+    const planner = new ApplyPlanner(session, writer, { ...values, ignoreVersions: true });
+    const plan = await planner.plan(documents);
+    const kinds = plan.kinds.filter(({ planned }) => planned.outcome !== 'unchanged');
+    const records = plan.records.filter(({ outcome }) => outcome !== 'unchanged');
+    const report = new ApplyReport(session.printer, true);
+    for (const record of plan.skipped) report.addSkipped(record);
+    for (const { planned } of kinds) report.addKind(planned);
+    for (const change of records) report.addRecord(change);
+    report.end();
+    if (kinds.length + records.length > 0) process.exitCode = EXIT_CODES.degraded;
+  },
+  kindDeclarationChangeTimeoutMs,
+);
+
+/** Reads the documents that `--file` names. Throws `UsageError` if there are none. */
+export function readInput({
+  file: paths = [],
+  recursive,
+}: FlagValues<typeof FILE_FLAGS>): Documents {
+  const documents = readDocuments(paths, recursive);
+  if (documents.kinds.length + documents.records.length === 0) {
+    throw new UsageError(`no record or kind declaration was found in ${paths.join(', ')}`);
+  }
+  return documents;
+}
 
 /** Applies the declarations and then the records, one at a time. Stops at the first failure. */
 async function execute(

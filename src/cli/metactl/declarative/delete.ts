@@ -1,92 +1,38 @@
-import { uuidV7 } from '@metad/client';
-import { MetadError, type RecordBody } from '@metad/contract';
-import { isBeingDeleted, keyFieldsOf, type Route } from '@metad/kinds';
-import { UsageError } from '../../errors.js';
-import {
-  NAMESPACE_FLAG,
-  subcommandWithRequestTimeout,
-  timeoutFlag,
-  type SubcommandAction,
-} from '../action.js';
-import { booleanFlag, keyValueFlag, type FlagValues } from '../flags.js';
-import type { RecordCommand } from '../import/record-commands.js';
-import { parseCommandPreconditions } from '../input/assignments.js';
-import { coerceFieldTypes } from '../input/coerce-field-types.js';
+import { MetadError } from '@metad/contract';
+import { CliRejectedError, EXIT_CODES, UsageError } from '../../errors.js';
+import { subcommandWithRequestTimeout, timeoutFlag, type SubcommandAction } from '../action.js';
 import { formatTableCell } from '../output/table.js';
-import {
-  defaultCommandTimeoutMs,
-  HISTORY_FLAGS,
-  historyMetadataOf,
-  sendCommand,
-} from '../sending/send.js';
+import { defaultCommandTimeoutMs } from '../sending/send.js';
 import { isAliasOfPart } from '../session/kind-declaration-resolver.js';
 import type { MetactlSession } from '../session/metactl-session.js';
+import { ApplyPlanner } from './apply-planner.js';
+import { FILE_FLAGS, readInput } from './apply.js';
+import { parentIdOf } from './capacity-demands.js';
+import { describeDocumentError } from './desired-record.js';
+import { formatProblems, type Documents } from './documents.js';
+import type { DeletionBlockers } from './pending-deletion.js';
+import { RecordWriter } from './record-writer.js';
+import { formatRecordName, resolveRecordAddress, type RecordAddress } from './stored-record.js';
 import {
-  finalizeCommands,
-  formatCleanups,
-  owedFinalizers,
-  PendingDeletion,
-  type DeletionBlockers,
-} from './pending-deletion.js';
-import { findCommand, toAtomicCommand } from './replacement-commands.js';
-import {
-  formatRecordName,
-  readStoredRecord,
-  recordNotFoundError,
-  resolveRecordAddress,
-  type RecordAddress,
-} from './stored-record.js';
-
-const FLAGS = {
-  namespace: NAMESPACE_FLAG,
-  expect: keyValueFlag("preconditions, such as version=7, owner=worker-1, node=node-a or 'cpu<5'"),
-  ignoreNotFound: booleanFlag('succeed if the record does not exist'),
-  dryRun: booleanFlag('check that the record can be deleted, without deleting it'),
-  noWait: booleanFlag('do not wait for the cleanups of a kind with finalizers'),
-  force: booleanFlag('remove the finalizers, so that the record is deleted without its cleanups'),
-  ...HISTORY_FLAGS,
-};
-
-type Precondition = RecordCommand['expect'];
-
-type Values = FlagValues<typeof FLAGS> & { readonly timeout: number };
-
-interface DeletionResult extends Partial<DeletionBlockers> {
-  readonly outcome: 'deleted' | 'deleting' | 'absent';
-  /** The text that follows the record's name. */
-  readonly verdict: string;
-}
+  DELETION_FLAGS,
+  runDeletion,
+  type DeletionResult,
+  type DeletionValues,
+} from './run-deletion.js';
 
 const action = subcommandWithRequestTimeout(
-  FLAGS,
-  async (session, values, word = '', id = '') => {
-    const { printer } = session;
-    const { dryRun, ignoreNotFound } = values;
-    if (isAliasOfPart(word)) {
-      const { kind } = await session.kinds.named(word);
-      throw new UsageError(
-        `${word} is an alias; write ${kind} to delete a whole record of that kind`,
-      );
-    }
-    const address = await resolveRecordAddress(session, word, id);
-    const { verdict, ...result } = await runDeletion(session, address, values as Values).catch(
-      (error: unknown): DeletionResult => {
-        const isMissing = error instanceof MetadError && error.code === 'NOT_FOUND';
-        if (!isMissing || ignoreNotFound !== true) throw error;
-        return { outcome: 'absent', verdict: 'does not exist' };
-      },
-    );
-    if (printer.format !== 'table') {
-      const { kind, namespace } = address;
-      printer.value({ kind: kind.kind, namespace, id, ...result, ...(dryRun && { dryRun }) });
-      return;
-    }
-    printer.text(`${formatTableCell(formatRecordName(address))} ${verdict}`);
+  { ...FILE_FLAGS, ...DELETION_FLAGS },
+  (session, values, word?: string, id?: string) => {
+    if (values.file === undefined && word !== undefined && id !== undefined)
+      return deleteOne(session, values as DeletionValues, word, id);
+    if (values.file !== undefined && word === undefined)
+      return deleteDocuments(session, readInput(values), values as DeletionValues);
+    throw new UsageError('delete needs either a kind and an id, or --file');
   },
   defaultCommandTimeoutMs,
 );
 
-/** `metactl delete resource acme/db-1 -n prod` deletes one record without asking. */
+/** `metactl delete resource acme/db-1 -n prod` and `metactl delete -f config/` do not ask first. */
 export const deleteRecord: SubcommandAction = {
   ...action,
   flags: {
@@ -97,78 +43,91 @@ export const deleteRecord: SubcommandAction = {
   },
 };
 
-async function runDeletion(
+async function deleteOne(
   session: MetactlSession,
-  address: RecordAddress,
-  values: Values,
-): Promise<DeletionResult> {
-  const { kind } = address;
-  const { dryRun = false, force = false, noWait = false, timeout } = values;
-  const expect =
-    values.expect && coerceFieldTypes(kind, parseCommandPreconditions(values.expect, kind));
-  const deletion = await deletionCommand(session, address, expect);
-  const client = await session.client();
-  const send = ({ command, ...body }: RecordCommand, isDryRun: boolean) => {
-    const request = { commandId: uuidV7(Date.now()), ...body, ...historyMetadataOf(values) };
-    return sendCommand(client, command, isDryRun ? { ...request, dryRun: true } : request, timeout);
-  };
-  const deleted = (skipped: readonly string[] = []): DeletionResult => {
-    const without = skipped.length === 0 ? '' : ` without ${formatCleanups(skipped)}`;
-    return { outcome: 'deleted', verdict: `${dryRun ? 'would be ' : ''}deleted${without}` };
-  };
-
-  const reply = await send(deletion, dryRun);
-  if (kind.finalizers === undefined) return deleted();
-  // The reply to a repeated command may lack the record.
-  const record = reply.brief
-    ? await readStoredRecord(session, address)
-    : (reply.record as RecordBody | null);
-  if (record === null || !isBeingDeleted(kind, record.data)) return deleted();
-  const finalizers = owedFinalizers(record);
-  if (dryRun && force) {
-    await send(toAtomicCommand([deletion, ...finalizeCommands(address, finalizers)], expect), true);
-    return deleted(finalizers);
+  values: DeletionValues,
+  word: string,
+  id: string,
+): Promise<void> {
+  if (isAliasOfPart(word)) {
+    const { kind } = await session.kinds.named(word);
+    throw new UsageError(
+      `${word} is an alias; write ${kind} to delete a whole record of that kind`,
+    );
   }
-  if (dryRun) {
-    const verdict = `would be deleted after ${formatCleanups(finalizers)}`;
-    return { outcome: 'deleting', finalizers, verdict };
-  }
-
-  const name = formatRecordName(address);
-  const pending = new PendingDeletion(session, address, record, send);
-  if (force) {
-    return pending.finalize().then(deleted, (error: unknown) => {
-      session.printer.note(`the deletion of ${name} has begun, but could not be forced`);
+  const address = await resolveRecordAddress(session, word, id);
+  const result = await runDeletion(session, await session.client(), address, values).catch(
+    (error: unknown) => {
+      if (isMissing(error) && values.ignoreNotFound) return ABSENT;
       throw error;
-    });
-  }
-  const blockers = await pending.findBlockers();
-  const verdict = `is being deleted; it waits for ${await pending.describe(blockers)}`;
-  if (noWait) return { outcome: 'deleting', ...blockers, verdict };
-  session.printer.note(`${name} ${verdict}`);
-  await pending.wait(timeout);
-  return deleted();
+    },
+  );
+  if (session.printer.format === 'table') session.printer.text(formatResult(address, result));
+  else session.printer.value(resultToOutput(address, result, values));
 }
 
-async function deletionCommand(
+/** Deletes children before parents. Continues after a missing record, so that it can be repeated. */
+async function deleteDocuments(
   session: MetactlSession,
-  address: RecordAddress,
-  expect: Precondition,
-): Promise<RecordCommand> {
-  const { kind, id } = address;
-  const key = keyFieldsOf(kind, id) ?? {};
-  if (kind.kind === 'routing-table') {
-    // A routing table disappears with its last route. The expected version ensures that no route
-    // was added after the table was read.
-    const stored = await readStoredRecord(session, address);
-    if (stored === null) throw recordNotFoundError(address);
-    const removals = (stored.data['routes'] as Route[]).map(({ routeId }) => ({
-      command: 'RemoveRoute',
-      data: { ...key, routeId },
-    }));
-    return toAtomicCommand(removals, { version: stored.version, ...expect });
+  documents: Documents,
+  values: DeletionValues,
+): Promise<void> {
+  const { printer } = session;
+  const writer = await RecordWriter.open(session, values);
+  const records = await new ApplyPlanner(session, writer, values).resolve(documents);
+  for (const { kind } of documents.kinds) {
+    printer.note(`the kind ${formatTableCell(kind)} is kept; use metactl kind remove to remove it`);
   }
-  const command = kind.kind === 'shard-map' ? 'DropShardMap' : findCommand(kind, 'delete');
-  if (command !== undefined) return toAtomicCommand([{ command, data: key }], expect);
-  throw new UsageError(`${kind.kind} has no command that deletes a record; use metactl cmd`);
+  const outputs: object[] = [];
+  const deletedChildren = new Map<string, number>();
+  try {
+    for (const record of records.reverse()) {
+      const { kind, namespace, data, document } = record;
+      const result = await runDeletion(session, writer.client.in(namespace), record, values).catch(
+        (error: unknown): DeletionResult => {
+          if (isMissing(error)) return ABSENT;
+          // In a dry run, the children that precede the record in the input still exist.
+          if (
+            values.dryRun &&
+            countChildren(error) === deletedChildren.get(formatRecordName(record))
+          ) {
+            return { outcome: 'deleted', verdict: 'would be deleted' };
+          }
+          const summary = `stopped after ${outputs.length} of ${records.length} records`;
+          throw new CliRejectedError(
+            formatProblems(summary, describeDocumentError(error, document, record)),
+          );
+        },
+      );
+      const parent = `${kind.parent?.kind} ${namespace}/${parentIdOf(kind, data)}`;
+      if (result !== ABSENT) deletedChildren.set(parent, (deletedChildren.get(parent) ?? 0) + 1);
+      else if (!values.ignoreNotFound) process.exitCode = EXIT_CODES.rejected;
+      if (printer.format === 'table') printer.text(formatResult(record, result));
+      outputs.push(resultToOutput(record, result, values));
+    }
+  } finally {
+    if (printer.format !== 'table') printer.value(outputs);
+  }
 }
+
+const ABSENT: DeletionResult = { outcome: 'absent', verdict: 'does not exist' };
+
+const isMissing = (error: unknown): boolean =>
+  error instanceof MetadError && error.code === 'NOT_FOUND';
+
+/** Returns the number of children because of which a deletion was rejected. */
+function countChildren(error: unknown): number {
+  const { children = {} } = (
+    error instanceof MetadError ? error.details : {}
+  ) as Partial<DeletionBlockers>;
+  return Object.values(children).reduce((sum, count) => sum + count, 0);
+}
+
+const formatResult = (address: RecordAddress, { verdict }: DeletionResult): string =>
+  `${formatTableCell(formatRecordName(address))} ${verdict}`;
+
+const resultToOutput = (
+  { kind, namespace, id }: RecordAddress,
+  { verdict: _verdict, ...result }: DeletionResult,
+  { dryRun }: DeletionValues,
+): object => ({ kind: kind.kind, namespace, id, ...result, ...(dryRun && { dryRun }) });

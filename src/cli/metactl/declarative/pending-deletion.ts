@@ -102,7 +102,7 @@ export class PendingDeletion {
       const values = this.address.kind.key.map((name) => this.record.data[name]);
       const where = Object.fromEntries(by.map((name, index) => [name, values[index]]));
       const request = { params: { kind, where }, limit: childrenShownMax };
-      const { items = [] } = await this.session.query('Browse', request);
+      const { items = [] } = await this.session.query('Browse', request, this.address.namespace);
       return items.map(({ id }) => String(id));
     } catch (error) {
       if (error instanceof MetadError || error instanceof CliError) return [];

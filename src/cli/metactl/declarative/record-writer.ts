@@ -104,7 +104,7 @@ export const needsWrite = ({ outcome, after }: RecordChange): boolean =>
 export class RecordWriter {
   private constructor(
     private readonly session: MetactlSession,
-    private readonly client: MetadClient,
+    readonly client: MetadClient,
     private readonly flags: FlagValues<typeof HISTORY_FLAGS> & { readonly timeout?: number },
   ) {}
 

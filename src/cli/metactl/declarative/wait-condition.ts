@@ -20,8 +20,8 @@ export interface WaitCondition {
 }
 
 /**
- * Parses `create`, `delete`, `reconciled` or `FIELD=VALUE`. Throws `UsageError` for an unknown field
- * or a value of the wrong type, because the wait could then end only by its timeout.
+ * Parses `create`, `delete`, `reconciled`, `condition=TYPE` or `FIELD=VALUE`. Throws `UsageError` for
+ * an unknown field or a value of the wrong type, because the wait could then end only by its timeout.
  */
 export function parseWaitCondition(kind: KindDeclaration, text: string): WaitCondition {
   if (text === 'create' || text === 'delete') {
@@ -54,6 +54,7 @@ export function parseWaitCondition(kind: KindDeclaration, text: string): WaitCon
   const root = comparableFields(kind);
   const target = resolvePath(root, path.replace(/\[(\d+)\]/g, '.$1').split('.'));
   if (target === null) {
+    if (path === 'condition') return parseStatusCondition(kind, written, reject);
     const known = fieldPaths(root).map(([name]) => name);
     const near = findClosestName(path, known);
     const hint = near === null ? `; known: ${known.join(', ')}` : formatNameSuggestion(near);
@@ -78,6 +79,33 @@ export function parseWaitCondition(kind: KindDeclaration, text: string): WaitCon
       return value !== undefined && (value === written || isJsonEqual(value, wanted));
     },
     describe: (record) => describeValue(path, valueOf(record)),
+  };
+}
+
+/** Parses `Ready` or `Ready=False`, which tests an item of `status.conditions` as kubectl does. */
+function parseStatusCondition(
+  kind: KindDeclaration,
+  text: string,
+  reject: (reason: string) => never,
+): WaitCondition {
+  if (resolvePath(comparableFields(kind), ['status', 'conditions', '0', 'type']) === null) {
+    reject(`${kind.kind} has no list status.conditions whose items have a type`);
+  }
+  const [, type, status = 'True'] = /^([^=]+)(?:=(.+))?$/.exec(text) ?? [];
+  if (type === undefined) return reject('expected condition=TYPE or condition=TYPE=STATUS');
+  const has = (item: unknown, name: string, wanted: string): boolean =>
+    String(propertyOf(item, name)).toLowerCase() === wanted.toLowerCase();
+  const find = ({ data }: RecordBody): unknown =>
+    [propertyOf(data['status'], 'conditions')].flat().find((item) => has(item, 'type', type));
+  const isOutdated = (record: RecordBody): boolean =>
+    kind.reconciled === true &&
+    Number(propertyOf(find(record), 'observedGeneration')) < Number(record.data['generation']);
+  return {
+    holds: (record) =>
+      record !== null && has(find(record), 'status', status) && !isOutdated(record),
+    describe: (record) =>
+      describeValue(`the condition ${type}`, propertyOf(find(record), 'status')) +
+      (isOutdated(record) ? ' for an earlier generation' : ''),
   };
 }
 

@@ -91,3 +91,41 @@ describe('parseWaitCondition', () => {
     expect(() => parseWaitCondition(kind, text)).toThrow(message);
   });
 });
+
+describe('a condition in the status', () => {
+  const kind: any = {
+    kind: 'job',
+    key: ['name'],
+    reconciled: true,
+    fields: { status: { type: 'json' } },
+  };
+  const record = (ready): any => ({
+    data: {
+      generation: 5,
+      status: {
+        conditions: [
+          { type: 'Synced', status: 'True' },
+          { type: 'Ready', ...ready },
+        ],
+      },
+    },
+  });
+
+  it.each([
+    ['Ready', { status: 'True' }, true],
+    ['ready', { status: true, observedGeneration: 5 }, true],
+    ['Ready', { status: 'False' }, false],
+    ['Ready=false', { status: 'False' }, true],
+    ['Ready', { status: 'True', observedGeneration: 4 }, false],
+    ['Healthy', { status: 'True' }, false],
+  ])('%s with %j is %s', (text, ready, holds) => {
+    expect(parseWaitCondition(kind, `condition=${text}`).holds(record(ready))).toBe(holds);
+  });
+
+  it('needs a list of conditions, and yields to a field of that name', () => {
+    const parse = (fields) => parseWaitCondition({ ...kind, fields }, 'condition=Ready');
+    expect(() => parse({})).toThrow('no list status.conditions');
+    const withField = parse({ ...kind.fields, condition: { type: 'text' } });
+    expect(withField.holds(record({ status: 'True' }))).toBe(false);
+  });
+});

@@ -7,7 +7,7 @@ import {
   subcommandWithClusterConnection,
   type SubcommandAction,
 } from '../action.js';
-import { integerFlag, stringFlag } from '../flags.js';
+import { timeSpanFlag, stringFlag } from '../flags.js';
 import { formatTableCell } from '../output/table.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import {
@@ -25,7 +25,7 @@ const FLAGS = {
   for: {
     ...stringFlag(
       '<condition>',
-      'FIELD=VALUE, create, delete or reconciled; if repeated, all must hold',
+      'FIELD=VALUE, condition=TYPE, create, delete or reconciled; if repeated, all must hold',
     ),
     read: (given: string, _flag: string, before: readonly string[] = []) => [...before, given],
     isRequired: true as const,
@@ -67,8 +67,8 @@ const action = subcommandWithClusterConnection(
 export const waitForRecord: SubcommandAction = {
   flags: {
     ...action.flags,
-    timeout: integerFlag(
-      '<ms>',
+    timeout: timeSpanFlag(
+      'ms',
       `how long to wait; 0 checks once (default: ${defaultWaitMs})`,
       0,
       waitMsMax,
@@ -85,12 +85,12 @@ export async function waitForState(
   holds: (state: State) => boolean,
   waitMs: number,
 ): Promise<State> {
-  const { kind, id } = address;
+  const { kind, namespace, id } = address;
   const read = (): Promise<State> => readStoredRecord(session, address);
   const signal = AbortSignal.timeout(waitMs);
   let state = await tryRead(read);
   if (waitMs > 0 && (state === undefined || !holds(state))) {
-    const client = await session.client();
+    const client = await session.client({ namespace });
     const watch = client.watch({ kind: kind.kind, id }, { progress: true, signal });
     state = await findMatchingState(watch, read, holds);
   }

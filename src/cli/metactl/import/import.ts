@@ -11,6 +11,7 @@ import {
   stringFlag,
   booleanFlag,
   integerFlag,
+  timeSpanFlag,
   type FlagValues,
 } from '../flags.js';
 import { parseKeyValueArguments } from '../input/assignments.js';
@@ -61,8 +62,8 @@ const FLAGS = {
     1,
     4_096,
   ),
-  patience: integerFlag(
-    '<ms>',
+  patience: timeSpanFlag(
+    'ms',
     `timeout of each command, including retries (default: ${patienceMsDefault})`,
     1,
     86_400_000,
@@ -141,7 +142,7 @@ async function prepareInput(
   const namespace = into ?? selected;
   const hasCsvCommand = values.command !== undefined || values.csvMap !== undefined;
   const format = values.format ?? guessImportFormat(path, hasCsvCommand);
-  const mapping = format === 'csv' ? mappingOf(values, namespace) : null;
+  const mapping = format === 'csv' ? await mappingOf(session, values, namespace) : null;
   const target = mapping?.namespace ?? into ?? values.namespace;
   const fault = target === undefined ? null : findNamespaceFault(target);
   if (fault !== null) throw new UsageError(fault);
@@ -300,7 +301,11 @@ function filesOf(path: string, values: Values): ImportFiles {
 }
 
 /** Builds the CSV mapping from the `--csv-map` file and the flags, which take precedence. */
-function mappingOf(values: Values, given: string | null): CsvMapping {
+async function mappingOf(
+  session: MetactlSession,
+  values: Values,
+  given: string | null,
+): Promise<CsvMapping> {
   const file = values.csvMap === undefined ? {} : readCsvMappingFile(values.csvMap);
   const columns = Object.fromEntries(
     (values.column ?? []).map((pair) => {
@@ -317,11 +322,12 @@ function mappingOf(values: Values, given: string | null): CsvMapping {
     throw new UsageError(
       'a CSV import requires a namespace: pass -n, or set it in the --csv-map file',
     );
+  const kind = await session.kinds.ofCommand(command);
   return {
     command,
     namespace,
     columns: { ...file.columns, ...columns },
-    constants: { ...file.constants, ...parseKeyValueArguments('--set', values.set ?? []) },
+    constants: { ...file.constants, ...parseKeyValueArguments('--set', values.set ?? [], kind) },
   };
 }
 

@@ -2,7 +2,7 @@ import { isObject } from '@metad/foundation';
 import { fieldAtPath, type ComparisonOperator, type KindDeclaration } from '@metad/kinds';
 import { parseJsonText } from '../../../files/json-file.js';
 import { UsageError } from '../../errors.js';
-import { findFieldDeclaration } from './coerce-field-types.js';
+import { findFieldDeclaration, splitPath } from './coerce-field-types.js';
 import { FieldTextError, parseFieldText } from './field-text.js';
 
 /**
@@ -12,9 +12,10 @@ import { FieldTextError, parseFieldText } from './field-text.js';
 export function parseKeyValueArguments(
   flag: string,
   texts: readonly string[],
+  kind: KindDeclaration | null = null,
 ): Record<string, unknown> {
   const result: Record<string, unknown> = {};
-  for (const text of texts) assign(result, flag, text);
+  for (const text of texts) assign(result, flag, text, (path) => splitPath(kind, path));
   return result;
 }
 
@@ -25,7 +26,7 @@ function assign(
   result: Record<string, unknown>,
   flag: string,
   text: string,
-  isOneName?: (path: string) => boolean,
+  split: (path: string) => string[],
 ): void {
   const match = ASSIGNMENT.exec(text);
   if (match === null) {
@@ -33,7 +34,7 @@ function assign(
   }
   const [, path = '', operator, raw = ''] = match;
   const value = operator === ':=' ? parseJson(flag, text, raw) : raw;
-  const keys = isOneName?.(path) === true ? [path] : path.split('.');
+  const keys = split(path);
   if (keys.some((key) => FORBIDDEN.has(key)))
     throw new UsageError(`${flag} ${text}: this field name is not allowed`);
   let target = result;
@@ -105,10 +106,11 @@ export function parseCommandPreconditions(
 ): Record<string, unknown> {
   const written = texts.map((text) => (/^(absent|exists)$/.test(text) ? `${text}:=true` : text));
   const expectation: Record<string, unknown> = {};
-  const isFieldPath = (path: string) => kind !== null && fieldAtPath(kind, path) !== undefined;
+  const split = (path: string): string[] =>
+    kind !== null && fieldAtPath(kind, path) !== undefined ? [path] : splitPath(kind, path);
   const comparisons = written.filter((text) => COMPARISON.test(text));
   for (const text of written) {
-    if (!comparisons.includes(text)) assign(expectation, '--expect', text, isFieldPath);
+    if (!comparisons.includes(text)) assign(expectation, '--expect', text, split);
   }
   for (const text of comparisons) addComparison(expectation, text, kind);
   const { version } = expectation;

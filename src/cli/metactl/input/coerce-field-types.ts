@@ -21,7 +21,20 @@ export function findFieldDeclaration(
 ): FieldDeclaration | undefined {
   if (path === 'ttlMs') return { type: 'integer' };
   if (Object.hasOwn(numbered, path)) return numbered[path];
-  return path.split('.').reduce(memberDeclaration, { type: 'object', fields });
+  return splitPath({ fields }, path).reduce(memberDeclaration, { type: 'object', fields });
+}
+
+/** Splits a path at its dots, except within the key of a label or of a map of scalars. */
+export function splitPath(kind: Fields | null, path: string): string[] {
+  const names = path.split('.');
+  let field: FieldDeclaration | undefined = { type: 'object', fields: kind?.fields ?? {} };
+  for (const [at, name] of names.entries()) {
+    if (field?.type === 'labels' || (field?.type === 'map' && isScalarField(field.of))) {
+      return [...names.slice(0, at), names.slice(at).join('.')];
+    }
+    field = memberDeclaration(field, name);
+  }
+  return names;
 }
 
 /** Returns the declaration of one member of an object, a map or a list. */

@@ -124,7 +124,7 @@ export function csvCellsToCommandData(
       throw error;
     }
   });
-  const data = parseKeyValueArguments('--column', assignments);
+  const data = parseKeyValueArguments('--column', assignments, kind);
   if (kind === null) return { ...constants, ...data };
   return coerceFieldTypes(kind, overlay(kind, constants, data));
 }

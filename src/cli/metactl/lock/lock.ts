@@ -8,7 +8,7 @@ import {
   timeoutFlag,
   type SubcommandAction,
 } from '../action.js';
-import { booleanFlag, integerFlag, stringFlag, type FlagValues } from '../flags.js';
+import { booleanFlag, timeSpanFlag, stringFlag, type FlagValues } from '../flags.js';
 import type { Printer } from '../output/printer.js';
 import { exitStatusOfSignal, ProcessGroup } from './process-group.js';
 
@@ -32,8 +32,8 @@ const START_FAILURE_STATUS = { notFound: 127, notExecutable: 126 };
 
 const FLAGS = {
   namespace: NAMESPACE_FLAG,
-  ttl: integerFlag(
-    '<ms>',
+  ttl: timeSpanFlag(
+    'ms',
     `time to live of the lock, which metactl renews (default: ${ttlMsDefault})`,
     1_000,
     3_600_000,

@@ -1,9 +1,11 @@
-import { DEFAULT_API_LIMITS, type QueryReply } from '@metad/contract';
+import { DEFAULT_API_LIMITS, invalidFieldError, type QueryReply } from '@metad/contract';
 import {
   BUILT_IN_DECLARATIONS,
   parseLabelSelector,
   selectorParameterOf,
+  sortableFields,
   sortParameterOf,
+  whyNotSortable,
   type KindDeclaration,
 } from '@metad/kinds';
 import { UsageError } from '../../errors.js';
@@ -12,7 +14,7 @@ import {
   enumFlag,
   keyValueFlag,
   stringFlag,
-  integerFlag,
+  timeSpanFlag,
   type FlagDefinition,
   type FlagValues,
 } from '../flags.js';
@@ -29,7 +31,7 @@ export const QUERY_FLAGS_ONE_NAMESPACE = {
   ),
   consistency: enumFlag('<level>', `read consistency: ${CONSISTENCIES.join(', ')}`, CONSISTENCIES),
   position: stringFlag('<position>', 'read data that includes the write at this log position'),
-  maxLag: integerFlag('<ms>', 'maximum staleness for --consistency bounded', 0, 86_400_000),
+  maxLag: timeSpanFlag('ms', 'maximum staleness for --consistency bounded', 0, 86_400_000),
 };
 export const QUERY_FLAGS_ANY_NAMESPACE = {
   ...QUERY_FLAGS_ONE_NAMESPACE,
@@ -77,18 +79,26 @@ export const buildQueryRequest = (
 });
 
 /** Builds the body of a kind's list query from the flags, including `-l` and `--sort`. */
-export const buildListRequest = (
+export function buildListRequest(
   values: FlagValues<typeof QUERY_FLAGS_ONE_NAMESPACE> & {
     readonly selector?: string;
     readonly sort?: string;
   },
   kind: KindDeclaration,
-): object =>
-  buildQueryRequest(
+): object {
+  // The query of such a kind has no parameter for sorting, so the node could not say why.
+  if (values.sort !== undefined && sortableFields(kind).length === 0) {
+    throw invalidFieldError(
+      '--sort',
+      `cannot be used, because ${whyNotSortable(kind, values.sort)}`,
+    );
+  }
+  return buildQueryRequest(
     values,
     { [selectorParameterOf(kind)]: values.selector, [sortParameterOf(kind)]: values.sort },
     [kind],
   );
+}
 
 /**
  * Yields the pages of a list query until the last page, or until `wanted` rows have been fetched.

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RetentionCheckReply, RetentionTarget } from '@metad/contract';
 import { CheckFailedError, isTransientError, NoRespondersError, UsageError } from '../../errors.js';
-import { booleanFlag, integerFlag, type FlagValues } from '../flags.js';
+import { booleanFlag, timeSpanFlag, type FlagValues } from '../flags.js';
 import { confirm } from '../input/confirm.js';
 import { Printer } from '../output/printer.js';
 import type { MetactlSession } from '../session/metactl-session.js';
@@ -20,8 +20,8 @@ export const REMOVAL_FLAGS = {
   wait: booleanFlag(
     'wait until every node has removed the data; exits with code 7 and names the nodes that have not',
   ),
-  waitMs: integerFlag(
-    '<ms>',
+  waitMs: timeSpanFlag(
+    'ms',
     `with --wait: how long to wait (default: ${defaultWaitMs})`,
     0,
     86_400_000,

@@ -1,6 +1,6 @@
 import { MetadError, type MetadClient } from '@metad/client';
 import { subcommandWithClusterConnection, timeoutFlag } from '../action.js';
-import { enumFlag, stringFlag, integerFlag, type FlagValues } from '../flags.js';
+import { enumFlag, stringFlag, integerFlag, timeSpanFlag, type FlagValues } from '../flags.js';
 import type { OutputTableRow } from '../output/table.js';
 
 const MODES = ['write', 'read', 'mixed'] as const;
@@ -8,7 +8,7 @@ const FLAGS = {
   namespace: stringFlag('<name>', 'namespace to use (default: bench)', 'n'),
   mode: enumFlag('<mode>', 'workload: write (default), read, or mixed (10% writes)', MODES),
   outstanding: integerFlag('<n>', 'number of requests in flight (default: 64)', 1, 10_000),
-  seconds: integerFlag('<n>', 'duration of the run in seconds (default: 10)', 1, 86_400),
+  seconds: timeSpanFlag('seconds', 'duration of the run (default: 10)', 1, 86_400),
   resources: integerFlag('<n>', 'number of distinct resources (default: 10000)', 1, 100_000_000),
   timeout: timeoutFlag('timeout of each request, including retries (default: 10000)'),
 };

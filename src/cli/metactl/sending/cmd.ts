@@ -82,7 +82,7 @@ function requestOf(values: FlagValues<typeof FLAGS>, kind: KindDeclaration | nul
   const fromFile = file === undefined ? {} : readData(file);
   return {
     commandId: values.commandId ?? uuidV7(Date.now()),
-    data: { ...fromFile, ...typed(parseKeyValueArguments('--set', set)) },
+    data: { ...fromFile, ...typed(parseKeyValueArguments('--set', set, kind)) },
     ...(expect !== undefined && { expect: typed(parseCommandPreconditions(expect, kind)) }),
     ...(deadline !== undefined && { deadline }),
     ...historyMetadataOf(values),

@@ -6,7 +6,6 @@ import {
   columnNameForField,
   selectorFieldOf,
   selectorParameterOf,
-  sortableFields,
   sortParameterOf,
   type AwaitedWork,
   type KindDeclaration,
@@ -181,7 +180,7 @@ function validateSort(
   if (sort !== undefined && order !== undefined) {
     return [{ field: 'order', reason: 'cannot be combined with sort' }];
   }
-  const schema = sortParamSchema(sortableFields(kind));
+  const schema = sortParamSchema(kind);
   return collectFieldErrors(schema, sort ?? order, sort === undefined ? 'order' : 'sort');
 }
 

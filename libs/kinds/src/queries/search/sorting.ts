@@ -7,6 +7,7 @@ import {
   keyFieldDeclaration,
   parseFilter,
   sortableFields,
+  whyNotSortable,
   type FieldType,
   type FilterCondition,
   type KindDeclaration,
@@ -17,15 +18,22 @@ import type { ListQuery, SortField } from '../query-definition.js';
 type Data = Readonly<Record<string, unknown>>;
 
 /** Returns the schema of a sort parameter: one of the fields, with a minus for descending order. */
-export const sortParamSchema = (fields: readonly string[]): z.ZodType<string> =>
-  z
+export function sortParamSchema(kind: KindDeclaration): z.ZodType<string> {
+  const fields = sortableFields(kind);
+  const rule =
+    fields.length === 0
+      ? 'cannot be used, because the kind has no field with an ordered index'
+      : `must be one of ${fields.join(', ')}, optionally prefixed with - for descending order`;
+  return z
     .enum(
       fields.flatMap((field) => [field, `-${field}`]),
-      fields.length === 0
-        ? 'cannot be used, because the kind has no field with an ordered index'
-        : `must be one of ${fields.join(', ')}, optionally prefixed with - for descending order`,
+      {
+        error: ({ input }) =>
+          typeof input === 'string' ? `${rule}; ${whyNotSortable(kind, input)}` : rule,
+      },
     )
     .describe('The field to sort by. Records without the field come last.');
+}
 
 export const isRange = ({ operator }: FilterCondition): boolean =>
   ['lt', 'lte', 'gt', 'gte'].includes(operator);
