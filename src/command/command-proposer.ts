@@ -151,7 +151,16 @@ export class CommandProposer {
     // If this partition's log lacks the newest declarations of record kinds, propose them first, so
     // that the command is applied with them.
     void this.propagator.propagate(partition)?.catch(() => undefined);
-    const entry = encodeCommandLogEntry({ namespace, command, ...this.stamp(), body, provedBy });
+    const { time, monotonic, level } = this.stamp();
+    const entry = encodeCommandLogEntry({
+      namespace,
+      command,
+      time,
+      monotonic,
+      level,
+      body,
+      provedBy,
+    });
     return this.consensus.propose(partition, entry, attachment);
   }
 

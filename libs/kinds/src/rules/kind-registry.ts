@@ -22,12 +22,14 @@ export class KindRegistry {
   readonly kindsWithLocks: readonly KindDefinition[];
   /** The names of the kinds that are declared with `history: false`. */
   readonly kindsWithoutHistory: ReadonlySet<string>;
+  readonly hasUniqueInNamespace: boolean;
 
   constructor(readonly kinds: readonly KindDefinition[]) {
     this.kindsWithLocks = [...kinds, LOCK_KIND];
     this.kindsWithoutHistory = new Set(
       kinds.filter(({ declaration }) => declaration.history === false).map(({ kind }) => kind),
     );
+    this.hasUniqueInNamespace = kinds.some(({ declaration }) => declaration.uniqueInNamespace);
     const events = new Set<string>();
     for (const kind of this.kindsWithLocks) {
       invariant(!this.byKind.has(kind.kind), 'kind names must be unique');

@@ -51,14 +51,12 @@ export function claimChangesOf(
   changes: readonly RecordChange[],
   positions: readonly number[],
 ): readonly ClaimChange[] {
-  const constraintsOf = ({ kind }: RecordChange) =>
-    registry.kind(kind)?.declaration.uniqueInNamespace;
-  if (!changes.some(constraintsOf)) return NO_CLAIMS;
+  if (!registry.hasUniqueInNamespace) return NO_CLAIMS;
   const claims: ClaimChange[] = [];
   for (const [nth, change] of changes.entries()) {
     const { kind, before, after } = change;
     const at = positions[nth];
-    for (const fields of constraintsOf(change) ?? []) {
+    for (const fields of registry.kind(kind)?.declaration.uniqueInNamespace ?? []) {
       const [lost, gained] = [claimIdOf(before, fields), claimIdOf(after, fields)];
       if (lost === gained) continue;
       if (lost !== null) claims.push({ id: lost, delta: -1, kind, fields });
@@ -66,7 +64,7 @@ export function claimChangesOf(
         claims.push({ id: gained, delta: 1, kind, fields, ...(at !== undefined && { at }) });
     }
   }
-  return sumClaimChanges(claims);
+  return claims.length === 0 ? NO_CLAIMS : sumClaimChanges(claims);
 }
 
 /** Returns null if the record lacks one of the fields. The id is stored and must keep its form. */

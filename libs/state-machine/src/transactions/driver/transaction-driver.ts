@@ -1,4 +1,5 @@
 import { asPartitionId, type LogIndex, type PartitionId } from '@metad/foundation';
+import type { ValidatedPart } from '@metad/kinds/rules';
 import { encodeCommandLogEntry } from '../../command-codec.js';
 import type { ApplyResult, DryRunResult } from '../../outcome.js';
 import { lockKeysOfCommand } from '../lock-keys.js';
@@ -44,25 +45,15 @@ export class TransactionDriver {
     driven: DrivenCommand,
     propose: ProposeCommand = () => this.append(driven),
   ): Promise<ApplyResult> {
-    const { partition, parts, onWait } = driven;
-    let result: CommandResult | null;
-    if (parts?.[0] === undefined) {
-      const queue = this.partLeader.queueOf(partition);
-      const ticket = queue.takeTicket();
-      result = queue.isIdle ? await propose(false) : null;
-      if (result === null || result.status === 'locked') {
-        result = await queue.run(this.queuedEntryOf(driven, propose), ticket, result?.by);
-      }
-      if (result.status === undefined) return result;
-    } else {
-      const leaderless = parts
-        .map((part) => asPartitionId(part.partition))
-        .filter(this.lacksLeader);
-      if (leaderless.length > 0) await this.awaitLeaders(driven, leaderless);
-      result = await this.partLeader.prepare(partition, homePrepareOf(driven, parts[0]), onWait);
-      if (result.status === undefined) return this.coordinator.answerRetry(driven, result);
+    if (driven.parts !== undefined) return this.executeParts(driven, driven.parts);
+    const queue = this.partLeader.queueOf(driven.partition);
+    const ticket = queue.takeTicket();
+    let result = queue.isIdle ? await propose(false) : null;
+    if (result === null || result.status === 'locked') {
+      result = await queue.run(this.queuedEntryOf(driven, propose), ticket, result?.by);
     }
-    if (result.status === 'full') throw partitionFullError(partition);
+    if (result.status === undefined) return result;
+    if (result.status === 'full') throw partitionFullError(driven.partition);
     return this.coordinator.drive(driven, result);
   }
 
@@ -99,6 +90,18 @@ export class TransactionDriver {
   /** Stops calling other leaders. The next leader's sweep finishes what remains open. */
   stop(): void {
     this.leaderCaller.stop();
+  }
+
+  private async executeParts(
+    driven: DrivenCommand,
+    parts: readonly ValidatedPart[],
+  ): Promise<ApplyResult> {
+    const leaderless = parts.map((part) => asPartitionId(part.partition)).filter(this.lacksLeader);
+    if (leaderless.length > 0) await this.awaitLeaders(driven, leaderless);
+    const home = homePrepareOf(driven, parts[0] as ValidatedPart);
+    const result = await this.partLeader.prepare(driven.partition, home, driven.onWait);
+    if (result.status === undefined) return this.coordinator.answerRetry(driven, result);
+    return this.coordinator.drive(driven, result);
   }
 
   private readonly lacksLeader = (partition: PartitionId): boolean =>
