@@ -1,7 +1,7 @@
 /**
  * Parses users' YAML files, which may also be written as JSON. Merge keys (`<<`) are supported.
- * Whatever a YAML parser would change silently is an error: repeated keys, unknown tags and inexact
- * numbers.
+ * Whatever a YAML parser would change silently is an error: repeated keys, unknown tags, inexact
+ * numbers and integers that YAML 1.1 reads as octal.
  */
 import {
   CST,
@@ -17,6 +17,7 @@ import {
 import type { Document, ErrorCode, Node, Pair, Scalar, YAMLError } from 'yaml';
 import { INEXACT_NUMBER_MESSAGE, isExactNumber } from './exact-number.js';
 import { lineAt, readTextFile, type FileSource } from './text-file.js';
+import { parseYaml11Boolean, parseYaml11Integer } from './yaml-1-1.js';
 
 /**
  * The parser's memory grows with the number of values and punctuation marks, which a size limit
@@ -98,6 +99,7 @@ export function parseYamlDocuments(text: string, options: YamlOptions = {}): Yam
     if (problems.length > 0 || isEmpty(document.contents)) continue;
     try {
       expandAliases(document, budget);
+      if (isMap(document.contents) && document.has('apiVersion')) readAsKubernetes(document);
       checkNodes(document, options, report);
       documents.push({
         value: document.toJS() as unknown,
@@ -239,6 +241,23 @@ function expandAliases(document: Document, budget: { elements: number }): void {
   });
 }
 
+/**
+ * Gives unquoted values the meaning that they have for Kubernetes. A CRD keeps its words as strings,
+ * because that is what the author of `enum: [on, off]` means.
+ */
+function readAsKubernetes(document: Document): void {
+  const keepsWords = document.get('kind') === 'CustomResourceDefinition';
+  visit(document, {
+    Scalar(role, node) {
+      const { type, tag, source = '' } = node;
+      if (role === 'key' || type !== 'PLAIN' || tag !== undefined) return;
+      if (keepsWords && typeof node.value === 'string') return;
+      const value = parseYaml11Integer(source) ?? parseYaml11Boolean(source);
+      if (value !== undefined) Object.assign(node, { value, source: String(value) });
+    },
+  });
+}
+
 function checkNodes(
   document: Document,
   { scalarsAsWritten = false, roundsNumbers = false }: YamlOptions,
@@ -247,6 +266,8 @@ function checkNodes(
   visit(document, {
     Node(_, node) {
       const offset = startOf(node) ?? 0;
+      if (/:(binary|set|omap)$/.test(node.tag ?? ''))
+        report(offset, 'JSON has no value for this tag; remove it');
       if (isMap(node)) {
         const names = new Set<string>();
         for (const { key } of node.items) {
@@ -260,9 +281,19 @@ function checkNodes(
       } else if (isScalar(node) && ['number', 'boolean'].includes(typeof node.value)) {
         if (scalarsAsWritten) node.value = node.source;
         else if (!roundsNumbers && isInexact(node)) report(offset, INEXACT_NUMBER_MESSAGE);
+        else if (isAmbiguousOctal(node)) report(offset, octalMessage(node));
       }
     },
   });
+}
+
+const isAmbiguousOctal = ({ value, source = '' }: Scalar): boolean =>
+  (parseYaml11Integer(source) ?? value) !== value;
+
+function octalMessage({ value, source = '' }: Scalar): string {
+  const [decimal, octal] = [Number(value), parseYaml11Integer(source)];
+  const choices = `${decimal < 0 ? octal : `0o${decimal}`} or ${decimal}`;
+  return `a leading zero makes this number ${octal} in Kubernetes and other YAML 1.1 readers; write ${choices}, or put a string in quotes`;
 }
 
 function isInexact({ value, source = '' }: Scalar): boolean {

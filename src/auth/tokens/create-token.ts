@@ -31,7 +31,7 @@ export function createToken(
     sha256: hashToken(token).toString('hex'),
     ...(expires !== undefined && { expires: expiry(expires, now) }),
   };
-  const entry = stringify({ tokens: [raw] });
+  const entry = stringify({ tokens: [raw] }, { compat: 'yaml-1.1' });
   const { faults } = parseTokensFile(entry);
   if (faults.length > 0) throw new TokenUsageError(faults.join('; '));
   return { token, entry };

@@ -55,6 +55,8 @@ export {
 export {
   capacityKindNames,
   changesCapacity,
+  changesFieldType,
+  ENUM_CHANGE_FEATURE_LEVEL,
   diffKindDeclarations,
   managedNameErrors,
   isStricterKindDeclaration,

@@ -14,6 +14,8 @@ import {
   immutablePropertyErrors,
   isInFinalRewrite,
   needsFinalRewrite,
+  changesFieldType,
+  ENUM_CHANGE_FEATURE_LEVEL,
   findLevel4DeclarationFeature,
   findRichDeclarationFeature,
   RICH_DECLARATIONS_FEATURE_LEVEL,
@@ -127,6 +129,13 @@ function applyKind(
     ...consumedRemainderErrors(after, others),
   ];
   if (faults.length > 0) throw invalidArgumentError(faults);
+  if (featureLevel < ENUM_CHANGE_FEATURE_LEVEL && changesFieldType(before, after)) {
+    throw featureLevelError(
+      'a change between text and enum',
+      ENUM_CHANGE_FEATURE_LEVEL,
+      featureLevel,
+    );
+  }
   const { since } = known;
   return isStricterKindDeclaration(before, after)
     ? becomes(state, { kind, written: known.written, since, generation, next: written })

@@ -7,6 +7,7 @@ import { CliRejectedError } from '../../errors.js';
 import { parseKindSource, planKinds, type KindSource } from '../kinds/apply.js';
 import { sortDeclarations } from '../kinds/declaration-order.js';
 import { sortKindsParentsFirst } from '../kinds/parents-first.js';
+import { isBuiltInKind } from '../session/kind-declaration-resolver.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { parentIdOf, type CapacityDemand } from './capacity-demands.js';
 import {
@@ -14,7 +15,9 @@ import {
   resolveDesiredRecord,
   type DesiredRecord,
 } from './desired-record.js';
-import { DocumentError, formatProblems, type Documents, type RecordDocument } from './documents.js';
+import { formatProblems, type Documents } from './documents.js';
+import { DocumentError, type RecordDocument } from './record-document.js';
+import { manifestDataFor } from './manifest.js';
 import { predictChange } from './predict-change.js';
 import { StaleVersionError, type PlannedChange, type RecordWriter } from './record-writer.js';
 import { formatRecordName, readPastVersion, readStoredRecord } from './stored-record.js';
@@ -36,6 +39,7 @@ interface PlanOptions {
   readonly namespace?: string;
   readonly ignoreVersions?: true;
   readonly atomic?: true;
+  readonly manifestKind?: string;
 }
 
 /** Validates all documents against the cluster and computes their effects, without any write. */
@@ -131,8 +135,7 @@ export class ApplyPlanner {
     const records = new Map<string, DesiredRecord>();
     for (const document of documents) {
       try {
-        const kind = await this.findKind(document.kind);
-        const record = resolveDesiredRecord(document, kind, this.namespaceOf(document));
+        const record = await this.resolveRecord(document);
         const name = formatRecordName(record);
         const first = records.get(name)?.document.locate('');
         if (first !== undefined) throw new DocumentError('', `${name} also appears at ${first}`);
@@ -142,6 +145,27 @@ export class ApplyPlanner {
       }
     }
     return [...records.values()];
+  }
+
+  private async resolveRecord(document: RecordDocument): Promise<DesiredRecord> {
+    if (document.qualifiedKind === undefined) {
+      return resolveDesiredRecord(
+        document,
+        await this.findKind(document.kind),
+        this.namespaceOf(document),
+      );
+    }
+    const { manifestKind } = this.options;
+    for (const name of manifestKind ? [manifestKind] : [document.qualifiedKind, document.kind]) {
+      const kind = this.pendingKinds.get(name)?.kind ?? (await this.session.kinds.find(name));
+      if (kind?.kind !== name || isBuiltInKind(kind)) continue;
+      const data = manifestDataFor(kind, document.data);
+      return resolveDesiredRecord({ ...document, data }, kind, this.namespaceOf(document));
+    }
+    throw new DocumentError(
+      'kind',
+      `there is no custom kind ${manifestKind ?? document.kind}; convert its CRD with metactl kind from-crd, or name the kind with --manifest-kind`,
+    );
   }
 
   private async findKind(name: string): Promise<KindDeclaration> {

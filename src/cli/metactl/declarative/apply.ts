@@ -21,6 +21,10 @@ export const FILE_FLAGS = {
     short: 'f',
   },
   recursive: { ...booleanFlag('also read the subfolders of a folder'), short: 'R' },
+  manifestKind: stringFlag(
+    '<kind>',
+    'kind of the Kubernetes manifests, if from-crd --kind named it',
+  ),
 };
 
 const INPUT_FLAGS = {
@@ -46,7 +50,7 @@ export const applyDocuments = subcommandWithRequestTimeout(
   FLAGS,
   async (session, values) => {
     const { dryRun, atomic } = values;
-    const documents = readInput(values);
+    const documents = readInput(values, session.printer);
     const writer = await RecordWriter.open(session, values);
     const plan = await new ApplyPlanner(session, writer, values).plan(documents);
     if (atomic) checkFitsTransaction(plan.records);
@@ -76,7 +80,7 @@ export const applyDocuments = subcommandWithRequestTimeout(
 export const diffDocuments = subcommandWithRequestTimeout(
   INPUT_FLAGS,
   async (session, values) => {
-    const documents = readInput(values);
+    const documents = readInput(values, session.printer);
     const writer = await RecordWriter.open(session, values as { timeout?: number });
     const planner = new ApplyPlanner(session, writer, { ...values, ignoreVersions: true });
     const plan = await planner.plan(documents);
@@ -93,11 +97,12 @@ export const diffDocuments = subcommandWithRequestTimeout(
 );
 
 /** Reads the documents that `--file` names. Throws `UsageError` if there are none. */
-export function readInput({
-  file: paths = [],
-  recursive,
-}: FlagValues<typeof FILE_FLAGS>): Documents {
+export function readInput(
+  { file: paths = [], recursive }: FlagValues<typeof FILE_FLAGS>,
+  printer: Printer,
+): Documents {
   const documents = readDocuments(paths, recursive);
+  for (const warning of documents.warnings) printer.note(warning);
   if (documents.kinds.length + documents.records.length === 0) {
     throw new UsageError(`no record or kind declaration was found in ${paths.join(', ')}`);
   }

@@ -2,7 +2,7 @@
 // precede those that take it.
 import { recordKeyOf, type KindDeclaration } from '@metad/kinds';
 import { consumingFields, remainderFields } from '@metad/kinds/rules';
-import type { RecordData } from './documents.js';
+import type { RecordData } from './record-document.js';
 
 /** The amount by which a write lowers a remainder. A negative amount releases capacity. */
 export interface CapacityDemand {

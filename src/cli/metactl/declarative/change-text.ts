@@ -11,7 +11,7 @@ import { structuredPatch } from 'diff';
 import { Document } from 'yaml';
 import { formatTableCell } from '../output/table.js';
 import { formatYamlDocument } from '../output/yaml-text.js';
-import type { RecordData } from './documents.js';
+import type { RecordData } from './record-document.js';
 import type { RecordChange } from './record-writer.js';
 import { formatRecordName } from './stored-record.js';
 

@@ -26,7 +26,7 @@ const action = subcommandWithRequestTimeout(
     if (values.file === undefined && word !== undefined && id !== undefined)
       return deleteOne(session, values as DeletionValues, word, id);
     if (values.file !== undefined && word === undefined)
-      return deleteDocuments(session, readInput(values), values as DeletionValues);
+      return deleteDocuments(session, readInput(values, session.printer), values as DeletionValues);
     throw new UsageError('delete needs either a kind and an id, or --file');
   },
   defaultCommandTimeoutMs,

@@ -2,7 +2,8 @@ import { MetadError, type FieldError } from '@metad/contract';
 import { keyFieldsOf, recordKeyOf, type KindDeclaration } from '@metad/kinds';
 import { UsageError } from '../../errors.js';
 import { validateSubjectToken } from '../session/metactl-session.js';
-import { DocumentError, formatProblem, type RecordData, type RecordDocument } from './documents.js';
+import { formatProblem } from './documents.js';
+import { DocumentError, type RecordData, type RecordDocument } from './record-document.js';
 import { formatRecordName, type RecordAddress } from './stored-record.js';
 
 /** The state that a document asks for, with its kind, namespace and key resolved. */
@@ -66,7 +67,7 @@ export function describeDocumentError(
   address?: RecordAddress,
 ): string[] {
   const at = (path: string, reason: string): string =>
-    formatProblem(document.locate(path), path, reason);
+    formatProblem(document.locate(path), document.pathInFile?.(path) ?? path, reason);
   if (error instanceof DocumentError) return [at(error.path, error.message)];
   if (error instanceof UsageError) return [at('', error.message)];
   if (!(error instanceof MetadError) || !REJECTIONS.includes(error.status)) throw error;

@@ -8,7 +8,7 @@ import {
   type KindDeclaration,
 } from '@metad/kinds';
 import { hasManagedFields } from '@metad/kinds/rules';
-import type { RecordData } from './documents.js';
+import type { RecordData } from './record-document.js';
 
 /** Returns the part of `data` that may replace a stored record. A new record gets its status too. */
 export const writableData = (

@@ -4,41 +4,21 @@ import { isObject } from '@metad/foundation';
 import { toNestedRecord } from '@metad/kinds';
 import { pathOrStdin, readTextFile } from '../../../files/text-file.js';
 import { parseYamlDocuments, YamlError, type YamlDocument } from '../../../files/yaml-file.js';
+import { unknownKeyWarnings } from '../../../files/unknown-keys.js';
 import { UsageError } from '../../errors.js';
 import type { KindSource } from '../kinds/apply.js';
+import { parseManifest } from './manifest.js';
+import { DocumentError, type RecordDocument } from './record-document.js';
 
 const documentFileBytesMax = 4 * 1024 * 1024;
 const inputBytesMax = 64 * 1024 * 1024;
 const documentsMax = 10_000;
 const problemsShownMax = 50;
 
-export type RecordData = Readonly<Record<string, unknown>>;
-
-/** A record as a file describes it. */
-export interface RecordDocument {
-  readonly kind: string;
-  readonly namespace?: string;
-  readonly id?: string;
-  /** The version on which the document is based. */
-  readonly version?: number;
-  readonly data: RecordData;
-  /** Returns the file, line and column of the property at a path such as `data.rules.2.host`. */
-  locate(path: string): string;
-}
-
 export interface Documents {
   readonly kinds: KindSource[];
   readonly records: RecordDocument[];
-}
-
-/** An error in a document, at the property that `path` names. */
-export class DocumentError extends Error {
-  constructor(
-    readonly path: string,
-    reason: string,
-  ) {
-    super(reason);
-  }
+  readonly warnings: string[];
 }
 
 /** Formats one error in a file, such as `pools.yaml:7:3  data.size  must be an integer`. */
@@ -57,7 +37,7 @@ export function formatProblems(heading: string, problems: readonly string[]): st
  * `UsageError` that lists the errors of all files.
  */
 export function readDocuments(paths: readonly string[], isRecursive = false): Documents {
-  const documents: Documents = { kinds: [], records: [] };
+  const documents: Documents = { kinds: [], records: [], warnings: [] };
   const problems: string[] = [];
   let bytes = 0;
   for (const path of new Set(paths.flatMap((each) => expandFolder(each, isRecursive)))) {
@@ -74,7 +54,11 @@ export function readDocuments(paths: readonly string[], isRecursive = false): Do
         problems.push(`${file}:${line}:${column}  ${reason}`);
       }
     }
-    const count = documents.kinds.length + documents.records.length + problems.length;
+    const count =
+      documents.kinds.length +
+      documents.records.length +
+      documents.warnings.length +
+      problems.length;
     if (count > documentsMax || bytes > inputBytesMax) {
       const limit = `${documentsMax} records and declarations or ${inputBytesMax / 2 ** 20} MiB`;
       throw new UsageError(`the input exceeds ${limit}; use metactl import for bulk data`);
@@ -113,14 +97,24 @@ function addDocument(
   file: string,
   document: YamlDocument,
 ): void {
-  for (const [prefix, value] of unwrapItems(document.value)) {
+  const items = unwrapItems(document.value);
+  if (isObject(document.value) && items[0]?.[0] !== '') {
+    const locateKey = (key: string): string => `${file}:${document.positionOf(key).line}`;
+    documents.warnings.push(...unknownKeyWarnings(document.value, LIST_PROPERTIES, locateKey));
+  }
+  for (const [prefix, value] of items) {
     const placeOf = (path: string): string => {
       const { line, column } = document.positionOf(prefix + path.replace(/\[(\d+)\]/g, '.$1'));
       return `${line}:${column}`;
     };
     const locate = (path: string): string => `${file}:${placeOf(path)}`;
     try {
-      if (isKindDeclaration(value)) {
+      if (isObject(value) && 'apiVersion' in value) {
+        const record = parseManifest(value, locate, (path, text) =>
+          documents.warnings.push(`warning: ${locate(path)}: ${text}`),
+        );
+        if (record !== null) documents.records.push(record);
+      } else if (isKindDeclaration(value)) {
         const { kind, parent } = value as Pick<KindSource, 'kind' | 'parent'>;
         documents.kinds.push({ written: value, file, kind, parent, placeOf });
       } else documents.records.push({ ...parseRecord(value), locate });
@@ -131,12 +125,18 @@ function addDocument(
   }
 }
 
+/** The properties of a query reply and of a Kubernetes list. */
+const LIST_PROPERTIES = [
+  ...['item', 'items', 'position', 'lagMs', 'cursor'],
+  ...['apiVersion', 'kind', 'metadata'],
+];
+
 /** Returns the items of a list or a query reply, each with the prefix of its path in the document. */
 function unwrapItems(value: unknown): (readonly [prefix: string, item: unknown])[] {
   const numbered = (prefix: string, items: readonly unknown[]) =>
     items.map((item, index) => [`${prefix}${index}.`, item] as const);
   if (Array.isArray(value)) return numbered('', value);
-  if (isObject(value) && !('kind' in value)) {
+  if (isObject(value) && (!('kind' in value) || String(value['kind']).endsWith('List'))) {
     if ('item' in value) return [['item.', value['item']]];
     if (Array.isArray(value['items'])) return numbered('items.', value['items']);
   }
@@ -151,12 +151,6 @@ const READ_ONLY = ['createdAt', 'updatedAt', 'owner', 'fence', 'ownedUntil', 'ex
 const PROPERTIES = ['kind', 'namespace', 'id', 'version', 'data', ...READ_ONLY];
 
 function parseRecord(value: unknown): Omit<RecordDocument, 'locate'> {
-  if (isObject(value) && 'apiVersion' in value) {
-    throw new DocumentError(
-      'apiVersion',
-      'Kubernetes objects cannot be applied; metactl kind from-crd converts a CRD to a declaration',
-    );
-  }
   if (!isObject(value) || !('data' in value)) {
     throw new DocumentError(
       '',

@@ -14,7 +14,8 @@ import { formatYamlDocument } from '../output/yaml-text.js';
 import { defaultCommandTimeoutMs, HISTORY_FLAGS } from '../sending/send.js';
 import { changeToOutput, changeWarnings, formatChange, inDeclaredOrder } from './change-text.js';
 import { describeDocumentError, resolveDesiredRecord } from './desired-record.js';
-import { DocumentError, formatProblems, readDocuments } from './documents.js';
+import { formatProblems, readDocuments } from './documents.js';
+import { DocumentError } from './record-document.js';
 import { RecordWriter, StaleVersionError, type RecordChange } from './record-writer.js';
 import {
   formatRecordName,

@@ -15,7 +15,7 @@ import { historyMetadataOf, sendCommand, type HISTORY_FLAGS } from '../sending/s
 import type { MetactlSession } from '../session/metactl-session.js';
 import type { DesiredRecord } from './desired-record.js';
 import { expectSameDesiredState, requiredStatusOf, writableData } from './desired-state.js';
-import type { RecordData } from './documents.js';
+import type { RecordData } from './record-document.js';
 import { commandsToReplaceRecord, toAtomicCommand } from './replacement-commands.js';
 import { readStoredRecord } from './stored-record.js';
 

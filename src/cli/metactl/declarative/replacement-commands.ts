@@ -13,7 +13,7 @@ import {
 } from '@metad/kinds';
 import { UsageError } from '../../errors.js';
 import type { RecordCommand } from '../import/record-commands.js';
-import type { RecordData } from './documents.js';
+import type { RecordData } from './record-document.js';
 
 export const findCommand = ({ commands }: KindDeclaration, verb: CommandVerb): string | undefined =>
   Object.keys(commands).find((name) => commands[name] === verb);

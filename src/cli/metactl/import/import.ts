@@ -306,7 +306,10 @@ async function mappingOf(
   values: Values,
   given: string | null,
 ): Promise<CsvMapping> {
-  const file = values.csvMap === undefined ? {} : readCsvMappingFile(values.csvMap);
+  const file =
+    values.csvMap === undefined
+      ? {}
+      : readCsvMappingFile(values.csvMap, (text) => session.printer.note(text));
   const columns = Object.fromEntries(
     (values.column ?? []).map((pair) => {
       const [field = '', column = ''] = pair.split(/=(.*)/s, 2);

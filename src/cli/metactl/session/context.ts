@@ -11,11 +11,21 @@ import {
 import { createSecretReader } from '../../../config/secrets.js';
 import { readJsonFile } from '../../../files/json-file.js';
 import { FILE_BYTES_MAX, readTextFile } from '../../../files/text-file.js';
+import { unknownKeyWarnings } from '../../../files/unknown-keys.js';
 import { UsageError } from '../../errors.js';
 
 const defaultServer = 'nats://127.0.0.1:4222';
 
+/** The keys that metactl reads, followed by those of the `nats` CLI that cannot affect it. */
+const CONTEXT_KEYS = [
+  ...['url', 'creds', 'nkey', 'user', 'password', 'token'],
+  ...['ca', 'cert', 'key', 'tls_first', 'inbox_prefix', 'namespace'],
+  ...['name', 'description', 'color_scheme'],
+  ...['jetstream_domain', 'jetstream_api_prefix', 'jetstream_event_prefix'],
+];
+
 interface ConnectionSettings {
+  readonly warnings: readonly string[];
   readonly broker: BrokerAddress;
   /** Default namespace, from METAD_NAMESPACE or else from the NATS context. */
   readonly namespace?: string | undefined;
@@ -46,6 +56,7 @@ export function resolveConnectionSettings(
   return {
     broker: { ...broker, ...rotation },
     namespace: env['METAD_NAMESPACE'] || said?.namespace,
+    warnings: said?.warnings ?? [],
   };
 }
 
@@ -79,7 +90,7 @@ function readContext(name: string, env: NodeJS.ProcessEnv): ConnectionSettings {
   const file = join(folderOf(env), 'context', `${name}.json`);
   if (!existsSync(file))
     throw new UsageError(`unknown NATS context "${name}": ${file} does not exist`);
-  const { fields, tlsFirst } = parse(file);
+  const { fields, tlsFirst, warnings } = parse(file);
   const { url = defaultServer, ca, cert, key, inbox_prefix, namespace } = fields;
   const { creds, nkey, user, password, token } = fields;
   const tls = { tlsCa: ca, tlsCert: cert, tlsKey: key, tlsFirst };
@@ -87,6 +98,7 @@ function readContext(name: string, env: NodeJS.ProcessEnv): ConnectionSettings {
   return {
     broker: createBrokerAddress(url, { ...login, ...tls, inboxPrefix: inbox_prefix }),
     namespace,
+    warnings,
   };
 }
 
@@ -94,6 +106,7 @@ interface ContextFile {
   /** The fields whose values are non-empty strings. */
   readonly fields: Readonly<Record<string, string | undefined>>;
   readonly tlsFirst: boolean;
+  readonly warnings: readonly string[];
 }
 
 function parse(file: string): ContextFile {
@@ -103,7 +116,14 @@ function parse(file: string): ContextFile {
     const strings = Object.entries(context).filter(
       (field): field is [string, string] => typeof field[1] === 'string' && field[1] !== '',
     );
-    return { fields: Object.fromEntries(strings), tlsFirst: context['tls_first'] === true };
+    // The `nats` CLI also writes the keys that have no value.
+    const given = Object.fromEntries(Object.entries(context).filter(([, value]) => value));
+    const warnings = unknownKeyWarnings(given, CONTEXT_KEYS, () => file);
+    return {
+      warnings,
+      fields: Object.fromEntries(strings),
+      tlsFirst: context['tls_first'] === true,
+    };
   } catch (error) {
     throw new UsageError(`${file} is not a valid NATS context: ${(error as Error).message}`);
   }

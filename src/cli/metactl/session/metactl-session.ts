@@ -74,7 +74,8 @@ export class MetactlSession {
     values: SessionValues,
     body: (session: MetactlSession) => Promise<void>,
   ): Promise<void> {
-    const { broker, namespace } = resolveConnectionSettings(values.context, process.env);
+    const { broker, namespace, warnings } = resolveConnectionSettings(values.context, process.env);
+    for (const warning of warnings) new Printer(values.output).note(warning);
     const requester = await ServiceRequester.open(broker, 'metactl');
     void untilConnectionFails(requester.connection).then(async (error) => {
       if (error === null) return;

@@ -36,7 +36,7 @@ function* pairFields(
   for (const name of new Set([...Object.keys(after), ...Object.keys(before)])) {
     const [path, was, is] = [`${prefix}.${name}`, before[name], after[name]];
     yield { path, was, is, isRepeated };
-    if (was === undefined || is === undefined || typeOf(was) !== typeOf(is)) continue;
+    if (was === undefined || is === undefined || storedTypeOf(was) !== storedTypeOf(is)) continue;
     if (is.type === 'object') {
       yield* pairFields((was as typeof is).fields, is.fields, `${path}.fields`, isRepeated);
     } else if (is.type === 'list' || is.type === 'map') {
@@ -58,7 +58,7 @@ const someField = (
 
 /**
  * Compares two declarations of a kind and returns an error for each forbidden change. The key, the
- * parent, the partitioning and the type of an existing field can never change, and history
+ * parent, the partitioning and the stored type of an existing field can never change, and history
  * cannot be switched on again.
  */
 export function immutablePropertyErrors(
@@ -82,7 +82,8 @@ export function immutablePropertyErrors(
   }
   faults.push(...managedNameErrors(before, after));
   for (const { path, was, is } of pairFields(before.fields, after.fields)) {
-    if (was && is && was.managed === is.managed) lasts(`${path}.type`, typeOf(was), typeOf(is));
+    if (!was || !is || was.managed !== is.managed) continue;
+    if (storedTypeOf(was) !== storedTypeOf(is)) lasts(`${path}.type`, typeOf(was), typeOf(is));
   }
   if (before.history === false && after.history !== false) faults.push(HISTORY_RESUMED_ERROR);
   return faults;
@@ -114,6 +115,19 @@ const typeOf = (field: FieldDeclaration): string =>
   field.type === 'list' || field.type === 'map'
     ? `${field.type} of ${typeOf(itemDeclaration(field))}`
     : field.type;
+
+/** Records and tables store the value of an `enum` as they store a `text`. */
+const storedTypeOf = (field: FieldDeclaration): string => typeOf(field).replace('enum', 'text');
+
+/** First feature level at which a field may change from `text` to `enum` or back. */
+export const ENUM_CHANGE_FEATURE_LEVEL = 4;
+
+export const changesFieldType = (before: KindDeclaration, after: KindDeclaration): boolean =>
+  someField(
+    before,
+    after,
+    ({ was, is }) => was !== undefined && is !== undefined && was.type !== is.type,
+  );
 
 const hasDefault = (field: FieldDeclaration): boolean => fieldDefaultValue(field) !== null;
 

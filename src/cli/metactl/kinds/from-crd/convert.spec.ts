@@ -349,3 +349,26 @@ describe('--reconciled', () => {
     expect(Object.keys(declaration.fields)).toEqual(['generation2']);
   });
 });
+
+describe('the next version of a schema', () => {
+  const many = (count, schema) =>
+    object(Object.fromEntries(Array.from({ length: count }, (_, n) => [`f${n}`, schema])));
+  const large = many(20, many(60, { type: 'boolean' }));
+
+  it('keeps the types of existing fields when it outgrows the limit', () => {
+    const first = convert(object({ old: large })).declaration;
+    const grown = object({ added: large, old: large });
+    expect(convert(grown).report).toContain('--previous');
+    const { fields } = convert(grown, { previous: [first] }).declaration;
+    expect(fields['old']).toEqual(first.fields['old']);
+    expect(fields['added']?.fields?.['f0']).toMatchObject(json);
+  });
+
+  it('keeps unchecked values unchecked when they gain a type', () => {
+    const first = convert(object({ any: {}, open: { type: 'object' } })).declaration;
+    const next = convert(object({ any: string, open: object({ a: string }) }), {
+      previous: [first],
+    });
+    expect(next.declaration).toEqual(first);
+  });
+});

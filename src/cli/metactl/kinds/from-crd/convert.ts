@@ -14,6 +14,8 @@ export interface ConversionOptions {
   /** Paths to index, in addition to those that the schema suggests. */
   readonly index?: readonly string[] | undefined;
   readonly reconciled?: true | undefined;
+  /** Earlier declarations, whose fields keep their types. */
+  readonly previous?: readonly DraftKind[] | undefined;
 }
 
 export interface Conversion {
@@ -53,7 +55,11 @@ function convertSchema(
     losses.push({ reason, path: '' });
   }
   const names = kindNames(source, options.kind, earlier, losses);
-  const converted = convertFields(source);
+  const previous = options.previous?.find(({ kind }) => kind === names.kind)?.fields;
+  if (options.previous !== undefined && previous === undefined) {
+    losses.push({ reason: 'The file of --previous does not declare this kind', path: '' });
+  }
+  const converted = convertFields(source, previous);
   losses.push(...converted.losses);
   const fields = source.isCrd ? { ...metadataFields(), ...converted.fields } : converted.fields;
   const key = takeKey(fields, options.key, losses);
@@ -87,23 +93,32 @@ const metadataFields = (): Record<string, DraftField> => ({
 });
 
 /** Converts as many levels of a schema as fit in a declaration. */
-function convertFields(source: SchemaSource) {
+function convertFields(source: SchemaSource, previous?: DraftKind['fields']) {
   const { fieldDepthMax } = DECLARATION_LIMITS;
-  const whole = convertLevels(source, fieldDepthMax);
+  const whole = convertLevels(source, fieldDepthMax, previous);
   if (whole !== null) return whole;
   let deepest = null;
   for (let depth = 1; depth < fieldDepthMax; depth += 1) {
-    const converted = convertLevels(source, depth);
+    const converted = convertLevels(source, depth, previous);
     if (converted === null) break;
     deepest = converted;
+  }
+  if (previous === undefined) {
+    const reason =
+      'The schema is too large to be typed in full; if the kind exists, pass its declaration with --previous';
+    deepest?.losses.unshift({ reason, path: '' });
   }
   if (deepest !== null) return deepest;
   throw new UsageError(`the schema of ${source.name} is too large to convert`);
 }
 
 /** Converts a schema down to a depth. Returns null if the result would not fit in a declaration. */
-function convertLevels({ schema: document, isCrd, name }: SchemaSource, depth: number) {
-  const converter = new FieldConverter(document, depth);
+function convertLevels(
+  { schema: document, isCrd, name }: SchemaSource,
+  depth: number,
+  previous?: DraftKind['fields'],
+) {
+  const converter = new FieldConverter(document, depth, previous);
   try {
     const { schema, fields } = converter.convert(isCrd ? KUBERNETES_PROPERTIES : []);
     checkIsObject(schema, name);
@@ -128,7 +143,7 @@ function checkIsObject(schema: Schema, name: string): void {
 }
 
 /** Converts a name such as `HTTPRoute` or `Disk pool` to `http-route` or `disk-pool`. */
-const toKebabCase = (name: string): string =>
+export const toKebabCase = (name: string): string =>
   name
     .replace(/([a-z0-9])(?=[A-Z])|([A-Z])(?=[A-Z][a-z]{2})/g, '$1$2-')
     .toLowerCase()

@@ -1,6 +1,6 @@
 import { DECLARATION_LIMITS } from '@metad/kinds/rules';
 import { isObject } from '@metad/foundation';
-import { childPath, type DraftField, type Loss, type ReportLoss } from './draft.js';
+import { childPath, type DraftField, type DraftKind, type Loss, type ReportLoss } from './draft.js';
 import { Keywords } from './keywords.js';
 import { isFieldNameAllowed } from './validation.js';
 import { numericField, stringField } from './scalar-fields.js';
@@ -20,6 +20,8 @@ interface Position {
   readonly depth: number;
   /** The targets of the references that lead to the value. */
   readonly ancestors: ReadonlySet<unknown>;
+  /** The value's field in the kind's previous declaration, if it had one. */
+  readonly previous: DraftField | undefined;
 }
 
 const IMMUTABLE_RULE = /^\s*(self\s*==\s*oldSelf|oldSelf\s*==\s*self)\s*$/;
@@ -44,17 +46,19 @@ export class FieldConverter {
   private readonly resolver: SchemaResolver;
   private fieldCount = 0;
 
-  /** Objects, lists and maps at `depthMax` become `json` fields. */
+  /** Objects, lists and maps at `depthMax` become `json` fields, unless `previous` types them. */
   constructor(
     private readonly document: Schema,
     private readonly depthMax: number,
+    private readonly previous: DraftKind['fields'] = {},
   ) {
     this.resolver = new SchemaResolver(document);
   }
 
   /** Converts the top-level properties, except those in `ignored`. */
   convert(ignored: readonly string[]): { schema: Schema; fields: Record<string, DraftField> } {
-    const start = { path: '', depth: 0, ancestors: new Set([this.document]) };
+    const previous = { type: 'object', fields: this.previous };
+    const start = { path: '', depth: 0, previous, ancestors: new Set([this.document]) };
     const { schema, keywords, position } = this.open(this.document, start);
     for (const keyword of ['type', 'x-kubernetes-embedded-resource']) keywords.take(keyword);
     for (const rule of listAt(keywords.take('x-kubernetes-validations'))) {
@@ -68,12 +72,12 @@ export class FieldConverter {
     return { schema, fields };
   }
 
-  private open(input: unknown, { path, depth, ancestors }: Position) {
+  private open(input: unknown, { path, depth, ancestors, previous }: Position) {
     const report: ReportLoss = (reason, detail) =>
       void this.losses.push({ reason, path, ...(detail !== undefined && { detail }) });
     const followed = new Set<unknown>();
     const schema = this.resolver.resolve(input, { ancestors, followed, report });
-    const position = { path, depth, ancestors: new Set([...ancestors, ...followed]) };
+    const position = { path, depth, previous, ancestors: new Set([...ancestors, ...followed]) };
     return { schema, keywords: new Keywords(schema, report), position };
   }
 
@@ -125,6 +129,8 @@ export class FieldConverter {
     }
     if (types.length > 1) return unchecked(keywords, 'it has several types', types.join(' or '));
     const [type] = types;
+    if (at.previous?.type === 'json' && type !== undefined)
+      return unchecked(keywords, 'it is json in the previous declaration');
     switch (type) {
       case undefined:
         return { type: 'json' };
@@ -137,7 +143,7 @@ export class FieldConverter {
         return { type };
       case 'array':
       case 'object':
-        if (at.depth >= this.depthMax) {
+        if (at.depth >= this.depthMax && at.previous === undefined) {
           return unchecked(keywords, 'the declaration would be too deep or too large');
         }
         return type === 'array' ? this.list(keywords, at) : this.object(keywords, at, keepsUnknown);
@@ -161,7 +167,7 @@ export class FieldConverter {
       type: 'list',
       ...(min > 0 && { min }),
       max: takeSize(keywords, 'maxItems'),
-      of: this.field(items, inside(at, `${at.path}[]`), null),
+      of: this.field(items, inside(at, `${at.path}[]`, at.previous?.of), null),
     };
   }
 
@@ -169,6 +175,10 @@ export class FieldConverter {
     const count = Object.keys(objectAt(keywords.peek('properties'))).length;
     if (keywords.peek('x-kubernetes-embedded-resource') === true) {
       return unchecked(keywords, 'it is an embedded resource');
+    }
+    if (count > 0 && at.previous?.type === 'map' && at.previous.of?.type === 'json') {
+      unchecked(keywords, 'it is a map of json in the previous declaration');
+      return { type: 'map', max: DECLARATION_LIMITS.listMax, of: { type: 'json' } };
     }
     if (count > DECLARATION_LIMITS.objectFieldsMax) {
       return unchecked(keywords, 'it has too many properties', String(count));
@@ -184,7 +194,7 @@ export class FieldConverter {
     return {
       type: 'map',
       max: takeSize(keywords, 'maxProperties'),
-      of: this.field({ anyOf: schemas }, inside(at, `${at.path}.*`), null),
+      of: this.field({ anyOf: schemas }, inside(at, `${at.path}.*`, at.previous?.of), null),
     };
   }
 
@@ -214,13 +224,22 @@ export class FieldConverter {
           detail,
         });
       }
-      fields[name] = this.field(schema, inside(at, path), required.includes(property));
+      fields[name] = this.field(
+        schema,
+        inside(at, path, at.previous?.fields?.[name]),
+        required.includes(property),
+      );
     }
     return fields;
   }
 }
 
-const inside = (at: Position, path: string): Position => ({ ...at, path, depth: at.depth + 1 });
+const inside = (at: Position, path: string, previous: DraftField | undefined): Position => ({
+  ...at,
+  path,
+  previous,
+  depth: at.depth + 1,
+});
 
 /** Returns true if a value contains a number that may have been rounded when the file was read. */
 const hasInexactNumber = (value: unknown): boolean =>
@@ -251,7 +270,11 @@ function takeSize(keywords: Keywords, keyword: string): number {
 const nameStemMax = { topLevel: 22, nested: 55 };
 
 /** Returns the property's name if a field may have it, and otherwise a similar, unused name. */
-function fieldNameFor(property: string, isTopLevel: boolean, taken: ReadonlySet<string>): string {
+export function fieldNameFor(
+  property: string,
+  isTopLevel: boolean,
+  taken: ReadonlySet<string>,
+): string {
   if (isFieldNameAllowed(property, isTopLevel)) return property;
   const stem = property
     .normalize('NFKD')

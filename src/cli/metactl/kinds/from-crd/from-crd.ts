@@ -6,6 +6,7 @@ import { offlineSubcommand } from '../../action.js';
 import { booleanFlag, stringFlag, stringListFlag, type FlagValues } from '../../flags.js';
 import { formatDeclaration } from '../declaration-text.js';
 import { convertSchemas } from './convert.js';
+import type { DraftKind } from './draft.js';
 import { reportLines } from './report.js';
 import { objectAt } from './schema-resolver.js';
 import {
@@ -24,6 +25,10 @@ const FLAGS = {
   kind: stringFlag('<name>', 'name of the kind (default: derived from the schema)'),
   key: stringListFlag('<fields...>', 'top-level fields that identify a record (default: name)'),
   index: stringListFlag('<paths...>', 'also index these fields, such as status.notAfter'),
+  previous: stringFlag(
+    '<file>',
+    'the applied declarations, whose fields keep their types in this version',
+  ),
   reconciled: booleanFlag('declare the kind as reconciled, so that apply keeps the stored status'),
 };
 
@@ -37,7 +42,8 @@ export const convertCrd = offlineSubcommand(FLAGS, (printer, flags, path) => {
   if (flags.kind !== undefined && sources.length > 1) {
     throw new UsageError(`--kind needs one schema, but ${path} has ${sources.length}; use --only`);
   }
-  const conversions = convertSchemas(sources, flags);
+  const previous = flags.previous === undefined ? undefined : declarationsIn(flags.previous);
+  const conversions = convertSchemas(sources, { ...flags, previous });
   const declarations = conversions.map(({ declaration }) => declaration);
   const text =
     printer.format === 'json'
@@ -60,6 +66,12 @@ function documentsIn(path: string): readonly unknown[] {
   } catch (error) {
     throw new UsageError(`${path}: ${(error as Error).message}`);
   }
+}
+
+function declarationsIn(path: string): DraftKind[] {
+  const declarations = documentsIn(path).filter((one) => 'key' in objectAt(one));
+  if (declarations.length > 0) return declarations as DraftKind[];
+  throw new UsageError(`--previous ${path}: the file contains no kind declaration`);
 }
 
 function sourcesIn(

@@ -1,0 +1,27 @@
+export type RecordData = Readonly<Record<string, unknown>>;
+
+/** A record as a file describes it. */
+export interface RecordDocument {
+  readonly kind: string;
+  /** Set only for a Kubernetes manifest: the name that its kind has if `kind` was taken. */
+  readonly qualifiedKind?: string;
+  readonly namespace?: string;
+  readonly id?: string;
+  /** The version on which the document is based. */
+  readonly version?: number;
+  readonly data: RecordData;
+  /** Returns the file, line and column of the property at a path such as `data.rules.2.host`. */
+  readonly locate: (path: string) => string;
+  /** Translates such a path, if the file has another form than a record. */
+  readonly pathInFile?: (path: string) => string;
+}
+
+/** An error in a document, at the property that `path` names. */
+export class DocumentError extends Error {
+  constructor(
+    readonly path: string,
+    reason: string,
+  ) {
+    super(reason);
+  }
+}
