@@ -17,6 +17,7 @@ const SOURCES = [
   'migrations',
   'tools',
   'benchmark',
+  'examples/control-plane/src',
   'test/cluster',
   'test/run',
   'test/reference',

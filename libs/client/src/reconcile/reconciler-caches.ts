@@ -1,4 +1,6 @@
 import type { RecordBody } from '@metad/contract';
+import { isObject } from '@metad/foundation';
+import { fullIdOf, kindOf } from '../compat/record-identity.js';
 import type { KindName } from '../kinds/any-kind.js';
 import type { MetadClient } from '../metad-client.js';
 import type { CacheOptions, RecordCache } from '../watch/record-cache.js';
@@ -23,7 +25,7 @@ export class ReconcilerCaches {
 
   constructor(
     client: MetadClient,
-    reconciledKind: string,
+    private readonly reconciledKind: string,
     { watches = [], indexes }: ReconcilerOptions,
     private readonly listener: CacheListener,
   ) {
@@ -86,7 +88,8 @@ export class ReconcilerCaches {
     try {
       const ids: unknown = watch.map(record, before, this.reconciled);
       if (typeof ids !== 'object' || ids === null || !(Symbol.iterator in ids)) throw invalid();
-      for (const id of ids as Iterable<unknown>) {
+      for (const item of ids as Iterable<RecordBody | string>) {
+        const id = isObject(item) && kindOf(item) === this.reconciledKind ? fullIdOf(item) : item;
         if (typeof id !== 'string') throw invalid();
         this.listener.onMapped(id);
       }

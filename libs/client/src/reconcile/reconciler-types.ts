@@ -42,14 +42,14 @@ export interface ReconcilerWatch<
   /** Secondary indexes of the watched kind's cache. */
   readonly indexes?: CacheOptions<RecordFor<Watched, K>>['indexes'];
   /**
-   * Returns the ids of the records to queue. `record` is null after a deletion, `before` is null
+   * Returns the records to queue, or their ids. `record` is null after a deletion, `before` is null
    * after a creation, and `cache` holds the reconciled kind.
    */
   readonly map: (
     record: RecordFor<Watched, K> | null,
     before: RecordFor<Watched, K> | null,
     cache: ReconcilerCache<Kind, K>,
-  ) => Iterable<string> & object;
+  ) => Iterable<string | RecordFor<Kind, K>> & object;
 }
 
 export interface ReconcilerOptions<
