@@ -23,7 +23,7 @@ import { databaseUrl, namespace, servers } from './settings.js';
     MetadataEventsModule.forRootAsync({
       inject: [DataSource],
       useFactory: (dataSource: DataSource) => ({
-        name: 'history',
+        name: 'placements',
         checkpoints: new TypeOrmCheckpointStore(dataSource),
       }),
     }),

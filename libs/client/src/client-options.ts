@@ -1,3 +1,4 @@
+import type { JobReply } from '@metad/contract';
 import type {
   CommandMeta,
   CommandWarning,
@@ -117,6 +118,13 @@ export interface QueryOptions {
   readonly cursor?: string;
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
+}
+
+export interface WaitForJobOptions {
+  /** Ends the wait. The job continues. */
+  readonly signal?: AbortSignal | undefined;
+  /** Receives the job's status each time that it is read. */
+  readonly onProgress?: ((job: JobReply) => void) | undefined;
 }
 
 export interface AdminOptions {

@@ -20,6 +20,7 @@ export type {
   CommandOptions,
   QueryOptions,
   UpdateOptions,
+  WaitForJobOptions,
 } from './client-options.js';
 export type {
   NatsOptions,

@@ -406,3 +406,53 @@ describe('a session', () => {
     expect(seen.concat(cursors)).toEqual([1, 2, 3, undefined, 'c1']);
   });
 });
+
+describe('waitForJob', () => {
+  const job = (state, rest = {}) => ({
+    node: 'n2',
+    kind: 'rebuild',
+    projection: 'tenant',
+    state,
+    ...rest,
+  });
+
+  /** Only n2 knows the job, and answers from the script. Returns the result or the error. */
+  async function wait(script: (object | null)[], options = {}) {
+    const admin = 'metad.v1.admin';
+    broker.answer(`${admin}._any.member.list`, () => ({ items: [{ node: 'n1' }, { node: 'n2' }] }));
+    for (const node of ['_any', 'n1'])
+      broker.answer(`${admin}.${node}.job.show`, () => refusal('NOT_FOUND'));
+    broker.answer(`${admin}.n2.job.show`, () => script.shift() ?? null);
+    const result = (await clientWith()).waitForJob('j', options).catch((error) => error);
+    await clock.advance(100_000);
+    return result;
+  }
+
+  it.each(['done', 'ready'])('follows a job across an outage until it is %s', async (end) => {
+    const states: string[] = [];
+    const script = [job('running'), null, refusal('RESTORING'), job('paused'), job(end)];
+    expect(await wait(script, { onProgress: ({ state }) => states.push(state) })).toEqual(job(end));
+    expect(states).toEqual(['running', 'paused', end]);
+  });
+
+  it.each([
+    [
+      job('failed', { reason: 'rows differ' }),
+      { message: 'job j (rebuild tenant) failed: rows differ' },
+    ],
+    [job('cancelled'), { cause: job('cancelled') }],
+    [refusal('NOT_FOUND'), { code: 'NOT_FOUND' }],
+    [null, { code: 'OUTCOME_UNKNOWN' }],
+  ])('throws after the reply %j', async (reply, error) => {
+    expect(await wait([reply])).toMatchObject(error);
+  });
+
+  it('ends when its signal aborts', async () => {
+    const controller = new AbortController();
+    const options = {
+      signal: controller.signal,
+      onProgress: () => controller.abort(new Error('enough')),
+    };
+    expect(await wait([job('running'), job('done')], options)).toMatchObject({ message: 'enough' });
+  });
+});

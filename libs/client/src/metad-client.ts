@@ -4,6 +4,7 @@ import {
   requireValidName,
   type QueryReply,
   type AdminOperations,
+  type JobReply,
 } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
@@ -11,6 +12,7 @@ import { noReplyError, type SerializedRequest } from './call/call.js';
 import type { ClientStatistics } from './call/call-statistics.js';
 import { SessionPositions } from './call/session-positions.js';
 import { uuidV7 } from './call/uuid-v7.js';
+import { waitForJob } from './call/wait-for-job.js';
 import { ClientCore, timeoutMsDefault } from './client-core.js';
 import type {
   ClientOptions,
@@ -18,6 +20,7 @@ import type {
   QueryOptions,
   UpdateOptions,
   AdminOptions,
+  WaitForJobOptions,
 } from './client-options.js';
 import { addQueryReplyGetters, addRecordGetters } from './compat/record-getters.js';
 import { withComparisonHint } from './compat/comparison-hint.js';
@@ -444,6 +447,14 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     const reply = readReply(outcome.message.data);
     if (reply instanceof MetadError) throw reply;
     return reply;
+  }
+
+  /**
+   * Returns a job, such as a rebuild, once it is done or ready to be activated. If the job fails or
+   * is cancelled, throws an error whose `cause` is the job. Outages of up to a minute are tolerated.
+   */
+  waitForJob(jobId: string, options: WaitForJobOptions = {}): Promise<JobReply> {
+    return waitForJob(this, this.core.clock, jobId, options);
   }
 
   /**

@@ -67,6 +67,7 @@ const backoffDefault = { baseMs: 100, capMs: 10_000 };
 const logEndWaitMsMax = 5_000;
 /** Number of times that `rebuild` tries to replace a checkpoint that keeps moving. */
 const rebuildAttemptsMax = 100;
+const rebuildPollMs = 100;
 
 type Messages = AsyncIterator<WatchMessage, unknown>;
 
@@ -117,11 +118,9 @@ export class EventSubscription {
   async status(): Promise<EventSubscriptionStatus> {
     const end = await this.readLogEnd().catch(() => null);
     const stored = await this.options.checkpoints.load(this.options.name);
-    const isCurrent = stored === this.saved;
-    const checkpoint = parseCheckpoint(stored);
-    const position = (isCurrent ? this.skippedTo : null) ?? checkpoint.position;
+    const { state, position } = this.progressOf(stored);
     const lag = position === null || end === null ? null : countEntriesBetween(position, end);
-    return { state: checkpoint.state, position, lag, lastError: this.lastError };
+    return { state, position, lag, lastError: this.lastError };
   }
 
   async rebuild(): Promise<void> {
@@ -143,6 +142,25 @@ export class EventSubscription {
     };
     await (checkpoints.transaction?.(request) ?? request());
     this.attempt.abort();
+  }
+
+  /** Polls the stored checkpoint, because another instance may perform the rebuild. */
+  async rebuildAndWait(signal: AbortSignal | undefined): Promise<void> {
+    const { name, checkpoints } = this.options;
+    // A subscription that was behind is `following` before it has replayed the whole log.
+    const end = await this.readLogEnd();
+    await this.rebuild();
+    while (!this.isEnding) {
+      const { state, position } = this.progressOf(await checkpoints.load(name));
+      if (state === 'following' && position !== null && !countEntriesBetween(position, end)) return;
+      await after(rebuildPollMs, undefined, { signal });
+    }
+    throw new Error(`subscription ${name} stopped during its rebuild`);
+  }
+
+  private progressOf(stored: string | null): Pick<Checkpoint, 'state' | 'position'> {
+    const { state, position } = parseCheckpoint(stored);
+    return { state, position: (stored === this.saved ? this.skippedTo : null) ?? position };
   }
 
   private get handlesHistoryLost(): boolean {

@@ -16,9 +16,14 @@ export class EventSubscriptions {
   /**
    * Makes the subscription deliver `HistoryLost`, followed by all past events or, with
    * `from: 'snapshot'`, by all records. Resolves when the request is stored in the checkpoint. Any
-   * instance may then perform the rebuild, and `status` reports its progress.
+   * instance may then perform the rebuild, and `status` reports its progress. With `wait`, resolves
+   * only when the rebuild is complete; `signal` ends that wait.
    */
-  async rebuild(name: string): Promise<void> {
-    await this.subscriptionRegistry.find(name).rebuild();
+  async rebuild(
+    name: string,
+    options: { readonly wait?: boolean; readonly signal?: AbortSignal } = {},
+  ): Promise<void> {
+    const subscription = this.subscriptionRegistry.find(name);
+    await (options.wait ? subscription.rebuildAndWait(options.signal) : subscription.rebuild());
   }
 }

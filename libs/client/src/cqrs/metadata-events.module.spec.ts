@@ -234,6 +234,22 @@ describe('EventSubscriptions', () => {
     expect(rows).toEqual(['REBUILD', 'row', 'row']);
   });
 
+  it('waits until a rebuild has replayed the log, or until the signal aborts', async () => {
+    let isBroken = true;
+    const Handler = handlerOf(ResourceAssigned, () => {
+      if (isBroken) throw new Error('broken');
+      rows.push('row');
+    });
+    const subscriptions = await start([subscription('a')], [Handler, Reset]);
+    await caughtUp(subscriptions);
+    await assign('1', '2');
+    const signal = AbortSignal.timeout(250);
+    await expect(subscriptions.rebuild('a', { wait: true, signal })).rejects.toThrow('aborted');
+    isBroken = false;
+    await subscriptions.rebuild('a', { wait: true });
+    expect(rows).toEqual(['REBUILD', 'row', 'row']);
+  });
+
   it('rejects an unknown name, and a rebuild that could not discard the old state', async () => {
     const subscriptions = await start([subscription('a')]);
     await expect(subscriptions.status('b')).rejects.toThrow('no subscription is named b');

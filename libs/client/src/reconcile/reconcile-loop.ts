@@ -28,6 +28,8 @@ const retryMsMin = 100;
 const retryMsMax = 300_000;
 /** The longest delay before a finalization that waits for the record's children is repeated. */
 const childrenRetryMsMax = 30_000;
+/** Losing a race with another writer is normal, and is reported only after this many failures. */
+const quietRacesMax = 3;
 /** Calls that do no I/O would otherwise keep the event loop from renewing the leadership. */
 const callsPerTurnMax = 64;
 
@@ -170,6 +172,8 @@ export class ReconcileLoop {
     const record = this.find(id);
     const isOwnWrite = record !== null && resultWriter.hasWritten(id, record);
     resultWriter.observe(id, record);
+    const wasMissed = !resultWriter.isAheadOfCache(id) && this.caches.lookupTracker.end(id, record);
+    if (wasMissed) deferred.set(id, 'changed');
     if (record === null) {
       for (const collection of [workQueue, delayQueue, deferred, failing]) collection.delete(id);
     } else if (!isOwnWrite && this.findUnchanged(id, before) === null) {
@@ -197,6 +201,7 @@ export class ReconcileLoop {
   private async process(id: string, priority: Priority): Promise<void> {
     const record = this.find(id) as RecordBody;
     this.running.add(id);
+    this.caches.lookupTracker.begin(id, record);
     try {
       const result = await (this.resultWriter.hasUnsent(id)
         ? this.repeatWrites(id)
@@ -250,6 +255,8 @@ export class ReconcileLoop {
     const failures = (this.failing.get(id)?.failures ?? 0) + 1;
     const failure = { id, error: toError(thrown), failures };
     this.failing.set(id, failure);
+    const hasLostRace = isConflict(thrown) || isRuleViolation(thrown, 'capacity');
+    if (hasLostRace && failures <= quietRacesMax) return;
     if (!this.waitsForChildren(failure)) this.definition.report(failure.error, id);
   }
 

@@ -357,10 +357,48 @@ describe('watches', () => {
     expect(seen.slice(2)).toEqual([1, 2, 3, undefined]);
   });
 
+  it.each([
+    ['during the call', 'full', ['a', 'a']],
+    ['before the cache shows the status', 'full', ['a', 'a']],
+    ['during the call', 'other', ['a']],
+  ])(
+    'that look up an index %s, with the result %s, cause the calls %j',
+    async (when, reason, calls) => {
+      const { open, wait } = gate({ status: { reason } });
+      const worker = await start({
+        indexes: { reason: ({ data }) => data.status?.reason },
+        watches: [{ kind: 'machine', map: (_, __, cache) => cache.by('reason', 'full') }],
+        reconcile: wait,
+      });
+      if (when === 'during the call') await touchMachine(1).then(settle);
+      worker.heldChanges = [];
+      open();
+      await settle();
+      if (when !== 'during the call') {
+        await touchMachine(1).then(settle);
+        worker.heldChanges.pop()!();
+        await settle();
+      }
+      worker.releaseChanges();
+      await worker.idle();
+      expect(worker.calls).toEqual(calls);
+    },
+  );
+
+  it('queue the records that a map returns, but not those of another kind', async () => {
+    const map = (machine, _, cache) => [...cache.all(), machine];
+    const worker = await start({ watches: [{ kind: 'machine', map }] });
+    await touchMachine(1).then(worker.idle);
+    expect(worker.calls).toEqual(['a', 'a']);
+    expect(worker.errors).toHaveLength(1);
+  });
+
   it('keep working beside a map that fails', async () => {
     const worker = await start({ watches: [{ kind: 'machine', map: () => 'a' }, ...wakesA] });
     await touchMachine(1).then(worker.idle);
-    expect(worker.errors).toEqual(['undefined: the map of machine must return an array of ids']);
+    expect(worker.errors).toEqual([
+      'undefined: the map of machine must return an array of ids or of workload records',
+    ]);
     expect(worker.calls).toEqual(['a', 'a']);
   });
 });
@@ -486,6 +524,16 @@ describe('a deletion', () => {
 });
 
 describe('an error', () => {
+  it.each([
+    new MetadError('PRECONDITION_FAILED', 'lost'),
+    new MetadError('RULE_VIOLATED', 'lost', { rule: 'capacity' }),
+  ])('of a lost race is reported from the fourth failure on: $code', async (error) => {
+    const worker = await start({ reconcile: () => Promise.reject(error) });
+    expect(worker.status().failing).toMatchObject([{ id: 'a', failures: 1 }]);
+    while (worker.calls.length < 4) await clock.advance(100);
+    expect(worker.errors).toEqual(['a: lost']);
+  });
+
   it('delays only its record, from 100 ms to five minutes, until the record changes', async () => {
     const times: number[] = [];
     const reconcile = ({ data }) => (data.cpu === 1 ? (times.push(clock.now()), fail()) : {});

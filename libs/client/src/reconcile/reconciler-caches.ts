@@ -5,9 +5,17 @@ import type { KindName } from '../kinds/any-kind.js';
 import type { MetadClient } from '../metad-client.js';
 import type { CacheOptions, RecordCache } from '../watch/record-cache.js';
 import { nameOfKind } from './check-reconciler.js';
-import type { KindReference, ReconcilerOptions, ReconcilerWatch } from './reconciler-types.js';
+import { LookupTracker } from './lookup-tracker.js';
+import type {
+  KindReference,
+  ReconcilerCache,
+  ReconcilerOptions,
+  ReconcilerWatch,
+} from './reconciler-types.js';
 
 type Changed = RecordBody | null;
+
+const indexEntry = (index: string, value: string): string => JSON.stringify([index, value]);
 
 interface CacheListener {
   /** Called when a record of the reconciled kind has changed. */
@@ -20,6 +28,10 @@ interface CacheListener {
 /** The caches of the reconciled kind and of the watched kinds, one for each kind. */
 export class ReconcilerCaches {
   readonly reconciled: RecordCache<RecordBody>;
+  readonly lookupTracker = new LookupTracker((record) => this.indexEntriesOf(record));
+  /** The cache of the reconciled kind as a `map` receives it. */
+  private readonly tracked: ReconcilerCache;
+  private readonly reconciledIndexes: ReconcilerOptions['indexes'];
   private readonly byKind = new Map<string, RecordCache<RecordBody>>();
   private isReporting = false;
 
@@ -42,10 +54,22 @@ export class ReconcilerCaches {
         },
         onError: (error) => listener.onError(error),
       };
+      if (kind === reconciledKind) this.reconciledIndexes = options.indexes;
       const cache: unknown = client.cache(kind as KindName, options);
       this.byKind.set(kind, cache as RecordCache<RecordBody>);
     }
-    this.reconciled = this.get(reconciledKind);
+    const reconciled = (this.reconciled = this.get(reconciledKind));
+    this.tracked = {
+      get: (id, namespace) => reconciled.get(id, namespace),
+      all: () => reconciled.all(),
+      by: (index, value) => {
+        this.lookupTracker.add(indexEntry(index, value));
+        return reconciled.by(index, value);
+      },
+      get size() {
+        return reconciled.size;
+      },
+    };
   }
 
   /** True while every cache is loaded and receives changes. */
@@ -82,11 +106,24 @@ export class ReconcilerCaches {
     return [...this.byKind.values()];
   }
 
+  private indexEntriesOf(record: RecordBody): string[] {
+    return Object.entries(this.reconciledIndexes ?? {}).flatMap(([index, valuesOf]) => {
+      try {
+        return [valuesOf(record) ?? []].flat().map((value) => indexEntry(index, value));
+      } catch {
+        // The cache has reported this error.
+        return [];
+      }
+    });
+  }
+
   private map(watch: ReconcilerWatch, record: Changed, before: Changed): void {
     const invalid = (): Error =>
-      new TypeError(`the map of ${nameOfKind(watch.kind)} must return an array of ids`);
+      new TypeError(
+        `the map of ${nameOfKind(watch.kind)} must return an array of ids or of ${this.reconciledKind} records`,
+      );
     try {
-      const ids: unknown = watch.map(record, before, this.reconciled);
+      const ids: unknown = watch.map(record, before, this.tracked);
       if (typeof ids !== 'object' || ids === null || !(Symbol.iterator in ids)) throw invalid();
       for (const item of ids as Iterable<RecordBody | string>) {
         const id = isObject(item) && kindOf(item) === this.reconciledKind ? fullIdOf(item) : item;

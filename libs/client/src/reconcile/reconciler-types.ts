@@ -78,7 +78,7 @@ export interface ReconcilerOptions<
   // Without the empty tuple, TypeScript 5.1 does not infer the kind of each watch.
   readonly watches?:
     readonly [] | { readonly [At in keyof Watched]: ReconcilerWatch<Kind, Watched[At], K> };
-  /** Receives every error, and the id of its record if it has one. Default: a process warning. */
+  /** Receives errors, each with the id of its record if it has one. Default: a process warning. */
   readonly onError?: ((error: Error, id?: string) => void) | undefined;
 }
 
