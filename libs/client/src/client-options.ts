@@ -1,7 +1,7 @@
-import type { JobReply } from '@metad/contract';
 import type {
   CommandMeta,
   CommandWarning,
+  JobReply,
   LockWait,
   ReadConsistencyLevel,
   CommandPrecondition,

@@ -204,6 +204,15 @@ describe('leadership', () => {
 });
 
 describe('the queue', () => {
+  it('takes turns between the values of the first key field', async () => {
+    await put('b');
+    for (const [name, disk] of ['a1', 'a2', 'a3', 'b1', 'b2', 'b3'])
+      await user.command('PutDisk', { name, disk });
+    const worker = await start({ kind: 'disk', concurrency: 1 });
+    await worker.idle();
+    expect(worker.calls.map(([name]) => name).join('')).toMatch(/^(ababab|bababa)$/);
+  });
+
   it('takes a record when its generation changes, and not when its status does', async () => {
     let count = 0;
     const worker = await start({ reconcile: () => ({ status: { address: `${++count}` } }) });
