@@ -42,14 +42,14 @@ export interface ReconcilerWatch<
   /** Secondary indexes of the watched kind's cache. */
   readonly indexes?: CacheOptions<RecordFor<Watched, K>>['indexes'];
   /**
-   * Returns the ids of the records to queue. `record` is null after a deletion, `before` is null
+   * Returns the records to queue, or their ids. `record` is null after a deletion, `before` is null
    * after a creation, and `cache` holds the reconciled kind.
    */
   readonly map: (
     record: RecordFor<Watched, K> | null,
     before: RecordFor<Watched, K> | null,
     cache: ReconcilerCache<Kind, K>,
-  ) => Iterable<string> & object;
+  ) => Iterable<string | RecordFor<Kind, K>> & object;
 }
 
 export interface ReconcilerOptions<
@@ -78,7 +78,7 @@ export interface ReconcilerOptions<
   // Without the empty tuple, TypeScript 5.1 does not infer the kind of each watch.
   readonly watches?:
     readonly [] | { readonly [At in keyof Watched]: ReconcilerWatch<Kind, Watched[At], K> };
-  /** Receives every error, and the id of its record if it has one. Default: a process warning. */
+  /** Receives errors, each with the id of its record if it has one. Default: a process warning. */
   readonly onError?: ((error: Error, id?: string) => void) | undefined;
 }
 
