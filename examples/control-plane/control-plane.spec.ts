@@ -115,9 +115,6 @@ describe('the tutorial', () => {
       services.push(new ProcessUnderTest(join(folder, `dist/${name}.js`), [], { ...env, PORT }));
     }
     for (const service of services) await service.says(/successfully started/);
-    await eventually('the subscription has begun', async () => {
-      return (await cluster.rows('n1', 'SELECT FROM public.metad_checkpoint')).length > 0;
-    });
     await follow('Try it');
     expect(await rows('vm')).toEqual([
       { workload: 'acme/db', machine: null },

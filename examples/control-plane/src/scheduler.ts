@@ -52,7 +52,10 @@ export class Scheduler {
     if (!from || machines.get(from)?.data.draining) {
       const fitting = [...machines.all()].filter((machine) => fits(workload, machine));
       to = fitting[Math.floor(Math.random() * fitting.length)]?.id;
-      if (to) await this.metad.transaction([context.unchanged, ...this.steps(workload, from, to)]);
+      if (to) {
+        const steps = [context.unchanged, ...this.steps(workload, from, to)];
+        await this.metad.transaction(steps, { brief: true });
+      }
     }
     const machine = to ?? from;
     if (machine) await this.cloud.provision(workload.id, machine, context.fence);

@@ -24,6 +24,7 @@ import { databaseUrl, namespace, servers } from './settings.js';
       inject: [DataSource],
       useFactory: (dataSource: DataSource) => ({
         name: 'placements',
+        from: 'start',
         checkpoints: new TypeOrmCheckpointStore(dataSource),
       }),
     }),

@@ -24,9 +24,10 @@ export interface EventSubscriptionOptions {
   readonly checkpoints: CheckpointStore;
   /**
    * Where a subscription without a checkpoint starts: `now` (the default) delivers only new events,
-   * and `snapshot` first delivers a `RecordFound` for each existing record.
+   * `start` first replays the past events as a rebuild does, and `snapshot` first delivers a
+   * `RecordFound` for each existing record.
    */
-  readonly from?: 'now' | 'snapshot';
+  readonly from?: 'now' | 'start' | 'snapshot';
   /**
    * Handler and saga classes that belong to this subscription. A class that no subscription names
    * belongs to the subscriptions that its own module imports, or else to all.
@@ -198,6 +199,11 @@ export class EventSubscription {
     if (stored !== this.saved) this.hasSaved(stored);
     const { state, position, replayEnd } = parseCheckpoint(stored);
     if (position !== null) return this.follow(position);
+    if (state === 'starting' && from === 'start') {
+      const end = await this.readLogEnd();
+      await this.save(formatCheckpoint(startOfLog(end), end));
+      return this.follow(startOfLog(end));
+    }
     if (state === 'starting') return this.follow(from);
     if (state === 'loading') {
       // An instance that is still loading replaces its marker in this time.

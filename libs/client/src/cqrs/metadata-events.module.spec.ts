@@ -170,6 +170,16 @@ it('gives a saga each event once, with two instances, subscriptions and buses, a
   expect(rows).toEqual(['REBUILD', 'row']);
 });
 
+it('delivers the earlier events once to a subscription from the start', async () => {
+  await assign('1', '2');
+  const options = { checkpoints: new AtomicStore(), from: 'start' } as const;
+  const instance = () => start([subscription('a', options)], [writes('row')]);
+  const [subscriptions] = await Promise.all([instance(), instance()]);
+  await assign('3');
+  await caughtUp(subscriptions);
+  expect(rows).toEqual(['row', 'row', 'row']);
+});
+
 describe('a snapshot', () => {
   const records = ['t/1', 't/2', 't/3'];
   beforeEach(() => assign('1', '2', '3'));
