@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { capacity } from './control-plane/capacity.js';
+import { example } from './control-plane/example.js';
 import { reconciler } from './control-plane/reconciler.js';
 import { baseline } from './measures/baseline.js';
 import { measureMetadAlone } from './measures/commands.js';
@@ -51,6 +52,7 @@ const usage = `usage: npm run bench -- <what> [options]
   own-kind                a dynamic kind compared with a built-in kind
   capacity                reservations compared with plain puts, under many parents and under one
   reconciler              the delay of a reconciler's calls, its initial pass and its restart
+  example [folder]        the example control plane on a trace, beside PostgreSQL, and under kills
   transactions            transactions over two partitions, compared with writes and with etcd's Txn
   backup                  throughput during a backup of a million records, and the restore time
   retention               disk use over ten retention periods
@@ -101,6 +103,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   capacity,
   reconciler,
   transactions,
+  example,
   backup,
   retention,
   trimming,

@@ -58,7 +58,7 @@ export async function transactions(options: VersusOptions): Promise<FigureReport
 }
 
 /** The two records of every pair are in different partitions. */
-function planLoads(partitions: number): Loads {
+export function planLoads(partitions: number): Loads {
   const all = Array.from({ length: records }, (_, record) => record);
   const owners = all.map((record) => partitionOfRecord(record, partitions));
   const disjoint: RecordPair[] = [];

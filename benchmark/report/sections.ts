@@ -176,6 +176,30 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'example',
+    argument: 'FOLDER',
+    title: 'The example control plane',
+    method:
+      'Two instances of the [example](tutorial.md) run on three nodes with tables. The folder holds ' +
+      "`openb_nodes.csv` and `openb_pods.csv` of Alibaba's `cluster-trace-gpu-v2023` (Weng et al., " +
+      '"Beware of Fragmentation", USENIX ATC 2023): 1,523 machines and 8,152 tasks, which are spread ' +
+      'over 100 tenants. Without a folder, the trace is generated.\n\n' +
+      'For the rates, all workloads exist before the scheduler starts. A placement is a lookup, a ' +
+      'transaction over three partition keys, a row at the provider, a status, and a row in the ' +
+      "application's read model. The PostgreSQL version has a synchronous standby and takes three " +
+      'commits. It keeps no history of its rows, and has no election or watch. Each rate is one run.\n\n' +
+      'A second run creates and deletes the workloads in the order of the trace, while an instance and ' +
+      'a node are killed. It fails unless SQL then shows no overcommitted machine, and reservations, ' +
+      'resources, statuses and provisioned items match one to one.',
+    figures: [
+      ['metad', 'Placements, metad', 'per second'],
+      ['quarter 1', 'In the first quarter', 'per second'],
+      ['quarter 4', 'In the last quarter', 'per second'],
+      ['relative rate', "Relative to the same cluster's two-partition transactions", ''],
+      ['PostgreSQL', 'Placements, PostgreSQL', 'per second'],
+    ],
+  },
+  {
     what: 'look-ups',
     title: 'Lookups by key',
     method:

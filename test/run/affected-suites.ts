@@ -45,6 +45,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'test/operators/': /operators/,
   'test/system/releases/transaction-upgrade': /upgrade/,
   'tools/dev-cluster/': /launcher|cli-postgres|pglite|broker\.|first-start/,
+  'tools/demo/': /control-plane-trace/,
   'tools/packages/': /installed|client-package|publish/,
   'package.json': /installed|cli-prepare/,
   'deploy/': /topology|permissions|observability|publish/,

@@ -24,7 +24,19 @@ const metactl = executableCommand('metactl');
 /** Path of the built server program. Tests substitute another program. */
 const nodeProgram = fileURLToPath(new URL('../../../src/main.js', import.meta.url));
 
+interface RunningApplication {
+  /** Shell commands that the user can try. */
+  readonly suggestions: readonly string[];
+  stop(): Promise<void>;
+}
+
+export type StartApplication = (
+  addresses: BrokerAndDatabase,
+  dataDir: string,
+) => Promise<RunningApplication>;
+
 export class Launcher {
+  private application: Promise<RunningApplication> | undefined;
   private readonly cluster: LocalCluster;
   private bringingUp: Promise<BrokerAndDatabase> | null = null;
   private release: () => Promise<void> = async () => undefined;
@@ -34,6 +46,7 @@ export class Launcher {
     private readonly options: LaunchOptions,
     private readonly env: NodeJS.ProcessEnv,
     private readonly terminal: Terminal,
+    private readonly startApplication?: StartApplication,
   ) {
     this.cluster = new LocalCluster(options, {
       onLine: (node, line) => terminal.line(node, line),
@@ -63,7 +76,10 @@ export class Launcher {
     await this.cluster.start(program, infrastructure, this.env);
     const expected = isNew ? this.options.partitions : null;
     const partitions = await this.untilReady(infrastructure, expected);
-    if (!this.cluster.isStopping) this.announce(partitions, infrastructure);
+    if (this.cluster.isStopping) return;
+    this.application = this.startApplication?.(infrastructure, this.options.dataDir);
+    const application = await this.application;
+    if (!this.cluster.isStopping) this.announce(partitions, infrastructure, application);
   }
 
   /** Drains and stops everything that was started. Idempotent. */
@@ -78,6 +94,7 @@ export class Launcher {
   }
 
   private async stopAll(): Promise<void> {
+    if (this.application) await (await this.application.catch(() => null))?.stop();
     await this.cluster.stop();
     // If the broker or database is still starting, wait for it so that it can be stopped.
     const infrastructure = await this.bringingUp?.catch(() => null);
@@ -118,7 +135,11 @@ export class Launcher {
     }
   }
 
-  private announce(partitions: number, { natsUrl, databaseUrl }: BrokerAndDatabase): void {
+  private announce(
+    partitions: number,
+    { natsUrl, databaseUrl }: BrokerAndDatabase,
+    application?: RunningApplication,
+  ): void {
     const nodes = this.cluster.names;
     const addresses = nodes.map((node) => this.cluster.httpAddress(node));
     const shownUrl = maskedUrl(natsUrl);
@@ -133,11 +154,14 @@ export class Launcher {
       `  ${metactl} projection rebuild resource --node ${nodes.at(-1) ?? first}`,
     ];
     const assign = '--set tenantId=acme resourceId=db-1 node=node-a';
+    const suggestions = application?.suggestions ?? [
+      `${metactl} cmd AssignResource -n prod ${assign}`,
+    ];
     this.terminal.result(
       [
         '',
         `Try, in another terminal${isDefault ? '' : ` (after: export NATS_URL=${shownUrl})`}:`,
-        `  ${metactl} cmd AssignResource -n prod ${assign}`,
+        ...suggestions.map((line) => `  ${line}`),
         ...(databaseUrl === '' ? [] : ofTables),
         `  ${metactl} cluster status`,
         `  kill -9 $(cat ${displayPath(this.cluster.pidFile(first))})   # try a failover; the node is restarted`,

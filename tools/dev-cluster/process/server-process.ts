@@ -8,6 +8,8 @@ export interface ServerProcessOptions {
   readonly name: string;
   readonly program: string;
   readonly args: readonly string[];
+  /** Variables to add to the environment of this process. */
+  readonly env?: NodeJS.ProcessEnv;
   /** The server's stdout and stderr are appended to this file. */
   readonly logFile: string;
   /** The server accepts connections once it has logged this string. */
@@ -55,13 +57,19 @@ export class ServerProcess {
     clearTimeout(timer);
   }
 
+  /** Simulates a crash. The server is then restarted. */
+  kill(): void {
+    this.child?.kill('SIGKILL');
+  }
+
   private async launch(): Promise<void> {
-    const { name, program, args, logFile, readyText } = this.plan;
+    const { name, program, args, env, logFile, readyText } = this.plan;
     const output = openSync(logFile, 'a', 0o600);
     const logStart = statSync(logFile).size;
     // Start the server in its own session so that Ctrl-C does not reach it. The launcher can then
     // stop the metad nodes first and this server afterwards.
     const child = spawn(program, args, {
+      env: { ...process.env, ...env },
       stdio: ['ignore', output, output],
       detached: process.platform !== 'win32',
     });

@@ -1,0 +1,162 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { MetadClient } from '@metad/client';
+import { parse } from 'csv-parse/sync';
+import { WorkloadKind } from '../../examples/control-plane/src/metad-kinds.js';
+import {
+  applyKinds,
+  createInventory,
+  forEachConcurrently,
+} from '../../tools/demo/control-plane.js';
+import { generateTrace, type Trace } from '../../tools/demo/trace.js';
+import { ensureFolder } from '../load/system-under-test.js';
+import { planLoads } from '../measures/transactions.js';
+import type { VersusOptions } from '../measures/versus.js';
+import { startMetad, type MetadServers } from '../peers/metad/servers.js';
+import { describeMachine } from '../report/machine.js';
+import type { Figure, FigureReport } from '../report/report.js';
+import { startFilledLoad } from './load.js';
+import { placeInPostgres } from './postgres-placements.js';
+import {
+  queryTables,
+  replayWithKills,
+  untilConsistent,
+  withTwoInstances,
+  type TraceCluster,
+} from './trace-replay.js';
+
+const tenants = 100;
+
+/** Runs examples/control-plane on the trace in `folder`, or on a generated one. */
+export async function example(options: VersusOptions, folder: string): Promise<FigureReport> {
+  const trace =
+    folder === '' ? generateTrace(options.quick ? 100 : 1_500, tenants) : readTrace(folder);
+  const rows = await withCluster(
+    options,
+    'backlog',
+    async (cluster, servers): Promise<Figure[]> => {
+      const transactions = await measureTransactions(servers, cluster.directory, options);
+      const times = await placeBacklog(cluster, trace);
+      const quarters = [0, 1, 2, 3].map((at) =>
+        times.slice((at * times.length) / 4, ((at + 1) * times.length) / 4),
+      );
+      return [
+        { name: 'metad', value: rateOf(times), unit: 'per second' },
+        ...quarters.map((part, at) => ({
+          name: `quarter ${at + 1}`,
+          value: rateOf(part),
+          unit: 'per second',
+        })),
+        { name: 'transactions', value: transactions, unit: 'per second' },
+        { name: 'relative rate', value: rateOf(times) / transactions, unit: 'ratio' },
+      ];
+    },
+  );
+  rows.push({
+    name: 'PostgreSQL',
+    value: rateOf(await placeInPostgres(options.directory, trace)),
+    unit: 'per second',
+  });
+  const counts = await withCluster(options, 'kills', (cluster) =>
+    replayWithKills(cluster, trace, 128),
+  );
+  rows.push(...Object.entries(counts).map(([name, value]) => ({ name, value, unit: 'workloads' })));
+  const note = `${folder === '' ? 'generated' : 'recorded'} trace of ${trace.machines.length} machines and ${trace.tasks.length} tasks`;
+  return { what: 'example', machine: describeMachine(), note, rows };
+}
+
+const rateOf = (times: readonly number[]): number =>
+  Math.round((1_000 * (times.length - 1)) / (Number(times.at(-1)) - Number(times[0])));
+
+/** Reads the nodes and pods of Alibaba's `cluster-trace-gpu-v2023`. */
+function readTrace(folder: string): Trace {
+  type Row = Readonly<Record<string, string>>;
+  const rowsOf = (file: string): Row[] =>
+    parse<Row>(readFileSync(join(folder, file)), { columns: true });
+  const sizeOf = (row: Row) => ({
+    cpu: Number(row['cpu_milli']),
+    memory: Number(row['memory_mib']),
+  });
+  return {
+    machines: rowsOf('openb_nodes.csv').map((row) => ({
+      machine: String(row['sn']),
+      ...sizeOf(row),
+    })),
+    tasks: rowsOf('openb_pods.csv').map((row, at) => ({
+      workload: { tenantId: `t${(at % tenants) + 1}`, name: String(row['name']), ...sizeOf(row) },
+      createdAt: Number(row['creation_time']),
+      deletedAt: ['Succeeded', 'Failed'].includes(String(row['pod_phase']))
+        ? Number(row['deletion_time'])
+        : null,
+    })),
+  };
+}
+
+async function withCluster<Result>(
+  options: VersusOptions,
+  name: string,
+  work: (cluster: TraceCluster, servers: MetadServers) => Promise<Result>,
+): Promise<Result> {
+  const directory = ensureFolder(options, name);
+  const servers = await startMetad({ ...options, projections: true, directory });
+  const { natsUrl, nodes } = servers;
+  console.log(`${name}: the dashboard is at http://127.0.0.1:${nodes[0]?.options.httpPort}/`);
+  const metad = await MetadClient.connect({
+    servers: natsUrl,
+    namespace: 'prod',
+    timeoutMs: 60_000,
+  });
+  const killLeader = async (): Promise<void> => {
+    const leaders = await servers.leaders?.();
+    const node = nodes.find((one) => leaders?.startsWith(one.name)) ?? nodes[0];
+    await node?.end('SIGKILL');
+    await node?.start();
+  };
+  try {
+    return await work(
+      { natsUrl, databaseUrl: servers.databaseUrl as string, metad, directory, killLeader },
+      servers,
+    );
+  } finally {
+    await metad.close();
+    await servers.stop();
+  }
+}
+
+async function measureTransactions(
+  servers: MetadServers,
+  directory: string,
+  { partitions, quick }: VersusOptions,
+): Promise<number> {
+  const plan = planLoads(partitions).transactions;
+  const load = await startFilledLoad(servers, directory, {
+    kind: 'item',
+    namespace: 'bench',
+    records: plan.records,
+  });
+  const seconds = quick ? 1 : 6;
+  const { perSecond, failed, firstError } = await load
+    .run({ ...plan, seconds, warmupSeconds: seconds })
+    .finally(() => load.stop());
+  assert(failed === 0, `${failed} transactions failed: ${firstError}`);
+  return perSecond;
+}
+
+/** Creates all workloads before the scheduler starts. Returns the time of each placement. */
+async function placeBacklog(cluster: TraceCluster, trace: Trace): Promise<number[]> {
+  const { metad } = cluster;
+  await applyKinds(metad);
+  await createInventory(metad, trace);
+  await forEachConcurrently(trace.tasks, 128, ({ workload }) =>
+    metad.kind(WorkloadKind).put(workload),
+  );
+  // Holding the scheduler's election keeps the start of the instances out of the measurement.
+  const election = await metad.lock('scheduler');
+  await withTwoInstances(cluster, async () => {
+    await election.release();
+    await untilConsistent(cluster, trace.tasks.length);
+  });
+  const placed = `SELECT updated_at AS at FROM workload WHERE status ->> 'phase' = 'running' ORDER BY 1`;
+  return (await queryTables<{ at: Date }>(cluster, placed)).map(({ at }) => at.getTime());
+}
