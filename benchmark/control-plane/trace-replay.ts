@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import type { MetadClient } from '@metad/client';
+import pg from 'pg';
 import { WorkloadKind } from '../../examples/control-plane/src/metad-kinds.js';
 import { eventually } from '../../test/cluster/process/child.js';
-import { execute } from '../../test/fixtures/test-database.js';
 import {
   applyKinds,
   createInventory,
@@ -49,8 +49,14 @@ const VIOLATIONS = {
     WHERE status ->> 'phase' = 'waiting' AND m.free_cpu >= w.cpu AND m.free_memory >= w.memory`,
 };
 
-export const queryTables = <Row>({ databaseUrl }: ClusterAddresses, sql: string): Promise<Row[]> =>
-  execute<Row>(databaseUrl, sql, '-c search_path=metad');
+export async function queryTables<Row>(cluster: ClusterAddresses, sql: string): Promise<Row[]> {
+  const client = new pg.Client({
+    connectionString: cluster.databaseUrl,
+    options: '-c search_path=metad',
+  });
+  await client.connect();
+  return (await client.query(sql).finally(() => client.end())).rows as Row[];
+}
 
 /** Waits until the tables have `workloads` workloads and no violation. Returns how many are placed. */
 export async function untilConsistent(

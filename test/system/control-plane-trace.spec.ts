@@ -19,7 +19,7 @@ describe('the example control plane', () => {
       broker: await startOwnBroker(),
     });
     const killLeader = async () => {
-      const leader = await cluster.leaderOf(1);
+      const leader = await cluster.busiest();
       await cluster.kill(leader);
       await cluster.start(leader);
     };

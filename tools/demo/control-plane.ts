@@ -32,7 +32,7 @@ export async function applyKinds(metad: MetadClient): Promise<void> {
     for (const { value } of parseYamlDocuments(
       readFileSync(`${EXAMPLE}/kinds/${file}.yaml`, 'utf8'),
     )) {
-      await metad.admin('kind.apply', { written: value });
+      await metad.admin('kind.apply', { written: value as object });
     }
   }
 }
