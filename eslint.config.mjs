@@ -105,7 +105,14 @@ export default defineConfig(
   },
   {
     // Command-line programs print to the console.
-    files: [...JAVASCRIPT, 'src/cli/**', 'tools/**', 'benchmark/**', 'libs/raft/src/testing/**'],
+    files: [
+      ...JAVASCRIPT,
+      'src/cli/**',
+      'tools/**',
+      'benchmark/**',
+      'examples/**',
+      'libs/raft/src/testing/**',
+    ],
     rules: { 'no-console': 'off' },
   },
 );

@@ -24,6 +24,10 @@ metad.reconcile(
             .filter(({ data }) => data.cpu <= (machine?.data.freeCpu ?? 0))
             .map(({ id }) => id),
       },
+      {
+        kind: MachineKind,
+        map: (machine, _before, workloads) => (machine ? workloads.by('tenant', machine.id) : []),
+      },
       // @ts-expect-error A tenant has no such field.
       { kind: 'tenant', map: (tenant) => [tenant?.data.cel] },
     ],
