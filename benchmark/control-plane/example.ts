@@ -36,8 +36,9 @@ export async function example(options: VersusOptions, folder: string): Promise<F
     options,
     'backlog',
     async (cluster, servers): Promise<Figure[]> => {
-      const transactions = await measureTransactions(servers, cluster.directory, options);
       const times = await placeBacklog(cluster, trace);
+      // This load comes second, because the application's subscription reads the log from its start.
+      const transactions = await measureTransactions(servers, cluster.directory, options);
       const quarters = [0, 1, 2, 3].map((at) =>
         times.slice((at * times.length) / 4, ((at + 1) * times.length) / 4),
       );

@@ -185,7 +185,7 @@ export const SECTIONS: readonly Section[] = [
       '"Beware of Fragmentation", USENIX ATC 2023): 1,523 machines and 8,152 tasks, which are spread ' +
       'over 100 tenants. Without a folder, the trace is generated.\n\n' +
       'For the rates, all workloads exist before the scheduler starts. A placement is a lookup, a ' +
-      'transaction over three partition keys, a row at the provider, a status, and a row in the ' +
+      'transaction over two partition keys, a row at the provider, a status, and a row in the ' +
       "application's read model. The PostgreSQL version has a synchronous standby and takes three " +
       'commits. It keeps no history of its rows, and has no election or watch. Each rate is one run.\n\n' +
       'A second run creates and deletes the workloads in the order of the trace, while an instance and ' +

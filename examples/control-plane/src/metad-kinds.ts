@@ -10,7 +10,7 @@ export const AccountKind = {
   kind: "account",
   about: "A tenant's domain and quota",
   key: ["tenantId"],
-  partitionKey: "kinds/account/{namespace}/{tenantId}",
+  partitionKey: "tenants/{tenantId}/resources",
   fields: {
     "domain": {"type":"text","pattern":"^[a-z0-9.-]+$"},
     "cpuQuota": {"type":"integer","min":0},
@@ -25,6 +25,7 @@ export const AccountKind = {
     "AccountChanged": "put",
     "AccountDeleted": "delete",
   },
+  parent: {"kind":"tenant","by":["tenantId"]},
   uniqueInNamespace: [["domain"]],
 } as const;
 
@@ -34,7 +35,7 @@ export const WorkloadKind = {
   kind: "workload",
   about: "What a tenant asked for",
   key: ["tenantId","name"],
-  partitionKey: "kinds/account/{namespace}/{tenantId}",
+  partitionKey: "tenants/{tenantId}/resources",
   fields: {
     "cpu": {"type":"integer","min":1,"consumes":"cpuLeft","immutable":true},
     "memory": {"type":"integer","min":0,"immutable":true},
