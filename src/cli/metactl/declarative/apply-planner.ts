@@ -7,7 +7,6 @@ import { CliRejectedError } from '../../errors.js';
 import { parseKindSource, planKinds, type KindSource } from '../kinds/apply.js';
 import { sortDeclarations } from '../kinds/declaration-order.js';
 import { sortKindsParentsFirst } from '../kinds/parents-first.js';
-import { isBuiltInKind } from '../session/kind-declaration-resolver.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { parentIdOf, type CapacityDemand } from './capacity-demands.js';
 import {
@@ -17,7 +16,8 @@ import {
 } from './desired-record.js';
 import { formatProblems, type Documents } from './documents.js';
 import { DocumentError, type RecordDocument } from './record-document.js';
-import { manifestDataFor } from './manifest.js';
+import { fitManifestToKind } from './manifest-fields.js';
+import { ManifestKinds } from './manifest-kinds.js';
 import { predictChange } from './predict-change.js';
 import { StaleVersionError, type PlannedChange, type RecordWriter } from './record-writer.js';
 import { formatRecordName, readPastVersion, readStoredRecord } from './stored-record.js';
@@ -133,9 +133,14 @@ export class ApplyPlanner {
 
   private async resolveRecords(documents: readonly RecordDocument[]): Promise<DesiredRecord[]> {
     const records = new Map<string, DesiredRecord>();
+    const manifestKinds = new ManifestKinds(
+      documents,
+      async (name) => this.pendingKinds.get(name)?.kind ?? this.session.kinds.find(name),
+      this.options.manifestKind,
+    );
     for (const document of documents) {
       try {
-        const record = await this.resolveRecord(document);
+        const record = await this.resolveRecord(document, manifestKinds);
         const name = formatRecordName(record);
         const first = records.get(name)?.document.locate('');
         if (first !== undefined) throw new DocumentError('', `${name} also appears at ${first}`);
@@ -147,25 +152,19 @@ export class ApplyPlanner {
     return [...records.values()];
   }
 
-  private async resolveRecord(document: RecordDocument): Promise<DesiredRecord> {
-    if (document.qualifiedKind === undefined) {
-      return resolveDesiredRecord(
-        document,
-        await this.findKind(document.kind),
-        this.namespaceOf(document),
-      );
+  private async resolveRecord(
+    document: RecordDocument,
+    manifestKinds: ManifestKinds,
+  ): Promise<DesiredRecord> {
+    if (document.apiGroup === undefined) {
+      const kind = await this.findKind(document.kind);
+      return resolveDesiredRecord(document, kind, this.namespaceOf(document));
     }
-    const { manifestKind } = this.options;
-    for (const name of manifestKind ? [manifestKind] : [document.qualifiedKind, document.kind]) {
-      const kind = this.pendingKinds.get(name)?.kind ?? (await this.session.kinds.find(name));
-      if (kind?.kind !== name || isBuiltInKind(kind)) continue;
-      const data = manifestDataFor(kind, document.data);
-      return resolveDesiredRecord({ ...document, data }, kind, this.namespaceOf(document));
-    }
-    throw new DocumentError(
-      'kind',
-      `there is no custom kind ${manifestKind ?? document.kind}; convert its CRD with metactl kind from-crd, or name the kind with --manifest-kind`,
+    const kind = await manifestKinds.find(document);
+    const fitted = fitManifestToKind(document, kind, (path, text) =>
+      this.session.printer.note(`warning: ${document.locate(path)}: ${text}`),
     );
+    return resolveDesiredRecord(fitted, kind, this.namespaceOf(document));
   }
 
   private async findKind(name: string): Promise<KindDeclaration> {

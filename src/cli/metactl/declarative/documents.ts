@@ -7,7 +7,7 @@ import { parseYamlDocuments, YamlError, type YamlDocument } from '../../../files
 import { unknownKeyWarnings } from '../../../files/unknown-keys.js';
 import { UsageError } from '../../errors.js';
 import type { KindSource } from '../kinds/apply.js';
-import { parseManifest } from './manifest.js';
+import { isManifestList, parseManifest } from './manifest.js';
 import { DocumentError, type RecordDocument } from './record-document.js';
 
 const documentFileBytesMax = 4 * 1024 * 1024;
@@ -136,7 +136,7 @@ function unwrapItems(value: unknown): (readonly [prefix: string, item: unknown])
   const numbered = (prefix: string, items: readonly unknown[]) =>
     items.map((item, index) => [`${prefix}${index}.`, item] as const);
   if (Array.isArray(value)) return numbered('', value);
-  if (isObject(value) && (!('kind' in value) || String(value['kind']).endsWith('List'))) {
+  if (isObject(value) && (!('kind' in value) || isManifestList(value))) {
     if ('item' in value) return [['item.', value['item']]];
     if (Array.isArray(value['items'])) return numbered('items.', value['items']);
   }

@@ -3,8 +3,8 @@ export type RecordData = Readonly<Record<string, unknown>>;
 /** A record as a file describes it. */
 export interface RecordDocument {
   readonly kind: string;
-  /** Set only for a Kubernetes manifest: the name that its kind has if `kind` was taken. */
-  readonly qualifiedKind?: string;
+  /** Set only for a Kubernetes manifest, whose `kind` is the name in Kubernetes. */
+  readonly apiGroup?: string;
   readonly namespace?: string;
   readonly id?: string;
   /** The version on which the document is based. */

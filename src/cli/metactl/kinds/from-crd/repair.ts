@@ -64,9 +64,13 @@ function locate(draft: DraftKind, segments: readonly string[]) {
   }
 }
 
+/** Returns the name for a top-level field whose own name clashes with another. */
+export const numberedFieldName = (name: string, number: number): string =>
+  `${name.slice(0, 26)}${number}`;
+
 function rename(draft: DraftKind, before: string): Loss {
   let number = 2;
-  const candidate = (): string => `${before.slice(0, 26)}${number}`;
+  const candidate = (): string => numberedFieldName(before, number);
   const stemOf = (name: string): string => columnNameForField(name).replace(/s$/, '');
   const taken = new Set([...draft.key, ...Object.keys(draft.fields)].map(stemOf));
   while (taken.has(stemOf(candidate()))) number += 1;
