@@ -292,6 +292,11 @@ function kindRows(): Row[] {
     ['Top-level fields of a kind', form('fieldsMax'), INVALID],
     ['Fields of a nested object', form('objectFieldsMax'), INVALID],
     ['Fields of a kind at all depths', form('allFieldsMax'), INVALID],
+    [
+      'Fields of a kind at all depths, below feature level 4',
+      form('level3AllFieldsMax'),
+      'The declaration is rejected',
+    ],
     ['Nesting of fields', `${form('fieldDepthMax')} levels`, INVALID],
     ['Nesting of a request with a declaration', `${requestDepth} levels`, INVALID],
     ['SQL columns of a kind', form('columnsMax'), INVALID],

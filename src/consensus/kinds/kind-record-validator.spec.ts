@@ -6,6 +6,7 @@ import { createSinglePartitionDriver } from '../testing/create-single-partition-
 import { KindRecordValidator } from './kind-record-validator.js';
 
 const text = { type: 'text' };
+const choice = { type: 'enum', values: ['a', 'bb'] };
 const optional = { ...text, optional: true };
 const withDefault = (value: string) => ({ ...text, default: value });
 const object = (fields: object, more: object = {}) => ({ type: 'object', fields, ...more });
@@ -88,6 +89,11 @@ describe.each(PLACES)('a change to a field %s', (_place, declare, data) => {
     [{ ...text, minLength: 0 }, text, 'a', ''],
     [{ ...text, maxLength: 9 }, text, 'a', 'a\nb'],
     [optional, text, 'a', undefined],
+    [text, choice, 'a', 'c'],
+    [choice, { ...text, maxLength: 1 }, 'a', 'bb'],
+    [list('text'), list(choice), ['a'], ['c']],
+    [list(choice), list('text'), ['a'], ['a', 'a']],
+    [map(text), map(choice), { k: 'a' }, { k: 'c' }],
     [list(text), list('text'), ['a', 'b'], ['a', 'a']],
     [list('id'), list('id', { min: 1 }), ['a'], []],
     [list({ type: 'integer' }), list({ type: 'integer', max: 1 }), [1], [2]],
@@ -199,5 +205,29 @@ describe('a change to a kind', () => {
     expect(() => decideKindCommand(kinds, applyCommand({ a: withDefault('x') }), 2)).toThrow(
       'fields.a.default of kind gate requires feature level 3, but the cluster is at level 2',
     );
+  });
+});
+
+describe('feature level 4', () => {
+  const many = (count, field) =>
+    Object.fromEntries(Array.from({ length: count }, (_, n) => [`f${n}`, field]));
+  const full = many(8, list(object(many(254, text))));
+  const decide = (fields, level) => () =>
+    decideKindCommand(
+      new Partition({ a: list(text) }).log.machine.kinds,
+      applyCommand(fields),
+      level,
+    );
+
+  it.each([
+    ['a change from text to enum', { a: list(choice) }],
+    ['2,049 fields', { ...full, b: text }],
+  ])('is needed for %s', (_what, fields) => {
+    expect(decide(fields, 3)).toThrow('level 4');
+    expect(decide(fields, 4)).not.toThrow();
+  });
+
+  it('is not needed for 2,048 fields', () => {
+    expect(decide(full, 3)).not.toThrow();
   });
 });

@@ -96,3 +96,4 @@ export {
 } from './declared/managed-values.js';
 export type { ManagedRecordState } from './declared/managed-values.js';
 export { changesUniqueInNamespace, CLAIM_KIND } from './unique-in-namespace.js';
+export { keyPath } from './value-validator.js';

@@ -147,7 +147,7 @@ type Properties = Readonly<Record<string, unknown>>;
 const shownKeyCharsMax = 100;
 
 /** Appends a key to a path. A key that is not a plain word is quoted, as in `limits["a.b"]`. */
-function keyPath(path: string, key: string): string {
+export function keyPath(path: string, key: string): string {
   const shown = key.length > shownKeyCharsMax ? `${key.slice(0, shownKeyCharsMax)}…` : key;
   return /^[\w-]+$/.test(shown) ? `${path}.${shown}` : `${path}[${JSON.stringify(shown)}]`;
 }

@@ -104,7 +104,9 @@ function addDocument(
   }
   for (const [prefix, value] of items) {
     const placeOf = (path: string): string => {
-      const { line, column } = document.positionOf(prefix + path.replace(/\[(\d+)\]/g, '.$1'));
+      const { line, column } = document.positionOf(
+        prefix + path.replace(/\[(?:(\d+)|"(.*?)")\]/g, '.$1$2'),
+      );
       return `${line}:${column}`;
     };
     const locate = (path: string): string => `${file}:${placeOf(path)}`;

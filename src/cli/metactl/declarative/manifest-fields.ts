@@ -2,6 +2,7 @@
 // property a renamed field stands for, so the names are derived as `from-crd` derives them.
 import { isObject } from '@metad/foundation';
 import { itemDeclaration, type FieldDeclaration, type KindDeclaration } from '@metad/kinds';
+import { keyPath } from '@metad/kinds/rules';
 import { fieldNameFor } from '../kinds/from-crd/field-converter.js';
 import { numberedFieldName } from '../kinds/from-crd/repair.js';
 import { DocumentError, type RecordData, type RecordDocument } from './record-document.js';
@@ -106,6 +107,6 @@ function convertValue(field: FieldDeclaration, value: unknown, at: Position): un
   if (field.type === 'labels') return Object.fromEntries(entries);
   if (field.type !== 'map') return value;
   return Object.fromEntries(
-    entries.map(([key, item]) => [key, convertValue(field.of, item, inside(at, `.${key}`))]),
+    entries.map(([key, item]) => [key, convertValue(field.of, item, inside(at, keyPath('', key)))]),
   );
 }

@@ -1,3 +1,4 @@
+import { DECLARATION_LIMITS } from './declaration-limits.js';
 import { kindDeclarationSchema, type SubmittedField } from './declaration-schema.js';
 
 /**
@@ -42,7 +43,18 @@ export function findLevel4DeclarationFeature(written: unknown): string | null {
     const option = options.find((one) => one in field);
     if (option !== undefined) return `fields.${name}.${option}`;
   }
-  return null;
+  const { level3AllFieldsMax } = DECLARATION_LIMITS;
+  return countFields(Object.values(fields)) > level3AllFieldsMax
+    ? `fields (more than ${level3AllFieldsMax} at all depths)`
+    : null;
+}
+
+const countFields = (fields: readonly SubmittedField[]): number =>
+  fields.reduce((count, field) => count + 1 + countFields(nestedFields(field)), 0);
+
+function nestedFields(field: SubmittedField): readonly SubmittedField[] {
+  if (field.type === 'object') return Object.values(field.fields);
+  return 'of' in field && typeof field.of === 'object' ? [field.of] : [];
 }
 
 function findRichOption(field: SubmittedField): string | undefined {

@@ -7,7 +7,9 @@ export const DECLARATION_LIMITS = {
   /** Fields of one nested object. */
   objectFieldsMax: 256,
   /** Field declarations of a kind at all depths, including those of items and map values. */
-  allFieldsMax: 2_048,
+  allFieldsMax: 4_096,
+  /** The same limit below feature level 4. */
+  level3AllFieldsMax: 2_048,
   /** Nesting of fields. A top-level field has depth 1, and its items or fields have depth 2. */
   fieldDepthMax: 20,
   /** Nesting of a default within a record, which must stay shallow enough to fit into a request. */

@@ -81,7 +81,7 @@ describe('a declaration with nested fields', () => {
     ['fields.a.fields.b-c must be 1 to 63 letters', { a: object({ 'b-c': text }) }],
     ['fields._a must be 1 to 30 letters', { _a: text }],
     ['fields.a.fields.valueOf valueOf is a reserved', { a: object({ valueOf: text }) }],
-    ['fields must have at most 2048', many(9, () => object(many(256, () => text)))],
+    ['fields must have at most 4096', many(16, () => object(many(256, () => text)))],
     ['fields.a.of.optional is not allowed', { a: list({ ...text, optional: true }) }],
     ['fields.a.of.default is not allowed', { a: list({ ...text, default: 'x' }) }],
     [

@@ -364,6 +364,33 @@ describe('the next version of a schema', () => {
     expect(fields['added']?.fields?.['f0']).toMatchObject(json);
   });
 
+  it('gains fields even if the previous declaration is full', () => {
+    const first = convert(many(20, many(101, { type: 'boolean' }))).declaration;
+    const next = convert(many(20, many(102, { type: 'boolean' })), { previous: [first] });
+    expect(next.declaration.fields).toMatchObject(first.fields);
+    expect(next.report).toBe('thing: 2040 of 2040 leaf fields are typed.');
+  });
+
+  it.each([
+    [
+      'a kind has at most 64',
+      many(64, string),
+      object({ a: string, ...many(64, string).properties }),
+    ],
+    ['an object has at most 256', many(1, many(256, string)), many(1, many(257, string))],
+    ['date-time', many(1, string), many(1, { ...string, format: 'date-time' })],
+    [
+      'does not name',
+      many(1, many(1, string)),
+      many(1, { ...many(1, string), 'x-kubernetes-preserve-unknown-fields': true }),
+    ],
+  ])('keeps the existing fields and reports: %s', (loss, before, after) => {
+    const first = convert(before).declaration;
+    const next = convert(after, { previous: [first] });
+    expect(next.declaration).toEqual(first);
+    expect(next.report).toContain(loss);
+  });
+
   it('keeps unchecked values unchecked when they gain a type', () => {
     const first = convert(object({ any: {}, open: { type: 'object' } })).declaration;
     const next = convert(object({ any: string, open: object({ a: string }) }), {

@@ -3,7 +3,7 @@ import { DECLARATION_LIMITS, parseNewKindDeclaration } from '@metad/kinds/rules'
 import { UsageError } from '../../../errors.js';
 import { allFields, type DraftField, type DraftKind, type Loss } from './draft.js';
 import { FieldConverter, summaryOf } from './field-converter.js';
-import { repairDraft } from './repair.js';
+import { omitExcessFields, repairDraft } from './repair.js';
 import { SchemaTooLargeError, typesOf, type Schema } from './schema-resolver.js';
 import type { SchemaSource } from './sources.js';
 import { declarationErrors, PROBE } from './validation.js';
@@ -24,8 +24,13 @@ export interface Conversion {
   readonly losses: readonly Loss[];
 }
 
-/** Size above which a declaration loses detail, so that it fits in a request of the default size. */
-const declarationBytesMax = 192 * 1024;
+/**
+ * The size above which a declaration loses detail, less the three fields that labels and annotations
+ * need. Another value would retype the fields of kinds that were converted earlier.
+ */
+const USUAL_SIZE = { fields: DECLARATION_LIMITS.level3AllFieldsMax - 3, bytes: 192 * 1024 };
+/** The size to which later versions may grow. It still fits in a request of the default size. */
+const GROWN_SIZE = { fields: DECLARATION_LIMITS.allFieldsMax - 3, bytes: 240 * 1024 };
 
 /** The properties of every Kubernetes object that a record represents in its own way. */
 const KUBERNETES_PROPERTIES = ['apiVersion', 'kind', 'metadata'];
@@ -63,12 +68,13 @@ function convertSchema(
   losses.push(...converted.losses);
   const fields = source.isCrd ? { ...metadataFields(), ...converted.fields } : converted.fields;
   const key = takeKey(fields, options.key, losses);
+  losses.push(...omitExcessFields(fields, '', previous));
   const declaration: DraftKind = {
     ...names,
     about: summaryOf(converted.schema['description']) ?? `Records of the kind ${names.kind}`,
     key,
     ...(options.reconciled && { reconciled: true }),
-    fields: withinFieldLimit(fields, losses),
+    fields,
   };
   losses.push(...repairDraft(declaration, earlier));
   for (const path of options.index ?? []) {
@@ -107,7 +113,7 @@ function convertFields(source: SchemaSource, previous?: DraftKind['fields']) {
     const reason =
       'The schema is too large to be typed in full; if the kind exists, pass its declaration with --previous';
     deepest?.losses.unshift({ reason, path: '' });
-  }
+  } else deepest ??= convertLevels(source, 1, previous, GROWN_SIZE);
   if (deepest !== null) return deepest;
   throw new UsageError(`the schema of ${source.name} is too large to convert`);
 }
@@ -117,12 +123,13 @@ function convertLevels(
   { schema: document, isCrd, name }: SchemaSource,
   depth: number,
   previous?: DraftKind['fields'],
+  size = USUAL_SIZE,
 ) {
-  const converter = new FieldConverter(document, depth, previous);
+  const converter = new FieldConverter(document, depth, size.fields, previous);
   try {
     const { schema, fields } = converter.convert(isCrd ? KUBERNETES_PROPERTIES : []);
     checkIsObject(schema, name);
-    const fits = (): boolean => Buffer.byteLength(JSON.stringify(fields)) <= declarationBytesMax;
+    const fits = (): boolean => Buffer.byteLength(JSON.stringify(fields)) <= size.bytes;
     const { losses } = converter;
     if (!fits()) {
       for (const field of allFields(fields)) delete field['about'];
@@ -213,19 +220,6 @@ function takeKey(
     losses.push({ reason: `The key field is required and ${rule}`, path });
   }
   return key;
-}
-
-/** Keeps as many top-level fields as a kind may have, preferring the required ones. */
-function withinFieldLimit(fields: Record<string, DraftField>, losses: Loss[]) {
-  const { fieldsMax } = DECLARATION_LIMITS;
-  const isOptional = (name: string): number => Number(fields[name]?.['optional'] === true);
-  const names = Object.keys(fields).sort((a, b) => isOptional(a) - isOptional(b));
-  for (const path of names.slice(fieldsMax)) {
-    delete fields[path];
-    const reason = `The field is omitted, because a kind has at most ${fieldsMax} fields`;
-    losses.push({ reason, path });
-  }
-  return fields;
 }
 
 /** Adds an index to a valid draft. Returns null, or the reason why the index is not allowed. */

@@ -1,6 +1,7 @@
 import { DECLARATION_LIMITS } from '@metad/kinds/rules';
 import { isObject } from '@metad/foundation';
 import { childPath, type DraftField, type DraftKind, type Loss, type ReportLoss } from './draft.js';
+import { omitExcessFields } from './repair.js';
 import { Keywords } from './keywords.js';
 import { isFieldNameAllowed } from './validation.js';
 import { numericField, stringField } from './scalar-fields.js';
@@ -26,8 +27,6 @@ interface Position {
 
 const IMMUTABLE_RULE = /^\s*(self\s*==\s*oldSelf|oldSelf\s*==\s*self)\s*$/;
 const aboutCharsMax = 300;
-/** The field limit leaves room for the three declarations that labels and annotations need. */
-const fieldCountMax = DECLARATION_LIMITS.allFieldsMax - 3;
 
 /** Shortens a description to its first sentence, which becomes the `about` of a field or kind. */
 export function summaryOf(description: unknown): string | undefined {
@@ -50,6 +49,7 @@ export class FieldConverter {
   constructor(
     private readonly document: Schema,
     private readonly depthMax: number,
+    private readonly fieldCountMax: number,
     private readonly previous: DraftKind['fields'] = {},
   ) {
     this.resolver = new SchemaResolver(document);
@@ -84,7 +84,7 @@ export class FieldConverter {
   /** Converts the schema of one value. `isRequired` is null for a list's items or a map's values. */
   private field(input: unknown, at: Position, isRequired: boolean | null): DraftField {
     this.fieldCount += 1;
-    if (this.fieldCount > fieldCountMax) throw new SchemaTooLargeError();
+    if (this.fieldCount > this.fieldCountMax) throw new SchemaTooLargeError();
     const { schema, keywords, position } = this.open(input, at);
     const types = typesOf(schema);
     keywords.take('type');
@@ -135,7 +135,7 @@ export class FieldConverter {
       case undefined:
         return { type: 'json' };
       case 'string':
-        return stringField(keywords);
+        return stringField(keywords, at.previous);
       case 'integer':
       case 'number':
         return numericField(type, keywords);
@@ -179,6 +179,12 @@ export class FieldConverter {
     if (count > 0 && at.previous?.type === 'map' && at.previous.of?.type === 'json') {
       unchecked(keywords, 'it is a map of json in the previous declaration');
       return { type: 'map', max: DECLARATION_LIMITS.listMax, of: { type: 'json' } };
+    }
+    if (count > 0 && at.previous?.type === 'object') {
+      if (keepsUnknown) keywords.report('Properties that the schema does not name are rejected');
+      const fields = this.fieldsOf(keywords, at);
+      this.losses.push(...omitExcessFields(fields, at.path, at.previous.fields));
+      return { type: 'object', fields };
     }
     if (count > DECLARATION_LIMITS.objectFieldsMax) {
       return unchecked(keywords, 'it has too many properties', String(count));

@@ -1,5 +1,6 @@
 import type { FieldError } from '@metad/contract';
 import { columnNameForField, type KindDeclaration } from '@metad/kinds';
+import { DECLARATION_LIMITS } from '@metad/kinds/rules';
 import { childPath, type DraftField, type DraftKind, type Loss } from './draft.js';
 import { declarationErrors } from './validation.js';
 
@@ -80,4 +81,25 @@ function rename(draft: DraftKind, before: string): Loss {
   );
   const reason = 'The field is renamed, because its column or filter clashes with another';
   return { reason, path, detail: `was ${JSON.stringify(before)}` };
+}
+
+/**
+ * Removes the fields that exceed the limit of a kind, or of the object at `path`. Keeps first the
+ * fields of the previous declaration, and then the required ones.
+ */
+export function omitExcessFields(
+  fields: DraftKind['fields'],
+  path: string,
+  previous: DraftKind['fields'] = {},
+): Loss[] {
+  const { fieldsMax, objectFieldsMax } = DECLARATION_LIMITS;
+  const [holder, max] = path === '' ? ['a kind', fieldsMax] : ['an object', objectFieldsMax];
+  const rank = (name: string): number =>
+    Object.hasOwn(previous, name) ? -1 : Number(fields[name]?.['optional'] === true);
+  const excess = Object.keys(fields)
+    .sort((a, b) => rank(a) - rank(b))
+    .slice(max);
+  for (const name of excess) delete fields[name];
+  const reason = `The field is omitted, because ${holder} has at most ${max} fields`;
+  return excess.map((name) => ({ reason, path: childPath(path, name) }));
 }

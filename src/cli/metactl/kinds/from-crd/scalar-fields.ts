@@ -15,14 +15,14 @@ const takeEnum = (keywords: Keywords): readonly unknown[] => [
   ...new Set(listAt(keywords.take('enum')).filter((value) => value !== null)),
 ];
 
-export function stringField(keywords: Keywords): DraftField {
+export function stringField(keywords: Keywords, previous?: DraftField): DraftField {
   const values = takeEnum(keywords).filter((value) => typeof value === 'string');
   if (values.length > 0) {
     for (const implied of ['minLength', 'maxLength', 'pattern', 'format']) keywords.take(implied);
     return enumField(values);
   }
   const format = keywords.peek('format');
-  if (format === 'date-time') {
+  if (format === 'date-time' && previous?.type !== 'text' && previous?.type !== 'enum') {
     keywords.take('format');
     return { type: 'time' };
   }
