@@ -18,6 +18,7 @@ import {
   readSnapshotFooter,
   SNAPSHOT_HEADER_BYTES,
   snapshotFileName,
+  splitOversizedChunk,
   type SnapshotFooter,
 } from './snapshot-file.js';
 import { SnapshotWriter } from './snapshot-writer.js';
@@ -147,7 +148,9 @@ export class FileSnapshotStore implements SnapshotStore {
     const temporary = `p${partition}.${this.temporaries}.tmp`;
     const writer = SnapshotWriter.begin(this.fileSystem, this.directory, temporary, partition);
     try {
-      for await (const chunk of chunks) await writer.add(chunk);
+      for await (const chunk of chunks) {
+        for (const part of splitOversizedChunk(chunk)) await writer.add(part);
+      }
       return await this.publish(writer, partition, meta);
     } catch (error) {
       writer.abandon(false);

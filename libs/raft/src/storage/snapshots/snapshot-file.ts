@@ -40,6 +40,16 @@ export function parseSnapshotFileName(
 
 /** Maximum size of a snapshot chunk, which must fit in one transport frame. */
 export const SNAPSHOT_CHUNK_BYTES_MAX = 512 * 1024;
+/** A chunk travels in one message, so the parts of a split chunk stay well below the limit. */
+const SPLIT_CHUNK_BYTES = SNAPSHOT_CHUNK_BYTES_MAX / 4;
+
+/** Splits a chunk that a file cannot hold. Others stay whole, so that a copy equals its source. */
+export function splitOversizedChunk(chunk: Uint8Array): Uint8Array[] {
+  if (chunk.length <= SNAPSHOT_CHUNK_BYTES_MAX) return [chunk];
+  return Array.from({ length: Math.ceil(chunk.length / SPLIT_CHUNK_BYTES) }, (_, at) =>
+    chunk.subarray(at * SPLIT_CHUNK_BYTES, (at + 1) * SPLIT_CHUNK_BYTES),
+  );
+}
 
 export interface SnapshotFooter {
   readonly stored: StoredSnapshot;
