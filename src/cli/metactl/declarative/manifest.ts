@@ -42,7 +42,9 @@ export function parseManifest(
   if (typeof apiVersion !== 'string' || !/^(v1|[^/]+\/[^/]+)$/.test(apiVersion)) {
     throw new DocumentError('apiVersion', 'must be a group and a version, such as example.org/v1');
   }
-  if (typeof kind !== 'string') throw new DocumentError('kind', 'must be the name of a kind');
+  if (typeof kind !== 'string' || !/^[a-z][a-z\d-]*$/i.test(kind)) {
+    throw new DocumentError('kind', 'must be the name of a kind, in ASCII letters and digits');
+  }
   if (kind === 'CustomResourceDefinition') {
     warn('kind', 'the CRD is skipped; metactl kind from-crd converts it to a declaration');
     return null;

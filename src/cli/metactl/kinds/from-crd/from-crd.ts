@@ -69,7 +69,10 @@ function documentsIn(path: string): readonly unknown[] {
 }
 
 function declarationsIn(path: string): DraftKind[] {
-  const declarations = documentsIn(path).filter((one) => 'key' in objectAt(one));
+  // The output of `kind show -o yaml` has the declaration under `written`.
+  const declarations = documentsIn(path)
+    .map((one) => objectAt(one)['written'] ?? one)
+    .filter((one) => 'key' in objectAt(one));
   if (declarations.length > 0) return declarations as DraftKind[];
   throw new UsageError(`--previous ${path}: the file contains no kind declaration`);
 }
