@@ -108,3 +108,12 @@ describe('a snapshot on a faulty disk', () => {
     }
   });
 });
+
+it('stores a chunk that exceeds the limit of the file format', async () => {
+  const fileSystem = new SimulatedDisk({ clock: stillClock, seed: 1 });
+  const store = openSnapshotStore({ directory: '/n1', fileSystem });
+  const large = [Buffer.alloc(1_100_000, 'abcdefg'), ...chunks];
+  await store.write(p1, snapshotAt(5, 1), streamed(large));
+  const read = await collect(store.read(p1, asLogIndex(5)));
+  expect(Buffer.concat(read).equals(Buffer.concat(large))).toBe(true);
+});
