@@ -24,6 +24,18 @@ export function parseJsonText(text: string): unknown {
   return value;
 }
 
+/** Returns the line of a top-level key in a valid JSON object. */
+export function lineOfJsonKey(text: string, key: string): number {
+  let depth = 0;
+  for (const { 0: token, 1: colon, index } of text.matchAll(TOKENS)) {
+    if (token === '{') depth += 1;
+    if (token === '}') depth -= 1;
+    if (depth !== 1 || colon === undefined) continue;
+    if (JSON.parse(token.slice(0, -colon.length)) === key) return lineAt(text, index);
+  }
+  return 1;
+}
+
 const errorAt = (text: string, offset: number, reason: string): SyntaxError =>
   new SyntaxError(`line ${lineAt(text, offset)}: ${reason}`);
 

@@ -1,7 +1,7 @@
 /**
  * Parses users' YAML files, which may also be written as JSON. Merge keys (`<<`) are supported.
- * Whatever a YAML parser would change silently is an error: repeated keys, unknown tags and inexact
- * numbers.
+ * Whatever a YAML parser would change silently is an error: repeated keys, unknown tags, types that
+ * JSON lacks, and inexact or ambiguous numbers.
  */
 import {
   CST,
@@ -16,7 +16,9 @@ import {
 } from 'yaml';
 import type { Document, ErrorCode, Node, Pair, Scalar, YAMLError } from 'yaml';
 import { INEXACT_NUMBER_MESSAGE, isExactNumber } from './exact-number.js';
-import { lineAt, readTextFile, type FileSource } from './text-file.js';
+import type { FileWarning } from './file-warning.js';
+import { lineAt } from './text-file.js';
+import { describeAmbiguousNumber, describeAmbiguousString } from './yaml-ambiguity.js';
 
 /**
  * The parser's memory grows with the number of values and punctuation marks, which a size limit
@@ -28,6 +30,8 @@ const charactersPerElement = 32;
 const documentsMax = 1_000;
 const depthMax = 100;
 const problemsMax = 10;
+/** JSON would turn a value of these types into `{}` or an object of bytes. */
+const TAG_WITHOUT_JSON_FORM = /^tag:yaml\.org,2002:(binary|omap|set)$/;
 
 export interface YamlOptions {
   /** The file may hold secrets: errors never quote a value, and aliases are rejected. */
@@ -36,6 +40,8 @@ export interface YamlOptions {
   readonly scalarsAsWritten?: boolean;
   /** Inexact numbers are rounded, not rejected. Schemas often have bounds such as 2^63 - 1. */
   readonly roundsNumbers?: boolean;
+  /** Receives a warning for each unquoted string that has another type in YAML 1.1. */
+  readonly warn?: ((warning: FileWarning) => void) | undefined;
 }
 
 export interface YamlPosition {
@@ -62,9 +68,6 @@ export class YamlError extends Error {
   }
 }
 
-export const readYamlFile = (source: FileSource, bytesMax: number): unknown =>
-  parseYamlDocument(readTextFile(source, bytesMax)).value;
-
 /** Parses a file with one document. The value of an empty file is null. */
 export function parseYamlDocument(text: string, options: YamlOptions = {}): YamlDocument {
   const [first, second] = parseYamlDocuments(text, options);
@@ -87,6 +90,8 @@ export function parseYamlDocuments(text: string, options: YamlOptions = {}): Yam
   const report = (offset: number, reason: string): void => {
     if (problems.length < problemsMax) problems.push({ ...positionAt(offset), reason });
   };
+  const warn = (offset: number, reason: string): void =>
+    options.warn?.({ line: positionAt(offset).line, reason });
   const documents: YamlDocument[] = [];
   const budget = { elements: elementsMax };
   for (const document of compose(text, lineCounter)) {
@@ -97,6 +102,7 @@ export function parseYamlDocuments(text: string, options: YamlOptions = {}): Yam
     }
     if (problems.length > 0 || isEmpty(document.contents)) continue;
     try {
+      if (options.scalarsAsWritten !== true) checkAmbiguity(document, report, warn);
       expandAliases(document, budget);
       checkNodes(document, options, report);
       documents.push({
@@ -239,15 +245,35 @@ function expandAliases(document: Document, budget: { elements: number }): void {
   });
 }
 
+type Reporter = (offset: number, reason: string) => void;
+
+function checkAmbiguity(document: Document.Parsed, report: Reporter, warn: Reporter): void {
+  // A %YAML directive says which version the author means, and the parser follows it.
+  const { explicit, version } = document.directives.yaml;
+  if (explicit === true || version === '1.1') return;
+  visit(document, {
+    Scalar(role, scalar) {
+      if (role === 'key') return;
+      const error = describeAmbiguousNumber(scalar);
+      if (error !== null) report(startOf(scalar) ?? 0, error);
+      const warning = describeAmbiguousString(scalar);
+      if (warning !== null) warn(startOf(scalar) ?? 0, warning);
+    },
+  });
+}
+
 function checkNodes(
   document: Document,
   { scalarsAsWritten = false, roundsNumbers = false }: YamlOptions,
-  report: (offset: number, reason: string) => void,
+  report: Reporter,
 ): void {
   visit(document, {
     Node(_, node) {
       const offset = startOf(node) ?? 0;
-      if (isMap(node)) {
+      const [, type] = TAG_WITHOUT_JSON_FORM.exec(node.tag ?? '') ?? [];
+      if (type !== undefined) {
+        report(offset, `a !!${type} value cannot be stored; write a string, list or mapping`);
+      } else if (isMap(node)) {
         const names = new Set<string>();
         for (const { key } of node.items) {
           const name = isScalar(key) ? String(key.value) : '';

@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { stringify } from 'yaml';
+import { formatYaml } from '../../files/yaml-text.js';
 import { hashToken, generateApiToken, parseTokensFile } from './tokens-file.js';
 
 export const TOKEN_COMMAND_USAGE = `metad token create --name <name> --role reader|writer|operator
@@ -31,7 +31,7 @@ export function createToken(
     sha256: hashToken(token).toString('hex'),
     ...(expires !== undefined && { expires: expiry(expires, now) }),
   };
-  const entry = stringify({ tokens: [raw] });
+  const entry = `${formatYaml({ tokens: [raw] })}\n`;
   const { faults } = parseTokensFile(entry);
   if (faults.length > 0) throw new TokenUsageError(faults.join('; '));
   return { token, entry };

@@ -8,9 +8,8 @@ import {
 } from '@metad/kinds';
 import { normalizeFieldValues } from '@metad/kinds/rules';
 import { structuredPatch } from 'diff';
-import { Document } from 'yaml';
+import { formatYaml } from '../../../files/yaml-text.js';
 import { formatTableCell } from '../output/table.js';
-import { formatYamlDocument } from '../output/yaml-text.js';
 import type { RecordData } from './documents.js';
 import type { RecordChange } from './record-writer.js';
 import { formatRecordName } from './stored-record.js';
@@ -35,7 +34,7 @@ export function formatChange(change: RecordChange, isDryRun: boolean): string {
   if (outcome === 'unchanged') return `${name} unchanged`;
   if (!isDryRun) return `${name} ${outcome}${version === undefined ? '' : `, version ${version}`}`;
   const textOf = (data: RecordData): string =>
-    `${formatYamlDocument(new Document(inDeclaredOrder(desired.kind, data)), { lineWidth: 0 })}\n`;
+    `${formatYaml(inDeclaredOrder(desired.kind, data))}\n`;
   const lines = diffLines(
     before === null ? '' : textOf(desiredStateOf(desired.kind, before.data)),
     textOf(after),

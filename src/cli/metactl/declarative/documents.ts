@@ -5,6 +5,8 @@ import { toNestedRecord } from '@metad/kinds';
 import { pathOrStdin, readTextFile } from '../../../files/text-file.js';
 import { parseYamlDocuments, YamlError, type YamlDocument } from '../../../files/yaml-file.js';
 import { UsageError } from '../../errors.js';
+import { createWarningPrinter } from '../output/file-warnings.js';
+import { ignoredKeyWarnings } from './ignored-keys.js';
 import type { KindSource } from '../kinds/apply.js';
 
 const documentFileBytesMax = 4 * 1024 * 1024;
@@ -65,7 +67,9 @@ export function readDocuments(paths: readonly string[], isRecursive = false): Do
     try {
       const text = readTextFile(pathOrStdin(path), documentFileBytesMax);
       bytes += Buffer.byteLength(text);
-      for (const document of parseYamlDocuments(text)) {
+      const warn = createWarningPrinter(file);
+      for (const document of parseYamlDocuments(text, { warn })) {
+        ignoredKeyWarnings(document, unwrapItems(document.value)).forEach(warn);
         addDocument(documents, problems, file, document);
       }
     } catch (error) {

@@ -5,12 +5,11 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { RecordBody } from '@metad/contract';
 import { desiredStateOf, isBeingDeleted } from '@metad/kinds';
-import { Document } from 'yaml';
+import { formatYaml } from '../../../files/yaml-text.js';
 import { CliRejectedError, UsageError } from '../../errors.js';
 import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { confirm } from '../input/confirm.js';
 import { formatCliError } from '../output/error-text.js';
-import { formatYamlDocument } from '../output/yaml-text.js';
 import { defaultCommandTimeoutMs, HISTORY_FLAGS } from '../sending/send.js';
 import { changeToOutput, changeWarnings, formatChange, inDeclaredOrder } from './change-text.js';
 import { describeDocumentError, resolveDesiredRecord } from './desired-record.js';
@@ -78,7 +77,7 @@ class EditedFile {
 
   constructor({ kind, namespace, id }: RecordAddress, { version, data }: RecordBody) {
     const record = { kind: kind.kind, namespace, id, version, data: inDeclaredOrder(kind, data) };
-    const yaml = formatYamlDocument(new Document(record), { lineWidth: 0 });
+    const yaml = formatYaml(record);
     const editable = desiredStateOf(kind, data);
     const ignored = Object.keys(record.data).filter((name) => !Object.hasOwn(editable, name));
     const notice =

@@ -1,19 +1,28 @@
 import { isObject } from '@metad/foundation';
-import { readJsonFile } from '../../../files/json-file.js';
-import { FILE_BYTES_MAX } from '../../../files/text-file.js';
+import { unknownKeyWarnings } from '../../../files/file-warning.js';
+import { lineOfJsonKey, parseJsonText } from '../../../files/json-file.js';
+import { FILE_BYTES_MAX, readTextFile } from '../../../files/text-file.js';
 import { UsageError } from '../../errors.js';
+import { createWarningPrinter } from '../output/file-warnings.js';
 import type { CsvMapping } from './import-line.js';
+
+const KEYS: readonly (keyof CsvMapping)[] = ['command', 'namespace', 'columns', 'constants'];
 
 /** Reads the file of `--csv-map`, in which every property is optional. */
 export function readCsvMappingFile(file: string): Partial<CsvMapping> {
   const invalid = (reason: string): UsageError => new UsageError(`--csv-map ${file}: ${reason}`);
+  let text: string;
   let value: unknown;
   try {
-    value = readJsonFile(file, FILE_BYTES_MAX.keyMap);
+    text = readTextFile(file, FILE_BYTES_MAX.keyMap);
+    value = parseJsonText(text);
   } catch (error) {
     throw invalid((error as Error).message);
   }
   if (!isObject(value)) throw invalid('the file must contain one JSON object');
+  unknownKeyWarnings(value, KEYS, (key) => lineOfJsonKey(text, key)).forEach(
+    createWarningPrinter(file),
+  );
   const { command = '', namespace = '', columns = {}, constants = {} } = value;
   if (typeof command !== 'string') throw invalid('"command" must be a string');
   if (typeof namespace !== 'string') throw invalid('"namespace" must be a string');

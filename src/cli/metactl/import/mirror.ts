@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KindDeclaration } from '@metad/kinds';
-import { FILE_BYTES_MAX } from '../../../files/text-file.js';
-import { readYamlFile } from '../../../files/yaml-file.js';
+import { FILE_BYTES_MAX, readTextFile } from '../../../files/text-file.js';
+import { parseYamlDocument } from '../../../files/yaml-file.js';
 import {
   CannotConnect,
   CheckFailedError,
@@ -11,6 +11,7 @@ import {
   OutcomeUnknown,
   UsageError,
 } from '../../errors.js';
+import { createWarningPrinter } from '../output/file-warnings.js';
 import { ConsulSource } from '../../mirror/consul-source.js';
 import { EtcdSource } from '../../mirror/etcd-source.js';
 import { KeyMap, keyMappingsSchema } from '../../mirror/key-mapping.js';
@@ -191,7 +192,8 @@ function examplesOf(all: readonly string[], separator = ', '): string {
 function readMap(path: string): KeyMap {
   let written: unknown;
   try {
-    written = readYamlFile(path, FILE_BYTES_MAX.keyMap);
+    const text = readTextFile(path, FILE_BYTES_MAX.keyMap);
+    written = parseYamlDocument(text, { warn: createWarningPrinter(path) }).value;
   } catch (error) {
     throw new UsageError(`--map ${path}: ${(error as Error).message}`);
   }

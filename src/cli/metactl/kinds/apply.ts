@@ -3,6 +3,7 @@ import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
 import { FILE_BYTES_MAX, pathOrStdin, readTextFile } from '../../../files/text-file.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { EXIT_CODES, CliRejectedError, UsageError } from '../../errors.js';
+import { createWarningPrinter } from '../output/file-warnings.js';
 import { stringListFlag, booleanFlag } from '../flags.js';
 import type { Printer } from '../output/printer.js';
 import type { MetactlSession } from '../session/metactl-session.js';
@@ -76,7 +77,7 @@ function sourcesIn(files: readonly string[]): readonly KindSource[] {
   const faults: string[] = [];
   const sources = files.flatMap((path) => {
     const file = path === '-' ? '<stdin>' : path;
-    const read = parseKindDeclarations(textOf(path));
+    const read = parseKindDeclarations(textOf(path), createWarningPrinter(file));
     faults.push(...read.faults.map(({ place, reason }) => `${file}:${place}  ${reason}`));
     return read.found.map((found): KindSource => {
       const { kind, parent } = (found.written ?? {}) as Pick<KindSource, 'kind' | 'parent'>;

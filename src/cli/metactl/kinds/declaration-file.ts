@@ -1,4 +1,9 @@
-import { parseYamlDocuments, YamlError, type YamlPosition } from '../../../files/yaml-file.js';
+import {
+  parseYamlDocuments,
+  YamlError,
+  type YamlOptions,
+  type YamlPosition,
+} from '../../../files/yaml-file.js';
 
 /** A kind declaration parsed from a file, with the source locations of its fields. */
 export interface KindDeclarationWithLocations {
@@ -21,12 +26,15 @@ const formatPosition = ({ line, column }: YamlPosition): string => `${line}:${co
  * Parses kind declarations from YAML or JSON text. Multiple declarations are separated by `---`, or
  * are the items of a list.
  */
-export function parseKindDeclarations(text: string): {
+export function parseKindDeclarations(
+  text: string,
+  warn?: YamlOptions['warn'],
+): {
   readonly found: readonly KindDeclarationWithLocations[];
   readonly faults: readonly YamlSyntaxError[];
 } {
   try {
-    const found = parseYamlDocuments(text).flatMap((document) => {
+    const found = parseYamlDocuments(text, { warn }).flatMap((document) => {
       const declaration = (written: unknown, prefix: string): KindDeclarationWithLocations => ({
         written,
         placeOf: (path) => formatPosition(document.positionOf(prefix + path)),

@@ -1,5 +1,5 @@
-import { Document, isPair, visit } from 'yaml';
-import { formatYamlDocument } from '../output/yaml-text.js';
+import { isPair, visit, type Document } from 'yaml';
+import { formatYaml } from '../../../files/yaml-text.js';
 
 /**
  * Maximum length of a YAML collection in flow style. Longer collections are written in block style.
@@ -7,8 +7,9 @@ import { formatYamlDocument } from '../output/yaml-text.js';
 const flowCharsMax = 90;
 
 /** Formats a declaration as YAML, with one line per field if the field is short enough. */
-export function formatDeclaration(written: unknown): string {
-  const document = new Document(written, { aliasDuplicateObjects: false });
+export const formatDeclaration = (written: unknown): string => formatYaml(written, setFlowStyles);
+
+function setFlowStyles(document: Document): void {
   visit(document, {
     Collection: (_key, node, path) => {
       const [outermost] = path.filter(isPair);
@@ -16,5 +17,4 @@ export function formatDeclaration(written: unknown): string {
       node.flow = !isWhole && JSON.stringify(node).length <= flowCharsMax;
     },
   });
-  return formatYamlDocument(document, { flowCollectionPadding: false, lineWidth: 0 });
 }

@@ -1,5 +1,5 @@
 import { escapeControlCharacters, escapeControlCharactersInLines } from '@metad/foundation';
-import { Document } from 'yaml';
+import { formatYaml } from '../../../files/yaml-text.js';
 import {
   formatTableCell,
   inferColumns,
@@ -7,7 +7,6 @@ import {
   type OutputTableColumn,
   type OutputTableRow,
 } from './table.js';
-import { formatYamlDocument } from './yaml-text.js';
 
 export const OUTPUT_FORMATS = ['table', 'json', 'yaml'] as const;
 export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
@@ -55,7 +54,7 @@ export class Printer {
 
   /** Prints any value as YAML if that format was requested, and as JSON otherwise. */
   value(value: unknown): void {
-    if (this.format === 'yaml') this.text(formatYamlDocument(new Document(value)));
+    if (this.format === 'yaml') this.text(formatYaml(value));
     else this.text(JSON.stringify(value, null, 2));
   }
 

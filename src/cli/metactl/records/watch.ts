@@ -1,6 +1,6 @@
 import type { Watch, WatchFilter, WatchMessage } from '@metad/client';
 import { selectorParameterOf, toNestedRecord, UNAMBIGUOUS_SELECTOR_PARAMETER } from '@metad/kinds';
-import { Document } from 'yaml';
+import { formatYaml } from '../../../files/yaml-text.js';
 import {
   NAMESPACE_FLAG,
   subcommandWithClusterConnection,
@@ -10,7 +10,6 @@ import { keyValueFlag, stringFlag } from '../flags.js';
 import type { OutputFormat, Printer } from '../output/printer.js';
 import { formatTableCell, type OutputTableRow } from '../output/table.js';
 import { formatFieldsAsKeyValuePairs } from '../output/record-text.js';
-import { formatYamlDocument } from '../output/yaml-text.js';
 import { SELECTOR_FLAG } from './query-request.js';
 import { flattenRecord } from './shape.js';
 import { fetchKindsForConditions, mergeWhereConditions, parseWhereConditions } from './where.js';
@@ -78,7 +77,7 @@ function print(message: WatchMessage, printer: Printer): void {
  */
 function lineOf(message: WatchMessage, format: OutputFormat): string | null {
   if (format === 'json') return JSON.stringify(message);
-  if (format === 'yaml') return `---\n${formatYamlDocument(new Document(message))}`;
+  if (format === 'yaml') return `---\n${formatYaml(message)}`;
   if (message.event === 'snapshot') return `snapshot  ${recordText(message.record)}`;
   if (message.event !== 'change') return null;
   const { type, record, position, time, actor, provedBy } = message;

@@ -9,11 +9,45 @@ import {
   type BrokerAddress,
 } from '../../broker-address.js';
 import { createSecretReader } from '../../../config/secrets.js';
-import { readJsonFile } from '../../../files/json-file.js';
+import { unknownKeyWarnings, type FileWarning } from '../../../files/file-warning.js';
+import { lineOfJsonKey, parseJsonText } from '../../../files/json-file.js';
 import { FILE_BYTES_MAX, readTextFile } from '../../../files/text-file.js';
 import { UsageError } from '../../errors.js';
+import { createWarningPrinter } from '../output/file-warnings.js';
 
 const defaultServer = 'nats://127.0.0.1:4222';
+
+const USED_KEYS = [
+  'url',
+  'namespace',
+  'inbox_prefix',
+  'ca',
+  'cert',
+  'key',
+  'tls_first',
+  'creds',
+  'nkey',
+  'user',
+  'password',
+  'token',
+];
+/** The other keys that the `nats` CLI writes into a context. */
+const NATS_CLI_KEYS = [
+  'name',
+  'description',
+  'color_scheme',
+  'socks_proxy',
+  'nsc',
+  'user_jwt',
+  'user_seed',
+  'jetstream_domain',
+  'jetstream_api_prefix',
+  'jetstream_event_prefix',
+  'windows_cert_store',
+  'windows_cert_match_by',
+  'windows_cert_match',
+  'windows_ca_certs_match',
+];
 
 interface ConnectionSettings {
   readonly broker: BrokerAddress;
@@ -98,8 +132,10 @@ interface ContextFile {
 
 function parse(file: string): ContextFile {
   try {
-    const context = readJsonFile(file, FILE_BYTES_MAX.context);
+    const text = readTextFile(file, FILE_BYTES_MAX.context);
+    const context = parseJsonText(text);
     if (!isObject(context)) throw new Error('the file must contain one JSON object');
+    contextWarnings(context, text).forEach(createWarningPrinter(file));
     const strings = Object.entries(context).filter(
       (field): field is [string, string] => typeof field[1] === 'string' && field[1] !== '',
     );
@@ -107,4 +143,15 @@ function parse(file: string): ContextFile {
   } catch (error) {
     throw new UsageError(`${file} is not a valid NATS context: ${(error as Error).message}`);
   }
+}
+
+function contextWarnings(context: Readonly<Record<string, unknown>>, text: string): FileWarning[] {
+  const lineOf = (key: string): number => lineOfJsonKey(text, key);
+  const mistyped = USED_KEYS.flatMap((key) => {
+    const type = key === 'tls_first' ? 'boolean' : 'string';
+    const value = context[key] ?? '';
+    if (value === '' || typeof value === type) return [];
+    return [{ line: lineOf(key), reason: `"${key}" is ignored, because it is not a ${type}` }];
+  });
+  return [...unknownKeyWarnings(context, [...USED_KEYS, ...NATS_CLI_KEYS], lineOf), ...mistyped];
 }

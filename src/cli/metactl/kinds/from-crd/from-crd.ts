@@ -2,6 +2,7 @@ import { basename } from 'node:path';
 import { FILE_BYTES_MAX, pathOrStdin, readTextFile } from '../../../../files/text-file.js';
 import { parseYamlDocuments } from '../../../../files/yaml-file.js';
 import { UsageError } from '../../../errors.js';
+import { createWarningPrinter } from '../../output/file-warnings.js';
 import { offlineSubcommand } from '../../action.js';
 import { booleanFlag, stringFlag, stringListFlag, type FlagValues } from '../../flags.js';
 import { formatDeclaration } from '../declaration-text.js';
@@ -54,7 +55,8 @@ export const convertCrd = offlineSubcommand(FLAGS, (printer, flags, path) => {
 function documentsIn(path: string): readonly unknown[] {
   try {
     const text = readTextFile(pathOrStdin(path), FILE_BYTES_MAX.schemas);
-    return parseYamlDocuments(text, { roundsNumbers: true }).flatMap(({ value }) =>
+    const warn = createWarningPrinter(path === '-' ? '<stdin>' : path);
+    return parseYamlDocuments(text, { roundsNumbers: true, warn }).flatMap(({ value }) =>
       unwrapList(value),
     );
   } catch (error) {
