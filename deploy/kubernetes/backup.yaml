@@ -8,7 +8,7 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: metad-backup
-  labels: { app.kubernetes.io/name: metad-backup, app.kubernetes.io/instance: metad }
+  labels: { app.kubernetes.io/name: metad-backup, app.kubernetes.io/instance: "metad" }
   # Keep the backups when the release is uninstalled.
   annotations: { helm.sh/resource-policy: keep }
 spec:
@@ -21,7 +21,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: metad-backup
-  labels: { app.kubernetes.io/name: metad-backup, app.kubernetes.io/instance: metad }
+  labels: { app.kubernetes.io/name: metad-backup, app.kubernetes.io/instance: "metad" }
 spec:
   schedule: '15 2 * * *'
   concurrencyPolicy: Forbid
@@ -30,7 +30,7 @@ spec:
       backoffLimit: 3
       template:
         metadata:
-          labels: { app.kubernetes.io/name: metad-backup, app.kubernetes.io/instance: metad }
+          labels: { app.kubernetes.io/name: metad-backup, app.kubernetes.io/instance: "metad" }
         spec:
           # A fixed host name lets a run take over the lock file of a run that was killed.
           hostname: metad-backup
@@ -69,7 +69,7 @@ spec:
             - name: backup
               persistentVolumeClaim: { claimName: metad-backup }
             - name: secrets
-              secret: { secretName: metad-operator }
+              secret: { secretName: "metad-operator" }
             - name: tls
-              secret: { secretName: metad-tls, items: [{ key: ca.crt, path: ca.crt }] }
+              secret: { secretName: "metad-tls", items: [{ key: ca.crt, path: ca.crt }] }
 

@@ -9,38 +9,38 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: metad
-  labels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: metad }
+  name: "metad"
+  labels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
 spec:
   podSelector:
-    matchLabels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: metad }
+    matchLabels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
   policyTypes: [Ingress]
   ingress:
     - ports: [{ port: http }]
     - ports: [{ port: probes }]
       from:
         - namespaceSelector:
-            matchLabels: { kubernetes.io/metadata.name: monitoring }
+            matchLabels: { kubernetes.io/metadata.name: "monitoring" }
 ---
 # Source: metad/templates/protection.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: metad
-  labels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: metad }
+  name: "metad"
+  labels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
 spec:
   # Evict at most one node at a time, so that a majority keeps running.
   maxUnavailable: 1
   selector:
-    matchLabels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: metad }
+    matchLabels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
 
 ---
 # Source: metad/templates/settings.yaml
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: metad
-  labels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: metad }
+  name: "metad"
+  labels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
 data:
   METAD_CLUSTER: metad
   METAD_DATA_DIR: /data
@@ -65,12 +65,12 @@ data:
 apiVersion: v1
 kind: Service
 metadata:
-  name: metad
-  labels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: metad }
+  name: "metad"
+  labels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: metad }
+  selector: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
   ports:
     - { name: http, port: 8080, targetPort: http }
     - { name: probes, port: 9080, targetPort: probes }
@@ -81,9 +81,9 @@ apiVersion: v1
 kind: Service
 metadata:
   name: metad-http
-  labels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: metad }
+  labels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
 spec:
-  selector: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: metad }
+  selector: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
   ports:
     - { name: http, port: 8080, targetPort: http }
 
@@ -92,22 +92,22 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: metad
-  labels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: metad }
+  name: "metad"
+  labels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
 spec:
-  serviceName: metad
+  serviceName: "metad"
   replicas: 3
   # Start all pods at once, because a node becomes ready only when a quorum is running.
   podManagementPolicy: Parallel
   updateStrategy: { type: RollingUpdate }
   selector:
-    matchLabels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: metad }
+    matchLabels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
   template:
     metadata:
-      labels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: metad }
+      labels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
       annotations:
         # A change to the settings triggers a rolling restart.
-        checksum/settings: 8aa29f8af640bb3a06f9aeb4bda926aedc664bd9a5fd4da6d5ca552b125e33b8
+        checksum/settings: f584414f6485e0097c434b6a68ebc544f33de17f2020a1602f7f53df9153570a
     spec:
       # This must be longer than a node takes to drain.
       terminationGracePeriodSeconds: 60
@@ -125,13 +125,13 @@ spec:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
-                matchLabels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: metad }
+                matchLabels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: metad }
+            matchLabels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
       containers:
         - name: metad
           image: metad:0.4.0
@@ -140,7 +140,7 @@ spec:
             - { name: http, containerPort: 8080 }
             - { name: probes, containerPort: 9080 }
           envFrom:
-            - configMapRef: { name: metad }
+            - configMapRef: { name: "metad" }
           env:
             - name: METAD_NODE
               valueFrom:
@@ -150,10 +150,10 @@ spec:
                 fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" }
             - name: METAD_NODE_SECRET
               valueFrom:
-                secretKeyRef: { name: metad, key: node-secret }
+                secretKeyRef: { name: "metad", key: node-secret }
             - name: DATABASE_URL
               valueFrom:
-                secretKeyRef: { name: metad, key: database-url }
+                secretKeyRef: { name: "metad", key: database-url }
           startupProbe:
             httpGet: { path: /startupz, port: probes, scheme: HTTPS }
             periodSeconds: 5
@@ -189,14 +189,14 @@ spec:
           emptyDir: {}
         - name: secrets
           secret:
-            secretName: metad
+            secretName: "metad"
             defaultMode: 288 # 0440
             items:
               - { key: nats.creds, path: nats.creds }
               - { key: tokens.yml, path: tokens.yml }
         - name: tls
           secret:
-            secretName: metad-tls
+            secretName: "metad-tls"
             defaultMode: 288
             items:
               - { key: tls.crt, path: tls.crt }

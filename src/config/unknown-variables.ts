@@ -40,7 +40,7 @@ export function misspeltVariables(environment: Environment, known: readonly stri
 /**
  * Returns a warning for each unknown `METAD_` environment variable that does not look like a
  * misspelt setting. Such a variable is not an error, because it may belong to the operator's own
- * tools.
+ * tools. A misspelt `NATS_` or `DATABASE_` setting gets a warning for the same reason.
  */
 export function unknownVariableWarnings(
   environment: Environment,
@@ -48,7 +48,21 @@ export function unknownVariableWarnings(
 ): Unknown[] {
   return unknownNames(environment, known)
     .filter((variable) => findClosestVariableName(variable, known) === null)
-    .map((variable) => ({ variable, reason: 'is not a setting of metad: it has no effect' }));
+    .map((variable) => ({ variable, reason: 'is not a setting of metad: it has no effect' }))
+    .concat(misspeltSharedVariables(environment, known));
+}
+
+function misspeltSharedVariables(environment: Environment, known: readonly string[]): Unknown[] {
+  return ['NATS_', 'DATABASE_'].flatMap((prefix) => {
+    const endings = (names: readonly string[]): string[] =>
+      names.filter((name) => name.startsWith(prefix)).map((name) => name.slice(prefix.length));
+    return endings(Object.keys(environment)).flatMap((ending) => {
+      const near = findClosestName(ending, endings(known));
+      if (near === null || near === ending) return [];
+      const reason = `is not a setting of metad; did you mean ${prefix}${near}?`;
+      return [{ variable: prefix + ending, reason }];
+    });
+  });
 }
 
 function unknownNames(environment: Environment, known: readonly string[]): string[] {

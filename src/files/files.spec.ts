@@ -162,6 +162,26 @@ describe('YAML', () => {
     });
   });
 
+  it.each([
+    ['[007, 09, 0o400, 0x1F, 1e3, "0400"]', [7, 9, 256, 31, 1000, '0400'], []],
+    [
+      '{ 0400: "no", on: !!str off, at: 2026-01-01 }',
+      { '0400': 'no', on: 'off', at: '2026-01-01' },
+      [],
+    ],
+    ['%YAML 1.1\n---\n[0400, no]', [256, false], []],
+    ['%YAML 1.2\n---\n[0400, no]', [400, 'no'], []],
+    ['- &a no\n- *a\n- 1_000\n- 0b11', ['no', 'no', '1_000', '0b11'], [1, 3, 4]],
+  ])('reads %j as %j, with warnings for the lines %j', (text, value, expected) => {
+    const lines: number[] = [];
+    expect(parseYamlDocument(text, { warn: ({ line }) => lines.push(line) }).value).toEqual(value);
+    expect(lines).toEqual(expected);
+  });
+
+  it('accepts a leading zero in settings, which are read as written', () => {
+    expect(parseYamlDocument('a: 0400', { scalarsAsWritten: true }).value).toEqual({ a: '0400' });
+  });
+
   const laughs = Array.from({ length: 30 }, (_, n) => `a${n + 1}: &a${n + 1} [*a${n}, *a${n}]`);
   const merges = Array.from(
     { length: 40 },
@@ -172,6 +192,11 @@ describe('YAML', () => {
     ['a 64-bit integer', 'a: 1\nb: 9223372036854775807', /^line 2: .*write it as a string/],
     ['infinity', 'a: .inf', /^line 1: .*cannot be stored exactly/],
     ['an unknown tag', 'a: !urgent work', /^line 1: unknown tag/],
+    ['a leading zero', 'a: 1\nb: 0400', /^line 2: .* as 256; write 0o400 .*, 400 .* "0400"/],
+    ['a negative leading zero', 'a: [-010]', /^line 1: .*write -8 .*, -10 /],
+    ['a set', 'a: !!set { b }', /^line 1: a !!set value/],
+    ['an ordered map', 'a: !!omap [b: 1]', /^line 1: a !!omap value/],
+    ['binary data', 'a: !!binary QUJD', /^line 1: a !!binary value/],
     ['a no-break space', 'a:\u00a01\nb: 2', /^line 1: .*no-break space/],
     ['a code fence', '```yaml\na: 1\n```', /^line 1: .*code fence/],
     ['a missing anchor', 'a: 1\nb: *c', /^line 2: .*no anchor/],

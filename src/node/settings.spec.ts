@@ -105,6 +105,13 @@ describe('settings', () => {
     expect(faultsOf({ ...least, ...others })).toEqual([]);
   });
 
+  it('warn of a misspelt setting of the broker, but not of the variables of other programs', () => {
+    const given = { NATS_CRED: 'a', NATS_PORT: '1', NATS_SERVER: 'b', DATABASE_USER: 'c' };
+    expect(configurationWarnings({ ...sealed, ...given })).toEqual([
+      { variable: 'NATS_CRED', reason: 'is not a setting of metad; did you mean NATS_CREDS?' },
+    ]);
+  });
+
   it('reject an unknown name only if it resembles a setting, and warn otherwise', () => {
     const foreign = { METAD_RUN_ID: '7', METAD_HOST: 'a', METAD_PORT: '1', METAD_BINARY: 'metad' };
     expect(faultsOf({ ...least, ...foreign })).toEqual([]);

@@ -79,6 +79,13 @@ describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'h
     expect(job.containers[0].env).toContainEqual({ name: 'AWS_REGION', value: 'eu-1' });
   });
 
+  it('quotes the names that Kubernetes would read as booleans', () => {
+    const names = ['secrets.node', 'secrets.tls', 'storage.class', 'backup.secret'];
+    const text = template(...everything, ...names.map((name) => `${name}=off`));
+    expect(text).toContain('secretName: "off"');
+    expect(text).not.toMatch(/: off\b/);
+  });
+
   it('passes backup.keep to the backup job', () => {
     const manifests = manifestsIn(template(...everything, 'backup.keep=30d'));
     const job = oneOf(manifests, 'CronJob').spec.jobTemplate.spec.template.spec;

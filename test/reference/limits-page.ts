@@ -13,6 +13,7 @@ import {
 } from '@metad/state-machine';
 import { logBufferBytesMax } from '../../src/common/log-output.js';
 import { parseEnvironmentVariables } from '../../src/config/configuration.js';
+import { FILE_WARNINGS_MAX } from '../../src/files/file-warning.js';
 import { FILE_BYTES_MAX } from '../../src/files/text-file.js';
 import { HTTP_LIMITS } from '../../src/http/connection-limiting-express-adapter.js';
 import { code, table } from './markdown.js';
@@ -655,6 +656,7 @@ function fileRows(): Row[] {
       `${count(ofApply('documentsMax'))} records and declarations, ${bytes(ofApply('inputBytesMax'))}`,
       'Nothing is applied',
     ],
+    ['Warnings about one file', count(FILE_WARNINGS_MAX), 'A last line says that there are more'],
     ['Key map of a mirror', bytes(FILE_BYTES_MAX.keyMap), rejected],
     ['Settings', bytes(FILE_BYTES_MAX.settings), rejected],
     ['Tokens', bytes(FILE_BYTES_MAX.tokens), rejected],

@@ -1,8 +1,8 @@
 {{- define "metad.chosen" -}}
-{ app.kubernetes.io/name: metad, app.kubernetes.io/instance: {{ .Release.Name }} }
+{ app.kubernetes.io/name: metad, app.kubernetes.io/instance: {{ quote .Release.Name }} }
 {{- end }}
 {{- define "metad.backup" -}}
-{ app.kubernetes.io/name: metad-backup, app.kubernetes.io/instance: {{ .Release.Name }} }
+{ app.kubernetes.io/name: metad-backup, app.kubernetes.io/instance: {{ quote .Release.Name }} }
 {{- end }}
 {{- define "metad.image" -}}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
@@ -12,7 +12,7 @@ automountServiceAccountToken: false
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets:
   {{- range . }}
-  - { name: {{ . }} }
+  - { name: {{ quote . }} }
   {{- end }}
 {{- end }}
 securityContext:

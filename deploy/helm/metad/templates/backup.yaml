@@ -10,7 +10,7 @@ metadata:
 spec:
   accessModes: [ReadWriteOnce]
   {{- with .Values.storage.class }}
-  storageClassName: {{ . }}
+  storageClassName: {{ quote . }}
   {{- end }}
   resources:
     requests: { storage: {{ .Values.backup.size }} }
@@ -34,7 +34,7 @@ spec:
           hostname: {{ .Release.Name }}-backup
           restartPolicy: OnFailure
           {{- with .Values.backup.serviceAccount }}
-          serviceAccountName: {{ . }}
+          serviceAccountName: {{ quote . }}
           {{- end }}
           {{- include "metad.pod" . | nindent 10 }}
           containers:
@@ -53,7 +53,7 @@ spec:
                 - { name: METAD_BACKUP_STAGING, value: /backup/staging }
                 {{- end }}
                 {{- range $name, $value := .Values.backup.settings }}
-                - { name: {{ $name }}, value: {{ quote $value }} }
+                - { name: {{ quote $name }}, value: {{ quote $value }} }
                 {{- end }}
               resources:
                 requests: { cpu: 100m, memory: 256Mi }
@@ -77,9 +77,9 @@ spec:
               emptyDir: {}
             {{- end }}
             - name: secrets
-              secret: { secretName: {{ .Values.backup.secret }} }
+              secret: { secretName: {{ quote .Values.backup.secret }} }
             {{- with .Values.secrets.tls }}
             - name: tls
-              secret: { secretName: {{ . }}, items: [{ key: ca.crt, path: ca.crt }] }
+              secret: { secretName: {{ quote . }}, items: [{ key: ca.crt, path: ca.crt }] }
             {{- end }}
 {{- end }}

@@ -3,7 +3,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{ toJson $labels }}
 spec:
   # The alert rules select the job `metad`.
@@ -15,17 +15,17 @@ spec:
       path: /metrics
       scheme: {{ ternary "https" "http" (ne .Values.secrets.tls "") }}
       authorization:
-        credentials: { name: {{ .Values.monitors.tokenSecret }}, key: token }
+        credentials: { name: {{ quote .Values.monitors.tokenSecret }}, key: token }
       {{- with .Values.secrets.tls }}
       tlsConfig:
         serverName: {{ $.Release.Name }}-http
-        ca: { secret: { name: {{ . }}, key: ca.crt } }
+        ca: { secret: { name: {{ quote . }}, key: ca.crt } }
       {{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{ toJson $labels }}
 spec:
 {{ .Files.Get "files/alerts.yml" | indent 2 }}

@@ -2,10 +2,10 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{ include "metad.chosen" . }}
 spec:
-  serviceName: {{ .Release.Name }}
+  serviceName: {{ quote .Release.Name }}
   replicas: {{ .Values.replicas }}
   # Start all pods at once, because a node becomes ready only when a quorum is running.
   podManagementPolicy: Parallel
@@ -42,7 +42,7 @@ spec:
             - { name: http, containerPort: 8080 }
             - { name: probes, containerPort: 9080 }
           envFrom:
-            - configMapRef: { name: {{ .Release.Name }} }
+            - configMapRef: { name: {{ quote .Release.Name }} }
           env:
             - name: METAD_NODE
               valueFrom:
@@ -54,11 +54,11 @@ spec:
             {{- end }}
             - name: METAD_NODE_SECRET
               valueFrom:
-                secretKeyRef: { name: {{ .Values.secrets.node }}, key: node-secret }
+                secretKeyRef: { name: {{ quote .Values.secrets.node }}, key: node-secret }
             {{- if ne .Values.tables "none" }}
             - name: DATABASE_URL
               valueFrom:
-                secretKeyRef: { name: {{ .Values.secrets.node }}, key: database-url }
+                secretKeyRef: { name: {{ quote .Values.secrets.node }}, key: database-url }
             {{- end }}
           startupProbe:
             httpGet: { path: /startupz, port: probes, scheme: {{ $scheme }} }
@@ -90,7 +90,7 @@ spec:
           emptyDir: {}
         - name: secrets
           secret:
-            secretName: {{ .Values.secrets.node }}
+            secretName: {{ quote .Values.secrets.node }}
             defaultMode: 288 # 0440
             items:
               - { key: nats.creds, path: nats.creds }
@@ -98,7 +98,7 @@ spec:
         {{- with .Values.secrets.tls }}
         - name: tls
           secret:
-            secretName: {{ . }}
+            secretName: {{ quote . }}
             defaultMode: 288
             items:
               - { key: tls.crt, path: tls.crt }
@@ -111,7 +111,7 @@ spec:
       spec:
         accessModes: [ReadWriteOncePod]
         {{- with .Values.storage.class }}
-        storageClassName: {{ . }}
+        storageClassName: {{ quote . }}
         {{- end }}
         resources:
           requests: { storage: {{ .Values.storage.size }} }

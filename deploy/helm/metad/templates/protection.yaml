@@ -4,7 +4,7 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{ include "metad.chosen" . }}
 spec:
   podSelector:
@@ -15,13 +15,13 @@ spec:
     - ports: [{ port: probes }]
       from:
         - namespaceSelector:
-            matchLabels: { kubernetes.io/metadata.name: {{ .Values.networkPolicy.monitoringNamespace }} }
+            matchLabels: { kubernetes.io/metadata.name: {{ quote .Values.networkPolicy.monitoringNamespace }} }
 ---
 {{- end }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{ include "metad.chosen" . }}
 spec:
   # Evict at most one node at a time, so that a majority keeps running.

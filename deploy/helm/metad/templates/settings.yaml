@@ -1,5 +1,5 @@
 {{- define "metad.settings" -}}
-METAD_CLUSTER: {{ .Release.Name }}
+METAD_CLUSTER: {{ quote .Release.Name }}
 {{- $members := list }}
 {{- range until (int .Values.initialMembers) }}
 {{- $members = append $members (printf "%s-%d" $.Release.Name .) }}
@@ -32,13 +32,13 @@ METAD_TABLES: {{ $tables }}
 {{- end }}
 METAD_REPLICAS: '{{ $factor }}'
 {{- end }}
-NATS_URL: {{ .Values.nats.url }}
+NATS_URL: {{ quote .Values.nats.url }}
 NATS_CREDS: /etc/metad/nats.creds
 {{- end -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{ include "metad.chosen" . }}
 data:
   {{- mergeOverwrite (include "metad.settings" . | fromYaml) .Values.settings | toYaml | nindent 2 }}
