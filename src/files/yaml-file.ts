@@ -18,7 +18,7 @@ import type { Document, ErrorCode, Node, Pair, Scalar, YAMLError } from 'yaml';
 import { INEXACT_NUMBER_MESSAGE, isExactNumber } from './exact-number.js';
 import type { FileWarning } from './file-warning.js';
 import { lineAt } from './text-file.js';
-import { describeAmbiguousNumber, describeAmbiguousString } from './yaml-ambiguity.js';
+import { describeAmbiguousNumber, describeAmbiguousString, readAsKubernetes } from './yaml-1-1.js';
 
 /**
  * The parser's memory grows with the number of values and punctuation marks, which a size limit
@@ -102,6 +102,7 @@ export function parseYamlDocuments(text: string, options: YamlOptions = {}): Yam
     }
     if (problems.length > 0 || isEmpty(document.contents)) continue;
     try {
+      if (isMap(document.contents) && document.has('apiVersion')) readAsKubernetes(document);
       if (options.scalarsAsWritten !== true) checkAmbiguity(document, report, warn);
       expandAliases(document, budget);
       checkNodes(document, options, report);

@@ -53,6 +53,7 @@ describe('printed YAML', () => {
     ['one\ntwo\n', '|\n  one\n  two'],
     ['one \ntwo', '"one \\ntwo"'],
     ['\uffff', '"\\uffff"'],
+    ['10.0.0.7', '10.0.0.7'],
     ['512Mi', '512Mi'],
     ['https://example.org/?a', 'https://example.org/?a'],
     [1e-7, '1.0e-7'],

@@ -8,7 +8,7 @@ import { stringifyString, stringTag } from 'yaml/util';
 
 const KEYWORD = /^(y|n|yes|no|on|off|true|false|null|=|<<)$/i;
 /** Covers the numbers of all common readers, once underscores are removed. */
-const NUMBER = /^[-+]?(0[box][-+]?[\da-f]*|[\d.,:]*(e[-+]?\d+)?|\.inf|\.nan)$/i;
+const NUMBER = /^[-+]?(0[box][-+]?[\da-f]*|[\d,:]*(\.\d*)?(e[-+]?\d+)?|\.inf|\.nan)$/i;
 const TIMESTAMP = /^\d{4}-\d\d?-\d\d?($|[Tt ])/;
 const DOCUMENT_MARKER = /^(---|\.\.\.)/;
 /** White space that an editor may trim, or that a block can keep only with extra indicators. */

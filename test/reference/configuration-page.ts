@@ -18,7 +18,8 @@ A node (\`metad serve\`) reads each setting from these sources; the first one th
 
 \`metad config print\` shows the effective settings, their sources and any errors. A node with an
 invalid configuration reports all errors at once and exits with code 1. A \`METAD_…\` variable that
-resembles the name of a setting is an error; any other unknown one causes a warning.
+resembles the name of a setting is an error; any other unknown one causes a warning. So does a
+\`NATS_…\` or \`DATABASE_…\` variable that resembles a setting.
 
 \`npm run docs\` generates this page from the schema.
 `;

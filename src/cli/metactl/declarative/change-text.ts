@@ -10,7 +10,7 @@ import { normalizeFieldValues } from '@metad/kinds/rules';
 import { structuredPatch } from 'diff';
 import { formatYaml } from '../../../files/yaml-text.js';
 import { formatTableCell } from '../output/table.js';
-import type { RecordData } from './documents.js';
+import type { RecordData } from './record-document.js';
 import type { RecordChange } from './record-writer.js';
 import { formatRecordName } from './stored-record.js';
 

@@ -5,10 +5,11 @@ import { unknownKeyWarnings, type FileWarning } from '../../../files/file-warnin
 import type { YamlDocument } from '../../../files/yaml-file.js';
 
 const REPLY_KEYS: readonly (keyof QueryReply)[] = ['position', 'lagMs', 'cursor'];
+const LIST_KEYS = [...REPLY_KEYS, 'apiVersion', 'kind', 'metadata'];
 
 /**
  * Returns warnings for the unknown keys that `apply` does not reject: those beside the items of a
- * query reply, and those at the top level of a record in the flat form.
+ * query reply or Kubernetes list, and those at the top level of a record in the flat form.
  */
 export function ignoredKeyWarnings(
   document: YamlDocument,
@@ -22,6 +23,6 @@ export function ignoredKeyWarnings(
     return check(prefix, item, [...known, 'ttlMs', 'expiresAt']);
   });
   const { value } = document;
-  if (!isObject(value) || 'kind' in value || items[0]?.[1] === value) return inRecords;
-  return [...check('', value, ['item' in value ? 'item' : 'items', ...REPLY_KEYS]), ...inRecords];
+  if (!isObject(value) || items[0]?.[1] === value) return inRecords;
+  return [...check('', value, ['item' in value ? 'item' : 'items', ...LIST_KEYS]), ...inRecords];
 }

@@ -47,7 +47,7 @@ describe('a file that a release accepted', () => {
   });
 
   it.each([
-    ['context', '{"description": "a", "jetstream_domain": "", "tls_first": false}'],
+    ['context', '{"description": "a", "socks_proxy": "", "tls_first": false}'],
     ['apply', `{ items: [${record}], position: a, lagMs: 0, cursor: b }`],
     ['apply', flat],
   ] as const)('gets no warning from %s for %j', (reader, text) => {

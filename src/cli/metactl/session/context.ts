@@ -31,22 +31,14 @@ const USED_KEYS = [
   'password',
   'token',
 ];
-/** The other keys that the `nats` CLI writes into a context. */
+/** Keys of the `nats` CLI that cannot affect metactl. */
 const NATS_CLI_KEYS = [
   'name',
   'description',
   'color_scheme',
-  'socks_proxy',
-  'nsc',
-  'user_jwt',
-  'user_seed',
   'jetstream_domain',
   'jetstream_api_prefix',
   'jetstream_event_prefix',
-  'windows_cert_store',
-  'windows_cert_match_by',
-  'windows_cert_match',
-  'windows_ca_certs_match',
 ];
 
 interface ConnectionSettings {
@@ -153,5 +145,7 @@ function contextWarnings(context: Readonly<Record<string, unknown>>, text: strin
     if (value === '' || typeof value === type) return [];
     return [{ line: lineOf(key), reason: `"${key}" is ignored, because it is not a ${type}` }];
   });
-  return [...unknownKeyWarnings(context, [...USED_KEYS, ...NATS_CLI_KEYS], lineOf), ...mistyped];
+  // The `nats` CLI also writes the keys that have no value.
+  const given = Object.fromEntries(Object.entries(context).filter(([, value]) => value));
+  return [...unknownKeyWarnings(given, [...USED_KEYS, ...NATS_CLI_KEYS], lineOf), ...mistyped];
 }
