@@ -95,7 +95,7 @@ describe('apply', () => {
 
     const preview = await metactl('apply', '-R', '-f', folder, '--dry-run');
     expect(preview).toMatchObject({ code: 0, err: '' });
-    expect(preview.out).toContain('+ notAfter: 2027-01-01T00:00:00.000Z');
+    expect(preview.out).toContain('+ notAfter: "2027-01-01T00:00:00.000Z"');
     expect(preview.out).toContain('+   group: internal');
     expect((await metactl('kind', 'show', 'site')).code).toBe(4);
 
