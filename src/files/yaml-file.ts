@@ -1,7 +1,7 @@
 /**
  * Parses users' YAML files, which may also be written as JSON. Merge keys (`<<`) are supported.
- * Whatever a YAML parser would change silently is an error: repeated keys, unknown tags, inexact
- * numbers and integers that YAML 1.1 reads as octal.
+ * Whatever a YAML parser would change silently is an error: repeated keys, unknown tags, types that
+ * JSON lacks, and inexact or ambiguous numbers.
  */
 import {
   CST,
@@ -16,8 +16,9 @@ import {
 } from 'yaml';
 import type { Document, ErrorCode, Node, Pair, Scalar, YAMLError } from 'yaml';
 import { INEXACT_NUMBER_MESSAGE, isExactNumber } from './exact-number.js';
-import { lineAt, readTextFile, type FileSource } from './text-file.js';
-import { parseYaml11Boolean, parseYaml11Integer } from './yaml-1-1.js';
+import type { FileWarning } from './file-warning.js';
+import { lineAt } from './text-file.js';
+import { describeAmbiguousNumber, describeAmbiguousString, readAsKubernetes } from './yaml-1-1.js';
 
 /**
  * The parser's memory grows with the number of values and punctuation marks, which a size limit
@@ -29,6 +30,8 @@ const charactersPerElement = 32;
 const documentsMax = 1_000;
 const depthMax = 100;
 const problemsMax = 10;
+/** JSON would turn a value of these types into `{}` or an object of bytes. */
+const TAG_WITHOUT_JSON_FORM = /^tag:yaml\.org,2002:(binary|omap|set)$/;
 
 export interface YamlOptions {
   /** The file may hold secrets: errors never quote a value, and aliases are rejected. */
@@ -37,6 +40,8 @@ export interface YamlOptions {
   readonly scalarsAsWritten?: boolean;
   /** Inexact numbers are rounded, not rejected. Schemas often have bounds such as 2^63 - 1. */
   readonly roundsNumbers?: boolean;
+  /** Receives a warning for each unquoted string that has another type in YAML 1.1. */
+  readonly warn?: ((warning: FileWarning) => void) | undefined;
 }
 
 export interface YamlPosition {
@@ -63,9 +68,6 @@ export class YamlError extends Error {
   }
 }
 
-export const readYamlFile = (source: FileSource, bytesMax: number): unknown =>
-  parseYamlDocument(readTextFile(source, bytesMax)).value;
-
 /** Parses a file with one document. The value of an empty file is null. */
 export function parseYamlDocument(text: string, options: YamlOptions = {}): YamlDocument {
   const [first, second] = parseYamlDocuments(text, options);
@@ -88,6 +90,8 @@ export function parseYamlDocuments(text: string, options: YamlOptions = {}): Yam
   const report = (offset: number, reason: string): void => {
     if (problems.length < problemsMax) problems.push({ ...positionAt(offset), reason });
   };
+  const warn = (offset: number, reason: string): void =>
+    options.warn?.({ line: positionAt(offset).line, reason });
   const documents: YamlDocument[] = [];
   const budget = { elements: elementsMax };
   for (const document of compose(text, lineCounter)) {
@@ -98,8 +102,9 @@ export function parseYamlDocuments(text: string, options: YamlOptions = {}): Yam
     }
     if (problems.length > 0 || isEmpty(document.contents)) continue;
     try {
-      expandAliases(document, budget);
       if (isMap(document.contents) && document.has('apiVersion')) readAsKubernetes(document);
+      if (options.scalarsAsWritten !== true) checkAmbiguity(document, report, warn);
+      expandAliases(document, budget);
       checkNodes(document, options, report);
       documents.push({
         value: document.toJS() as unknown,
@@ -241,19 +246,19 @@ function expandAliases(document: Document, budget: { elements: number }): void {
   });
 }
 
-/**
- * Gives unquoted values the meaning that they have for Kubernetes. A CRD keeps its words as strings,
- * because that is what the author of `enum: [on, off]` means.
- */
-function readAsKubernetes(document: Document): void {
-  const keepsWords = document.get('kind') === 'CustomResourceDefinition';
+type Reporter = (offset: number, reason: string) => void;
+
+function checkAmbiguity(document: Document.Parsed, report: Reporter, warn: Reporter): void {
+  // A %YAML directive says which version the author means, and the parser follows it.
+  const { explicit, version } = document.directives.yaml;
+  if (explicit === true || version === '1.1') return;
   visit(document, {
-    Scalar(role, node) {
-      const { type, tag, source = '' } = node;
-      if (role === 'key' || type !== 'PLAIN' || tag !== undefined) return;
-      if (keepsWords && typeof node.value === 'string') return;
-      const value = parseYaml11Integer(source) ?? parseYaml11Boolean(source);
-      if (value !== undefined) Object.assign(node, { value, source: String(value) });
+    Scalar(role, scalar) {
+      if (role === 'key') return;
+      const error = describeAmbiguousNumber(scalar);
+      if (error !== null) report(startOf(scalar) ?? 0, error);
+      const warning = describeAmbiguousString(scalar);
+      if (warning !== null) warn(startOf(scalar) ?? 0, warning);
     },
   });
 }
@@ -261,14 +266,15 @@ function readAsKubernetes(document: Document): void {
 function checkNodes(
   document: Document,
   { scalarsAsWritten = false, roundsNumbers = false }: YamlOptions,
-  report: (offset: number, reason: string) => void,
+  report: Reporter,
 ): void {
   visit(document, {
     Node(_, node) {
       const offset = startOf(node) ?? 0;
-      if (/:(binary|set|omap)$/.test(node.tag ?? ''))
-        report(offset, 'JSON has no value for this tag; remove it');
-      if (isMap(node)) {
+      const [, type] = TAG_WITHOUT_JSON_FORM.exec(node.tag ?? '') ?? [];
+      if (type !== undefined) {
+        report(offset, `a !!${type} value cannot be stored; write a string, list or mapping`);
+      } else if (isMap(node)) {
         const names = new Set<string>();
         for (const { key } of node.items) {
           const name = isScalar(key) ? String(key.value) : '';
@@ -281,19 +287,9 @@ function checkNodes(
       } else if (isScalar(node) && ['number', 'boolean'].includes(typeof node.value)) {
         if (scalarsAsWritten) node.value = node.source;
         else if (!roundsNumbers && isInexact(node)) report(offset, INEXACT_NUMBER_MESSAGE);
-        else if (isAmbiguousOctal(node)) report(offset, octalMessage(node));
       }
     },
   });
-}
-
-const isAmbiguousOctal = ({ value, source = '' }: Scalar): boolean =>
-  (parseYaml11Integer(source) ?? value) !== value;
-
-function octalMessage({ value, source = '' }: Scalar): string {
-  const [decimal, octal] = [Number(value), parseYaml11Integer(source)];
-  const choices = `${decimal < 0 ? octal : `0o${decimal}`} or ${decimal}`;
-  return `a leading zero makes this number ${octal} in Kubernetes and other YAML 1.1 readers; write ${choices}, or put a string in quotes`;
 }
 
 function isInexact({ value, source = '' }: Scalar): boolean {

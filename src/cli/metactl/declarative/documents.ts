@@ -4,8 +4,9 @@ import { isObject } from '@metad/foundation';
 import { toNestedRecord } from '@metad/kinds';
 import { pathOrStdin, readTextFile } from '../../../files/text-file.js';
 import { parseYamlDocuments, YamlError, type YamlDocument } from '../../../files/yaml-file.js';
-import { unknownKeyWarnings } from '../../../files/unknown-keys.js';
 import { UsageError } from '../../errors.js';
+import { createWarningPrinter } from '../output/file-warnings.js';
+import { ignoredKeyWarnings } from './ignored-keys.js';
 import type { KindSource } from '../kinds/apply.js';
 import { isManifestList, parseManifest } from './manifest.js';
 import { DocumentError, type RecordDocument } from './record-document.js';
@@ -45,7 +46,9 @@ export function readDocuments(paths: readonly string[], isRecursive = false): Do
     try {
       const text = readTextFile(pathOrStdin(path), documentFileBytesMax);
       bytes += Buffer.byteLength(text);
-      for (const document of parseYamlDocuments(text)) {
+      const warn = createWarningPrinter(file);
+      for (const document of parseYamlDocuments(text, { warn })) {
+        ignoredKeyWarnings(document, unwrapItems(document.value)).forEach(warn);
         addDocument(documents, problems, file, document);
       }
     } catch (error) {
@@ -97,12 +100,7 @@ function addDocument(
   file: string,
   document: YamlDocument,
 ): void {
-  const items = unwrapItems(document.value);
-  if (isObject(document.value) && items[0]?.[0] !== '') {
-    const locateKey = (key: string): string => `${file}:${document.positionOf(key).line}`;
-    documents.warnings.push(...unknownKeyWarnings(document.value, LIST_PROPERTIES, locateKey));
-  }
-  for (const [prefix, value] of items) {
+  for (const [prefix, value] of unwrapItems(document.value)) {
     const placeOf = (path: string): string => {
       const { line, column } = document.positionOf(
         prefix + path.replace(/\[(?:(\d+)|"(.*?)")\]/g, '.$1$2'),
@@ -126,12 +124,6 @@ function addDocument(
     }
   }
 }
-
-/** The properties of a query reply and of a Kubernetes list. */
-const LIST_PROPERTIES = [
-  ...['item', 'items', 'position', 'lagMs', 'cursor'],
-  ...['apiVersion', 'kind', 'metadata'],
-];
 
 /** Returns the items of a list or a query reply, each with the prefix of its path in the document. */
 function unwrapItems(value: unknown): (readonly [prefix: string, item: unknown])[] {

@@ -9,23 +9,39 @@ import {
   type BrokerAddress,
 } from '../../broker-address.js';
 import { createSecretReader } from '../../../config/secrets.js';
-import { readJsonFile } from '../../../files/json-file.js';
+import { unknownKeyWarnings, type FileWarning } from '../../../files/file-warning.js';
+import { lineOfJsonKey, parseJsonText } from '../../../files/json-file.js';
 import { FILE_BYTES_MAX, readTextFile } from '../../../files/text-file.js';
-import { unknownKeyWarnings } from '../../../files/unknown-keys.js';
 import { UsageError } from '../../errors.js';
+import { createWarningPrinter } from '../output/file-warnings.js';
 
 const defaultServer = 'nats://127.0.0.1:4222';
 
-/** The keys that metactl reads, followed by those of the `nats` CLI that cannot affect it. */
-const CONTEXT_KEYS = [
-  ...['url', 'creds', 'nkey', 'user', 'password', 'token'],
-  ...['ca', 'cert', 'key', 'tls_first', 'inbox_prefix', 'namespace'],
-  ...['name', 'description', 'color_scheme'],
-  ...['jetstream_domain', 'jetstream_api_prefix', 'jetstream_event_prefix'],
+const USED_KEYS = [
+  'url',
+  'namespace',
+  'inbox_prefix',
+  'ca',
+  'cert',
+  'key',
+  'tls_first',
+  'creds',
+  'nkey',
+  'user',
+  'password',
+  'token',
+];
+/** Keys of the `nats` CLI that cannot affect metactl. */
+const NATS_CLI_KEYS = [
+  'name',
+  'description',
+  'color_scheme',
+  'jetstream_domain',
+  'jetstream_api_prefix',
+  'jetstream_event_prefix',
 ];
 
 interface ConnectionSettings {
-  readonly warnings: readonly string[];
   readonly broker: BrokerAddress;
   /** Default namespace, from METAD_NAMESPACE or else from the NATS context. */
   readonly namespace?: string | undefined;
@@ -56,7 +72,6 @@ export function resolveConnectionSettings(
   return {
     broker: { ...broker, ...rotation },
     namespace: env['METAD_NAMESPACE'] || said?.namespace,
-    warnings: said?.warnings ?? [],
   };
 }
 
@@ -90,7 +105,7 @@ function readContext(name: string, env: NodeJS.ProcessEnv): ConnectionSettings {
   const file = join(folderOf(env), 'context', `${name}.json`);
   if (!existsSync(file))
     throw new UsageError(`unknown NATS context "${name}": ${file} does not exist`);
-  const { fields, tlsFirst, warnings } = parse(file);
+  const { fields, tlsFirst } = parse(file);
   const { url = defaultServer, ca, cert, key, inbox_prefix, namespace } = fields;
   const { creds, nkey, user, password, token } = fields;
   const tls = { tlsCa: ca, tlsCert: cert, tlsKey: key, tlsFirst };
@@ -98,7 +113,6 @@ function readContext(name: string, env: NodeJS.ProcessEnv): ConnectionSettings {
   return {
     broker: createBrokerAddress(url, { ...login, ...tls, inboxPrefix: inbox_prefix }),
     namespace,
-    warnings,
   };
 }
 
@@ -106,25 +120,32 @@ interface ContextFile {
   /** The fields whose values are non-empty strings. */
   readonly fields: Readonly<Record<string, string | undefined>>;
   readonly tlsFirst: boolean;
-  readonly warnings: readonly string[];
 }
 
 function parse(file: string): ContextFile {
   try {
-    const context = readJsonFile(file, FILE_BYTES_MAX.context);
+    const text = readTextFile(file, FILE_BYTES_MAX.context);
+    const context = parseJsonText(text);
     if (!isObject(context)) throw new Error('the file must contain one JSON object');
+    contextWarnings(context, text).forEach(createWarningPrinter(file));
     const strings = Object.entries(context).filter(
       (field): field is [string, string] => typeof field[1] === 'string' && field[1] !== '',
     );
-    // The `nats` CLI also writes the keys that have no value.
-    const given = Object.fromEntries(Object.entries(context).filter(([, value]) => value));
-    const warnings = unknownKeyWarnings(given, CONTEXT_KEYS, () => file);
-    return {
-      warnings,
-      fields: Object.fromEntries(strings),
-      tlsFirst: context['tls_first'] === true,
-    };
+    return { fields: Object.fromEntries(strings), tlsFirst: context['tls_first'] === true };
   } catch (error) {
     throw new UsageError(`${file} is not a valid NATS context: ${(error as Error).message}`);
   }
+}
+
+function contextWarnings(context: Readonly<Record<string, unknown>>, text: string): FileWarning[] {
+  const lineOf = (key: string): number => lineOfJsonKey(text, key);
+  const mistyped = USED_KEYS.flatMap((key) => {
+    const type = key === 'tls_first' ? 'boolean' : 'string';
+    const value = context[key] ?? '';
+    if (value === '' || typeof value === type) return [];
+    return [{ line: lineOf(key), reason: `"${key}" is ignored, because it is not a ${type}` }];
+  });
+  // The `nats` CLI also writes the keys that have no value.
+  const given = Object.fromEntries(Object.entries(context).filter(([, value]) => value));
+  return [...unknownKeyWarnings(given, [...USED_KEYS, ...NATS_CLI_KEYS], lineOf), ...mistyped];
 }

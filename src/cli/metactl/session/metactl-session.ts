@@ -74,8 +74,7 @@ export class MetactlSession {
     values: SessionValues,
     body: (session: MetactlSession) => Promise<void>,
   ): Promise<void> {
-    const { broker, namespace, warnings } = resolveConnectionSettings(values.context, process.env);
-    for (const warning of warnings) new Printer(values.output).note(warning);
+    const { broker, namespace } = resolveConnectionSettings(values.context, process.env);
     const requester = await ServiceRequester.open(broker, 'metactl');
     void untilConnectionFails(requester.connection).then(async (error) => {
       if (error === null) return;
