@@ -339,8 +339,8 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
    * Waits until the named lock is free and acquires it. The call keeps waiting while the cluster is
    * unavailable; pass `signal` to limit the wait. A lock is not reentrant.
    *
-   * The calls of one client are served in order. Different clients race for a released lock, and
-   * each of them sends one command per release.
+   * Clients get the lock in order of arrival. Below feature level 4, only the calls of one client
+   * keep their order, and different clients race for a released lock.
    */
   lock(name: string, options: LockOptions = {}): Promise<Lock & Fenced> {
     return lock(this.coordination(), name, options);
