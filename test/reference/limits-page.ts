@@ -102,6 +102,11 @@ function applicationRows(): Row[] {
       'The retries continue at that interval',
     ],
     [
+      'Time for which `waitForJob` gets no answer',
+      seconds(ofClient('call/wait-for-job', 'absenceMsMax')),
+      'The call throws',
+    ],
+    [
       'Distinct warnings of one client',
       count(ofClient('client-core', 'warningsMax')),
       'Further warnings are dropped',
@@ -288,6 +293,11 @@ function kindRows(): Row[] {
   const handlerMs = sourceConstant('src/events/application-handlers.ts', 'eventHandlerTimeoutMs');
   return [
     ['Kinds applied at run time', count(kinds), error('TOO_LARGE', 'kindsMax')],
+    [
+      'Declarations applied while a partition has no leader',
+      'about 750 KiB',
+      `Its commands for these kinds get ${error('UNKNOWN_COMMAND')}`,
+    ],
     ['Name of a kind', '40 characters', INVALID],
     ['Name of a field', '30 characters; 63 for a nested field', INVALID],
     ['Top-level fields of a kind', form('fieldsMax'), INVALID],

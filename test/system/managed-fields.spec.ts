@@ -252,3 +252,15 @@ describe('the values of uniqueInNamespace', () => {
     await expectTaken('d1');
   });
 });
+
+it('accepts a record after more declarations than one log entry holds', async () => {
+  const field = { type: 'text', optional: true, about: 'x'.repeat(1_000) };
+  const fields = Object.fromEntries(Array.from({ length: 200 }, (_, n) => [`f${n}`, field]));
+  for (const name of 'abcdef') {
+    const kind = { kind: `large-${name}`, about: 'Large', key: ['name'] };
+    expect(await apply({ ...kind, fields: { spec: { type: 'object', fields } } })).toMatchObject({
+      code: 0,
+    });
+  }
+  await command('PutLargeF', { name: 'a', spec: {} });
+});

@@ -1,4 +1,4 @@
-import { Inject, Injectable } from '@nestjs/common';
+import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import type { Clock, PartitionId } from '@metad/foundation';
 import { encodeJsonLogEntry } from '@metad/state-machine';
 import { diffDynamicKinds } from '@metad/kinds/rules';
@@ -8,6 +8,13 @@ import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { KnownKinds } from '../known-kinds.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
+import { SYSTEM_PARTITION } from '../system-partition.js';
+
+/** Size of missing declarations above which a partition receives them before it needs them. */
+const backlogBytesMax = 256 * 1024;
+
+const isLarge = (declarations: object): boolean =>
+  Buffer.byteLength(JSON.stringify(declarations)) > backlogBytesMax;
 
 interface Step {
   readonly generation: number;
@@ -21,7 +28,7 @@ interface Step {
  * declarations from the system partition directly, each would start at a different index.
  */
 @Injectable()
-export class KindsPropagator {
+export class KindsPropagator implements OnModuleInit {
   private readonly underWay = new Map<PartitionId, Step>();
 
   constructor(
@@ -31,6 +38,13 @@ export class KindsPropagator {
     private readonly directory: PartitionDirectory,
     @Inject(CLOCK) private readonly clock: Clock,
   ) {}
+
+  onModuleInit(): void {
+    this.kinds.onChange(({ applied }) => {
+      // Nothing may be proposed while an entry is being applied.
+      if (isLarge(applied)) setImmediate(() => void this.propagateLargeBacklogs());
+    });
+  }
 
   /**
    * Appends to a partition's log the kind declarations that the partition has not yet applied.
@@ -54,5 +68,14 @@ export class KindsPropagator {
     };
     applied.then(end, end);
     return applied;
+  }
+
+  /** One entry carries all declarations that a partition lacks, so they must not outgrow an entry. */
+  private async propagateLargeBacklogs(): Promise<void> {
+    for (const partition of this.consensus.ledPartitions()) {
+      if (partition === SYSTEM_PARTITION || !this.machines.has(partition)) continue;
+      const backlog = diffDynamicKinds(this.machines.user(partition).kinds, this.kinds.now);
+      if (isLarge(backlog)) await this.propagate(partition)?.catch(() => undefined);
+    }
   }
 }
