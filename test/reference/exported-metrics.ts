@@ -8,6 +8,7 @@ import {
   rejectedRequestMetrics,
 } from '../../src/http/install-http-authenticator.js';
 import { historyMetrics } from '../../src/consensus/log/history-metrics.js';
+import { TransactionMetrics } from '../../src/consensus/transactions/transaction-metrics.js';
 import { replayMetrics } from '../../src/events/replay-metrics.js';
 import { NamespaceLimiters } from '../../src/limits/namespace-limiters.js';
 import { systemClock } from '@metad/client';
@@ -43,6 +44,7 @@ export function exportedMetrics(): ExportedMetric[] {
   metrics.expose(requestMetrics(new Map(), unread));
   metrics.expose(raftMetrics({ node, log: { stats: unread }, transport: { stats: unread } }));
   const part = {} as never;
+  new TransactionMetrics(metrics, part, part, systemClock).onModuleInit();
   metrics.expose(placementMetrics(part, part, part));
   metrics.expose(historyMetrics(unread, unread));
   metrics.expose(retentionMetrics(unread, unread));
