@@ -60,15 +60,17 @@ export async function importRecords(options: VersusOptions): Promise<FigureRepor
 export async function prepareImport(
   options: VersusOptions,
   records: number,
-): Promise<(servers: MetadServers, build?: Build) => Promise<void>> {
+): Promise<(servers: MetadServers, build?: Build, flags?: readonly string[]) => Promise<void>> {
   const { directory, binary = await deployedNode() } = options;
   const file = join(directory, 'items.ndjson');
   writeFileSync(file, Array.from({ length: records }, (_, record) => lineOf(record)).join('\n'));
   let imports = 0;
-  return async (servers, { metactl } = currentBuild) => {
+  return async (servers, { metactl } = currentBuild, flags = []) => {
     const namespace = `import-${(imports += 1)}`;
     const args = [metactl, 'import', file, '-n', namespace, '--label', namespace, '--restart'];
-    await promisify(execFile)(binary, args, { env: { ...process.env, NATS_URL: servers.natsUrl } });
+    await promisify(execFile)(binary, [...args, ...flags], {
+      env: { ...process.env, NATS_URL: servers.natsUrl },
+    });
     await servers.settled?.();
   };
 }

@@ -222,6 +222,16 @@ describe('bad lines', () => {
   });
 });
 
+describe('--brief', () => {
+  it('applies and counts the same lines as an import without the flag', async () => {
+    const file = ndjson(place('a'), { command: 'EvictTenant', data: { tenantId: 'nobody' } });
+    const brief = await importFile(file, '-n', own('brief'), '--brief');
+    expect(brief.report).toMatchObject({ accepted: 1, rejected: 1 });
+    const again = await importFile(file, '-n', own('brief'), '--restart');
+    expect(again.report).toMatchObject({ duplicate: 1, rejected: 1 });
+  });
+});
+
 describe('--dry-run', () => {
   it('changes nothing and does not print "applied"', async () => {
     const file = ndjson(place('a'), { command: 'EvictTenant', data: { tenantId: 'nobody' } });

@@ -2,23 +2,25 @@ import { ownCpuSeconds } from '../../load/processor-use.js';
 import { prepareImport } from '../import.js';
 import type { VersusOptions } from '../versus.js';
 import type { Builds } from './builds.js';
-import { ClusterPair } from './cluster-pair.js';
+import { ClusterPair, type Comparison } from './cluster-pair.js';
 
 /** Compares the CPU time of each build's `metactl import`, including the start of the program. */
 export async function compareImports(builds: Builds, options: VersusOptions): Promise<string[]> {
   const records = options.quick ? 30_000 : 100_000;
   const runImport = await prepareImport(options, records);
+  const comparison = (...currentFlags: string[]): Comparison => ({
+    name: ['import', ...currentFlags].join(' '),
+    quantity: 'CPU time in metactl',
+    unit: 'µs per record',
+    rounds: options.rounds ?? (options.quick ? 1 : 3),
+    measure: async ({ servers }, build) => {
+      const before = ownCpuSeconds();
+      await runImport(servers, build, build === builds.current ? currentFlags : []);
+      return ((ownCpuSeconds() - before) * 1e6) / records;
+    },
+  });
   return ClusterPair.use(builds, options, async (pair) => [
-    await pair.compare({
-      name: 'import',
-      quantity: 'CPU time in metactl',
-      unit: 'µs per record',
-      rounds: options.rounds ?? (options.quick ? 1 : 3),
-      measure: async ({ servers }, build) => {
-        const before = ownCpuSeconds();
-        await runImport(servers, build);
-        return ((ownCpuSeconds() - before) * 1e6) / records;
-      },
-    }),
+    await pair.compare(comparison()),
+    await pair.compare(comparison('--brief')),
   ]);
 }

@@ -4,7 +4,11 @@ import type { MetactlSession } from '../session/metactl-session.js';
 import { connectTarget } from './import-target.js';
 
 /** Sends one command, and returns for each request whether it asked for a brief reply. */
-async function send(featureLevel: number | undefined, errorIfBrief?: MetadError) {
+async function send(
+  featureLevel: number | undefined,
+  errorIfBrief?: MetadError,
+  wantsBrief = true,
+) {
   const requests: boolean[] = [];
   const command = async (_name: string, _data: unknown, { brief = false }: CommandOptions) => {
     requests.push(brief);
@@ -15,12 +19,16 @@ async function send(featureLevel: number | undefined, errorIfBrief?: MetadError)
     client: async () => ({ in: () => ({ command }) }),
     kinds: { ofCommand: async () => null },
   } as unknown as MetactlSession;
-  const target = await connectTarget(session, 1_000, featureLevel);
+  const target = await connectTarget(session, { timeoutMs: 1_000, wantsBrief, featureLevel });
   await target.command('prod', 'PutItem', { commandId: 'id', data: {} });
   return requests;
 }
 
 describe('the target of an import', () => {
+  it('asks for full replies without --brief, because an interceptor may read them', async () => {
+    expect(await send(4, undefined, false)).toEqual([false]);
+  });
+
   it('asks for brief replies only if every node supports them', async () => {
     expect(await send(3)).toEqual([true]);
     expect(await send(2)).toEqual([false]);

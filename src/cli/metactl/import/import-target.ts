@@ -21,20 +21,22 @@ export interface ImportTarget {
   setRecord(namespace: string, request: ImportRequest): Promise<CommandReply>;
 }
 
-/**
- * An import needs only the outcome of a command, so the target asks for brief replies if the
- * cluster's feature level is known to allow them.
- */
+interface TargetOptions {
+  readonly timeoutMs: number;
+  /** Asks for brief replies, if the cluster's feature level is known to allow them. */
+  readonly wantsBrief: boolean;
+  readonly featureLevel: number | undefined;
+}
+
 export async function connectTarget(
   session: MetactlSession,
-  timeoutMs: number,
-  featureLevel: number | undefined,
+  { timeoutMs, wantsBrief, featureLevel = 0 }: TargetOptions,
 ): Promise<ImportTarget> {
   // The client requires a namespace, but this one is never used: each line has its own.
   const connect = (kinds: readonly KindDeclaration[]): Promise<MetadClient> =>
     session.client({ namespace: 'metactl', routing: 'leader', kinds });
   const general = await connect([]);
-  const isBrief = featureLevel !== undefined && featureLevel >= BRIEF_REPLY_FEATURE_LEVEL;
+  const isBrief = wantsBrief && featureLevel >= BRIEF_REPLY_FEATURE_LEVEL;
   // A client can send commands to the leaders in batches only if it has their kind's declaration.
   const clientsByKind = new Map<KindDeclaration, Promise<MetadClient>>();
   const clientsByCommand = new Map<string, MetadClient>();

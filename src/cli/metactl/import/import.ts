@@ -70,6 +70,9 @@ const FLAGS = {
   state: stringFlag('<file>', 'file that stores the progress (default: next to the input file)'),
   restart: booleanFlag('ignore the saved progress and start at the first line'),
   failFast: booleanFlag('stop at the first rejected line'),
+  brief: booleanFlag(
+    "ask for replies without events and records, which is faster; the server's interceptors then see neither",
+  ),
   dryRun: booleanFlag('check each line against the current records without changing anything'),
 };
 type Values = FlagValues<typeof FLAGS>;
@@ -177,12 +180,16 @@ async function prepareInput(
 }
 
 async function runImport(job: ImportJob, before: ImportState | null): Promise<void> {
-  const { session, values, input, files, incarnation } = job;
+  const { session, values, input, files, incarnation, featureLevel } = job;
   const { patience = patienceMsDefault, label = '' } = values;
-  const { dryRun = false, failFast = false } = values;
+  const { brief = false, dryRun = false, failFast = false } = values;
   // With --fail-fast, few lines should be in flight when one is rejected.
   const { concurrency = failFast ? concurrencyMin : undefined } = values;
-  const target = await connectTarget(session, patience, job.featureLevel);
+  const target = await connectTarget(session, {
+    timeoutMs: patience,
+    wantsBrief: brief,
+    featureLevel,
+  });
   const sender = new LineSender(target, session.kinds, { label, dryRun });
   const report = new ImportReport(session.printer, files.rejected);
   const progress = new ProgressBar(`import ${input.path}`, 'lines');
