@@ -39,6 +39,8 @@ import { NodeReplicaPlacement } from './node-replica-placement.js';
 import type { ProjectionEngineDependencies } from './projection-ports.js';
 
 const readIndexMs = 2_000;
+/** Below this level, release 0.3 may resume a rebuild, and would not create the absent indexes. */
+const DEFERRED_INDEXES_FEATURE_LEVEL = 4;
 /**
  * The name under which the projections ask the Raft log not to compact entries that they still
  * need.
@@ -97,6 +99,7 @@ export class NodeProjectionPorts {
       hold: (partition, index) => consensus.node.holdLog(partition, LOG_HOLDER, asLogIndex(index)),
       trimPoint: (partition) => this.trimPoint(partition),
       erasures: (partition) => this.readErasures(partition),
+      mayDeferIndexes: () => directory.cluster().featureLevel >= DEFERRED_INDEXES_FEATURE_LEVEL,
       peers: {
         names: () => directory.members(),
         ask: (peer, noun, verb, body) => this.peerAdmin.ask(peer, noun, verb, body),

@@ -75,6 +75,8 @@ export interface ProjectionEngineDependencies {
   readonly trimPoint?: (partition: PartitionId) => LogIndex;
   /** Returns the erasures that a partition remembers. Defaults to none. */
   readonly erasures?: (partition: PartitionId) => Promise<RememberedErasures>;
+  /** Returns true if a rebuild may create its indexes after the rows. Defaults to true. */
+  readonly mayDeferIndexes?: () => boolean;
   /** The bus through which committed events reach the projections. */
   readonly eventBus: ProjectionEventBus;
   /** Sends admin requests to any node, including this one, for jobs that run on all nodes. */

@@ -163,7 +163,7 @@ export class ProjectionRuntime {
       },
       versions,
     );
-    const { peers, publicName } = ports;
+    const { peers, publicName, mayDeferIndexes } = ports;
     const built = {
       ...shared,
       processor,
@@ -177,6 +177,7 @@ export class ProjectionRuntime {
       former,
       ...(peers && { peers }),
       ...(publicName && { publicName }),
+      ...(mayDeferIndexes && { mayDeferIndexes }),
     });
     const letters = new DeadLetterManager({ ...shared, processor });
     await jobs.start();

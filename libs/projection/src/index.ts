@@ -50,7 +50,12 @@ export { NO_HORIZON, raiseTableHorizon, readTableHorizon } from './checkpoint/hi
 export type { HistoryHorizon, TableHorizon } from './checkpoint/history-horizon.js';
 export { HistoryTrimmer } from './trim/history-trimmer.js';
 export { classifyTableError } from './processor/batch-writer.js';
-export { classifySqlError, isMisconfiguration, sqlStateOf } from './postgres/sql-database.js';
+export {
+  classifySqlError,
+  isMisconfiguration,
+  isLockTimeout,
+  sqlStateOf,
+} from './postgres/sql-database.js';
 export type { SqlDatabase, SqlSession, SqlResult, SqlStatement } from './postgres/sql-database.js';
 export { typeOrmRepositoryForSession } from './postgres/repository.js';
 export {
@@ -64,6 +69,7 @@ export { PgDatabase, pgClientTimeoutOptions, resolveDatabaseUrl } from './postgr
 export type { PgDatabaseOptions } from './postgres/pg-database.js';
 export { ProjectionRebuilder, VerificationFailed } from './rebuild/rebuild-run.js';
 export type { RebuildRecordSource, RebuildOptions } from './rebuild/rebuild-run.js';
+export { IndexBuildFailed } from './rebuild/deferred-indexes.js';
 export type { InheritedRows } from './rebuild/snapshot-load.js';
 export { receiveRecords } from './rebuild/record-pages.js';
 export { readAppendedRows } from './rebuild/row-scan.js';

@@ -4,8 +4,8 @@ import {
   describeFailure,
   FencedError,
   HistoryTrimmer,
+  isLockTimeout,
   receiveRecords,
-  sqlStateOf,
   type ProjectionVersion,
   type Row,
 } from '@metad/projection';
@@ -28,14 +28,9 @@ interface HistoryRetentionDependencies extends Pick<
   trimPoint?(partition: PartitionId): number;
 }
 
-/** The SQLSTATE code for a lock timeout. */
-const LOCK_NOT_AVAILABLE = '55P03';
-
 /** Returns true if a step has only collided with another writer or with a newer horizon. */
 const isConflict = (error: unknown): boolean =>
-  error instanceof FencedError ||
-  error instanceof PositionCompacted ||
-  sqlStateOf(error) === LOCK_NOT_AVAILABLE;
+  error instanceof FencedError || error instanceof PositionCompacted || isLockTimeout(error);
 
 const periodMs = 500;
 /** Interval between searches for retired tables while no horizon moves. */

@@ -5,6 +5,7 @@ import {
   DatabaseWentBack,
   describeFailure,
   createProjectionVersion,
+  IndexBuildFailed,
   ProjectionJobThrottle,
   type PartitionRecordsAtLogIndex,
   type ProjectionDefinition,
@@ -226,7 +227,7 @@ export class ProjectionJobRunner {
       return this.withBuildLock(projection, async (session) => {
         // CREATE INDEX cannot keep to a rate limit, so a throttled job maintains its indexes instead.
         const version = await createProjectionVersion(session, definition, options.source, {
-          defersIndexes: options.throttle === null,
+          defersIndexes: options.throttle === null && this.ports.mayDeferIndexes?.() !== false,
         });
         const made = newJob(this.ports.node, 'rebuild', projection, version, options);
         return insertJob(session, made);
@@ -511,7 +512,7 @@ export class ProjectionJobRunner {
   private async perform(run: RunningProjectionJob): Promise<JobOutcome | null> {
     const { job } = run;
     try {
-      return run.run ? await this.build(run, run.run) : await this.check(run);
+      return run.run ? await this.buildWithFallback(run, run.run) : await this.check(run);
     } catch (error) {
       if (error instanceof RunSuspended || this.stopped) return null;
       if (error instanceof RunCancelled) {
@@ -525,6 +526,22 @@ export class ProjectionJobRunner {
       if (error instanceof DatabaseWentBack) return null;
       const report = error instanceof VerificationFailed ? { verification: error.report } : null;
       return { state: 'failed', reason, report };
+    }
+  }
+
+  /** Builds the tables. If an index cannot be created last, builds them again with indexes first. */
+  private async buildWithFallback(
+    running: RunningProjectionJob,
+    run: ProjectionRebuilder,
+  ): Promise<JobOutcome> {
+    try {
+      return await this.build(running, run);
+    } catch (error) {
+      if (!(error instanceof IndexBuildFailed)) throw error;
+      const reason = `the rebuild of ${running.job.projection} starts again and maintains its indexes while it loads the rows: ${error.message}`;
+      this.ports.onTrouble(reason, null);
+      await run.restartWithIndexes();
+      return this.build(running, run);
     }
   }
 

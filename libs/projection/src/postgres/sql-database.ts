@@ -103,6 +103,8 @@ export function sqlStateOf(error: unknown): string | null {
   return typeof code === 'string' && /^(?!E)[0-9A-Z]{5}$/.test(code) ? code : null;
 }
 
+export const isLockTimeout = (error: unknown): boolean => sqlStateOf(error) === '55P03';
+
 /**
  * Classifies an error by its SQLSTATE code. An error without a code counts as a connection failure.
  * The exceptions are TypeError and RangeError, which indicate a bug in metad.

@@ -4,11 +4,20 @@
  * interrupted rebuild creates only the remaining ones.
  */
 import { PeriodicTask, type Clock } from '@metad/foundation';
-import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
+import {
+  classifySqlError,
+  isLockTimeout,
+  wrapTransactionAsDatabase,
+  type SqlDatabase,
+  type SqlSession,
+} from '../postgres/sql-database.js';
+import { describeFailure } from '../processor/delivery.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
+import { quoteIdentifier } from '../table/statements.js';
 import { createTableStatements, primaryKeyName } from '../table/table-definition.js';
 import { createDatabaseQueue } from './database-queue.js';
 import type { ProjectionJobThrottle } from './job-throttle.js';
+import { clearPartitionRows } from './snapshot-load.js';
 
 interface IndexPorts {
   readonly database: SqlDatabase;
@@ -19,6 +28,8 @@ interface IndexPorts {
 const indexTimeoutMs = 6 * 60 * 60 * 1_000;
 /** Interval between checks of whether the job has ended while an index is being created. */
 const cancelCheckMs = 100;
+/** Maximum number of attempts at one index. A pooler's query timeout looks like a lost connection. */
+const attemptsMax = 3;
 
 /**
  * Selects the index names in $4 that do not exist. The tables of a rollback stay as they are. So do
@@ -31,61 +42,100 @@ const SELECT_ABSENT_INDEXES = `
 
 const queueIndexBuild = createDatabaseQueue();
 
-/**
- * Creates the indexes that new tables still lack. CREATE INDEX blocks writes to its table, so
- * `beforeIndex` lets the caller write between two statements.
- */
-export async function createDeferredIndexes(
-  ports: IndexPorts,
-  { name: projection, version, tables }: ProjectionVersion,
-  throttle: ProjectionJobThrottle,
-  beforeIndex: () => Promise<void>,
-): Promise<void> {
-  for (const table of tables) {
-    const { deferredIndexes } = await createTableStatements(table.shape, version);
-    const { rows: absent } = await ports.database.run<{ readonly name: string }>({
-      text: SELECT_ABSENT_INDEXES,
-      values: [projection, version, primaryKeyName(table.name), [...deferredIndexes.keys()]],
-    });
-    for (const [name, text] of deferredIndexes) {
-      if (!absent.some((index) => index.name === name)) continue;
-      await beforeIndex();
-      await throttle.turn();
-      await queueIndexBuild(ports.database, () => createIndex(ports, text, throttle));
-    }
-  }
+/** Thrown when the database cannot create an index from the full table. */
+export class IndexBuildFailed extends Error {
+  override readonly name = 'IndexBuildFailed';
 }
 
-/** Runs CREATE INDEX, and cancels the statement if the job is cancelled or the node stops. */
-async function createIndex(
-  { database, clock }: IndexPorts,
-  text: string,
-  throttle: ProjectionJobThrottle,
-): Promise<void> {
-  // The transaction to cancel is identified by its start time as well as its process ID, because a
-  // pooler may already have given that PostgreSQL process to another client.
-  let transaction: { readonly pid: number; readonly start: string } | undefined;
-  const cancelling = new PeriodicTask(clock, cancelCheckMs, async () => {
-    if (!throttle.isEnding || !transaction) return;
-    const cancel = {
-      text: 'SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE pid = $1 AND xact_start = $2',
-      values: [transaction.pid, transaction.start],
+/** The indexes that the tables of one rebuild still lack. */
+export class DeferredIndexes {
+  private failedAttempts = 0;
+
+  constructor(
+    private readonly ports: IndexPorts,
+    private readonly version: ProjectionVersion,
+    private readonly throttle: ProjectionJobThrottle,
+  ) {}
+
+  /**
+   * Creates one index, which blocks writes to its table. Returns false if no index was absent.
+   * Throws `IndexBuildFailed` if another attempt is unlikely to succeed.
+   */
+  async createNext(): Promise<boolean> {
+    const [text] = await this.findAbsent();
+    if (text === undefined) return false;
+    await this.throttle.turn();
+    try {
+      await queueIndexBuild(this.ports.database, () => this.create(text));
+    } catch (cause) {
+      if (this.throttle.isEnding || isLockTimeout(cause)) throw cause;
+      this.failedAttempts += 1;
+      if (classifySqlError(cause) === 'unavailable' && this.failedAttempts < attemptsMax)
+        throw cause;
+      throw new IndexBuildFailed(`failed to create an index: ${describeFailure(cause)}`, { cause });
+    }
+    this.failedAttempts = 0;
+    return true;
+  }
+
+  /** Empties the tables and creates all absent indexes, which then takes no time or space. */
+  async createOnEmptyTables(): Promise<void> {
+    const { version } = this;
+    const absent = await this.findAbsent();
+    const work = async (session: SqlSession): Promise<void> => {
+      for (const { name } of version.tables)
+        await session.run({ text: `TRUNCATE ${quoteIdentifier(name)}` });
+      for (const cursor of version.cursors.values())
+        await clearPartitionRows(wrapTransactionAsDatabase(session), version, cursor);
+      for (const text of absent) await session.run({ text });
     };
-    // After a failure, the next check tries again.
-    await database.run(cancel).catch(() => undefined);
-  });
-  const work = async (session: SqlSession): Promise<void> => {
-    const { rows } = await session.run<NonNullable<typeof transaction>>({
-      text: `SELECT pg_backend_pid() AS pid, now()::text AS start,
-        set_config('statement_timeout', '${indexTimeoutMs}', true)`,
+    await this.ports.database.transaction(work, { durable: true });
+  }
+
+  /** Returns the statements that create the absent indexes. */
+  private async findAbsent(): Promise<string[]> {
+    const { name: projection, version, tables } = this.version;
+    const statements: string[] = [];
+    for (const table of tables) {
+      const { deferredIndexes } = await createTableStatements(table.shape, version);
+      const { rows } = await this.ports.database.run<{ readonly name: string }>({
+        text: SELECT_ABSENT_INDEXES,
+        values: [projection, version, primaryKeyName(table.name), [...deferredIndexes.keys()]],
+      });
+      for (const [name, text] of deferredIndexes)
+        if (rows.some((absent) => absent.name === name)) statements.push(text);
+    }
+    return statements;
+  }
+
+  /** Runs CREATE INDEX, and cancels the statement if the job is cancelled or the node stops. */
+  private async create(text: string): Promise<void> {
+    const { database, clock } = this.ports;
+    // The transaction to cancel is identified by its start time as well as its process ID, because a
+    // pooler may already have given that PostgreSQL process to another client.
+    let transaction: { readonly pid: number; readonly start: string } | undefined;
+    const cancelling = new PeriodicTask(clock, cancelCheckMs, async () => {
+      if (!this.throttle.isEnding || !transaction) return;
+      const cancel = {
+        text: 'SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE pid = $1 AND xact_start = $2',
+        values: [transaction.pid, transaction.start],
+      };
+      // After a failure, the next check tries again.
+      await database.run(cancel).catch(() => undefined);
     });
-    [transaction] = rows;
-    await session.run({ text, replyTimeoutMs: indexTimeoutMs });
-  };
-  cancelling.start();
-  try {
-    await database.transaction(work);
-  } finally {
-    await cancelling.stop();
+    const work = async (session: SqlSession): Promise<void> => {
+      const { rows } = await session.run<NonNullable<typeof transaction>>({
+        text: `SELECT pg_backend_pid() AS pid, now()::text AS start,
+        set_config('statement_timeout', '${indexTimeoutMs}', true)`,
+      });
+      [transaction] = rows;
+      await session.run({ text, replyTimeoutMs: indexTimeoutMs });
+    };
+    cancelling.start();
+    try {
+      await database.transaction(work);
+    } finally {
+      await cancelling.stop();
+    }
   }
 }

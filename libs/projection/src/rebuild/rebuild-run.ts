@@ -29,7 +29,8 @@ import {
 } from '../postgres/sql-database.js';
 import type { RowDigest } from '../table/row-digest.js';
 import { analyzeTables } from '../table/table-statistics.js';
-import { createDeferredIndexes } from './deferred-indexes.js';
+import { runWithBackgroundWork } from './background-work.js';
+import { DeferredIndexes, IndexBuildFailed } from './deferred-indexes.js';
 import type { ProjectionJobThrottle } from './job-throttle.js';
 import { findMissingTableIndexes } from './missing-indexes.js';
 import type { DonePhase, RebuildPhase } from './rebuild-phase.js';
@@ -200,6 +201,8 @@ export class ProjectionRebuilder {
   private readonly incompleteLoads = new Set<PartitionId>();
   /** Null for record tables, which are dropped if a job leaves them behind an erasure. */
   private readonly upcomingErasures: UpcomingErasures | null;
+  private readonly indexes: DeferredIndexes;
+  private isAnalyzed = false;
   private rows = 0;
   /** The number of entries in all partitions when `followLog` last applied the new ones. */
   private followedEntries = 0;
@@ -214,6 +217,7 @@ export class ProjectionRebuilder {
     private readonly throttle: ProjectionJobThrottle,
     private readonly options: RebuildOptions,
   ) {
+    this.indexes = new DeferredIndexes(ports, version, throttle);
     const read: EntryReader['read'] = async (...args) => {
       await throttle.turn();
       return ports.source.read(...args);
@@ -246,8 +250,17 @@ export class ProjectionRebuilder {
         await this.ports.applyMissedErasures?.(this.throttle);
       }
       await this.loadAllPartitions();
-      await analyzeTables(this.ports.database, this.version.tables);
     });
+  }
+
+  /**
+   * Empties the new tables and gives them all their indexes. After `IndexBuildFailed`, a job calls
+   * this method and starts again with `build`.
+   */
+  async restartWithIndexes(): Promise<void> {
+    await this.withRetry(() => this.indexes.createOnEmptyTables());
+    this.rows = 0;
+    this.isAnalyzed = false;
   }
 
   /** Frees the log entries that are kept for the rebuild. Call this method when the job has ended. */
@@ -343,7 +356,7 @@ export class ProjectionRebuilder {
   /**
    * Verifies the rebuilt tables. Throws `VerificationFailed` unless the stored rows match both the
    * checksum in their checkpoint and the records in the state machine. PostgreSQL creates the
-   * deferred indexes while this node hashes the stored rows.
+   * deferred indexes while this node hashes the records and the stored rows.
    */
   async verify(): Promise<VerificationReport> {
     const { source, database, clock } = this.ports;
@@ -352,33 +365,31 @@ export class ProjectionRebuilder {
       const known = await this.prepareVerification(ports);
       // Each expected digest in `known` holds for one log index, so no further entry may be written
       // to the tables until the verification has taken its database snapshot.
-      let indexing = Promise.resolve();
-      let isVerifying = true;
-      const onSnapshot = (): void => {
-        indexing = this.withRetry(async () => {
-          await this.createIndexes();
-          while (isVerifying) {
-            await this.followLog();
-            await delay(clock, pollIntervalMs);
-          }
-        });
-        // Prevent an unhandled rejection until `indexing` is awaited after the verification.
-        indexing.catch(() => undefined);
-      };
-      const verifying = verifyProjectionVersion({ ...ports, onSnapshot }, this.version, known);
-      // Even after an error, both tasks must end before the tables are written or dropped.
-      const found = await verifying.finally(() => {
-        isVerifying = false;
-        return indexing;
-      });
+      const found = await runWithBackgroundWork(
+        (onSnapshot) => verifyProjectionVersion({ ...ports, onSnapshot }, this.version, known),
+        (isRunning) =>
+          this.withRetry(async () => {
+            await this.createIndexes();
+            while (isRunning()) {
+              await this.followLog();
+              await delay(clock, pollIntervalMs);
+            }
+          }),
+      );
       return { ...found, missingIndexes: await findMissingTableIndexes(database, this.version) };
     });
     if (!report.equal) throw new VerificationFailed(report);
     return report;
   }
 
-  private createIndexes(): Promise<void> {
-    return createDeferredIndexes(this.ports, this.version, this.throttle, () => this.followLog());
+  private async createIndexes(): Promise<void> {
+    do await this.followLog();
+    while (await this.indexes.createNext());
+  }
+
+  private async analyze(): Promise<void> {
+    if (!this.isAnalyzed) await analyzeTables(this.ports.database, this.version.tables);
+    this.isAnalyzed = true;
   }
 
   /**
@@ -404,12 +415,29 @@ export class ProjectionRebuilder {
   private async prepareVerification(
     ports: VerificationDependencies,
   ): Promise<ExpectedDigestsByPartition> {
+    const digests = await runWithBackgroundWork(
+      (startBackground) => {
+        startBackground();
+        return this.digestCurrentRecords(ports);
+      },
+      async (isRunning) => {
+        await this.analyze();
+        while (isRunning()) if (!(await this.indexes.createNext())) return;
+      },
+    );
+    for (const [partition, { index }] of digests)
+      await this.runPhase({ name: 'advance', index }, () => this.catchUpTo(index, partition));
+    return digests;
+  }
+
+  private async digestCurrentRecords(
+    ports: VerificationDependencies,
+  ): Promise<ExpectedDigestsByPartition> {
     const { handler } = this.version.definition;
     const digests = new Map<PartitionId, { index: LogIndex; digest: RowDigest }>();
     for (const partition of handler.rowsOf ? this.ports.partitions() : []) {
       const { index, records } = await this.ports.present(partition, handler.kind ?? null);
       digests.set(partition, { index, digest: await digestRecords(ports, this.version, records) });
-      await this.runPhase({ name: 'advance', index }, () => this.catchUpTo(index, partition));
     }
     return digests;
   }
@@ -460,6 +488,7 @@ export class ProjectionRebuilder {
       // On PGlite, the rebuild writes inside the transaction that switches the tables. If an
       // earlier attempt failed, those writes were rolled back, so reload the checkpoints.
       if (wasJoined) await this.loadCheckpoints();
+      await this.analyze();
       // Indexes are absent if the job skipped `verify`, or if the database has lost commits since.
       await this.createIndexes();
       for (const partition of this.ports.partitions()) await this.catchUp(partition);
@@ -819,6 +848,7 @@ export class ProjectionRebuilder {
         this.waitReason = null;
         return result;
       } catch (error) {
+        if (error instanceof IndexBuildFailed) throw error;
         const isFenced = error instanceof FencedError && this.fencedRetries < fencedMax;
         const isOvertaken =
           this.ports.isCompacted?.(error) === true && this.overtakenRetries < overtakenMax;

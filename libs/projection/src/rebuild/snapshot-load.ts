@@ -54,7 +54,8 @@ export async function loadPartitionRows(
   const cursor = version.cursors.get(partition);
   if (!cursor) return;
   const isHistory = version.definition.handler.rowsOf === undefined;
-  if (cursor.index > 0 || cursor.digest.rows > 0) await clear(database, version, cursor);
+  if (cursor.index > 0 || cursor.digest.rows > 0)
+    await clearPartitionRows(database, version, cursor);
   const replicated = ports.horizon();
   const start = await ports.findStart();
   if (isHistory) {
@@ -101,7 +102,8 @@ async function horizonOf(
   return { index, at, trimmed: index };
 }
 
-async function clear(
+/** Deletes a partition's rows and dead letters from new tables, and resets its checkpoint. */
+export async function clearPartitionRows(
   database: SqlDatabase,
   version: ProjectionVersion,
   cursor: ProjectionCursor,

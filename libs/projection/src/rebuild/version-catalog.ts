@@ -310,7 +310,7 @@ export async function areProjectionTablesWritable(
 
 /**
  * Creates a new version of a projection's tables, initially empty, and returns its version number.
- * With `defersIndexes`, the indexes that only queries need are left to `createDeferredIndexes`.
+ * With `defersIndexes`, the indexes that only queries need are left to `DeferredIndexes`.
  */
 export async function createProjectionVersion(
   session: SqlSession,
