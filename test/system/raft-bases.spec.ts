@@ -67,7 +67,11 @@ class TimeWithArchives extends VirtualTime {
 let running: RaftCluster | null = null;
 afterEach(() => running?.until(running.stopAll()));
 
-async function start(setting: 'keep' | 'off' | number = 'keep', limits: Partial<NodeLimits> = {}) {
+async function start(
+  setting: 'keep' | 'off' | number = 'keep',
+  limits: Partial<NodeLimits> = {},
+  partitions = 1,
+) {
   const time = new TimeWithArchives();
   const { clock } = time;
   const memoryNetwork = new MemoryNetwork(clock);
@@ -78,7 +82,7 @@ async function start(setting: 'keep' | 'off' | number = 'keep', limits: Partial<
   const where = (self: NodeName) => ({ directory, clock, fileSystem: disks.get(self)! });
   const cluster = new RaftCluster({
     time,
-    partitions: 1,
+    partitions,
     limits: { snapshotEntries: 10, trailingEntries: 2, trimIntervalMs: 50, ...limits },
     transport: async (self) => memoryNetwork.transport(self),
     machine: () => new TrimmingMachine(),
@@ -239,10 +243,32 @@ describe('a replica with a horizon', () => {
     await test.write('trim 4');
     await stayBusy(400);
     await test.write('trim 6');
-    await stayBusy(200);
+    await test.write('mark');
+    await stayBusy(100);
+    const mark = await test.write('mark');
+    await stayBusy(100);
     expect(passes).toBe(1);
+    expect(store.indexes(p1)).not.toContain(mark);
     await test.cluster.pass(300);
     expect(passes).toBe(2);
+  });
+
+  it.each([
+    ['together', false, ['base', 'base', 'purge', 'purge']],
+    ['without waiting if its disk is full', true, ['base', 'purge', 'base', 'purge']],
+  ])('purges the partitions of a pass %s', async (_how, isFull, expected) => {
+    const test = await start('keep', { snapshotEntries: 1_000, trimIntervalMs: 10_000 }, 2);
+    const steps: string[] = [];
+    const [store, { log }] = [test.stores.get(n3)!, test.cluster.member(n3)];
+    const [write, purge] = [store.write.bind(store), log.purge.bind(log)];
+    store.write = (...given) => (steps.push('base'), write(...given));
+    log.purge = (...given) => (steps.push('purge'), purge(...given));
+    for (const partition of [p1, asPartitionId(2)])
+      for (const text of ['a', 'b', 'c', 'trim 3']) await test.cluster.write(partition, text);
+    test.seen.isFull = isFull;
+    await test.cluster.pass(10_000);
+    expect(steps).toEqual(expected);
+    await test.expectRemoved(n3, 3);
   });
 
   it('copies the base from a peer after it has installed a snapshot', async () => {

@@ -75,8 +75,8 @@ export class Partition {
   pendingBase: LogIndex = asLogIndex(0);
   /** The last index of the log when the replica was opened. */
   readonly lastIndexAtOpen: LogIndex;
-  /** True if the state machine recently had future horizons, at which snapshots are taken. */
-  hasFutureHorizons = false;
+  /** True if snapshots are taken at the state machine's future horizons. The base keeper sets it. */
+  wantsFutureBases = false;
 
   /**
    * The term in which a replica that was opened from an intact tombstone may continue with the
@@ -152,7 +152,7 @@ export class Partition {
 
   /** True if the last applied entry is one to which the horizon will move later. */
   get isAtFutureHorizon(): boolean {
-    return this.hasFutureHorizons && this.machine.futureHorizons?.().at(-1) === this.appliedIndex;
+    return this.wantsFutureBases && this.machine.futureHorizons?.().at(-1) === this.appliedIndex;
   }
 
   /**

@@ -60,6 +60,16 @@ interface Progress {
   attemptedAt: number;
 }
 
+/** A partition whose snapshots have been trimmed, and whose entries are still to be removed. */
+interface PreparedTrim {
+  readonly partition: Partition;
+  readonly horizon: LogIndex;
+  /** The index up to which the archive is trimmed. */
+  readonly through: LogIndex;
+  /** False if the partition needs a base that could not be obtained. */
+  readonly isComplete: boolean;
+}
+
 const ZERO = asLogIndex(0);
 
 export class BaseKeeper {
@@ -81,11 +91,13 @@ export class BaseKeeper {
     if (this.isWorking || this.isStopped || now < this.nextPassAt) return;
     this.nextPassAt = now + this.limits.trimIntervalMs;
     const isResting = this.pacer.isResting(now, this.host.appliedCount());
-    if (isResting && !this.options.log.isStorageFull()) return;
+    const mayWork = !isResting || this.options.log.isStorageFull();
     const due: Partition[] = [];
     for (const partition of this.host.partitions.values()) {
-      partition.hasFutureHorizons = (partition.machine.futureHorizons?.().length ?? 0) > 0;
-      if (this.isDue(partition, now)) due.push(partition);
+      // A resting node skips horizons, so few snapshots at future horizons would become a base.
+      partition.wantsFutureBases =
+        mayWork && (partition.machine.futureHorizons?.().length ?? 0) > 0;
+      if (mayWork && this.isDue(partition, now)) due.push(partition);
     }
     if (due.length === 0) return;
     due.sort((a, b) => this.progressOf(a).attemptedAt - this.progressOf(b).attemptedAt);
@@ -149,38 +161,58 @@ export class BaseKeeper {
     return through;
   }
 
-  /** Trims the partitions one after another. Never rejects. */
+  /**
+   * Makes the bases one after another, and then removes the entries of all partitions together.
+   * Partitions share the log's files, so each separate purge would copy the entries of the others.
+   * Never rejects.
+   */
   private async pass(partitions: readonly Partition[]): Promise<void> {
-    const { clock } = this.options;
+    const { clock, log } = this.options;
     const startedAt = clock.monotonic();
+    const prepared: PreparedTrim[] = [];
     for (const partition of partitions) {
-      if (!this.canWorkOn(partition)) continue;
-      try {
-        const trimmed = partition.trackTask(this.trim(partition, horizonOf(partition)));
-        this.recordAttempt(partition, await trimmed);
-      } catch (error) {
-        this.recordAttempt(partition, false);
-        this.report(partition, error);
-      }
+      await this.attempt(partition, async () => {
+        prepared.push(await this.prepare(partition));
+      });
+      if (partition !== partitions.at(-1) && !log.isStorageFull()) continue;
+      await Promise.all(
+        prepared.splice(0).map((trim) => this.attempt(trim.partition, () => this.finish(trim))),
+      );
     }
     this.pacer.restAfterPass(startedAt, clock.monotonic());
   }
 
-  /** Removes what precedes the base. Resolves with false if the base could not be obtained. */
-  private async trim(partition: Partition, horizon: LogIndex): Promise<boolean> {
-    const { id, machine } = partition;
-    const through = asLogIndex(Math.max(horizon, this.expiredThrough(partition)));
-    if (machine.horizonIndex === undefined) {
-      await this.retention.archive?.removeThrough(id, through);
-      return true;
+  /** Runs one step of a trim. After a failure, a later pass trims the partition again. */
+  private async attempt(partition: Partition, step: () => Promise<void>): Promise<void> {
+    if (!this.canWorkOn(partition)) return;
+    try {
+      await partition.trackTask(step());
+    } catch (error) {
+      this.recordAttempt(partition, false);
+      this.report(partition, error);
     }
+  }
+
+  /** Makes the base durable, and removes the snapshots that precede it. */
+  private async prepare(partition: Partition): Promise<PreparedTrim> {
+    const horizon = horizonOf(partition);
+    const through = asLogIndex(Math.max(horizon, this.expiredThrough(partition)));
+    const trim = { partition, horizon, through };
+    if (partition.machine.horizonIndex === undefined) return { ...trim, isComplete: true };
     const base = asLogIndex(Math.max(through, this.historyStart(partition)));
     partition.pendingBase = base;
     await this.host.snapshots.written(partition);
     if (this.options.log.isStorageFull()) await this.freeSpace(partition, horizon, through);
-    const hasBase = await this.ensureBase(partition, base, horizon);
-    await this.removeThrough(partition, horizon, through);
-    return hasBase;
+    const isComplete = await this.ensureBase(partition, base, horizon);
+    await this.removeSnapshotsBefore(partition, through);
+    return { ...trim, isComplete };
+  }
+
+  private async finish({ partition, horizon, through, isComplete }: PreparedTrim): Promise<void> {
+    if (partition.machine.horizonIndex === undefined)
+      await this.retention.archive?.removeThrough(partition.id, through);
+    else await this.removeEntries(partition, horizon, through);
+    this.recordAttempt(partition, isComplete);
   }
 
   /** Makes room for a new base by removing what precedes the newest existing snapshot before it. */
@@ -191,7 +223,8 @@ export class BaseKeeper {
   ): Promise<void> {
     const index = (await this.newestIntact(partition, through))?.index;
     if (index === undefined) return;
-    await this.removeThrough(partition, asLogIndex(Math.min(horizon, index)), index);
+    await this.removeSnapshotsBefore(partition, index);
+    await this.removeEntries(partition, asLogIndex(Math.min(horizon, index)), index);
   }
 
   /**
@@ -266,15 +299,10 @@ export class BaseKeeper {
     }
   }
 
-  /** Purges the log up to `horizon`, and removes archived entries and snapshots up to `through`. */
-  private async removeThrough(
-    partition: Partition,
-    horizon: LogIndex,
-    through: LogIndex,
-  ): Promise<void> {
+  private async removeSnapshotsBefore(partition: Partition, through: LogIndex): Promise<void> {
     if (through === 0) return;
-    const { log, snapshots } = this.options;
-    const { id, stored } = partition;
+    const { snapshots } = this.options;
+    const { id } = partition;
     // Without a base, the newest snapshot becomes the only source of the state, so it is verified.
     const isRepeat = this.status(partition).removedThrough >= through;
     if (!isRepeat && !snapshots.indexes(id).includes(through)) {
@@ -283,9 +311,19 @@ export class BaseKeeper {
     if (this.restartPoint(partition, through) === null) await this.host.snapshots.take(partition);
     this.requireRestartPoint(partition, through);
     await snapshots.removeBefore(id, through);
+  }
+
+  /** Purges the log up to `horizon`, and removes the archived entries up to `through`. */
+  private async removeEntries(
+    partition: Partition,
+    horizon: LogIndex,
+    through: LogIndex,
+  ): Promise<void> {
+    if (through === 0) return;
+    const { id, stored } = partition;
     const restartPoint = this.requireRestartPoint(partition, through);
     if (stored.snapshot().index < through) {
-      log.compact(id, restartPoint, asLogIndex(stored.firstIndex() - 1));
+      this.options.log.compact(id, restartPoint, asLogIndex(stored.firstIndex() - 1));
       partition.snapshotIndex = restartPoint.index;
     }
     const archiveRemoval = this.retention.archive?.removeThrough(id, through);
