@@ -82,7 +82,7 @@ options
                           ${BASELINE_LOADS.join(', ')}
   --no-projections        metad without SQL
   --partitions N          user partitions of metad (8)
-  --rounds N              rounds in versus (5), coordination, placement and trimming (3),
+  --rounds N              rounds in versus (5), coordination and placement (3), trimming (2),
                           in capacity and transactions (5) and baseline (10),
                           kills in failover and take-over (20)
   --node PATH             the \`node\` binary that runs metad (24 or newer, if available)`;

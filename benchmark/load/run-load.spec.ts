@@ -77,4 +77,14 @@ describe('the insert operation', () => {
     await runLoad(client, { ...plan, operation: 'insert' });
     expect(seen).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
   });
+
+  it('repeats an insert that failed', async () => {
+    const seen: number[] = [];
+    const client = peer((record, done) =>
+      setImmediate(done, seen.push(record) === 2 ? new Error('no leader') : null),
+    );
+    const result = await runLoad(client, { ...plan, operation: 'insert', records: 3 });
+    expect(seen).toEqual([0, 1, 2, 1]);
+    expect(result).toMatchObject({ completed: 3, failed: 1 });
+  });
 });

@@ -8,6 +8,8 @@ import { ProcessorUse } from './processor-use.js';
 
 /** How long to wait for replies after an interval. Requests still pending then count as failed. */
 const drainMsMax = 10_000;
+/** Limits of the repetition of failed inserts, which must outlast an election. */
+const insertRetry = { passesMax: 20, pauseMs: 500 };
 
 /** Runs a load plan against a store and returns the throughput, latency and errors. */
 export async function runLoad(client: PeerClient, plan: LoadPlan): Promise<LoadResult> {
@@ -49,18 +51,28 @@ class LoadRun {
     return this.result(use, (performance.now() - startedAt) / 1000);
   }
 
-  /** Inserts every record once, in order, as fast as the in-flight limit allows. */
+  /**
+   * Inserts every record, in order, as fast as the in-flight limit allows. Later loads rely on the
+   * records, so failed inserts are repeated. Throws if a record is never acknowledged.
+   */
   async insertAll(): Promise<LoadResult> {
     const { arrival } = this.plan;
     const outstandingMax = arrival.kind === 'closed' ? arrival.outstanding : arrival.outstandingMax;
     const use = new ProcessorUse(this.plan.serverPids);
     const startedAt = performance.now();
-    for (let record = 0; record < this.plan.records; record += 1) {
-      while (this.outstanding >= outstandingMax) await sleep(1);
-      this.send(record, performance.now());
+    const isInserted = new Array<boolean>(this.plan.records).fill(false);
+    for (let pass = 1; pass <= insertRetry.passesMax; pass += 1) {
+      for (let record = 0; record < this.plan.records; record += 1) {
+        if (isInserted[record]) continue;
+        while (this.outstanding >= outstandingMax) await sleep(1);
+        this.send(record, performance.now(), () => (isInserted[record] = true));
+      }
+      await this.drained();
+      if (!isInserted.includes(false))
+        return this.result(use, (performance.now() - startedAt) / 1000);
+      await sleep(insertRetry.pauseMs);
     }
-    await this.drained();
-    return this.result(use, (performance.now() - startedAt) / 1000);
+    throw new Error(`failed to insert record ${isInserted.indexOf(false)}: ${this.firstError}`);
   }
 
   async interval(seconds: number): Promise<void> {
@@ -99,9 +111,12 @@ class LoadRun {
     this.send(this.random.below(this.plan.records), intendedAt);
   }
 
-  private send(record: number, intendedAt: number): void {
+  private send(record: number, intendedAt: number, onSuccess?: () => void): void {
     this.outstanding += 1;
-    const done = (error: Error | null): void => this.settle(error, intendedAt);
+    const done = (error: Error | null): void => {
+      if (!error) onSuccess?.();
+      this.settle(error, intendedAt);
+    };
     if (this.plan.operation === 'get') return this.client.get(record, done);
     this.sequence += 1;
     // Every value is unique, so the store cannot treat a write as a no-op.

@@ -14,6 +14,8 @@ import type { VersusOptions } from './versus.js';
 import { ensureFolder } from '../load/system-under-test.js';
 
 const everyMs = 10;
+/** The default heartbeat interval of both stores. */
+const heartbeatMs = 100;
 const settleMs = 3_000;
 const gapMsMax = 20_000;
 const killsWanted = 20;
@@ -122,7 +124,8 @@ async function gapsDuring(
   strike: () => void,
 ): Promise<number[]> {
   const writers = records.map((record) => new Writer(client, record));
-  await sleep(1_000);
+  // The pause depends on the time until the next heartbeat, which a fixed delay could bias.
+  await sleep(1_000 + Math.random() * heartbeatMs);
   for (const writer of writers) writer.forgetGaps();
   strike();
   const until = performance.now() + gapMsMax;

@@ -146,7 +146,9 @@ export async function warmUpSystem(side: SystemUnderTest, form: RunSettings): Pr
   const arrival = { kind: 'closed', outstanding: 256 } as const;
   const plan = { arrival, records, valueBytes, warmupSeconds: 0 };
   // Insert the records first, because some stores cannot create a record on update.
-  let { completed } = await side.run({ ...plan, operation: 'insert', seconds: 0 });
+  const { failed, firstError } = await side.run({ ...plan, operation: 'insert', seconds: 0 });
+  if (failed > 0) console.log(`  ${side.label}: repeated ${failed} inserts: ${firstError}`);
+  let completed = records;
   while (completed < wanted && performance.now() < settledAt) {
     completed += (await side.run({ ...plan, operation: 'put', seconds: 2 })).completed;
   }

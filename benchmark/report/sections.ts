@@ -381,9 +381,9 @@ export const SECTIONS: readonly Section[] = [
     what: 'trimming',
     title: 'Cost of trimming',
     method:
-      'Updates go to 10,000 records, with tables and 256 commands outstanding, in three paired ' +
-      'rounds of 32 s. The retention period is 8 s, the shortest that a policy allows. A busy ' +
-      'node rests between trims, so the last trim of a round falls outside the measurement.',
+      'Updates go to 10,000 records, with tables and 256 commands outstanding, in two paired ' +
+      'rounds of 90 s. The retention period is 8 s, the shortest that a policy allows. The ' +
+      'measurement begins after four periods, and is longer than the rest between two passes.',
     figures: [['relative throughput with trimming', 'Throughput, relative to no policy', '']],
   },
   {

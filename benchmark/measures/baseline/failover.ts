@@ -11,7 +11,7 @@ export function compareFailovers(builds: Builds, options: VersusOptions): Promis
       name: 'failover',
       quantity: 'pause',
       unit: 'ms',
-      rounds: options.rounds ?? (options.quick ? 2 : 10),
+      rounds: options.rounds ?? (options.quick ? 2 : 20),
       measure: async ({ servers }) => median(await killMetadLeader(servers, options.partitions)),
     }),
   ]);

@@ -12,12 +12,12 @@ import { RetentionCluster } from './retention-cluster.js';
 /** The shortest period that a policy allows. It has the most trims per command. */
 export const periodSeconds = 8;
 const arrival = { kind: 'closed', outstanding: 256 } as const;
-const defaultRounds = 3;
-/** A busy node rests between two trims of the tables, so a shorter round could miss their cost. */
-const roundSeconds = 4 * periodSeconds;
+const defaultRounds = 2;
+/** A busy node rests for up to a minute after a pass, so a shorter round could miss its cost. */
+const roundSeconds = 90;
 const jitWarmupSeconds = 10;
-/** Trimming begins after one period, so a round with trimming warms up for longer than that. */
-const warmupSeconds = { trimmed: periodSeconds + 1, untrimmed: 2 };
+/** A round with trimming begins when as much work is pending as will be pending at its end. */
+const warmupSeconds = { trimmed: 4 * periodSeconds, untrimmed: 2 };
 
 interface Throughput {
   readonly trimmed: Measured;
