@@ -58,11 +58,11 @@ export class DeferredIndexes {
   ) {}
 
   /**
-   * Creates one index, which blocks writes to its table. Returns false if no index was absent.
+   * Creates one index, which blocks writes to its table. Returns false if none was absent.
    * Throws `IndexBuildFailed` if another attempt is unlikely to succeed.
    */
-  async createNext(): Promise<boolean> {
-    const [text] = await this.findAbsent();
+  async createNext({ isBTreeOnly = false } = {}): Promise<boolean> {
+    const text = (await this.findAbsent()).find((one) => !isBTreeOnly || !/\sUSING\s/.test(one));
     if (text === undefined) return false;
     await this.throttle.turn();
     try {

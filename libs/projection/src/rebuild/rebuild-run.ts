@@ -422,7 +422,8 @@ export class ProjectionRebuilder {
       },
       async (isRunning) => {
         await this.analyze();
-        while (isRunning()) if (!(await this.indexes.createNext())) return;
+        // Other types of index take so long that new entries would be evicted from memory.
+        while (isRunning()) if (!(await this.indexes.createNext({ isBTreeOnly: true }))) return;
       },
     );
     for (const [partition, { index }] of digests)
