@@ -347,6 +347,23 @@ describe('a rebuild', () => {
   });
 });
 
+describe('a rebuild whose handler throws', () => {
+  it.each([
+    ['log', 'handle'],
+    ['snapshot', 'rowsOf'],
+  ] as const)('fails from the %s, whatever the message says', async (source, method) => {
+    work(1, 100);
+    await caughtUp();
+    const run = await begin('resource', { source, compareWithLive: false });
+    jest.spyOn(run.version.definition.handler, method).mockImplementationOnce(() => {
+      throw new Error('the field timeout is missing');
+    });
+    await expect(run.build()).rejects.toThrow(
+      /projection resource failed on .* timeout is missing/,
+    );
+  });
+});
+
 describe('the secondary indexes of a rebuild', () => {
   const indexesOf = async (version: number) => {
     const rows = await query(`SELECT indexdef FROM pg_indexes

@@ -52,6 +52,9 @@ export function recordOfSource(source: RowSource): FailedRecord {
   return { kind, namespace, key, partition: source.partition, index };
 }
 
+/** Thrown when a projection's handler fails on a record from a snapshot. */
+export class RecordLoadFailure extends Error {}
+
 /**
  * Collects everything that one PostgreSQL transaction will write: rows of many projections and
  * partitions, dead letters, and checkpoint updates. Adding changes advances the in-memory log
@@ -159,7 +162,7 @@ export class ProjectionBatch {
     } catch (cause) {
       const reason = cause instanceof Error ? cause.message : String(cause);
       const where = `projection ${version.name} failed on ${record.kind} ${record.key}`;
-      throw new Error(`${where}: ${reason}`, { cause });
+      throw new RecordLoadFailure(`${where}: ${reason}`, { cause });
     }
   }
 

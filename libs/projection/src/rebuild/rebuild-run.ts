@@ -9,7 +9,7 @@ import {
 import type { HistoryHorizon } from '../checkpoint/history-horizon.js';
 import { loadDeadLetterBlockedRecords } from '../dead-letter/parked.js';
 import { UpcomingErasures } from '../erasure/upcoming-erasures.js';
-import type { ProjectionBatch } from '../processor/projection-batch.js';
+import { RecordLoadFailure, type ProjectionBatch } from '../processor/projection-batch.js';
 import { prepareRowBatchForWrite, writeBatch } from '../processor/batch-writer.js';
 import {
   sleepBeforeRetry,
@@ -849,7 +849,6 @@ export class ProjectionRebuilder {
         this.waitReason = null;
         return result;
       } catch (error) {
-        if (error instanceof IndexBuildFailed) throw error;
         const isFenced = error instanceof FencedError && this.fencedRetries < fencedMax;
         const isOvertaken =
           this.ports.isCompacted?.(error) === true && this.overtakenRetries < overtakenMax;
@@ -876,6 +875,10 @@ export class ProjectionRebuilder {
  * connection. The rebuild's own errors have no error code, and without this check they would be
  * mistaken for a lost connection.
  */
-const isRetryableError = (error: unknown): boolean =>
-  typeof (error as { readonly code?: unknown }).code === 'string' ||
-  /connect|terminat|timeout/i.test((error as Error).message);
+function isRetryableError(error: unknown): boolean {
+  // The messages of these errors quote other text, which may resemble a connection error.
+  if ([HandlerFailure, RecordLoadFailure, IndexBuildFailed].some((type) => error instanceof type))
+    return false;
+  const { code, message } = error as Error & { readonly code?: unknown };
+  return typeof code === 'string' || /connect|terminat|timeout/i.test(message);
+}
