@@ -78,7 +78,7 @@ export class DeferredIndexes {
     return true;
   }
 
-  /** Empties the tables and creates all absent indexes, which then takes no time or space. */
+  /** Deletes all rows of the new tables, resets their checkpoints, and creates the absent indexes. */
   async createOnEmptyTables(): Promise<void> {
     const { version } = this;
     const absent = await this.findAbsent();
@@ -120,7 +120,7 @@ export class DeferredIndexes {
         text: 'SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE pid = $1 AND xact_start = $2',
         values: [transaction.pid, transaction.start],
       };
-      // After a failure, the next check tries again.
+      // If the cancellation fails, the next run of this periodic task repeats it.
       await database.run(cancel).catch(() => undefined);
     });
     const work = async (session: SqlSession): Promise<void> => {

@@ -422,7 +422,8 @@ export class ProjectionRebuilder {
       },
       async (isRunning) => {
         await this.analyze();
-        // Other types of index take so long that new entries would be evicted from memory.
+        // The rebuild applies no log entries in this step. A GIN or SP-GiST index would prolong
+        // the step until those entries are evicted from memory and must be replayed.
         while (isRunning()) if (!(await this.indexes.createNext({ isBTreeOnly: true }))) return;
       },
     );

@@ -94,7 +94,8 @@ export class BaseKeeper {
     const mayWork = !isResting || this.options.log.isStorageFull();
     const due: Partition[] = [];
     for (const partition of this.host.partitions.values()) {
-      // A resting node skips horizons, so few snapshots at future horizons would become a base.
+      // After a rest, only the latest horizon gets a base. Snapshots that were taken in advance
+      // for the earlier horizons would be wasted, so a resting node takes none.
       partition.wantsFutureBases =
         mayWork && (partition.machine.futureHorizons?.().length ?? 0) > 0;
       if (mayWork && this.isDue(partition, now)) due.push(partition);
