@@ -12,8 +12,7 @@ import type { WatchRecordSource } from './watch-ports.js';
  * equal filters can reuse the same bytes.
  */
 interface SentMessage {
-  readonly previous: number;
-  readonly more: boolean;
+  readonly chain: string;
   readonly bytes: Uint8Array;
 }
 
@@ -34,8 +33,8 @@ export class EncodedChange {
   ) {}
 
   /**
-   * The change encoded as a JSON message, without the fields `previous` and `more`, which depend on
-   * the watcher's filter.
+   * The change encoded as a JSON message, without the fields that depend on the watcher's filter,
+   * such as `previous` and `left`.
    */
   get bytes(): Buffer {
     this.encoded ??= Buffer.from(this.text(true));

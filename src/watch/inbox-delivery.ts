@@ -7,6 +7,7 @@ import type { NatsConnection, Subscription } from '@nats-io/transport-node';
 import { NATS_CONNECTION, NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
 import { WatchSessions } from './session/watch-sessions.js';
 import type { WatchSink } from './watch-ports.js';
+import type { OpenWatch } from './watch-request.js';
 import type { Watcher } from './session/watcher.js';
 
 /**
@@ -15,9 +16,12 @@ import type { Watcher } from './session/watcher.js';
  */
 const tooLargeResetMs = 1_000;
 
-interface InboxWatch {
+const HEARTBEAT = Buffer.from('{"event":"heartbeat"}');
+
+type DeliveryRequest = Pick<OpenWatch, 'watchId' | 'inbox' | 'heartbeat'>;
+
+interface InboxWatch extends DeliveryRequest {
   readonly namespace: string;
-  readonly watchId: string;
   watcher: Watcher | null;
 }
 
@@ -69,13 +73,13 @@ export class InboxDelivery {
    */
   open(
     namespace: string,
-    watchId: string,
-    inbox: string,
+    { watchId, inbox, heartbeat }: DeliveryRequest,
     begin: (sink: WatchSink) => Watcher,
   ): Watcher {
-    this.closeHere(namespace, watchId); // A watch with the same ID replaces the earlier one.
+    // A watch with the same id and inbox replaces the earlier one.
+    this.closeHere(namespace, watchId, inbox);
     const token = randomBytes(16).toString('hex');
-    const watch: InboxWatch = { namespace, watchId, watcher: null };
+    const watch: InboxWatch = { namespace, watchId, inbox, heartbeat, watcher: null };
     this.byToken.set(token, watch);
     try {
       const watcher = begin(this.sinkOf(token, inbox));
@@ -87,9 +91,21 @@ export class InboxDelivery {
     }
   }
 
-  close(namespace: string, watchId: string): void {
-    if (this.closeHere(namespace, watchId)) return;
-    this.connection.publish(this.closeSubject(), `${namespace} ${watchId}`);
+  close(namespace: string, watchId: string, inbox?: string): void {
+    if (this.closeHere(namespace, watchId, inbox)) return;
+    const names = inbox === undefined ? [namespace, watchId] : [namespace, watchId, inbox];
+    this.connection.publish(this.closeSubject(), names.join(' '));
+  }
+
+  /**
+   * Tells the consumers that asked for heartbeats that this node is running. Heartbeats bypass flow
+   * control, so that a slow consumer does not take its node for dead.
+   */
+  sendHeartbeats(): void {
+    if (this.connection.isClosed() || this.connection.isDraining()) return;
+    for (const { inbox, heartbeat } of this.byToken.values()) {
+      if (heartbeat) this.connection.publish(inbox, HEARTBEAT);
+    }
   }
 
   private sinkOf(token: string, inbox: string): WatchSink {
@@ -136,18 +152,24 @@ export class InboxDelivery {
     else watcher.answered(Number(mark));
   }
 
-  private closeHere(namespace: string, watchId: string): boolean {
-    for (const { namespace: owner, watchId: id, watcher } of this.byToken.values()) {
-      if (owner !== namespace || id !== watchId || watcher === null) continue;
-      this.sessions.close(watcher);
-      return true;
+  private closeHere(namespace: string, watchId: string, inbox: string | undefined): boolean {
+    const watchers: Watcher[] = [];
+    for (const watch of this.byToken.values()) {
+      if (watch.watchId !== watchId || watch.namespace !== namespace) continue;
+      if (watch.watcher && (inbox === undefined || watch.inbox === inbox))
+        watchers.push(watch.watcher);
     }
-    return false;
+    for (const watcher of watchers) {
+      // If several watches match, the reset lets the consumers that did not ask for it resume.
+      if (watchers.length > 1) this.sessions.reset(watcher, 'CLOSED');
+      else this.sessions.close(watcher);
+    }
+    return watchers.length > 0;
   }
 
   private onClose(text: string): void {
-    const split = text.indexOf(' ');
-    this.closeHere(text.slice(0, split), text.slice(split + 1));
+    const [namespace = '', watchId = '', inbox] = text.split(' ');
+    this.closeHere(namespace, watchId, inbox);
   }
 
   private closeSubject(): string {

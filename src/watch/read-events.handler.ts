@@ -13,6 +13,7 @@ import {
 } from '../events/event-source.js';
 import {
   catchupQueryParamsSchema,
+  changeLeavesFilter,
   changeMatchesFilter,
   partitionsForFilter,
   type WatchFilter,
@@ -126,7 +127,12 @@ export class ReadEventsHandler implements IQueryHandler<ReadEventsQuery> {
         if (isFull(page)) return false;
         const texts = entry.changes
           .filter((change) => changeMatchesFilter(filter, change))
-          .map((change) => this.messages.liveText(entry, change).bytes);
+          .map((change) => {
+            const text = this.messages.liveText(entry, change);
+            return changeLeavesFilter(filter, change)
+              ? text.withChainFields(',"left":true}')
+              : text.bytes;
+          });
         const bytes = texts.reduce((sum, text) => sum + text.length + 1, 0);
         // The events of one log entry are never split across pages, so a page with a single large
         // entry may exceed the size limit.

@@ -2,6 +2,7 @@ import { Inject, Injectable, Optional } from '@nestjs/common';
 import { formatLogPosition } from '@metad/contract';
 import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
+import { changeLeavesFilter, type WatchFilter } from '@metad/kinds/queries';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import type { PositionCompacted } from '../events/event-source.js';
 import { horizonDetails } from '../events/horizon-details.js';
@@ -18,7 +19,8 @@ import {
  * Each change message has a `previous` position: that of the last matching event in the same
  * partition, or the position at which the watch started. A consumer that has seen everything up to
  * `previous` has missed nothing. If a log entry has several matching events, all but the last carry
- * `more: true`, because the entry's position is complete only after the last one.
+ * `more: true`, because the entry's position is complete only after the last one. All but the first
+ * carry an `ordinal`, which reveals a loss within the entry.
  */
 @Injectable()
 export class WatchMessageEncoder {
@@ -71,15 +73,24 @@ export class WatchMessageEncoder {
     this.kept.clear();
   }
 
-  change(text: EncodedChange, partition: PartitionId, previous: number, more: boolean): Uint8Array {
-    const { sent } = text;
-    if (sent?.previous === previous && sent.more === more) return sent.bytes;
-    const last = more ? ',"more":true}' : '}';
-    const chain = `,"previous":"${this.position(partition, previous)}"${last}`;
-    const bytes = text.withChainFields(chain);
-    text.sent = { previous, more, bytes };
-    this.kept.updateSize(text);
-    return bytes;
+  /** Encodes the events of one log entry that match a filter. */
+  changes(
+    { partition, index }: AppliedEntry,
+    texts: readonly EncodedChange[],
+    filter: WatchFilter,
+    previous: number,
+  ): Uint8Array[] {
+    return texts.map((text, ordinal) => {
+      let chain = `,"previous":"${this.position(partition, ordinal === 0 ? previous : index)}"`;
+      if (ordinal > 0) chain += `,"ordinal":${ordinal}`;
+      if (ordinal < texts.length - 1) chain += ',"more":true';
+      if (changeLeavesFilter(filter, text.change)) chain += ',"left":true';
+      if (text.sent?.chain !== chain) {
+        text.sent = { chain, bytes: text.withChainFields(`${chain}}`) };
+        this.kept.updateSize(text);
+      }
+      return text.sent.bytes;
+    });
   }
 
   snapshot(record: StoredRecord, partition: PartitionId, index: LogIndex): Uint8Array {
@@ -88,8 +99,8 @@ export class WatchMessageEncoder {
     return Buffer.from(`{"event":"snapshot","record":${body},"position":"${position}"}`);
   }
 
-  snapshotEnd(position: string): Uint8Array {
-    return encode({ event: 'snapshot-end', position });
+  snapshotEnd(position: string, messages: number): Uint8Array {
+    return encode({ event: 'snapshot-end', position, messages });
   }
 
   /**
@@ -115,8 +126,8 @@ export class WatchMessageEncoder {
 }
 
 /**
- * The reason why a watch ended. After SLOW_CONSUMER, NODE_STOPPING or CONNECTION_LOST, the consumer
- * can resume from its last position. After MESSAGE_TOO_LARGE, it can do so once the broker's
+ * The reason why a watch ended. After SLOW_CONSUMER, NODE_STOPPING, CONNECTION_LOST or CLOSED, the
+ * consumer can resume from its last position. After MESSAGE_TOO_LARGE, it can do so once the broker's
  * `max_payload` has been raised, and after PARTITION_UNAVAILABLE once a replica of each watched
  * partition answers. After the other reasons it must start from a snapshot.
  */
@@ -124,6 +135,7 @@ export type WatchResetReason =
   | 'SLOW_CONSUMER'
   | 'NODE_STOPPING'
   | 'CONNECTION_LOST'
+  | 'CLOSED'
   | 'MESSAGE_TOO_LARGE'
   | 'PARTITION_UNAVAILABLE'
   | 'POSITION_COMPACTED'

@@ -20,28 +20,38 @@ import {
 /** Where a watch starts: now, with a snapshot of the current records, or after a position. */
 export type WatchStartPosition = 'now' | 'snapshot' | ClusterLogPosition;
 
-interface OpenWatch {
+export interface OpenWatch {
   readonly watchId: string;
   readonly filter: WatchFilter;
   readonly from: WatchStartPosition;
   readonly consistency: WatchConsistency;
   readonly inbox: string;
+  readonly heartbeat: boolean;
 }
 
-const watchId = z.string().regex(NAME_PATTERN, INVALID_NAME_MESSAGE);
+interface CloseWatch {
+  readonly close: string;
+  readonly inbox?: string | undefined;
+}
+
+const name = z.string().regex(NAME_PATTERN, INVALID_NAME_MESSAGE);
 const openSchema = z.strictObject({
-  watchId,
+  watchId: name,
   filter: z.unknown().optional(),
   from: z.string().min(1).default('now'),
   consistency: z.unknown().optional(),
   inbox: z.string(),
+  heartbeat: z.boolean().default(false),
+  // The transport passes a request with this field only to the node that it names.
+  node: name.optional(),
 });
-const closeSchema = z.strictObject({ close: watchId });
+const closeSchema = z.strictObject({ close: name, inbox: z.string().optional() });
 
-/** Returns the ID of the watch that a request closes, or null if the request opens a watch. */
-export function parseCloseWatchRequest(value: Readonly<Record<string, unknown>>): string | null {
-  if (value['close'] === undefined) return null;
-  return parseWithSchema(closeSchema, value).close;
+/** Parses a request to close a watch. Returns null for any other request. */
+export function parseCloseWatchRequest(
+  value: Readonly<Record<string, unknown>>,
+): CloseWatch | null {
+  return value['close'] === undefined ? null : parseWithSchema(closeSchema, value);
 }
 
 /**
@@ -55,13 +65,17 @@ export function parseOpenWatchRequest(
   inboxes: ReplySubjectPolicy,
   parseFilter: (filter: unknown) => WatchFilter,
 ): OpenWatch {
-  const { watchId, inbox, filter, from, consistency } = parseWithSchema(openSchema, value);
+  const { watchId, inbox, filter, from, consistency, heartbeat } = parseWithSchema(
+    openSchema,
+    value,
+  );
   if (!inboxes.isClientInbox(inbox, namespace)) {
     throw invalidFieldError('inbox', `must be an inbox (${inboxes.describeAllowed(namespace)})`);
   }
   return {
     watchId,
     inbox,
+    heartbeat,
     filter: parseFilter(filter),
     from: parseWatchStart(from, incarnation),
     consistency: parseWatchConsistency(consistency),

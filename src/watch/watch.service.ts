@@ -3,7 +3,12 @@ import { requireValidName } from '@metad/contract';
 import { resolveRequestNamespace } from '@metad/contract/requests';
 import { PeriodicTask, type Clock } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
-import { partitionsForFilter, type WatchConsistency, type WatchFilter } from '@metad/kinds/queries';
+import {
+  omitEmptyWatchFields,
+  partitionsForFilter,
+  type WatchConsistency,
+  type WatchFilter,
+} from '@metad/kinds/queries';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { ReplySubjectPolicy } from '../transport/nats/reply-subject-policy.js';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
@@ -27,11 +32,18 @@ import { WatchSessions } from './session/watch-sessions.js';
 import type { Watcher } from './session/watcher.js';
 
 const sweepMs = 1_000;
+const heartbeatMs = 500;
+/**
+ * A node delays its reply to a ping by a random time up to this limit. Consumers take the first
+ * reply, so the watches of a failed node would otherwise all move to the nearest node.
+ */
+const pingDelayMsMax = 20;
 
 /** Opens and closes watches, for both NATS and HTTP clients. */
 @Injectable()
 export class WatchService implements OnModuleInit {
   private readonly sweeps: PeriodicTask;
+  private readonly heartbeats: PeriodicTask;
   private readonly places: ReplySubjectPolicy;
 
   constructor(
@@ -40,7 +52,7 @@ export class WatchService implements OnModuleInit {
     @Inject(LocalRecordReader) private readonly partitions: WatchPartitionStatusSource,
     @Inject(KindsRefresher)
     private readonly kinds: Pick<KindsRefresher, 'withRefresh' | 'known'>,
-    @Inject(CLOCK) clock: Clock,
+    @Inject(CLOCK) private readonly clock: Clock,
     @Inject(NODE_CONFIGURATION_TOKEN)
     private readonly configuration: Pick<Configuration, 'node' | 'nats'>,
     private readonly hooks: LifecycleHooks,
@@ -50,6 +62,7 @@ export class WatchService implements OnModuleInit {
   ) {
     this.places = new ReplySubjectPolicy(configuration.nats.inboxPrefix);
     this.sweeps = new PeriodicTask(clock, sweepMs, () => sessions.sweep());
+    this.heartbeats = new PeriodicTask(clock, heartbeatMs, () => inboxDelivery.sendHeartbeats());
   }
 
   onModuleInit(): void {
@@ -64,6 +77,7 @@ export class WatchService implements OnModuleInit {
   start(): void {
     this.inboxDelivery.start();
     this.sweeps.start();
+    this.heartbeats.start();
   }
 
   /**
@@ -72,19 +86,21 @@ export class WatchService implements OnModuleInit {
    */
   stop(): void {
     void this.sweeps.stop();
+    void this.heartbeats.stop();
     this.sessions.stop();
     this.inboxDelivery.stop();
   }
 
-  /** Handles a NATS request that opens or closes a watch on an inbox. */
+  /** Handles a NATS request that opens or closes a watch on an inbox, or a ping. */
   async openOrClose(incoming: IncomingRequest): Promise<object> {
-    const { namespace: inBody, ...request } = incoming.read().value;
+    const { namespace: inBody, ...request } = omitEmptyWatchFields(incoming.read().value);
     incoming.rejectRepeatedNames();
     const namespace = resolveRequestNamespace(incoming.names[0] ?? '', inBody);
-    const closed = parseCloseWatchRequest(request);
-    if (closed === null) return this.kinds.withRefresh(() => this.openInbox(namespace, request));
-    this.inboxDelivery.close(namespace, closed);
-    return { closed };
+    if (request['ping'] === true) return this.answerPing();
+    const closing = parseCloseWatchRequest(request);
+    if (closing === null) return this.kinds.withRefresh(() => this.openInbox(namespace, request));
+    this.inboxDelivery.close(namespace, closing.close, closing.inbox);
+    return { closed: closing.close };
   }
 
   /** Opens a watch that delivers its messages to the caller's sink. Throws MetadError. */
@@ -113,6 +129,13 @@ export class WatchService implements OnModuleInit {
     this.sessions.close(watcher);
   }
 
+  private answerPing(): Promise<object> {
+    const { node } = this.configuration;
+    return new Promise((resolve) => {
+      this.clock.after(Math.random() * pingDelayMsMax, () => resolve({ node }));
+    });
+  }
+
   /** A watch that resumes takes no snapshot, and therefore needs no barrier and no leader. */
   private async prepare(
     filter: WatchFilter,
@@ -133,9 +156,9 @@ export class WatchService implements OnModuleInit {
     const request = parseOpenWatchRequest(namespace, value, incarnation, this.places, (filter) =>
       this.adapter.watchFilter(namespace, filter, this.kinds.known),
     );
-    const { watchId, inbox, filter, from, consistency } = request;
+    const { watchId, filter, from, consistency, heartbeat } = request;
     await this.prepare(filter, from, consistency);
-    const watcher = this.inboxDelivery.open(namespace, watchId, inbox, (sink) =>
+    const watcher = this.inboxDelivery.open(namespace, request, (sink) =>
       this.sessions.open(filter, from, sink),
     );
     // Return the start position, so that a client can resume without a gap even if it loses its
@@ -146,6 +169,7 @@ export class WatchService implements OnModuleInit {
     return {
       watchId,
       node,
+      ...(heartbeat && { heartbeatMs }),
       ...(position !== null && { position }),
       ...(declaration && { declaration }),
     };

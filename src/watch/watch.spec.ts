@@ -62,6 +62,7 @@ describe('a watch from now', () => {
     await node.settle();
     expect(consumer.all('change', 'more')).toEqual([true, true, undefined]);
     expect(consumer.all('change', 'previous')).toEqual(['m1.aa.1.0', 'm1.aa.1.1', 'm1.aa.1.1']);
+    expect(consumer.all('change', 'ordinal')).toEqual([undefined, 1, 2]);
   });
 });
 
@@ -84,6 +85,31 @@ describe('a filter', () => {
     log.append(1, assign('a', 'n2'));
     await node.settle();
     expect(keys(consumer)).toEqual(passed);
+  });
+
+  it('marks the event by which a record leaves it, in a watch and in Catchup', async () => {
+    const [left, entered] = [node.watch('now', on('n1')), node.watch('now', on('n2'))];
+    log.append(1, assign('a'), assign('b'));
+    log.append(1, assign('a', 'n2'));
+    log.append(1, { key: 'b', value: null });
+    await node.settle();
+    const late = node.watch('m1.aa.1.0', on('n1'));
+    await node.settle();
+    const request = { params: { after: 'm1.aa.1.0', filter: on('n1') } };
+    const { items } = await node.catchup.execute({ namespace: 'prod', request });
+    for (const events of [left.received, late.received, items]) {
+      expect(events.map((event) => event.left)).toEqual([undefined, undefined, true, undefined]);
+    }
+    expect(entered.all('change', 'left')).toEqual([undefined]);
+  });
+
+  it('links the first live event of a resumed watch to a position that its consumer has', async () => {
+    for (const key of ['a', 'b', 'b']) log.append(1, assign(key));
+    const consumer = node.watch('m1.aa.1.0', { id: 'a' });
+    await node.settle();
+    for (const key of ['a', 'a']) log.append(1, assign(key));
+    await node.settle();
+    expect(consumer.all('change', 'previous')).toEqual(['m1.aa.1.0', 'm1.aa.1.1', 'm1.aa.1.4']);
   });
 
   it('spans namespaces when the watch does', async () => {
@@ -125,6 +151,7 @@ describe('a watch from a snapshot', () => {
     ]);
     expect(consumer.all('snapshot', 'position')).toEqual(['m1.aa.1.1', 'm1.aa.2.2']);
     expect(consumer.all('snapshot-end', 'position')).toEqual(['m1.aa.1.1,2.2']);
+    expect(consumer.all('snapshot-end', 'messages')).toEqual([2]);
     expect(consumer.received.at(-1)).toMatchObject({ id: 'c', previous: 'm1.aa.1.1' });
   });
 

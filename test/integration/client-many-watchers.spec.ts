@@ -201,6 +201,51 @@ describe('a watch', () => {
     await eventually('all are closed', () => watching() === 0);
   });
 
+  describe('whose id another consumer uses too', () => {
+    const request = async (body: object) =>
+      (
+        await connection.request('metad.v1.watch.prod', JSON.stringify(body), {
+          timeout: patienceMs,
+        })
+      ).json();
+
+    async function open(inbox: string) {
+      const received = [];
+      connection.subscribe(inbox, {
+        callback: (_error, message) => void received.push(message.json()),
+      });
+      const unset = {
+        from: '',
+        filter: null,
+        consistency: '',
+        close: '',
+        node: '',
+        heartbeat: false,
+      };
+      expect(await request({ watchId: 'w1', inbox, ...unset })).toMatchObject({ watchId: 'w1' });
+      return received;
+    }
+
+    it('is replaced and closed only together with its inbox', async () => {
+      const [first, second] = [await open('_INBOX.a'), await open('_INBOX.b')];
+      await open('_INBOX.b');
+      expect(watching()).toBe(2);
+      await request({ close: 'w1', inbox: '_INBOX.b' });
+      log.append(1, { key: 'a', value: {} });
+      await eventually('the event arrives', () => first.some(({ id }) => id === 'a'));
+      expect(watching()).toBe(1);
+      expect(second.filter(({ event }) => event !== 'progress')).toEqual([]);
+    });
+
+    it('is reset by a close request that names no inbox', async () => {
+      const consumers = [await open('_INBOX.a'), await open('_INBOX.b')];
+      await request({ close: 'w1' });
+      for (const received of consumers) {
+        expect(received.at(-1)).toMatchObject({ event: 'reset', reason: 'CLOSED' });
+      }
+    });
+  });
+
   it('cannot be closed from another namespace', async () => {
     const { watchId } = await bareWatch({});
     await connection.request('metad.v1.watch.test', JSON.stringify({ close: watchId }), {

@@ -30,6 +30,7 @@ import {
   type NatsRequest,
 } from './nats-request.js';
 import { createSubjectParser } from './subject-reader.js';
+import { recipientOfWatchRequest } from './watch-recipient.js';
 
 const QUEUE = 'metad';
 /** How long to wait for the broker to confirm an unsubscribe or a flush. It may be unreachable. */
@@ -60,6 +61,11 @@ export class ReservedPatternError extends Error {
   constructor(pattern: string) {
     super(`the application's message pattern "${pattern}" is reserved by metad`);
   }
+}
+
+interface Receiver {
+  readonly queue: string | null;
+  readonly receive: (message: Msg) => void;
 }
 
 /** The subscriptions of an application's own controllers. */
@@ -114,7 +120,7 @@ export class NatsServerStrategy extends HandlerRegistry {
   readonly statistics = new Map<MessagePatternName, EndpointStatistics>();
   /** Number of requests that were ignored because their reply subject is not allowed. */
   unanswerable = 0;
-  private readonly subscriptions = new Map<string, Subscription>();
+  private readonly subscriptions = new Map<string, readonly Subscription[]>();
   private application: ApplicationEndpoints = { subscriptions: [], pending: () => 0 };
   /** True once the node has stopped serving. No new NATS subscription is created afterwards. */
   private isShut = false;
@@ -144,10 +150,10 @@ export class NatsServerStrategy extends HandlerRegistry {
     this.subscribe(this.subjects.commands, QUEUE, MESSAGE_PATTERNS.command);
     this.subscribe(this.subjects.commandsBy, QUEUE, MESSAGE_PATTERNS.command);
     this.subscribe(this.subjects.queries, QUEUE, MESSAGE_PATTERNS.query);
-    this.subscribe(this.subjects.watches, QUEUE, MESSAGE_PATTERNS.watch);
+    this.subscribeToWatches();
     this.subscribe(this.subjects.adminOf('_any'), QUEUE, MESSAGE_PATTERNS.admin);
     for (const { subject, queue, receive } of this.application.subscriptions) {
-      this.openSubscription(subject, queue, receive);
+      this.openSubscriptions(subject, [{ queue, receive }]);
     }
   }
 
@@ -249,22 +255,35 @@ export class NatsServerStrategy extends HandlerRegistry {
 
   private subscribe(subject: string, queue: string | null, pattern: MessagePatternName): void {
     const endpoint = this.createEndpoint(subject, pattern);
-    this.openSubscription(subject, queue, this.receive.bind(this, endpoint));
+    this.openSubscriptions(subject, [{ queue, receive: this.receive.bind(this, endpoint) }]);
   }
 
-  private openSubscription(
-    subject: string,
-    queue: string | null,
-    receive: (message: Msg) => void,
-  ): void {
+  private subscribeToWatches(): void {
+    const subject = this.subjects.watches;
+    const endpoint = this.createEndpoint(subject, MESSAGE_PATTERNS.watch);
+    const receiveFor =
+      (recipient: 'queue-group' | 'this-node') =>
+      (message: Msg): void => {
+        if (recipientOfWatchRequest(message, this.configuration.node) !== recipient) return;
+        this.receive(endpoint, message);
+      };
+    this.openSubscriptions(subject, [
+      { queue: QUEUE, receive: receiveFor('queue-group') },
+      { queue: null, receive: receiveFor('this-node') },
+    ]);
+  }
+
+  private openSubscriptions(subject: string, receivers: readonly Receiver[]): void {
     if (this.isShut || this.subscriptions.has(subject)) return;
-    const subscription = this.connection.subscribe(subject, {
-      ...(queue !== null && { queue }),
-      callback: (error, message) => {
-        if (!error) receive(message);
-      },
-    });
-    this.subscriptions.set(subject, subscription);
+    const subscriptions = receivers.map(({ queue, receive }) =>
+      this.connection.subscribe(subject, {
+        ...(queue !== null && { queue }),
+        callback: (error, message) => {
+          if (!error) receive(message);
+        },
+      }),
+    );
+    this.subscriptions.set(subject, subscriptions);
   }
 
   private createEndpoint(subject: string, pattern: MessagePatternName): NatsEndpoint {
@@ -301,10 +320,11 @@ export class NatsServerStrategy extends HandlerRegistry {
    * do not time out. Errors are ignored, because they mean that the connection is closed anyway.
    */
   private async unsubscribe(subject: string): Promise<void> {
-    const subscription = this.subscriptions.get(subject);
+    const subscriptions = this.subscriptions.get(subject);
     this.subscriptions.delete(subject);
-    if (subscription === undefined) return;
-    await waitForPromiseOrTimeout(confirmMsMax, subscription.drain()).catch(() => undefined);
+    if (subscriptions === undefined) return;
+    const drained = Promise.all(subscriptions.map((subscription) => subscription.drain()));
+    await waitForPromiseOrTimeout(confirmMsMax, drained).catch(() => undefined);
   }
 
   /** Returns whether the reply subject is one that the sender is allowed to receive replies on. */

@@ -41,8 +41,12 @@ export class WatchChannel {
     for (const watcher of this.members) {
       if (watcher.behind.has(partition)) continue;
       if (watcher.takes(partition, index, previous)) {
-        encoded ??= encodeLogEntryWatchMessages(this.messages, entry, texts, previous);
-        for (const message of encoded) watcher.send(message);
+        const ownPrevious = watcher.takePrevious(partition) ?? previous;
+        const messages: Uint8Array[] =
+          ownPrevious === previous
+            ? (encoded ??= this.messages.changes(entry, texts, this.filter, previous))
+            : this.messages.changes(entry, texts, this.filter, ownPrevious);
+        for (const message of messages) watcher.send(message);
       } else if (watcher.behind.has(partition)) this.onBehind(watcher, partition);
     }
   }
@@ -57,24 +61,8 @@ export class WatchChannel {
     for (const watcher of this.members) {
       if (watcher.behind.has(partition)) continue;
       const cursor = watcher.positionIn(partition, index);
-      watcher.behind.set(partition, { cursor, previous });
+      watcher.fallBehind(partition, cursor, previous);
       this.onBehind(watcher, partition);
     }
   }
-}
-
-/**
- * Encodes a log entry's events as watch messages. Each message's `previous` field holds the
- * position of the preceding event, so that a client can detect gaps.
- */
-export function encodeLogEntryWatchMessages(
-  messages: WatchMessageEncoder,
-  { partition, index }: AppliedEntry,
-  texts: readonly EncodedChange[],
-  previous: number,
-): Uint8Array[] {
-  return texts.map((text, at) => {
-    const before = at === 0 ? previous : index;
-    return messages.change(text, partition, before, at < texts.length - 1);
-  });
 }

@@ -1,7 +1,6 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, type PartitionId } from '@metad/foundation';
 import type { AllPartitionsEntrySource } from '../../events/event-source.js';
-import { encodeLogEntryWatchMessages } from '../channel/watch-channel.js';
 import { changeMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
 import type { WatchHub } from '../channel/watch-hub.js';
 import type { EncodedChange } from '../encoded-change.js';
@@ -159,7 +158,7 @@ export class CatchUpReader {
   ): CatchUpPosition {
     const passed = this.passing(watcher.filter, entry);
     if (passed.length === 0) return { cursor: entry.index, previous };
-    const encoded = encodeLogEntryWatchMessages(this.messages, entry, passed, previous);
+    const encoded = this.messages.changes(entry, passed, watcher.filter, previous);
     for (const message of encoded) watcher.send(message);
     return { cursor: entry.index, previous: entry.index };
   }

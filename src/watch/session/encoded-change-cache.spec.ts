@@ -21,7 +21,7 @@ async function messagesOver(changes: number, valueBytes: number) {
   };
   const make = (at: number): EncodedChange => {
     const text = keptText(at);
-    messages.change(text, one, at, false);
+    messages.changes(entries[at], [text], { kind: null, tests: null }, at);
     return text;
   };
   const texts = entries.map((_, at) => make(at));

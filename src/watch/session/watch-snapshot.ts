@@ -4,7 +4,9 @@ import type { WatchMessageEncoder } from '../watch-message-encoder.js';
 import type { WatchPartitionStatusSource, WatchRecordSource } from '../watch-ports.js';
 import type { Watcher } from './watcher.js';
 
-const recordsPerSlice = 500;
+/** A snapshot yields the event loop after it has sent or examined this many records. */
+const sentPerSlice = 500;
+const examinedPerSlice = 10_000;
 
 /**
  * Sends every record that matches the filter, and then the position from which the watch continues.
@@ -20,26 +22,27 @@ export async function sendWatchSnapshot(
 ): Promise<void> {
   const { filter } = watcher;
   const reached = new Map<PartitionId, LogIndex>();
+  let examined = 0;
   for (const partition of partitionsForFilter(filter, partitions)) {
     const image = await records.capture(partition, filter.namespace, filter.kind);
     if (!watcher.ended) {
       watcher.behind.set(partition, { cursor: image.index, previous: image.index });
       onCaptured(partition);
     }
-    let sinceYield = 0;
     for await (const record of image.records) {
+      examined += 1;
+      if (examined % examinedPerSlice === 0) await turn();
       if (watcher.ended) return;
       if (filter.id !== null && record.key !== filter.id) continue;
       if (!recordMatchesFilter(filter, record)) continue;
       if (!watcher.hasRoom) await watcher.untilRoom();
       watcher.send(messages.snapshot(record, partition, image.index));
-      sinceYield += 1;
-      if (sinceYield % recordsPerSlice === 0) await turn();
+      if (watcher.messages % sentPerSlice === 0) await turn();
     }
     if (watcher.ended) return;
     reached.set(partition, image.index);
   }
-  watcher.send(messages.snapshotEnd(messages.positions(reached)), true);
+  watcher.send(messages.snapshotEnd(messages.positions(reached), watcher.messages), true);
 }
 
 /** Yields the event loop, so that other work can run while a snapshot is sent. */

@@ -32,6 +32,12 @@ export class Watcher {
    * shared `WatchHub`. Entries up to that index are not sent again.
    */
   private readonly ahead = new Map<PartitionId, number>();
+  /**
+   * The `previous` index for the next event, in each partition in which this watcher has caught up
+   * and has received no live event since. Its channel's index can be later than anything that the
+   * consumer has received, which the consumer would read as a loss.
+   */
+  private readonly previous = new Map<PartitionId, number>();
   private readonly window: FlowControlWindow;
   private wake: (() => void) | null = null;
   private hasEnded = false;
@@ -95,8 +101,21 @@ export class Watcher {
       this.ahead.delete(partition);
     }
     if (this.window.isOpen) return true;
-    this.behind.set(partition, { cursor: index - 1, previous });
+    this.fallBehind(partition, index - 1, previous);
     return false;
+  }
+
+  /** Makes the watcher read a partition's entries after `cursor` from the log. */
+  fallBehind(partition: PartitionId, cursor: number, channelPrevious: number): void {
+    const previous = this.takePrevious(partition) ?? channelPrevious;
+    this.behind.set(partition, { cursor, previous });
+  }
+
+  /** Returns the watcher's own `previous` index for its next event, if it has one, and removes it. */
+  takePrevious(partition: PartitionId): number | undefined {
+    const previous = this.previous.get(partition);
+    if (previous !== undefined) this.previous.delete(partition);
+    return previous;
   }
 
   /**
@@ -104,8 +123,9 @@ export class Watcher {
    * the watcher has caught up with `hubCursor`, the position of the shared log reader.
    */
   becomeLive(partition: PartitionId, hubCursor: number): void {
-    const { cursor = hubCursor } = this.behind.get(partition) ?? {};
+    const { cursor = hubCursor, previous } = this.behind.get(partition) ?? {};
     this.behind.delete(partition);
+    if (previous !== undefined) this.previous.set(partition, previous);
     if (cursor > hubCursor) this.ahead.set(partition, cursor);
   }
 

@@ -1,11 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { RecordBody } from '@metad/contract';
-import type { Clock } from '@metad/foundation';
+import { deepFreeze, type Clock } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import { fullIdOf } from '../compat/record-identity.js';
 import type { Cached } from '../compat/record-types.js';
 import type { Watch } from './watch.js';
-import { buildWatchFilterTest } from './record-filter.js';
+import { IndexedRecords, type IndexFunction } from './indexed-records.js';
+import { buildWatchFilterTest, copyFilter } from './record-filter.js';
 import { RequiredPosition } from './required-position.js';
 import type { ChangeMessage, RecordFilter, WatchMessage, WatchOptions } from './watch-types.js';
 
@@ -30,9 +31,12 @@ export interface CacheOptions<R extends RecordBody> extends Pick<WatchOptions, '
   /** Caches only the records that match this watch filter. */
   readonly filter?: RecordFilter;
   /** Secondary indexes by name. Each function returns zero, one or several keys for a record. */
-  readonly indexes?: Readonly<
-    Record<string, (record: R) => string | readonly string[] | undefined>
-  >;
+  readonly indexes?: Readonly<Record<string, IndexFunction<R>>>;
+  /**
+   * Freezes the cached records, so that an attempt to modify one throws. All readers of a cache share
+   * its records. Default: false.
+   */
+  readonly freeze?: boolean;
   /**
    * Called after each change to a ready cache. After the cache has reloaded all records, the
    * function is called for every record that was added, changed or removed in the meantime.
@@ -50,72 +54,16 @@ export interface CacheStatus {
   /** True once the cache holds a complete snapshot and the client's own earlier writes. */
   readonly ready: boolean;
   /**
-   * True while the cache is receiving changes from a node. While false, the cached records are not
-   * updated and `staleMs` grows.
+   * True while the cache is receiving changes from a node whose heartbeats arrive on time. While
+   * false, the cached records are not updated and `staleMs` grows.
    */
   readonly live: boolean;
   /**
-   * Milliseconds since the cache last received a message from the cluster. Null until the initial
+   * Milliseconds since the cache last received a change or a progress message. Null until the initial
    * records have been loaded.
    */
   readonly staleMs: number | null;
   readonly position: string;
-}
-
-/** One complete copy of the cached records, by key and by every secondary index. */
-class Copy<R extends RecordBody> {
-  readonly byKey = new Map<string, R>();
-  private readonly byIndex = new Map<string, Map<string, Map<string, R>>>();
-
-  constructor(
-    private readonly indexes: NonNullable<CacheOptions<R>['indexes']>,
-    private readonly onError: (error: unknown) => void,
-  ) {
-    for (const name of Object.keys(indexes)) this.byIndex.set(name, new Map());
-  }
-
-  put(key: string, record: R): R | null {
-    const before = this.remove(key);
-    this.byKey.set(key, record);
-    for (const [name, table] of this.byIndex) {
-      for (const value of this.valuesOf(name, record)) {
-        const found = table.get(value);
-        if (found === undefined) table.set(value, new Map([[key, record]]));
-        else found.set(key, record);
-      }
-    }
-    return before;
-  }
-
-  remove(key: string): R | null {
-    const before = this.byKey.get(key);
-    if (before === undefined) return null;
-    this.byKey.delete(key);
-    for (const [name, table] of this.byIndex) {
-      for (const value of this.valuesOf(name, before)) {
-        const found = table.get(value);
-        found?.delete(key);
-        if (found?.size === 0) table.delete(value);
-      }
-    }
-    return before;
-  }
-
-  find(index: string, value: string): R[] {
-    const table = this.byIndex.get(index);
-    if (table === undefined) throw new Error(`this cache has no index named ${index}`);
-    return [...(table.get(value)?.values() ?? [])];
-  }
-
-  private valuesOf(name: string, record: R): readonly string[] {
-    try {
-      const value = this.indexes[name]?.(record) ?? [];
-      return typeof value === 'string' ? [value] : [...value];
-    } catch (error) {
-      this.onError(error);
-      return [];
-    }
-  }
 }
 
 /**
@@ -125,12 +73,12 @@ class Copy<R extends RecordBody> {
  * complete.
  */
 export class RecordCache<R extends RecordBody> {
-  private copy: Copy<R>;
+  private copy: IndexedRecords<R>;
   /**
    * A new copy of the cached records that is being loaded from a snapshot and will replace the
    * current copy. Null if no snapshot is being loaded.
    */
-  private coming: Copy<R> | null;
+  private coming: IndexedRecords<R> | null;
   /** The position of the client's own writes, which a new copy must reach before it is used. */
   private ownWrites: string | undefined;
   /** Set while the snapshot of a new copy is complete but lacks some of the client's own writes. */
@@ -141,6 +89,7 @@ export class RecordCache<R extends RecordBody> {
     readonly declaration: KindDeclaration | undefined;
     readonly matches: (record: RecordBody) => boolean;
   } | null = null;
+  private readonly filter: RecordFilter;
   private isReady = false;
   private failure: Error | null = null;
   private readonly waiting: { resolve: () => void; reject: (error: Error) => void }[] = [];
@@ -149,10 +98,11 @@ export class RecordCache<R extends RecordBody> {
   constructor(
     private readonly namespace: string,
     private readonly watch: Watch,
-    private readonly filter: RecordFilter,
+    filter: RecordFilter,
     private readonly options: CacheOptions<R> = {},
     private readonly context?: CacheContext,
   ) {
+    this.filter = copyFilter(filter);
     this.ownWrites = context?.position();
     this.copy = this.emptyCopy();
     this.coming = this.emptyCopy();
@@ -221,6 +171,7 @@ export class RecordCache<R extends RecordBody> {
   }
 
   private receive(message: WatchMessage): void {
+    if (this.options.freeze === true && 'record' in message) deepFreeze(message.record);
     switch (message.event) {
       case 'restart':
         return this.restart();
@@ -281,7 +232,7 @@ export class RecordCache<R extends RecordBody> {
     if (wasReady && this.options.onChange !== undefined) this.notifyDifferences(previous);
   }
 
-  private notifyDifferences(previous: Copy<R>): void {
+  private notifyDifferences(previous: IndexedRecords<R>): void {
     for (const [key, before] of previous.byKey) {
       if (!this.copy.byKey.has(key)) this.notify(null, before);
     }
@@ -295,7 +246,7 @@ export class RecordCache<R extends RecordBody> {
     const after = change.record as R | null;
     const changed = after ?? change.before;
     if (changed === undefined) return;
-    const record = after !== null && this.matches(after) ? after : null;
+    const record = after !== null && change.left !== true && this.matches(after) ? after : null;
     const copy = this.coming ?? this.copy;
     const before = record === null ? copy.remove(keyOf(changed)) : copy.put(keyOf(record), record);
     if (copy === this.copy && (record !== null || before !== null)) this.notify(record, before);
@@ -332,8 +283,8 @@ export class RecordCache<R extends RecordBody> {
     for (const { reject } of this.waiting.splice(0)) reject(error);
   }
 
-  private emptyCopy(): Copy<R> {
-    return new Copy<R>(this.options.indexes ?? {}, (error) => this.report(error));
+  private emptyCopy(): IndexedRecords<R> {
+    return new IndexedRecords<R>(this.options.indexes ?? {}, (error) => this.report(error));
   }
 }
 

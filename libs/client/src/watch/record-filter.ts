@@ -4,9 +4,13 @@ import { buildRecordPredicate, type FieldDeclaration, type KindDeclaration } fro
 import { hasId, kindOf } from '../compat/record-identity.js';
 import type { RecordFilter } from './watch-types.js';
 
+/** Copies a filter, so that a later change to the caller's object does not affect a watch. */
+export const copyFilter = (filter: RecordFilter): RecordFilter =>
+  JSON.parse(JSON.stringify(filter)) as RecordFilter;
+
 /**
- * Builds a test of whether a record matches a watch filter. The server also sends the change after
- * which a record no longer matches, and a cache uses the test to remove such a record.
+ * Builds a test of whether a record matches a watch filter. A cache needs it for nodes before 0.5,
+ * which do not mark the change by which a record leaves the filter.
  */
 export function buildWatchFilterTest(
   filter: RecordFilter,

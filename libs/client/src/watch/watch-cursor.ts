@@ -49,7 +49,7 @@ export class WatchCursor {
    * Tracks the log position of a received change event. Returns whether the event is new, is a
    * duplicate, or shows that an earlier event was lost.
    */
-  accept(position: string, previous: string, more: boolean): EventSequenceStatus {
+  accept(position: string, previous: string, more: boolean, ordinal?: number): EventSequenceStatus {
     // This code runs for every event, so it parses the server's position string without validation,
     // for speed. Positions that users supply are validated elsewhere.
     const indexAt = position.lastIndexOf('.');
@@ -62,9 +62,10 @@ export class WatchCursor {
     const known = this.complete.get(partition);
     if (known !== undefined && index <= known) return 'repeated';
     if (before === index) {
-      // This event is not the first of its log entry. If the client has received no earlier event
-      // of that entry, an event was lost.
-      if (this.open.get(partition)?.index !== index) return 'gap';
+      // This event is not the first of its log entry, so all earlier events of that entry must have
+      // arrived. Nodes before 0.5 send no ordinal.
+      const entry = this.open.get(partition);
+      if (entry?.index !== index || entry.received !== (ordinal ?? entry.received)) return 'gap';
     } else if (known !== undefined && before > known) return 'gap';
     return this.take(partition, index, more);
   }

@@ -56,6 +56,10 @@ export interface ChangeMessage {
    * the entry's last event, which does not have this flag.
    */
   readonly more?: true;
+  /** The number of events of the same log entry that came before this one. Absent for the first. */
+  readonly ordinal?: number;
+  /** Set if the record still exists, but no longer matches the watch's filter. */
+  readonly left?: true;
 }
 
 /**
@@ -97,9 +101,9 @@ export interface WatchOptions {
 
 /** The connection state and position of a watch. */
 export interface WatchStatus {
-  /** True while the watch is open on a node. */
+  /** True while the watch is open on a node whose heartbeats arrive on time. */
   readonly live: boolean;
-  /** Milliseconds since the last message, including progress messages. Null before the first. */
+  /** Milliseconds since the last message other than a heartbeat. Null before the first. */
   readonly heardMs: number | null;
   /** The position up to which all events were received. Empty until a position is known. */
   readonly position: string;
@@ -113,6 +117,11 @@ export interface WatchTransport {
   answer(reply: string): void;
   /** Sends the request that opens a watch. Resolves with the reply or throws a MetadError. */
   open(request: object): Promise<Plain>;
+  /**
+   * Asks all nodes which of them are running. Resolves with the first reply, or with null if none
+   * arrives in time. The reply of a node of an earlier release names no node.
+   */
+  ping?(): Promise<{ readonly node?: string } | null>;
   /**
    * Asks the node to close a watch, without waiting for a reply. A lost request does no harm,
    * because the node also closes a watch whose messages are not acknowledged.

@@ -9,6 +9,7 @@ import type { NatsPublishOptions } from '../wire/wire-connection.js';
 import type { WatchTransport } from './watch-types.js';
 
 const openTimeoutMs = 5_000;
+const pingTimeoutMs = 1_000;
 const backoff = { baseMs: 50, capMs: 2_000 };
 
 /**
@@ -30,6 +31,7 @@ export function createWatchTransport(core: ClientCore, namespace: string): Watch
     },
     answer: (reply) => publish(core, reply, ''),
     open: (request) => open(core, namespace, request),
+    ping: () => ping(core, namespace),
     // A node ignores a request without a reply subject, although nobody waits for this reply.
     close: (watchId) =>
       publish(core, subject, JSON.stringify({ close: watchId }), {
@@ -58,11 +60,26 @@ async function open(core: ClientCore, namespace: string, request: object) {
   return reply;
 }
 
+async function ping(core: ClientCore, namespace: string): Promise<{ node?: string } | null> {
+  if (!core.follower.connected) return null;
+  const subject = core.subjects.watch(namespace);
+  const outcome = await core.requester.request(subject, '{"ping":true}', pingTimeoutMs, namespace);
+  if (outcome.kind !== 'reply') return null;
+  const reply = readReply(outcome.message.data);
+  const node = reply instanceof MetadError ? undefined : reply['node'];
+  return typeof node === 'string' ? { node } : {};
+}
+
+/** Returns true if a node has rejected the request because of the field `name`. */
+export function rejectsField(error: MetadError, name: string): boolean {
+  const faults = (error.details['faults'] ?? []) as readonly { readonly field: string }[];
+  return faults.some(({ field }) => field === name);
+}
+
 /** Adds upgrade instructions to the error of a node that has no linearizable watches. */
 function explainMissingConsistency(error: MetadError, request: object): MetadError {
-  const faults = (error.details['faults'] ?? []) as readonly { readonly field: string }[];
   const isValid = 'consistency' in request && request.consistency === 'linearizable';
-  if (!isValid || !faults.some(({ field }) => field === 'consistency')) return error;
+  if (!isValid || !rejectsField(error, 'consistency')) return error;
   const message = `linearizable watches, and the caches and reconcilers that use them, need metad 0.4; upgrade every node (${error.message})`;
   return new MetadError(error.code, message, error.details);
 }

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { MetadError } from '@metad/contract';
+import { invalidFieldError, MetadError } from '@metad/contract';
 import { MetadClient } from '../metad-client.js';
 import {
   ManualClock,
@@ -17,6 +17,7 @@ class ScriptedNode {
   readonly answered: string[] = [];
   refuse: MetadError | null = null;
   silent = false;
+  heartbeats: 'ignored' | 'sent' | 'rejected' = 'ignored';
   private readonly connection: MemoryConnection;
 
   constructor(
@@ -55,9 +56,18 @@ class ScriptedNode {
       return null;
     }
     if (this.refuse !== null) return this.refuse.toBody();
+    if (body['ping'] === true) return { node: 'n2' };
+    if (this.heartbeats === 'rejected' && 'heartbeat' in body) {
+      return invalidFieldError('heartbeat', 'is not a known field').toBody();
+    }
     this.opened.push(body);
     const snapshot = body['from'] === 'snapshot';
-    return { watchId: body['watchId'], node: 'n1', ...(!snapshot && { position: this.position }) };
+    return {
+      watchId: body['watchId'],
+      node: 'n1',
+      ...(this.heartbeats === 'sent' && { heartbeatMs: 500 }),
+      ...(!snapshot && { position: this.position }),
+    };
   }
 }
 
@@ -169,6 +179,40 @@ describe('a watch', () => {
     node.change(13, 12, { id: 'c' });
     await clock.advance(1);
     expect(ids(messages)).toEqual(['a', 'b', 'c']);
+  });
+
+  it('recovers an event that was lost in the middle of an entry', async () => {
+    const messages = collect(client.watch());
+    await clock.advance(1);
+    node.change(12, 10, { id: 'a', more: true });
+    node.change(12, 12, { id: 'c', ordinal: 2 });
+    await clock.advance(1);
+    expect(node.lastFrom).toBe('m1.aa.1.10');
+    node.change(12, 10, { id: 'a', more: true });
+    node.change(12, 12, { id: 'b', ordinal: 1, more: true });
+    node.change(12, 12, { id: 'c', ordinal: 2 });
+    await clock.advance(1);
+    expect(ids(messages)).toEqual(['a', 'b', 'c']);
+  });
+
+  it('repeats a snapshot of which a record was lost', async () => {
+    const messages = collect(client.watch({}, { from: 'snapshot' }));
+    await clock.advance(1);
+    node.say({ event: 'snapshot', record: { id: 'r' }, position: 'm1.aa.1.40' });
+    node.say({ event: 'snapshot-end', position: 'm1.aa.1.40', messages: 2 });
+    await clock.advance(1);
+    expect(node.opened.map(({ from }) => from)).toEqual(['snapshot', 'snapshot']);
+    expect(ids(messages)).toEqual(['snapshot', 'restart']);
+  });
+
+  it('reopens with its first filter, although the caller has modified that object', async () => {
+    const filter = { kind: 'tenant', label: ['a'] };
+    collect(client.watch(filter));
+    await clock.advance(1);
+    filter.label.push('b');
+    node.say({ event: 'reset', reason: 'NODE_STOPPING', available: null });
+    await clock.advance(1);
+    expect(node.opened[1]?.['filter']).toEqual({ kind: 'tenant', label: ['a'] });
   });
 
   it('tries other nodes if one has compacted its position', async () => {
@@ -290,6 +334,77 @@ describe('a watch', () => {
   }
 });
 
+describe('a watch with heartbeats', () => {
+  async function pass(ms: number) {
+    for (let passed = 0; passed < ms; passed += 50) await clock.advance(50);
+  }
+
+  async function open(from = 'now') {
+    node.heartbeats = 'sent';
+    const watch = client.watch({}, { from });
+    const messages = collect(watch);
+    await clock.advance(1);
+    return { watch, messages };
+  }
+
+  it('stays on its node, and neither counts nor yields the heartbeats', async () => {
+    const { watch, messages } = await open();
+    for (let beat = 0; beat < 8; beat += 1) {
+      node.say({ event: 'heartbeat' });
+      await pass(500);
+      expect(watch.standing().live).toBe(true);
+    }
+    node.say({ event: 'progress', position: 'm1.aa.1.20', messages: 0 });
+    await clock.advance(1);
+    expect(node.opened).toHaveLength(1);
+    expect(messages).toEqual([]);
+  });
+
+  it('moves to the node that answers a ping', async () => {
+    await open();
+    await pass(1_350);
+    expect(node.opened).toMatchObject([{ from: 'now' }, { from: 'm1.aa.1.10', node: 'n2' }]);
+  });
+
+  it('is not live while no node answers, and continues when its node does', async () => {
+    const { watch } = await open();
+    node.silent = true;
+    await pass(1_300);
+    expect(watch.standing().live).toBe(false);
+    await pass(5_000);
+    node.say({ event: 'heartbeat' });
+    await clock.advance(1);
+    expect(watch.standing().live).toBe(true);
+    expect(watch.reopened).toBe(0);
+  });
+
+  it('waits longer for each further attempt at a snapshot', async () => {
+    await open('snapshot');
+    const attempts: number[] = [];
+    for (const ms of [2_400, 300, 4_600, 600]) {
+      await pass(ms);
+      attempts.push(node.opened.length);
+    }
+    expect(attempts).toEqual([1, 2, 2, 3]);
+  });
+
+  it('names a running node after a request has timed out', async () => {
+    node.silent = true;
+    await open();
+    node.silent = false;
+    await pass(5_500);
+    expect(node.opened).toMatchObject([{ node: 'n2' }]);
+  });
+
+  it('opens without them on a node of an earlier release', async () => {
+    node.heartbeats = 'rejected';
+    const watch = client.watch();
+    await pass(4_000);
+    expect(node.opened).toHaveLength(1);
+    expect(watch.standing().live).toBe(true);
+  });
+});
+
 describe('a cache', () => {
   const tenant = (id: string, cell: string, version = 1) => ({
     kind: 'tenant',
@@ -355,6 +470,24 @@ describe('a cache', () => {
     expect(found(cache, 'us')).toEqual(['a']);
     expect(found(cache, 'eu')).toEqual(['b']);
     expect(cache.size).toBe(2);
+  });
+
+  it('keeps its indexes right although a reader has modified a record', async () => {
+    const cache = await filled();
+    Object.assign(cache.get('a').data, { cell: 'us' });
+    node.change(11, 10, { record: null, before: tenant('a', 'eu') });
+    await clock.advance(1);
+    expect([found(cache, 'eu'), found(cache, 'us')]).toEqual([['b'], ['c']]);
+  });
+
+  it('freezes its records on request', async () => {
+    const cache = client.cache('tenant', { freeze: true });
+    await snapshot('m1.aa.1.10', tenant('a', 'eu'));
+    node.change(11, 10, { record: tenant('b', 'eu') });
+    await clock.advance(1);
+    for (const id of ['a', 'b']) {
+      expect(() => Object.assign(cache.get(id).data.labels, { x: 'y' })).toThrow('not extensible');
+    }
   });
 
   it('drops a record that leaves its filter', async () => {

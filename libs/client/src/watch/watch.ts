@@ -1,6 +1,8 @@
 import { ERROR_CODES, MetadError } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import { addRecordGetters } from '../compat/record-getters.js';
+import { HeartbeatMonitor } from './heartbeat-monitor.js';
+import { copyFilter } from './record-filter.js';
 import { WatchCursor } from './watch-cursor.js';
 import type {
   ChangeMessage,
@@ -11,6 +13,7 @@ import type {
   WatchTransport,
   WatchStatus,
 } from './watch-types.js';
+import { rejectsField } from './watch-wire.js';
 
 /**
  * Maximum number of messages buffered for the consumer. Flow control normally keeps the buffer
@@ -18,13 +21,18 @@ import type {
  */
 const bufferMax = 8_192;
 /**
- * The client reopens a watch that has received no message for this long. A healthy node sends a
- * progress message at least every 5 seconds.
+ * The client reopens a watch that has received nothing but heartbeats for this long. A healthy node
+ * sends a progress message at least every 5 seconds.
  */
 const silenceMs = 15_000;
 const checkMs = 1_000;
 
 type Wire = { readonly event: string } & Readonly<Record<string, unknown>>;
+/** The fields of the request to open a watch that nodes before 0.5 reject. */
+interface LivenessFields {
+  readonly heartbeat?: true;
+  readonly node?: string | undefined;
+}
 interface Buffered {
   readonly message: WatchMessage;
   /**
@@ -54,7 +62,7 @@ const compactedErrorsMax = 5;
  * so when:
  * - the NATS connection drops and is restored;
  * - a message is lost;
- * - the node ends the stream, or sends nothing for too long.
+ * - the node ends the stream, or its heartbeats stop.
  *
  * If no node can resume from that position, the consumer receives a `restart` message followed by a
  * snapshot of all matching records.
@@ -70,6 +78,11 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private failure: Error | null = null;
   private ended = false;
   private session: { readonly id: string; readonly inbox: WatchInbox } | null = null;
+  /** Null while the watch is not open, or if its node sends no heartbeats. */
+  private heartbeatMonitor: HeartbeatMonitor | null = null;
+  /** Number of snapshots that were begun since the last complete one. */
+  private snapshotAttempts = 0;
+  private readonly filter: RecordFilter;
   private opening = false;
   private inSnapshot = false;
   private received = 0;
@@ -95,9 +108,10 @@ export class Watch implements AsyncIterable<WatchMessage> {
 
   constructor(
     private readonly ports: WatchTransport,
-    private readonly filter: RecordFilter,
+    filter: RecordFilter,
     private readonly options: WatchOptions = {},
   ) {
+    this.filter = copyFilter(filter);
     this.from = options.from ?? 'now';
     const { signal } = options;
     const onAbort = (): void => this.close();
@@ -114,7 +128,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
   standing(): WatchStatus {
     const heardAt = this.blockedSince ?? this.heardAt;
     const heardMs = heardAt === null ? null : this.ports.clock.monotonic() - heardAt;
-    const live = this.session !== null && !this.opening && this.blockedSince === null;
+    const isOpen = this.session !== null && !this.opening && this.blockedSince === null;
+    const live = isOpen && this.heartbeatMonitor?.isOverdue !== true;
     return { live, heardMs, position: this.cursor.position() };
   }
 
@@ -183,24 +198,28 @@ export class Watch implements AsyncIterable<WatchMessage> {
     if (reply !== '' && !this.ended) this.ports.answer(reply);
   }
 
-  private start(): void {
+  private start(node?: string): void {
     this.opening = true;
     this.scheduleCheck();
-    void this.openUntilDone().catch((error: unknown) => this.fail(error));
+    void this.openUntilDone(node).catch((error: unknown) => this.fail(error));
   }
 
-  /** Closes the current server-side watch and opens a new one from the last received position. */
-  private reopen(): void {
+  /**
+   * Closes the current server-side watch and opens a new one from the last received position, on
+   * `node` or on any node.
+   */
+  private reopen(node?: string): void {
     if (this.ended || this.opening) return;
     this.endSession();
     this.reopened += 1;
-    this.start();
+    this.start(node);
   }
 
-  private async openUntilDone(): Promise<void> {
+  private async openUntilDone(node: string | undefined): Promise<void> {
+    let liveness: LivenessFields = { heartbeat: true, node };
     for (let attempt = 1; !this.ended; attempt += 1) {
       try {
-        await this.openOnce();
+        await this.openOnce(liveness);
         return;
       } catch (error) {
         if (!(error instanceof MetadError)) throw error;
@@ -208,14 +227,21 @@ export class Watch implements AsyncIterable<WatchMessage> {
         // The watch stays in the opening state between attempts, so that no second retry loop
         // starts.
         this.opening = true;
+        if (liveness.heartbeat && rejectsField(error, 'heartbeat')) {
+          liveness = {};
+          continue;
+        }
         if (this.from !== 'snapshot' && this.isLost(error.code)) this.restart(error.code);
         else if (error.code !== 'POSITION_COMPACTED' && !mayRetry(error)) throw error;
         await this.ports.backoff(attempt);
+        // After a timeout, the broker might pass the next request to the same frozen node.
+        const running = error.code === 'DEADLINE_EXCEEDED' ? await this.ports.ping?.() : null;
+        liveness = { heartbeat: true, node: running?.node };
       }
     }
   }
 
-  private async openOnce(): Promise<void> {
+  private async openOnce(liveness: LivenessFields): Promise<void> {
     if (this.inSnapshot) this.restart('SNAPSHOT_INTERRUPTED');
     else if (!this.cursor.isEmpty) this.from = this.cursor.position();
     this.cursor.reopened();
@@ -233,13 +259,20 @@ export class Watch implements AsyncIterable<WatchMessage> {
       from,
       inbox: inbox.subject,
       ...(from === 'snapshot' && consistency !== undefined && { consistency }),
+      ...liveness,
     });
     // Ignore the reply if the watch was closed while the open request was in flight.
     if (this.session?.id !== id) return;
     this.opening = false;
     this.heardAt = this.ports.clock.monotonic();
     this.declaration = reply['declaration'] as KindDeclaration | undefined;
-    this.inSnapshot = from === 'snapshot';
+    const { heartbeatMs } = reply;
+    if (typeof heartbeatMs === 'number') {
+      this.heartbeatMonitor = new HeartbeatMonitor(this.ports, heartbeatMs, (node) =>
+        this.reopen(node),
+      );
+    }
+    this.setInSnapshot(from === 'snapshot');
     if (typeof reply['position'] === 'string') this.cursor.reach(reply['position']);
     onMessage = (data, to) => {
       if (this.session?.id === id) this.onMessage(data, to);
@@ -250,9 +283,25 @@ export class Watch implements AsyncIterable<WatchMessage> {
     for (const [data, to] of early) onMessage(data, to);
   }
 
+  /**
+   * Leaving a node repeats its unfinished snapshot, and that snapshot may be what stalls the node.
+   * Each attempt therefore waits twice as long for a heartbeat, so that one of them completes.
+   */
+  private setInSnapshot(inSnapshot: boolean): void {
+    this.inSnapshot = inSnapshot;
+    this.snapshotAttempts = inSnapshot ? this.snapshotAttempts + 1 : 0;
+    if (this.heartbeatMonitor) this.heartbeatMonitor.patience = 2 ** this.snapshotAttempts;
+  }
+
   private onMessage(data: Uint8Array, reply: string): void {
-    this.heardAt = this.ports.clock.monotonic();
+    const now = this.ports.clock.monotonic();
+    this.heartbeatMonitor?.recordMessage(now);
     const wire = parseWire(data);
+    if (wire.event === 'heartbeat') return;
+    this.heardAt = now;
+    // If the node has counted other messages than the client, one was lost.
+    const { messages } = wire;
+    if (typeof messages === 'number' && messages !== this.received) return this.reopen();
     addRecordGetters(wire['record']);
     addRecordGetters(wire['before']);
     this.received += 1;
@@ -264,10 +313,10 @@ export class Watch implements AsyncIterable<WatchMessage> {
         this.push(wire as unknown as WatchMessage, reply);
         break;
       case 'snapshot-end':
-        this.inSnapshot = false;
+        this.setInSnapshot(false);
         this.blockedSince = null;
         this.cursor.reach(String(wire['position']));
-        this.push(wire as unknown as WatchMessage, reply);
+        this.push({ event: 'snapshot-end', position: String(wire['position']) }, reply);
         break;
       case 'progress':
         this.onProgress(wire, reply);
@@ -282,7 +331,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
   }
 
   private onChange(change: ChangeMessage, reply: string): void {
-    const verdict = this.cursor.accept(change.position, change.previous, change.more === true);
+    const { position, previous, more, ordinal } = change;
+    const verdict = this.cursor.accept(position, previous, more === true, ordinal);
     if (verdict === 'gap') this.reopen();
     else if (verdict === 'new') {
       this.compactedErrors = 0;
@@ -291,14 +341,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     } else if (reply !== '') this.ports.answer(reply);
   }
 
-  private onProgress(wire: Wire, reply: string): void {
-    const { messages, position } = wire;
-    if (typeof messages === 'number' && messages !== this.received - 1) {
-      // The node has sent a different number of messages than the client has received, so a message
-      // was lost. Reopen the watch to receive the missing events.
-      this.reopen();
-      return;
-    }
+  private onProgress({ position }: Wire, reply: string): void {
     this.blockedSince = null;
     this.cursor.reach(String(position));
     const message: WatchMessage = { event: 'progress', position: String(position) };
@@ -366,6 +409,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private endSession(): void {
     const { session } = this;
     this.session = null;
+    this.heartbeatMonitor?.stop();
+    this.heartbeatMonitor = null;
     this.opening = false;
     if (session === null) return;
     session.inbox.unsubscribe();

@@ -10,7 +10,6 @@ import type {
   RecordState,
 } from '../decider.js';
 import type { JsonRecordData } from '../record.js';
-import { deepFreeze } from './deep-freeze.js';
 
 /**
  * Builds given-when-then tests for a decider from events and commands:

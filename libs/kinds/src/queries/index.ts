@@ -19,7 +19,9 @@ export type { ListOrder } from './search/sorting.js';
 export { dynamicKindTableDefinition, tableDefinitionForKind } from './table.js';
 export { HISTORY_START_EVENT_TYPE, requireKindWithHistory } from './search/history-queries.js';
 export {
+  changeLeavesFilter,
   changeMatchesFilter,
+  omitEmptyWatchFields,
   isWatchFilterName,
   parseWatchConsistency,
   parseWatchFilter,

@@ -125,6 +125,14 @@ export function parseWatchFilter(
   return new WatchFilter(namespace, { ...filter }, kinds);
 }
 
+/** Removes the fields of a watch request that a language such as Go sends although they are unset. */
+export const omitEmptyWatchFields = (request: Wanted): Wanted =>
+  Object.fromEntries(
+    Object.entries(request).filter(
+      ([, value]) => value !== null && value !== '' && value !== false,
+    ),
+  );
+
 export type WatchConsistency = 'linearizable' | undefined;
 
 /** Parses the consistency of a watch's snapshot. Throws INVALID_ARGUMENT. */
@@ -164,6 +172,10 @@ export function changeMatchesFields(filter: WatchFilter, change: RecordChange): 
   if (filter.tests === null) return kindMatchesFilter(filter, kind);
   return recordMatchesFilter(filter, after) || recordMatchesFilter(filter, before);
 }
+
+/** Returns true if the record of a matching change still exists, but no longer matches the filter. */
+export const changeLeavesFilter = (filter: WatchFilter, { after }: RecordChange): boolean =>
+  after !== null && !recordMatchesFilter(filter, after);
 
 export function recordMatchesFilter(filter: WatchFilter, record: StoredRecord | null): boolean {
   if (record === null || !kindMatchesFilter(filter, record.kind)) return false;

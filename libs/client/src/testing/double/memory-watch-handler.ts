@@ -10,7 +10,9 @@ import { toApiRecordBody } from '@metad/state-machine';
 import { formatIsoTime, type AppliedEntry } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import {
+  changeLeavesFilter,
   changeMatchesFilter,
+  omitEmptyWatchFields,
   parseWatchConsistency,
   parseWatchFilter,
   partitionsForFilter,
@@ -46,6 +48,7 @@ class MemoryWatch {
 
   snapshot(): void {
     const { partitions: state, filter } = this;
+    let messages = 0;
     for (const [partition, index] of this.previous) {
       const { records } = state.machine(partition);
       for (const record of records.records(filter.kind, filter.namespace)) {
@@ -53,9 +56,10 @@ class MemoryWatch {
         if (!recordMatchesFilter(filter, record)) continue;
         const position = formatLogPosition(state.incarnation, partition, index);
         this.send({ event: 'snapshot', record: toApiRecordBody(record), position });
+        messages += 1;
       }
     }
-    this.send({ event: 'snapshot-end', position: this.position() });
+    this.send({ event: 'snapshot-end', position: this.position(), messages });
   }
 
   /**
@@ -75,7 +79,8 @@ class MemoryWatch {
     const { partition, index, time, commandId, actor, provedBy } = entry;
     const { incarnation } = this.partitions;
     const passing = entry.changes.filter((change) => changeMatchesFilter(this.filter, change));
-    for (const [at, { type, data, kind, namespace, key, before, after }] of passing.entries()) {
+    for (const [at, change] of passing.entries()) {
+      const { type, data, kind, namespace, key, before, after } = change;
       const previous = this.previous.get(partition) ?? 0;
       this.previous.set(partition, index);
       this.send({
@@ -93,7 +98,9 @@ class MemoryWatch {
         actor,
         ...(provedBy !== null && { provedBy }),
         previous: formatLogPosition(incarnation, partition, previous),
+        ...(at > 0 && { ordinal: at }),
         ...(at < passing.length - 1 && { more: true }),
+        ...(changeLeavesFilter(this.filter, change) && { left: true }),
       });
     }
   }
@@ -114,9 +121,12 @@ export class MemoryWatchHandler {
    */
   take([sentTo = '']: readonly string[], data: Uint8Array): object {
     const { partitions: state } = this;
-    const { value } = readRequestBody(data, DEFAULT_API_LIMITS.requestBytesMax);
+    const value = omitEmptyWatchFields(
+      readRequestBody(data, DEFAULT_API_LIMITS.requestBytesMax).value,
+    );
     const namespace = resolveRequestNamespace(sentTo, value['namespace']);
     const { close, watchId, filter, from, inbox } = value as Readonly<Record<string, string>>;
+    if (value['ping'] === true) return { node: 'memory' };
     if (close !== undefined) {
       this.open.get(close)?.();
       this.open.delete(close);

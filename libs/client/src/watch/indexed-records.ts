@@ -1,0 +1,77 @@
+import type { RecordBody } from '@metad/contract';
+
+/** Returns zero, one or several keys of a record in a secondary index. */
+export type IndexFunction<R> = (record: R) => string | readonly string[] | undefined;
+
+interface Index<R> {
+  readonly valuesOf: IndexFunction<R>;
+  readonly byValue: Map<string, Map<string, R>>;
+  /**
+   * The values under which each record was indexed. Calling `valuesOf` again could give others,
+   * because the application may have modified the record, or the function may not be pure.
+   */
+  readonly valuesByKey: Map<string, readonly string[]>;
+}
+
+/** One complete copy of a cache's records, by key and by every secondary index. */
+export class IndexedRecords<R extends RecordBody> {
+  readonly byKey = new Map<string, R>();
+  private readonly indexes = new Map<string, Index<R>>();
+
+  constructor(
+    indexes: Readonly<Record<string, IndexFunction<R>>>,
+    private readonly onError: (error: unknown) => void,
+  ) {
+    for (const name of Object.keys(indexes)) {
+      const valuesOf: IndexFunction<R> = (record) => indexes[name]?.(record);
+      this.indexes.set(name, { valuesOf, byValue: new Map(), valuesByKey: new Map() });
+    }
+  }
+
+  /** Stores a record, and returns the record that it replaces. */
+  put(key: string, record: R): R | null {
+    const before = this.remove(key);
+    this.byKey.set(key, record);
+    for (const { valuesOf, byValue, valuesByKey } of this.indexes.values()) {
+      const values = this.evaluate(valuesOf, record);
+      valuesByKey.set(key, values);
+      for (const value of values) {
+        const found = byValue.get(value);
+        if (found === undefined) byValue.set(value, new Map([[key, record]]));
+        else found.set(key, record);
+      }
+    }
+    return before;
+  }
+
+  remove(key: string): R | null {
+    const before = this.byKey.get(key);
+    if (before === undefined) return null;
+    this.byKey.delete(key);
+    for (const { byValue, valuesByKey } of this.indexes.values()) {
+      for (const value of valuesByKey.get(key) ?? []) {
+        const found = byValue.get(value);
+        found?.delete(key);
+        if (found?.size === 0) byValue.delete(value);
+      }
+      valuesByKey.delete(key);
+    }
+    return before;
+  }
+
+  find(name: string, value: string): R[] {
+    const index = this.indexes.get(name);
+    if (index === undefined) throw new Error(`this cache has no index named ${name}`);
+    return [...(index.byValue.get(value)?.values() ?? [])];
+  }
+
+  private evaluate(valuesOf: IndexFunction<R>, record: R): readonly string[] {
+    try {
+      const value = valuesOf(record) ?? [];
+      return typeof value === 'string' ? [value] : [...value];
+    } catch (error) {
+      this.onError(error);
+      return [];
+    }
+  }
+}

@@ -1,0 +1,30 @@
+import { NAME_PATTERN } from '@metad/contract';
+import { isObject } from '@metad/foundation';
+import type { Msg } from '@nats-io/transport-node';
+
+/**
+ * Returns who must answer a request on `watch.<namespace>`, from the view of the node `self`.
+ *
+ * The broker keeps a frozen node in its queue group, and even prefers that node for the clients of
+ * the same broker. Each node therefore also subscribes outside the group. All nodes answer a ping
+ * there, and a consumer then names one of them in its request. Using the same subject keeps the
+ * broker's permissions valid for these requests.
+ */
+export function recipientOfWatchRequest(
+  message: Pick<Msg, 'string'>,
+  self: string,
+): 'queue-group' | 'this-node' | 'another-node' {
+  const { ping, node } = readFields(message.string());
+  if (ping === true || node === self) return 'this-node';
+  return typeof node === 'string' && NAME_PATTERN.test(node) ? 'another-node' : 'queue-group';
+}
+
+/** Returns no fields for a malformed request, so that one node of the queue group rejects it. */
+function readFields(text: string): Readonly<Record<string, unknown>> {
+  try {
+    const body: unknown = JSON.parse(text);
+    return isObject(body) ? body : {};
+  } catch {
+    return {};
+  }
+}
