@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { deepFreeze } from '@metad/foundation';
 import { ABSENT_RECORD_STATE } from '../decider.js';
 import type {
   DecideContext,
