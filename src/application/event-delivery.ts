@@ -19,6 +19,7 @@ import {
   asLogIndex,
   asPartitionId,
   PeriodicTask,
+  SagaCommands,
   type Clock,
   type PartitionId,
 } from '@metad/foundation';
@@ -26,6 +27,7 @@ import { describeFailure } from '@metad/projection';
 import type { Logger } from '../common/logger.js';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
+import { waitForPromiseOrTimeout } from '../common/wait-at-most.js';
 import { RaftNodeResources } from '../consensus/raft-node-resources.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { ApplicationHandlers } from '../events/application-handlers.js';
@@ -44,6 +46,8 @@ const turnMs = 250;
 const retryMs = 1_000;
 /** Interval at which a node reads from PostgreSQL how far other nodes have delivered events. */
 const observeMs = 1_000;
+/** How long a stopping node keeps serving for its running handlers and the commands of sagas. */
+const beforeDrainMsMax = 10_000;
 const readEntriesMax = 512;
 const INSUFFICIENT_PRIVILEGE = '42501';
 
@@ -53,6 +57,7 @@ export class EventDelivery implements OnApplicationBootstrap {
   readonly readerType = 'application';
   readonly mayReadBeforeHorizon = true;
   private readonly passes: PeriodicTask;
+  private readonly sagaCommands: SagaCommands;
   /**
    * For each partition, the index of the last entry in this node's log when the process started.
    */
@@ -84,6 +89,8 @@ export class EventDelivery implements OnApplicationBootstrap {
   ) {
     const onError = (error: unknown): void => this.recordFailure(error);
     this.passes = new PeriodicTask(clock, pollMs, () => this.deliverAll(), onError);
+    this.sagaCommands = new SagaCommands(clock);
+    this.sagaCommands.track(eventBus);
   }
 
   onApplicationBootstrap(): void {
@@ -92,7 +99,12 @@ export class EventDelivery implements OnApplicationBootstrap {
     for (const { partition } of log.recovered()) {
       this.indexAtStart.set(partition, log.partition(partition).lastIndex());
     }
-    this.hooks.add({ name: 'handlers', start: async () => this.start(), stop: () => this.stop() });
+    this.hooks.add({
+      name: 'handlers',
+      start: async () => this.start(),
+      beforeDrain: () => this.finishRunningWork(beforeDrainMsMax),
+      stop: (timeoutMs) => this.stop(timeoutMs),
+    });
   }
 
   private start(): void {
@@ -115,9 +127,18 @@ export class EventDelivery implements OnApplicationBootstrap {
     return { ok: true, detail: isConnected ? 'delivering events' : 'waiting for a database' };
   }
 
-  private stop(): Promise<void> {
+  /** Ends delivery, and waits for the running handlers and then for the commands of sagas. */
+  private finishRunningWork(timeoutMs: number): Promise<void> {
     this.isStopped = true;
-    return this.passes.stop();
+    const finished = this.passes.stop().then(() => this.sagaCommands.waitUntilIdle(timeoutMs));
+    return waitForPromiseOrTimeout(timeoutMs, finished);
+  }
+
+  private async stop(timeoutMs: number): Promise<void> {
+    await this.finishRunningWork(timeoutMs);
+    const unfinished = this.sagaCommands.describeUnfinished();
+    if (unfinished !== null) this.logger.error(unfinished);
+    await this.passes.stop();
   }
 
   private async deliverAll(): Promise<void> {

@@ -24,6 +24,8 @@ const START_ORDER = [
 export interface LifecycleHook {
   readonly name: (typeof START_ORDER)[number];
   start?(): Promise<void>;
+  /** Finishes work that may send requests to this node, which still serves. Has its own time limit. */
+  beforeDrain?(): Promise<void>;
   /** Makes the component write out its buffered data within `timeoutMs`, without stopping it. */
   flush?(timeoutMs: number): Promise<void>;
   /** Stops the component. It has `timeoutMs` to finish its work in progress. */

@@ -22,6 +22,8 @@ interface Line {
   readonly signal?: string;
   readonly visitor?: string;
   readonly ordering?: string;
+  readonly mailing?: string;
+  readonly mailed?: string;
 }
 
 const folder = mkdtempSync(join(tmpdir(), 'metad-application-'));
@@ -309,4 +311,21 @@ describe("an application's controllers", () => {
     expect(await stopped).toBe(0);
     expect(lines()).toContainEqual({ pid, signal: 'SIGTERM' });
   });
+});
+
+it('finishes the running commands of a saga before the shutdown hooks', async () => {
+  writeFileSync(`${file}.hold`, '');
+  for (let at = 0; at < 10; at += 1) await assign('mail', String(at));
+  const begun = () => lines().filter(({ mailing }) => mailing);
+  await eventually('the commands have begun', () => begun().length >= 10);
+  const { pid } = begun()[0]!;
+  const node = cluster.nodes.map((name) => cluster.node(name)).find((one) => one.pid === pid)!;
+  const stopped = node.stop();
+  await node.says(/"msg":"stopping"/);
+  rmSync(`${file}.hold`);
+  expect(await stopped).toBe(0);
+  const own = lines().filter((line) => line.pid === pid);
+  const mailed = own.flatMap((line) => line.mailed ?? []);
+  expect(mailed.pop()).toBe('closed');
+  expect(mailed.sort()).toEqual(own.flatMap((line) => line.mailing ?? []).sort());
 });

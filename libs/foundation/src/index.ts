@@ -27,6 +27,7 @@ export { alignedTime, delay } from './clock.js';
 export type { Clock } from './clock.js';
 export { BackgroundPacer } from './background-pacer.js';
 export { PeriodicTask } from './periodic-task.js';
+export { SagaCommands } from './saga-commands.js';
 export { seededRandom } from './random.js';
 export type { Random } from './random.js';
 export { DURATION_PATTERN, parseDuration } from './duration.js';
