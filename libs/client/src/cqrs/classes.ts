@@ -63,10 +63,13 @@ export interface EventClass<Name extends string, K extends KindDeclaration = Kin
   new (
     data: EventDataOf<Name, K>,
     change: ChangeMessage,
+    isReplay?: boolean,
   ): {
     readonly data: EventDataOf<Name, K>;
     /** The full change message, including the record, the log position and the actor. */
     readonly change: ChangeMessage;
+    /** True if the subscription has passed this event before, or was created after it. */
+    readonly isReplay?: boolean;
   };
 }
 
@@ -93,6 +96,7 @@ function defineEventClass(name: string): unknown {
       constructor(
         readonly data: object,
         readonly change: ChangeMessage,
+        readonly isReplay = false,
       ) {}
     },
   };

@@ -1,12 +1,18 @@
 import 'reflect-metadata';
+import { SetMetadata } from '@nestjs/common';
 import { ContextIdFactory, type DiscoveryService, type ModuleRef } from '@nestjs/core';
 import { CqrsModule, EventBus } from '@nestjs/cqrs';
 import type { RecordBody } from '@metad/contract';
-import type { ChangeMessage, RestartMessage, SnapshotMessage } from '../watch/watch-types.js';
+import { eventArgumentsOf, type SubscribedWatchMessage } from './event-arguments.js';
 
 // The metadata keys of `@EventsHandler` and `@Saga`, which Nest does not export.
 const EVENTS_HANDLER_METADATA = '__eventsHandler__';
 const SAGA_METADATA = '__saga__';
+
+const SKIP_REPLAYS = Symbol('metad:skip-replays');
+
+/** Keeps the events that have `isReplay` from an `@EventsHandler`, such as one that sends mail. */
+export const SkipReplays = (): ClassDecorator => SetMetadata(SKIP_REPLAYS, true);
 
 /**
  * An event that tells the application to discard any state that it built from events: metad no
@@ -28,8 +34,6 @@ export class RecordFound {
   constructor(readonly record: RecordBody) {}
 }
 
-export type SubscribedWatchMessage = ChangeMessage | SnapshotMessage | RestartMessage;
-
 type HandledEventClass = { readonly happens?: string } & (new (...parts: unknown[]) => object);
 
 interface Handler {
@@ -38,7 +42,7 @@ interface Handler {
 
 /** Calls one of the application's event handlers for one event class. */
 export interface EventListener {
-  take(occurrence: SubscribedWatchMessage): Promise<void>;
+  take(occurrence: SubscribedWatchMessage, isReplay: boolean): Promise<void>;
 }
 
 /** A provider with `@EventsHandler` or `@Saga`. */
@@ -75,11 +79,19 @@ export function discoverEventConsumers(
       isStatic
         ? instance
         : moduleRef.resolve(type as never, ContextIdFactory.create(), { strict: false });
+    const skipsReplays = Reflect.hasMetadata(SKIP_REPLAYS, type);
+    if (skipsReplays && events.some(({ happens }) => happens === RecordFound.happens)) {
+      throw new Error(
+        `${type.name} cannot use @SkipReplays with RecordFound, because a snapshot does not show ` +
+          'which records are new',
+      );
+    }
     const listeners = events.flatMap((event) => {
       // Skip event classes that do not represent a metad event.
       if (typeof event.happens !== 'string') return [];
-      const take = async (occurrence: SubscribedWatchMessage): Promise<void> => {
-        await (await handler())?.handle(new event(...partsOf(occurrence)));
+      const take: EventListener['take'] = async (occurrence, isReplay) => {
+        if (isReplay && skipsReplays) return;
+        await (await handler())?.handle(new event(...eventArgumentsOf(occurrence, isReplay)));
       };
       return [[event.happens, { take }] as const];
     });
@@ -94,15 +106,4 @@ export function discoverEventConsumers(
       sagas: startsSagas ? sagas : [],
     };
   });
-}
-
-function partsOf(occurrence: SubscribedWatchMessage): readonly unknown[] {
-  switch (occurrence.event) {
-    case 'change':
-      return [occurrence.data, occurrence];
-    case 'snapshot':
-      return [occurrence.record];
-    case 'restart':
-      return [occurrence.reason];
-  }
 }

@@ -1,7 +1,8 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { ChangeMessage, WatchMessage } from '../watch/watch-types.js';
 import { MemoryCheckpointStore, type CheckpointStore } from './checkpoint-store.js';
-import type { EventListener, SubscribedWatchMessage } from './event-listeners.js';
+import type { SubscribedWatchMessage } from './event-arguments.js';
+import type { EventListener } from './event-listeners.js';
 import { EventSubscription } from './event-subscription.js';
 
 const change = (type: string, partition: number, index: number, more?: true): ChangeMessage => ({

@@ -10,12 +10,15 @@ import {
   createLoadingMarker,
   createRebuildMarker,
   formatCheckpoint,
+  furthestPosition,
+  hasReached,
   parseCheckpoint,
   startOfLog,
   type Checkpoint,
 } from './checkpoint.js';
 import { EntryCollector } from './entry-collector.js';
-import type { EventListener, SubscribedWatchMessage } from './event-listeners.js';
+import type { SubscribedWatchMessage } from './event-arguments.js';
+import type { EventListener } from './event-listeners.js';
 import { hasEventClass, type SagaInput } from './saga-input.js';
 
 export interface EventSubscriptionOptions {
@@ -30,7 +33,8 @@ export interface EventSubscriptionOptions {
   readonly from?: 'now' | 'start' | 'snapshot';
   /**
    * Handler and saga classes that belong to this subscription. A class that no subscription names
-   * belongs to the subscriptions that its own module imports, or else to all.
+   * belongs to the subscriptions that its own module imports, or else to all. An empty list keeps
+   * a subscription without handlers from using those of other namespaces.
    */
   readonly handlers?: readonly Type[];
   /** Overrides the client's namespace. */
@@ -91,6 +95,13 @@ export class EventSubscription {
   private running: Promise<void> = Promise.resolve();
   /** The checkpoint that this instance last read or wrote. */
   private saved: string | null = null;
+  /**
+   * The furthest position of any checkpoint, as of the start of the current watch or snapshot. Events
+   * up to it are replays. It outlasts a store that loses data.
+   */
+  private replayEnd: string | null = null;
+  /** True while events are missing and nothing handles `HistoryLost`. */
+  private isBlockedByGap = false;
   /** A position after `saved` that was not saved because its events have no handler. */
   private skippedTo: string | null = null;
   /** Number of consecutive failures since the checkpoint last changed. */
@@ -121,7 +132,7 @@ export class EventSubscription {
     const stored = await this.options.checkpoints.load(this.options.name);
     const { state, position } = this.progressOf(stored);
     const lag = position === null || end === null ? null : countEntriesBetween(position, end);
-    return { state, position, lag, lastError: this.lastError };
+    return { state, position, lag, lastError: this.lastError && { ...this.lastError } };
   }
 
   async rebuild(): Promise<void> {
@@ -131,10 +142,17 @@ export class EventSubscription {
         `to be rebuilt, subscription ${name} needs a HistoryLost handler that discards its state`,
       );
     }
+    // A subscription without a checkpoint begins with this call, so all later events are new.
+    const known =
+      this.furthestKnown ??
+      ((await checkpoints.load(name)) === null ? await this.readLogEnd().catch(() => null) : null);
     const request = async (): Promise<void> => {
       for (let attempt = 0; attempt < rebuildAttemptsMax; attempt += 1) {
         const before = await checkpoints.load(name);
-        const marker = createRebuildMarker(parseCheckpoint(before));
+        const marker = createRebuildMarker(
+          parseCheckpoint(before),
+          before === null ? known : this.furthestKnown,
+        );
         if (await checkpoints.save(name, marker, before)) return;
       }
       throw new Error(
@@ -162,6 +180,10 @@ export class EventSubscription {
   private progressOf(stored: string | null): Pick<Checkpoint, 'state' | 'position'> {
     const { state, position } = parseCheckpoint(stored);
     return { state, position: (stored === this.saved ? this.skippedTo : null) ?? position };
+  }
+
+  private get furthestKnown(): string | null {
+    return furthestPosition(parseCheckpoint(this.saved), this.replayEnd);
   }
 
   private get handlesHistoryLost(): boolean {
@@ -194,17 +216,11 @@ export class EventSubscription {
 
   /** Continues from the stored checkpoint. */
   private async resume(): Promise<void> {
-    const { name, checkpoints, from = 'now' } = this.options;
-    const stored = await checkpoints.load(name);
-    if (stored !== this.saved) this.hasSaved(stored);
-    const { state, position, replayEnd } = parseCheckpoint(stored);
+    const { from = 'now' } = this.options;
+    const { state, position } = await this.loadCheckpoint();
     if (position !== null) return this.follow(position);
-    if (state === 'starting' && from === 'start') {
-      const end = await this.readLogEnd();
-      await this.save(formatCheckpoint(startOfLog(end), end));
-      return this.follow(startOfLog(end));
-    }
-    if (state === 'starting') return this.follow(from);
+    if (state === 'starting' && from === 'start') return this.replayLog([]);
+    if (state === 'starting') return this.follow(from === 'now' ? (this.replayEnd ?? from) : from);
     if (state === 'loading') {
       // An instance that is still loading replaces its marker in this time.
       await this.wait(this.standbyMs);
@@ -212,11 +228,32 @@ export class EventSubscription {
       return this.follow('snapshot', 'SNAPSHOT_INTERRUPTED');
     }
     if (from === 'snapshot') return this.follow('snapshot', 'REBUILD');
-    const start = startOfLog(await this.readLogEnd());
-    await this.deliver(
-      [{ event: 'restart', reason: 'REBUILD' }],
-      formatCheckpoint(start, replayEnd),
-    );
+    return this.replayLog([{ event: 'restart', reason: 'REBUILD' }]);
+  }
+
+  private async loadCheckpoint(): Promise<Checkpoint> {
+    const { name, checkpoints } = this.options;
+    const stored = await checkpoints.load(name);
+    const checkpoint = parseCheckpoint(stored);
+    // An operator deletes the checkpoint to skip a gap, so it must not come back from memory.
+    const known = stored === null && this.isBlockedByGap ? null : this.furthestKnown;
+    this.replayEnd = furthestPosition(checkpoint, known);
+    if (stored === this.saved) return checkpoint;
+    if (known !== null && !hasReached(furthestPosition(checkpoint), this.replayEnd)) {
+      this.ports.logger.warn(
+        `the checkpoint of subscription ${name} went back from ${known} to ${stored ?? 'nothing'}; ` +
+          'its store may have lost data',
+      );
+    }
+    this.hasSaved(stored);
+    return checkpoint;
+  }
+
+  /** Delivers `first`, and then follows the log from its start. */
+  private async replayLog(first: readonly SubscribedWatchMessage[]): Promise<void> {
+    const end = await this.readLogEnd();
+    const start = startOfLog(end);
+    await this.deliver(first, formatCheckpoint(start, this.replayEnd ?? end));
     return this.follow(start);
   }
 
@@ -243,7 +280,9 @@ export class EventSubscription {
 
   /** Delivers events until the watch restarts, and returns the reason for the restart. */
   private async deliverChanges(messages: Messages): Promise<string> {
-    const { position, replayEnd } = parseCheckpoint(this.saved);
+    this.replayEnd = this.furthestKnown;
+    const position = parseCheckpoint(this.saved).position ?? this.replayEnd;
+    const replayEnd = hasReached(position, this.replayEnd) ? null : this.replayEnd;
     const cursor = new WatchCursor();
     if (position !== null) cursor.reach(position);
     const entries = new EntryCollector();
@@ -254,17 +293,13 @@ export class EventSubscription {
       if (entry === null) continue;
       cursor.reach(message.position);
       const checkpoint = formatCheckpoint(cursor.position(), replayEnd);
-      const isReplayed =
-        replayEnd !== null && countEntriesBetween(replayEnd, message.position) === 0;
+      const isReplayed = hasReached(replayEnd, message.position);
       const sagas = isReplayed ? [] : (this.ports.sagas ?? []);
       const endsReplay = isReplayed && checkpoint === cursor.position();
-      if (entry.some(({ type }) => this.ports.listeners.has(type))) {
+      const isForSagas = sagas.length > 0 && entry.some(hasEventClass);
+      if (isForSagas || entry.some(({ type }) => this.ports.listeners.has(type))) {
         await this.deliver(entry, checkpoint);
-      } else if (
-        entry.length === 0 ||
-        endsReplay ||
-        (sagas.length > 0 && entry.some(hasEventClass))
-      ) {
+      } else if (entry.length === 0 || endsReplay) {
         await this.save(checkpoint);
       } else {
         // The position is saved with the next progress message.
@@ -280,15 +315,14 @@ export class EventSubscription {
    * other instances out and shows an interruption to the instance that continues.
    */
   private async loadSnapshot(messages: Messages, reason?: string): Promise<void> {
+    this.replayEnd = this.furthestKnown;
+    const createMarker = (): string => createLoadingMarker(this.replayEnd);
     // The marker is written only when a node has answered.
     const first = await this.next(messages);
     if (this.isAtomic && !this.handlesHistoryLost && reason === undefined) {
       return this.loadSnapshotInTransaction(messages, first);
     }
-    await this.deliver(
-      reason === undefined ? [] : [{ event: 'restart', reason }],
-      createLoadingMarker(),
-    );
+    await this.deliver(reason === undefined ? [] : [{ event: 'restart', reason }], createMarker());
     let markedAt = performance.now();
     const end = await this.readSnapshot(messages, first, async (message) => {
       const isHandled = this.callsFor(message).length > 0;
@@ -297,7 +331,7 @@ export class EventSubscription {
       if (isDue) markedAt = performance.now();
       // An instance without a transaction must notice a takeover before it calls a handler.
       if (isHandled && !this.isAtomic) await this.checkUnmoved();
-      if (isHandled || isDue) await this.deliver([message], isDue ? createLoadingMarker() : null);
+      if (isHandled || isDue) await this.deliver([message], isDue ? createMarker() : null);
     });
     await this.save(end);
   }
@@ -318,7 +352,7 @@ export class EventSubscription {
     this.hasSaved(end);
   }
 
-  /** Passes on the messages up to the end of a snapshot, and returns the position reached. */
+  /** Passes on the messages up to the end of a snapshot, and returns the checkpoint to save. */
   private async readSnapshot(
     messages: Messages,
     first: WatchMessage,
@@ -328,7 +362,8 @@ export class EventSubscription {
     for (let message = first; ; message = await this.next(messages)) {
       if (message.event === 'restart') cursor.forget();
       else if (message.event !== 'snapshot') cursor.reach(message.position);
-      if (message.event === 'snapshot-end') return cursor.position();
+      if (message.event === 'snapshot-end')
+        return formatCheckpoint(cursor.position(), this.replayEnd);
       if (message.event !== 'progress') await handle(message);
     }
   }
@@ -338,49 +373,70 @@ export class EventSubscription {
     occurrences: readonly SubscribedWatchMessage[],
     checkpoint: string | null,
   ): Promise<void> {
-    const { isAtomic } = this;
+    const isAtomic = this.isAtomic && occurrences.length > 0;
     const calls = occurrences.flatMap((each) => this.callsFor(each));
-    if (calls.length === 0) return checkpoint === null ? undefined : this.save(checkpoint);
     if (!isAtomic && this.handlesHistoryLost && occurrences[0]?.event === 'restart') {
       // Claim the checkpoint first, so that no instance discards what another one has loaded.
-      const current = parseCheckpoint(this.saved);
       await this.save(
-        occurrences[0].reason === 'REBUILD' ? createRebuildMarker(current) : createLoadingMarker(),
+        occurrences[0].reason === 'REBUILD'
+          ? createRebuildMarker(parseCheckpoint(this.saved), this.replayEnd)
+          : createLoadingMarker(this.replayEnd),
       );
     }
     let done = 0;
+    /** True if an attempt has reached the step that commits the checkpoint. */
+    let isCommitting = false;
+    /** True if that step has failed, which may mean that only its reply was lost. */
+    let mayBeStored = false;
     const work = async (): Promise<void> => {
       for (; done < calls.length; done += 1) await calls[done]?.();
+      isCommitting = !isAtomic;
       if (checkpoint !== null) await this.replace(checkpoint);
+      isCommitting = true;
     };
     for (;;) {
       this.attempt.signal.throwIfAborted();
       try {
-        if (isAtomic) await this.inTransaction(work);
-        else await work();
-        if (checkpoint !== null) this.hasSaved(checkpoint);
-        return;
+        await (isAtomic ? this.inTransaction(work) : work());
+        break;
       } catch (error) {
+        if (!(error instanceof CheckpointMoved)) {
+          mayBeStored ||= isCommitting;
+          const about = occurrences.map((each) => ('type' in each ? each.type : each.event));
+          const what =
+            done < calls.length
+              ? `a handler of ${about.join(', ')}`
+              : `the checkpoint store of subscription ${this.options.name}`;
+          await this.retryLater(`${what} failed and is blocking later events`, error);
+        }
+        if (mayBeStored && (await this.isStored(checkpoint).catch(() => false))) break;
         if (error instanceof CheckpointMoved) throw error;
         // The failed transaction rolled back the writes of all handlers, so run them all again.
         if (isAtomic) done = 0;
-        const about = occurrences.map((each) => ('type' in each ? each.type : each.event));
-        await this.retryLater(
-          `a handler of ${about.join(', ')} failed and is blocking later events`,
-          error,
-        );
       }
     }
+    if (checkpoint !== null) this.hasSaved(checkpoint);
+  }
+
+  /** Returns true if the store has `checkpoint`, or another instance has continued past it. */
+  private async isStored(checkpoint: string | null): Promise<boolean> {
+    const stored = await this.options.checkpoints.load(this.options.name);
+    if (stored === this.saved) return false;
+    const { position } = parseCheckpoint(checkpoint);
+    return stored === checkpoint || hasReached(furthestPosition(parseCheckpoint(stored)), position);
   }
 
   private callsFor(occurrence: SubscribedWatchMessage): readonly (() => Promise<void>)[] {
     const type = occurrence.event === 'change' ? occurrence.type : occurrence.event;
     const listeners = this.ports.listeners.get(type) ?? [];
     if (listeners.length > 0 || occurrence.event !== 'restart') {
-      return listeners.map((listener) => () => listener.take(occurrence));
+      const isReplay =
+        occurrence.event === 'change' && hasReached(this.replayEnd, occurrence.position);
+      return listeners.map((listener) => () => listener.take(occurrence, isReplay));
     }
     // No event is missed if the first snapshot is repeated. Records are delivered at least once.
     if (occurrence.reason === 'SNAPSHOT_INTERRUPTED' && !this.isAtomic) return [];
+    this.isBlockedByGap = true;
     const message =
       `events may have been missed (${occurrence.reason}), and nothing handles HistoryLost. Add ` +
       `a handler, or delete the checkpoint ${this.options.name} and restart to skip them`;
@@ -401,9 +457,9 @@ export class EventSubscription {
   }
 
   private async save(checkpoint: string): Promise<void> {
+    if (checkpoint !== this.saved) return this.deliver([], checkpoint);
     // An idle subscription must also notice a rebuild that another instance has requested.
-    if (checkpoint === this.saved) await this.checkUnmoved();
-    else await this.replace(checkpoint);
+    await this.checkUnmoved();
     this.hasSaved(checkpoint);
   }
 
@@ -415,6 +471,7 @@ export class EventSubscription {
   private hasSaved(checkpoint: string | null): void {
     this.saved = checkpoint;
     this.skippedTo = null;
+    this.isBlockedByGap = false;
     this.failures = 0;
     this.lastError = null;
   }

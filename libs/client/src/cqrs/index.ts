@@ -71,7 +71,7 @@ export type {
   BusCommandOptions,
   BusQueryOptions,
 } from './classes.js';
-export { HistoryLost, RecordFound } from './event-listeners.js';
+export { HistoryLost, RecordFound, SkipReplays } from './event-listeners.js';
 export { MetadataCqrsModule } from './metadata-cqrs.module.js';
 export type { MetadataCqrsOptions } from './metadata-cqrs.module.js';
 export { MetadataEventsModule } from './metadata-events.module.js';

@@ -1,5 +1,5 @@
 import 'reflect-metadata';
-import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import {
   Module,
   type INestApplicationContext,
@@ -7,7 +7,7 @@ import {
   type Type,
 } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { CqrsModule, EventBus, EventsHandler, ofType, Saga } from '@nestjs/cqrs';
+import { CommandHandler, CqrsModule, EventBus, EventsHandler, ofType, Saga } from '@nestjs/cqrs';
 import { map, type Observable } from 'rxjs';
 import { eventually } from '../../../../test/fixtures/eventually.js';
 import type { MetadClient } from '../metad-client.js';
@@ -20,6 +20,7 @@ import {
   MetadataEventsModule,
   RecordFound,
   ResourceAssigned,
+  SkipReplays,
   type EventSubscriptionOptions,
 } from './index.js';
 
@@ -265,4 +266,175 @@ describe('EventSubscriptions', () => {
     await expect(subscriptions.status('b')).rejects.toThrow('no subscription is named b');
     await expect(subscriptions.rebuild('a')).rejects.toThrow('needs a HistoryLost handler');
   });
+});
+
+function sagaOf(react: (event: ResourceAssigned) => object | void) {
+  class Sagas {
+    @Saga()
+    saga = (events: Observable<object>) => events.pipe(ofType(ResourceAssigned), map(react));
+  }
+  return Sagas;
+}
+const Marks = handlerOf(ResourceAssigned, ({ change, isReplay }) =>
+  rows.push(`${change.id} ${isReplay}`),
+);
+
+describe('a handler whose module imports prod, beside a staging subscription', () => {
+  it.each([
+    ['without handlers, receives both', {}, [], [], ['prod', 'staging'], ['also receives']],
+    ['with an empty list of handlers, receives prod', { handlers: [] }, [], [], ['prod'], []],
+    ['with its own handler, receives prod', {}, [Load], [], ['prod'], []],
+    ['with a common handler, receives prod', {}, [], [Load], ['prod'], ['does not receive']],
+    ['on the same namespace, receives prod once', { namespace: 'prod' }, [], [], ['prod'], []],
+  ])('%s', async (_what, options, own, common, expected, warned) => {
+    const Handler = handlerOf(ResourceAssigned, ({ change }) => rows.push(change.namespace));
+    const staging = moduleOf([subscription('b', { namespace: 'staging', ...options })], own);
+    const subscriptions = await start([moduleOf([subscription('a')], [Handler]), staging], common);
+    await caughtUp(subscriptions, ['a', 'b']);
+    await client
+      .in('staging')
+      .command('AssignResource', { tenantId: 't', resourceId: '1', node: 'n' });
+    if (!('namespace' in options)) await caughtUp(subscriptions, ['b']);
+    await assign('1');
+    await caughtUp(subscriptions, 'namespace' in options ? ['a', 'b'] : ['a']);
+    expect(rows.sort()).toEqual(expected);
+    expect(warnings).toEqual(warned.map((text) => expect.stringContaining(text)));
+  });
+});
+
+describe.each([MemoryCheckpointStore, AtomicStore])('with %p', (Store) => {
+  let mails: string[];
+  let commands: string[];
+  let checkpoints: MemoryCheckpointStore;
+  const Mail = handlerOf(ResourceAssigned, ({ change }) => mails.push(change.id));
+  SkipReplays()(Mail);
+  const Sagas = sagaOf(({ change }) => void commands.push(change.id));
+  const instance = (first: Type[] = [], options = {}) =>
+    start([subscription('a', { checkpoints, ...options })], [...first, Marks, Mail, Reset, Sagas]);
+  const expectOnce = (...ids: string[]) => expect([mails, commands]).toEqual([ids, ids]);
+  beforeEach(() => void ([mails, commands, checkpoints] = [[], [], new Store()]));
+
+  it('a rebuild that another instance completes marks only the handled events', async () => {
+    const Failing = handlerOf(ResourceAssigned, ({ change, isReplay }) => {
+      if (isReplay || change.id === 't/2') throw new Error('broken');
+    });
+    const first = await instance([Failing]);
+    await deliverOne(first, ['a']);
+    await assign('2');
+    await first.rebuild('a');
+    await eventually('the rebuild has begun', () => rows[0] === 'REBUILD');
+    await apps.pop()?.close();
+    await assign('3');
+    await caughtUp(await instance());
+    expect(rows).toEqual(['REBUILD', 't/1 true', 't/2 false', 't/3 false']);
+    expectOnce('t/1', 't/2', 't/3');
+  });
+
+  it('the events after a rebuild from a snapshot are new', async () => {
+    const subscriptions = await instance([Load], { from: 'snapshot' });
+    await deliverOne(subscriptions, ['a']);
+    await subscriptions.rebuild('a', { wait: true });
+    await assign('2');
+    await caughtUp(subscriptions);
+    expect(rows).toEqual(['REBUILD', 't/1', 't/2 false']);
+    expectOnce('t/1', 't/2');
+  });
+
+  it('events from before the subscription are replays', async () => {
+    await assign('0');
+    await deliverOne(await instance([], { from: 'start' }), ['a']);
+    expect(rows).toEqual(['t/0 true', 't/1 false']);
+  });
+
+  it.each(['request', 'reply'])('every write may lose its %s once', async (lost) => {
+    const subscriptions = await instance();
+    await caughtUp(subscriptions);
+    const method = Store === AtomicStore ? 'transaction' : 'save';
+    const write = checkpoints[method].bind(checkpoints);
+    let calls = 0;
+    checkpoints[method] = async (...args) => {
+      if (lost === 'reply') await write(...args);
+      else if ((calls += 1) % 2 === 0) return write(...args);
+      throw new Error('the connection was reset');
+    };
+    await assign('1', '2');
+    await eventually('the saga has the last event', () => commands.includes('t/2'));
+    expect(rows).toEqual(['t/1 false', 't/2 false']);
+    expectOnce('t/1', 't/2');
+  });
+
+  it('no event is lost while the first checkpoint cannot be saved', async () => {
+    const save = jest.spyOn(checkpoints, 'save').mockRejectedValue(new Error('the disk is full'));
+    const subscriptions = await instance();
+    await eventually('an attempt', () => save.mock.calls.length > 0);
+    await assign('1');
+    save.mockRestore();
+    await caughtUp(subscriptions);
+    expectOnce('t/1');
+  });
+
+  it.each([
+    ['an older checkpoint', ['t/1 true', 't/2 false']],
+    ['no checkpoint', ['t/2 false']],
+  ])('the store may return with %s', async (what, expected) => {
+    const subscriptions = await instance();
+    await caughtUp(subscriptions);
+    const older = what === 'no checkpoint' ? null : await checkpoints.load('a');
+    await deliverOne(subscriptions, ['a']);
+    await checkpoints.save('a', older as string, await checkpoints.load('a'));
+    await assign('2');
+    await caughtUp(subscriptions);
+    expect(rows.slice(-expected.length)).toEqual(expected);
+    expect(mails.filter((id) => id === 't/1')).toHaveLength(1);
+    expect(commands).toEqual(['t/1', 't/2']);
+    expect(warnings).toEqual([expect.stringContaining('went back')]);
+  });
+
+  it('a handler or saga that changes its event affects nobody else', async () => {
+    const nodes: unknown[] = [];
+    const spoil = ({ data, change }: ResourceAssigned) => {
+      nodes.push(data.node, change.record?.['node']);
+      Object.assign(data, { node: 'spoiled' });
+      Object.assign(change, { id: 'spoiled', type: 'spoiled', position: 'spoiled', record: null });
+      if (nodes.length === 2) throw new Error('once');
+    };
+    await deliverOne(await instance([handlerOf(ResourceAssigned, spoil), sagaOf(spoil)]), ['a']);
+    expect(nodes).toEqual(Array(6).fill('n'));
+    expectOnce('t/1');
+  });
+});
+
+it('rejects @SkipReplays on a handler of RecordFound', async () => {
+  const Handler = handlerOf(RecordFound, () => undefined);
+  SkipReplays()(Handler);
+  await expect(start([subscription('a')], [Handler])).rejects.toThrow('cannot use @SkipReplays');
+});
+
+it("finishes a saga's commands at shutdown, even if Nest destroys the bus first", async () => {
+  let release!: () => void;
+  const released = new Promise<void>((resolve) => (release = resolve));
+  class Work {}
+  @CommandHandler(Work)
+  class Worker {
+    async execute() {
+      await released;
+      await new Promise((resolve) => setTimeout(resolve, 20));
+      rows.push('done');
+    }
+  }
+  const Slow = handlerOf(
+    ResourceAssigned,
+    ({ change }) => change.id === 't/2' && rows.push('held') && released,
+  );
+  await deliverOne(await start([subscription('a')], [Worker, Slow, sagaOf(() => new Work())]), [
+    'a',
+  ]);
+  await assign('2');
+  await eventually('the handler runs', () => rows.length > 0);
+  const app = apps.pop()!;
+  app.get(EventBus).onModuleDestroy();
+  const closed = app.close();
+  release();
+  await closed;
+  expect(rows).toEqual(['held', 'done', 'done']);
 });

@@ -77,11 +77,11 @@ export class MetadataEventsModule implements OnApplicationBootstrap, OnModuleDes
   }
 
   /**
-   * Stops the event subscription before Nest closes the application's connections. On a signal such
+   * Stops the subscriptions before Nest closes the application's connections. On a signal such
    * as SIGTERM, Nest calls this hook only if the application has called
    * `app.enableShutdownHooks()`.
    */
   async onModuleDestroy(): Promise<void> {
-    await this.subscription.stop();
+    await this.subscriptionRegistry.stop();
   }
 }

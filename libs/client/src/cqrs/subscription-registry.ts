@@ -1,6 +1,9 @@
 import { Inject, Injectable, Logger, type OnModuleInit } from '@nestjs/common';
 import { DiscoveryService, ModuleRef } from '@nestjs/core';
+import { EventBus } from '@nestjs/cqrs';
+import { SagaCommands } from '@metad/foundation';
 import type { MetadClient } from '../metad-client.js';
+import { systemClock } from '../wire/system-clock.js';
 import {
   discoverEventConsumers,
   type EventConsumer,
@@ -8,6 +11,9 @@ import {
 } from './event-listeners.js';
 import { EventSubscription, type EventSubscriptionOptions } from './event-subscription.js';
 import { SagaInput } from './saga-input.js';
+
+/** Time for which a shutdown waits for the commands of sagas. */
+const sagaCommandsWaitMsMax = 20_000;
 
 interface Registration {
   /** The instance of `MetadataEventsModule` that declares the subscription. */
@@ -25,6 +31,8 @@ export class SubscriptionRegistry implements OnModuleInit {
   private readonly logger = new Logger('MetadataEventsModule');
   private readonly registrations: Registration[] = [];
   private readonly sagaStarts: Promise<void>[] = [];
+  private readonly sagaCommands = new SagaCommands(systemClock);
+  private stopping: Promise<void> | null = null;
 
   constructor(
     @Inject(DiscoveryService) private readonly discoveryService: DiscoveryService,
@@ -53,6 +61,11 @@ export class SubscriptionRegistry implements OnModuleInit {
     if (this.sagaStarts.length > 0) await Promise.race(this.sagaStarts);
   }
 
+  /** Stops all subscriptions, and then waits for the commands that sagas have started. */
+  stop(): Promise<void> {
+    return (this.stopping ??= this.stopOnce());
+  }
+
   find(name: string): EventSubscription {
     const [found, ...others] = this.registrations.filter(({ options }) => options.name === name);
     if (found !== undefined && others.length === 0) return found.subscription;
@@ -68,8 +81,9 @@ export class SubscriptionRegistry implements OnModuleInit {
     const ownersByHandler = new Map<EventConsumer['type'], readonly Registration[]>();
     for (const consumer of consumers) {
       const owners = this.findOwners(consumer);
+      const handlerOwners = [...owners, ...this.findBorrowers(consumer, consumers)];
       for (const [event, listener] of consumer.listeners) {
-        for (const { listeners } of owners) {
+        for (const { listeners } of handlerOwners) {
           listeners.set(event, [...(listeners.get(event) ?? []), listener]);
         }
       }
@@ -80,8 +94,9 @@ export class SubscriptionRegistry implements OnModuleInit {
       }
       if (consumer.listeners.length === 0) continue;
       const { type } = consumer;
-      ownersByHandler.set(type, [...(ownersByHandler.get(type) ?? []), ...owners]);
+      ownersByHandler.set(type, [...(ownersByHandler.get(type) ?? []), ...handlerOwners]);
     }
+    if (this.sagaStarts.length > 0) this.trackSagaCommands();
     for (const [{ name }, owners] of ownersByHandler) {
       if (new Set(owners.map(({ namespace }) => namespace)).size === owners.length) continue;
       this.logger.warn(
@@ -89,6 +104,55 @@ export class SubscriptionRegistry implements OnModuleInit {
           'Provide it in one module, and name it in the handlers option of one subscription',
       );
     }
+  }
+
+  private trackSagaCommands(): void {
+    const providers = this.discoveryService.getProviders();
+    for (const eventBus of new Set(providers.map(({ instance }): unknown => instance))) {
+      if (!(eventBus instanceof EventBus)) continue;
+      this.sagaCommands.track(eventBus);
+      // Nest may destroy the bus first. Its sagas would then miss events whose position is saved.
+      const endSagas = eventBus.onModuleDestroy.bind(eventBus);
+      Object.assign(eventBus, { onModuleDestroy: () => this.stop().then(endSagas) });
+    }
+  }
+
+  private async stopOnce(): Promise<void> {
+    await Promise.all(this.registrations.map(({ subscription }) => subscription.stop()));
+    await this.sagaCommands.waitUntilIdle(sagaCommandsWaitMsMax);
+    const unfinished = this.sagaCommands.describeUnfinished();
+    if (unfinished !== null) this.logger.error(unfinished);
+  }
+
+  /**
+   * Returns the subscriptions of other namespaces that use a handler because they have none of their
+   * own. Programs of release 0.3, where every subscription called every handler, depend on this.
+   */
+  private findBorrowers(
+    handler: EventConsumer,
+    consumers: readonly EventConsumer[],
+  ): readonly Registration[] {
+    const owners = this.findOwners(handler);
+    if (handler.listeners.length === 0 || owners.some((owner) => isNamedBy(owner, handler)))
+      return [];
+    const active = consumers.filter(({ listeners, sagas }) => listeners.length + sagas.length > 0);
+    const candidates = this.registrations.filter(
+      ({ module, namespace, options }) =>
+        options.handlers === undefined &&
+        owners.every((owner) => owner.namespace !== namespace) &&
+        !active.some(({ importedModules }) => importedModules.includes(module)),
+    );
+    const borrowers = chooseOnePerNamespace(
+      candidates.filter((each) => !active.some((other) => this.findOwners(other).includes(each))),
+    );
+    for (const candidate of candidates) {
+      const verb = borrowers.includes(candidate) ? 'also receives' : 'does not receive';
+      this.logger.warn(
+        `${handler.type.name} ${verb} the events of subscription ${candidate.options.name}, whose ` +
+          'module has no handlers. Name it in the handlers option of each subscription that it needs',
+      );
+    }
+    return borrowers;
   }
 
   private checkHandlersOptions(consumers: readonly EventConsumer[]): void {
@@ -105,9 +169,7 @@ export class SubscriptionRegistry implements OnModuleInit {
 
   private findOwners(consumer: EventConsumer): readonly Registration[] {
     const all = this.registrations;
-    const naming = all.filter(({ options }) =>
-      options.handlers?.some((handler) => isProviderOf(consumer, handler)),
-    );
+    const naming = all.filter((each) => isNamedBy(each, consumer));
     const imported = all.filter(({ module }) => consumer.importedModules.includes(module));
     const owners = [naming, imported].find(({ length }) => length > 0) ?? all;
     // Subscriptions with one name may share a checkpoint. Each would then skip the events that the
@@ -118,6 +180,9 @@ export class SubscriptionRegistry implements OnModuleInit {
 
 const isProviderOf = ({ type, token }: EventConsumer, handler: unknown): boolean =>
   type === handler || token === handler;
+
+const isNamedBy = ({ options }: Registration, consumer: EventConsumer): boolean =>
+  options.handlers?.some((handler) => isProviderOf(consumer, handler)) ?? false;
 
 const mayShareCheckpoint = (a: Registration, b: Registration): boolean =>
   a.options.name === b.options.name && a.namespace === b.namespace;
