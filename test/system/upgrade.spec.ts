@@ -50,9 +50,20 @@ async function roll(release: Release, ...names: string[]): Promise<void> {
   }
 }
 
+/** Gives each user partition to one of the nodes, so that a transaction needs calls between them. */
+async function splitLeaders(...names: string[]): Promise<void> {
+  for (const [at, to] of names.entries()) {
+    await eventually(`${to} leads partition ${at + 1}`, async () => {
+      const reply = await cluster.admin('_any', 'partition.transfer', { partition: at + 1, to });
+      expect(reply).not.toHaveProperty('error');
+      return true;
+    });
+  }
+}
+
 const metactl = (...args: string[]): Promise<MetactlRun> => cluster.metactl(args);
 
-function testUpgradeFrom(commit: string, featureLevel: number | null): void {
+function testUpgradeFrom(commit: string, featureLevel: number): void {
   beforeEach(async () => {
     cluster = await TestCluster.open({ nodes: members });
     const build = await buildRelease(commit);
@@ -73,8 +84,8 @@ function testUpgradeFrom(commit: string, featureLevel: number | null): void {
   });
 
   it('upgrades, downgrades and upgrades, and raises the level once all nodes support it', async () => {
-    const bank =
-      featureLevel === 3 ? await TransactionUpgrade.start(cluster, releasedClient) : null;
+    const bank = featureLevel >= 3 ? await TransactionUpgrade.start(cluster, releasedClient) : null;
+    const hasTransactions = featureLevel >= 4;
     let isOver = false;
     let written = 0;
     const writing = (async (): Promise<void> => {
@@ -89,10 +100,13 @@ function testUpgradeFrom(commit: string, featureLevel: number | null): void {
     await roll('later', 'n1', 'n2');
     const refused = await metactl('cluster', 'level', '--raise');
     expect(refused).toMatchObject({ code: 4, err: expect.stringMatching(/n3 \(metad .*does not/) });
-    await bank?.expectRejectedByMixedNodes();
+    if (hasTransactions) {
+      await splitLeaders('n1', 'n3');
+      await bank?.writeBesideTransactions();
+    } else await bank?.expectRejectedByMixedNodes();
     await roll('earlier', 'n2');
     await roll('later', 'n2', 'n3');
-    await bank?.expectRejectedByLevel();
+    if (!hasTransactions) await bank?.expectRejectedByLevel();
     const backup = join(cluster.folder, 'backup');
     const raised = await metactl('cluster', 'level', '--raise', '--backup', backup);
     expect(raised).toMatchObject({
@@ -100,7 +114,7 @@ function testUpgradeFrom(commit: string, featureLevel: number | null): void {
       out: expect.stringMatching(/was raised from \d+ to \d+/),
     });
 
-    await bank?.writeBesideTransactions();
+    if (!hasTransactions) await bank?.writeBesideTransactions();
 
     await cluster.stop('n3');
     const older = launch('n3', 'earlier');
@@ -130,6 +144,6 @@ function testUpgradeFrom(commit: string, featureLevel: number | null): void {
 
 for (const { name, commit, featureLevel } of inPlaceReleases) {
   describeWith(missingHistory(commit), `a rolling upgrade from release ${name}`, () =>
-    testUpgradeFrom(commit, featureLevel),
+    testUpgradeFrom(commit, Number(featureLevel)),
   );
 }

@@ -81,6 +81,7 @@ async function readUntil(watch: Watch, event: string): Promise<WatchMessage[]> {
 
 for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
   const hasLevel3 = Number(featureLevel) >= 3;
+  const hasLevel4 = Number(featureLevel) >= 4;
   const missing = missingHistory(commit) ?? missingServers;
 
   describeWith(missing, `after an upgrade from release ${releaseName}`, () => {
@@ -139,7 +140,7 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
       await cluster.start(release);
       oldClient = await cluster.connect(release);
       if (hasLevel3) await passLockToCurrentClient();
-      data = await storeDataSet(cluster, release, oldClient, hasLevel3);
+      data = await storeDataSet(cluster, release, oldClient, Number(featureLevel));
     });
 
     beforeAll(async () => {
@@ -410,24 +411,37 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
       });
     });
 
-    it('rejects managed fields and key patterns before the feature level is raised', async () => {
-      const {
-        kind,
-        about,
-        key,
-        fields: { host, ...capacity },
-      } = hostKind;
-      for (const options of [{ reconciled: true }, { fields: { host } }, { fields: capacity }]) {
-        writeFileSync(
-          join(cluster.nodes.folder, 'host.json'),
-          JSON.stringify({ kind, about, key, ...options }),
-        );
-        expect(await cluster.tryMetactl(currentBuild, 'kind apply -f host.json')).toMatchObject({
-          code: 4,
-          err: expect.stringContaining('requires feature level 4'),
-        });
-      }
-    });
+    if (hasLevel4)
+      it('still enforces the unique values, capacity and finalizers of the release', async () => {
+        const reuseSerial = () =>
+          oldClient.command('PutRack', { rack: 'new', serial: 'serial-retired', units: 1 });
+        await expect(reuseSerial()).rejects.toMatchObject({ details: { rule: 'unique' } });
+        await oldClient.command('FinalizeRack', { rack: 'retired', finalizer: 'power' });
+        expect(await reuseSerial()).toMatchObject({ record: { id: 'new' } });
+        await expect(
+          oldClient.command('PutBlade', { rack: 'a', name: 'second', units: 4 }),
+        ).rejects.toMatchObject({ details: { rule: 'capacity' } });
+      });
+
+    if (!hasLevel4)
+      it('rejects managed fields and key patterns before the feature level is raised', async () => {
+        const {
+          kind,
+          about,
+          key,
+          fields: { host, ...capacity },
+        } = hostKind;
+        for (const options of [{ reconciled: true }, { fields: { host } }, { fields: capacity }]) {
+          writeFileSync(
+            join(cluster.nodes.folder, 'host.json'),
+            JSON.stringify({ kind, about, key, ...options }),
+          );
+          expect(await cluster.tryMetactl(currentBuild, 'kind apply -f host.json')).toMatchObject({
+            code: 4,
+            err: expect.stringContaining('requires feature level 4'),
+          });
+        }
+      });
 
     if (hasLevel3)
       describe('the data of feature level 3', () => {

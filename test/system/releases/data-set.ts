@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { CommandOptions, CommandReply, MetadClient } from '@metad/client';
+import { parseLogPosition } from '@metad/contract';
 import { expect } from '@jest/globals';
 import { eventually } from '../../fixtures/eventually.js';
 import type { Build } from '../../fixtures/releases.js';
@@ -28,8 +29,8 @@ export interface DataSet {
   /** The position of the last command. */
   readonly position: string;
   readonly rebuildJobId: string;
-  /** True if the data set uses the features of level 3. */
-  readonly hasLevel3: boolean;
+  /** The highest level whose features the data set uses. */
+  readonly featureLevel: number;
 }
 
 type Send = (name: string, data: Row, options?: CommandOptions) => Promise<CommandReply>;
@@ -94,6 +95,28 @@ export const certificate = {
   details: { revoked: null },
 };
 
+const rackKind = {
+  kind: 'rack',
+  about: 'Racks',
+  key: ['rack'],
+  reconciled: true,
+  finalizers: ['power'],
+  fields: {
+    serial: { type: 'text' },
+    units: { type: 'integer', min: 0 },
+    freeUnits: { type: 'integer', remainderOf: 'units' },
+  },
+  uniqueInNamespace: ['serial'],
+};
+
+const bladeKind = {
+  kind: 'blade',
+  about: 'Servers in a rack',
+  key: ['rack', 'name'],
+  parent: { kind: 'rack', by: ['rack'], required: true },
+  fields: { units: { type: 'integer', min: 0, consumes: 'freeUnits' } },
+};
+
 export const heldLock = { group: 'nightly', name: 'held', owner: 'worker-1', ttlMs: dayMs };
 
 /**
@@ -104,7 +127,7 @@ export async function storeDataSet(
   cluster: Cluster,
   release: Build,
   client: MetadClient,
-  hasLevel3: boolean,
+  featureLevel: number,
 ): Promise<DataSet> {
   const accepted: DataSet['accepted'][number][] = [];
   const sendIn =
@@ -122,11 +145,16 @@ export async function storeDataSet(
   };
   const prod = sendIn('prod');
 
-  if (hasLevel3) {
+  if (featureLevel >= 3) {
     await cluster.metactl(release, 'cluster replicas 3 --wait');
     await eraseAndTrim(cluster, release, client);
     await applyKind(certificateKind);
     await storeLevel3Records(prod);
+  }
+  if (featureLevel >= 4) {
+    for (const kind of [rackKind, bladeKind]) await applyKind(kind);
+    await cluster.nodes.settled();
+    await storeLevel4Records(prod);
   }
   await applyKind(firstGpuPool);
   await cluster.metactl(release, 'quota set small --records 1 --watches 7');
@@ -160,7 +188,14 @@ export async function storeDataSet(
   await storeRecords(sendIn('staging'));
   await cluster.metactl(release, 'backup create backup');
   const position = String(client.position());
-  return { accepted, rejected, midpoint, position, rebuildJobId: String(job['jobId']), hasLevel3 };
+  return {
+    accepted,
+    rejected,
+    midpoint,
+    position,
+    rebuildJobId: String(job['jobId']),
+    featureLevel,
+  };
 }
 
 export const resend = (client: MetadClient, command: SentCommand): Promise<CommandReply> =>
@@ -274,6 +309,18 @@ async function storeLevel3Records(send: Send): Promise<void> {
       { command: 'PatchCert', data: { team: 'web', name: 'shop', limits: { renewals: 4 } } },
     ],
   });
+}
+
+/** Leaves a transaction over both partitions, unique values, used capacity and a pending deletion. */
+async function storeLevel4Records(send: Send): Promise<void> {
+  const commands = ['a', 'b', 'c', 'd', 'retired'].map((rack) => ({
+    command: 'PutRack',
+    data: { rack, serial: `serial-${rack}`, units: 8 },
+  }));
+  const { position } = await send('Transaction', { commands });
+  expect(parseLogPosition(position).indexes.size).toBe(2);
+  await send('PutBlade', { rack: 'a', name: 'first', units: 5 });
+  await send('DeleteRack', { rack: 'retired' });
 }
 
 /** Writes until every partition, including partition 0, has a snapshot and an archive everywhere. */

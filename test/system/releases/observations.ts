@@ -58,6 +58,13 @@ const level3Lists: typeof lists = [
   ['_ListLocks', {}],
 ];
 
+const level4Lists: typeof lists = [
+  ['ListRacks', {}],
+  ['ListBlades', {}],
+  ['GetHistory', { kind: 'rack', id: 'a' }],
+  ['Browse', { kind: 'rack', awaits: 'cleanup' }],
+];
+
 /** Reads the records, their history and the lists of every namespace through a client. */
 export async function observeQueries(root: MetadClient, data: DataSet): Promise<Observations> {
   const seen: Observations = {};
@@ -79,7 +86,10 @@ export async function observeQueries(root: MetadClient, data: DataSet): Promise<
       await find('GetAsOf', { kind, id, at: data.midpoint });
     }
     for (const [query, params] of lists) await list(query, params);
-    if (data.hasLevel3) for (const [query, params] of level3Lists) await list(query, params);
+    if (data.featureLevel >= 3)
+      for (const [query, params] of level3Lists) await list(query, params);
+    if (data.featureLevel >= 4)
+      for (const [query, params] of level4Lists) await list(query, params);
     await list('ChangedSince', { since: data.midpoint, actor: `deployer-${namespace}` });
   }
   return seen;
@@ -88,9 +98,10 @@ export async function observeQueries(root: MetadClient, data: DataSet): Promise<
 /** Reads the documented views and functions, and the types of their columns. */
 export async function observeSql(cluster: Cluster, data: DataSet): Promise<Observations> {
   const recordViews = ['tenant', 'resource', 'instance', 'shard', 'route', 'gpu_pool'];
+  if (data.featureLevel >= 4) recordViews.push('rack', 'blade');
   const rowsOf = (source: string) => cluster.sql(`SELECT * FROM ${source} v ORDER BY v::text`);
   const seen: Observations = {};
-  const level3Views = data.hasLevel3 ? ['cert', '_lock', 'history_horizon'] : [];
+  const level3Views = data.featureLevel >= 3 ? ['cert', '_lock', 'history_horizon'] : [];
   for (const view of [...recordViews, ...level3Views, 'history', 'change']) {
     seen[view] = await rowsOf(view);
     const types = await cluster.sql(
@@ -138,7 +149,7 @@ export async function observeMetactl(
   const seen: Observations = {};
   for (const line of stableLines) seen[line] = withoutFreshness(await cluster.metactl(build, line));
   for (const line of volatileLines) seen[line] = fieldNames(await cluster.metactl(build, line));
-  if (data.hasLevel3) {
+  if (data.featureLevel >= 3) {
     const { keepMs } = await cluster.metactl(build, 'retention show');
     const { factor } = await cluster.metactl(build, 'cluster replicas');
     expect({ keepMs, factor }).toEqual({ keepMs: 30 * dayMs, factor: 3 });

@@ -24,7 +24,7 @@ const lockOptions = { ttlMs: 180_000 };
 const violation = (rule: string) => ({ code: 'RULE_VIOLATED', details: { rule } });
 
 /**
- * An application that keeps the client of release 0.3, a watch and a lock while its cluster is
+ * An application that keeps the client of a release, a watch and a lock while its cluster is
  * upgraded, beside one that begins to use transactions.
  */
 export class TransactionUpgrade {
