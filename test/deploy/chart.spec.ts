@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
@@ -18,6 +18,20 @@ function template(...values: string[]): string {
   const flags = values.flatMap((value) => ['--set', value]);
   const run = spawnSync(helm, ['template', 'east', chart, ...flags], { encoding: 'utf8' });
   return run.status === 0 ? run.stdout : run.stderr;
+}
+
+/** Returns the chart's notes. `helm template` omits them, so a copy of the chart includes them. */
+function renderNotes(...flags: string[]): string {
+  const copy = mkdtempSync(join(tmpdir(), 'metad-chart-'));
+  try {
+    cpSync(chart, copy, { recursive: true });
+    const file = 'templates/rendered-notes.yaml';
+    writeFileSync(join(copy, file), 'notes: {{ include "metad/templates/NOTES.txt" . | toJson }}');
+    const args = ['template', 'east', copy, '--show-only', file, ...flags];
+    return parse(execFileSync(helm, args, { encoding: 'utf8', stdio: 'pipe' })).notes.trim();
+  } finally {
+    rmSync(copy, { recursive: true });
+  }
 }
 
 const everything = [
@@ -86,6 +100,39 @@ describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'h
     expect(text).not.toMatch(/: off\b/);
   });
 
+  it('places all pods on the selected machines, and annotates them separately', () => {
+    const text = template(
+      'backup.enabled=true',
+      'nodeSelector.spot=off',
+      'tolerations[0].key=dedicated,tolerations[0].operator=Exists',
+      'podAnnotations.mesh=on,backup.podAnnotations.mesh=off',
+    );
+    expect(text).not.toMatch(/: (on|off)$/m);
+    const manifests = manifestsIn(text);
+    const spec = {
+      nodeSelector: { spot: 'off' },
+      tolerations: [{ key: 'dedicated', operator: 'Exists' }],
+    };
+    expect(oneOf(manifests, 'StatefulSet').spec.template).toMatchObject({
+      metadata: { annotations: { mesh: 'on', 'checksum/settings': expect.any(String) } },
+      spec,
+    });
+    expect(oneOf(manifests, 'CronJob').spec.jobTemplate.spec.template).toMatchObject({
+      metadata: { annotations: { mesh: 'off' } },
+      spec,
+    });
+  });
+
+  it.each([
+    ['--set replicas=1', /quorum of the 3 initial members is 2/],
+    ['--set replicas=2,initialMembers=4 --is-upgrade', /quorum of the 4 initial members is 3/],
+    ['--set replicas=2', /waits for all 3 initial members/],
+    ['--set replicas=2 --is-upgrade', /^$/],
+    ['--set replicas=1,initialMembers=1', /^$/],
+  ])('warns only of too few replicas: %s', (flags, notes) => {
+    expect(renderNotes(...flags.split(' '))).toMatch(notes);
+  });
+
   it('passes backup.keep to the backup job', () => {
     const manifests = manifestsIn(template(...everything, 'backup.keep=30d'));
     const job = oneOf(manifests, 'CronJob').spec.jobTemplate.spec.template.spec;
@@ -133,6 +180,9 @@ describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'h
     ['partitions=5000', /partitions.*maximum/],
     ['replica=3', /'replica' not allowed/],
     ['storage.size=20', /storage\/size/],
+    ['nodeSelector.spot=true', /nodeSelector\/spot/],
+    ['tolerations[0].efect=NoSchedule', /'efect' not allowed/],
+    ['podAnnotations.checksum/settings=x', /which the chart sets/],
     ['nats.url=', /nats\/url/],
   ])('rejects %s and names the invalid value', (value, said) => {
     expect(template(value)).toMatch(said);

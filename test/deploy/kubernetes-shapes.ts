@@ -75,6 +75,8 @@ const volume = z.union([
 ]);
 const pod = z.strictObject({
   automountServiceAccountToken: z.literal(false),
+  nodeSelector: labels.optional(),
+  tolerations: z.array(z.strictObject({ key: z.string(), operator: z.string() })).optional(),
   imagePullSecrets: z.array(z.strictObject({ name: z.string() })).optional(),
   securityContext: z.strictObject({
     runAsNonRoot: z.literal(true),
@@ -194,7 +196,10 @@ const object = z.discriminatedUnion('kind', [
       jobTemplate: z.strictObject({
         spec: z.strictObject({
           backoffLimit: z.int(),
-          template: z.strictObject({ metadata: z.strictObject({ labels }), spec: jobSpec }),
+          template: z.strictObject({
+            metadata: z.strictObject({ labels, annotations }),
+            spec: jobSpec,
+          }),
         }),
       }),
     }),

@@ -17,6 +17,7 @@ image:
   pullSecrets: []
 
 storage:
+  # Changing it later needs further steps; see deploy/kubernetes/README.md.
   size: 20Gi
   # If empty, the default storage class is used.
   class: ''
@@ -24,6 +25,13 @@ storage:
 resources:
   requests: { cpu: 500m, memory: 512Mi }
   limits: { memory: 2Gi }
+
+# These select the machines for the pods of the nodes and of the backup job.
+nodeSelector: {}
+tolerations: []
+
+# Further annotations of the nodes' pods.
+podAnnotations: {}
 
 nats:
   url: tls://nats-0.nats:4222,tls://nats-1.nats:4222,tls://nats-2.nats:4222
@@ -78,5 +86,7 @@ backup:
   secret: metad-operator
   # An existing ServiceAccount for the job, such as one that is bound to a role with access to S3.
   serviceAccount: ''
+  # Annotations of the job's pod.
+  podAnnotations: {}
   # Further environment variables, such as AWS_REGION.
   settings: {}

@@ -29,6 +29,10 @@ spec:
       template:
         metadata:
           labels: {{ include "metad.backup" . }}
+          {{- with .Values.backup.podAnnotations }}
+          annotations:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
         spec:
           # A fixed host name lets a run take over the lock file of a run that was killed.
           hostname: {{ .Release.Name }}-backup

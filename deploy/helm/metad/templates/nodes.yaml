@@ -18,6 +18,12 @@ spec:
       annotations:
         # A change to the settings triggers a rolling restart.
         checksum/settings: {{ include (print $.Template.BasePath "/settings.yaml") . | sha256sum }}
+        {{- with .Values.podAnnotations }}
+        {{- if hasKey . "checksum/settings" }}
+        {{- fail "podAnnotations cannot contain checksum/settings, which the chart sets" }}
+        {{- end }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
     spec:
       # This must be longer than a node takes to drain.
       terminationGracePeriodSeconds: 60
