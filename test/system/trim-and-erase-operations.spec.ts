@@ -61,8 +61,25 @@ async function eraseWithoutHistoryRows(history: boolean) {
   await previews({ ...record, now: true }, { found: true });
   await previews({ namespace: 'hosts', now: true }, { found: true });
   await previews({ ...record, kind: 'laod' }, { found: false, unknownKind: true });
-  await previews({ ...record, namespace: 'hotss' }, rejected);
-  await previews({ namespace: 'hotss' }, rejected);
+  for (const unused of [{ ...record, namespace: 'hotss' }, { namespace: 'hotss' }]) {
+    await previews(unused, { found: false, items: [] });
+    await previews({ ...unused, now: true }, rejected);
+  }
+  for (const [flags, out] of [
+    ['--yes --wait', /Nothing was erased/],
+    ['--yes -o json', /"targets": ?\[]/],
+    ['--wait', /Nothing was erased/],
+  ]) {
+    // An incomplete search records the erasure, so each attempt needs another namespace.
+    await eventually(`erase ${flags} ignores an unused namespace`, async () => {
+      expect(await cluster.metactl(`erase -n n${randomUUID()} ${flags}`.split(' '))).toMatchObject({
+        code: 0,
+        out: expect.stringMatching(out),
+        err: expect.stringMatching(/warning: namespace \S+ has no records and no history/),
+      });
+      return true;
+    });
+  }
   await command('hosts', 'PutLoad', { host: 'b' });
   await completed(await admin<TrimReply>('retention.trim', { before: 'now' }));
   await previews(record, { found: false });

@@ -58,8 +58,11 @@ export class ErasureService {
     const search = rows?.size
       ? 'found'
       : await this.erasureTargetSearch.find(scope, appliedIndexes(checked), entriesMax);
+    const unknownKind = kind !== undefined && declaration === null;
     if (now) requireKnownTarget(scope, checked, search);
-    else if (search === 'absent') await this.requireKnownNamespace(scope, checked);
+    else if (search === 'absent' && !(await this.isKnownNamespace(scope, checked))) {
+      return { dryRun, unknownKind, found: false, items: [], trimmed: [], targets: [] };
+    }
     const trims = await this.plan(now ? partitions : [], scope);
     const trimmedRows = now ? await this.counter.upTo(appliedIndexes(trims)) : null;
     const results = await this.sender.sendAll(
@@ -76,7 +79,7 @@ export class ErasureService {
     );
     return {
       dryRun,
-      unknownKind: kind !== undefined && declaration === null,
+      unknownKind,
       found: search === 'unknown' ? null : search === 'found',
       items: partitions.map((partition) => ({ partition, ...historyRowsOf(rows, partition) })),
       trimmed: trims.map((plan) =>
@@ -93,17 +96,16 @@ export class ErasureService {
   }
 
   /**
-   * Throws NOT_FOUND if nothing shows that the namespace of a target without history has existed.
+   * Returns false if nothing shows that the namespace of a target without history has existed.
    * Otherwise the erasure goes ahead: retention may have removed the history, while stopped tables
    * and the replies kept for deduplication still hold values.
    */
-  private async requireKnownNamespace(
+  private async isKnownNamespace(
     { namespace, kind }: ErasureScope,
     checked: readonly PartitionPlan[],
-  ): Promise<void> {
-    if (checked.some(showsScope)) return;
-    if (kind !== undefined && (await this.mayHaveExisted({ namespace }))) return;
-    throw notFoundError({ namespace }, 'check the spelling');
+  ): Promise<boolean> {
+    if (checked.some(showsScope)) return true;
+    return kind !== undefined && this.mayHaveExisted({ namespace });
   }
 
   private async mayHaveExisted(scope: ErasureScope): Promise<boolean> {
@@ -175,7 +177,7 @@ const showsScope = ({ existingRecords, erasedAt }: ErasurePlan): boolean =>
  * count while the log has its entry but no change of the target, because it found nothing either.
  */
 function requireKnownTarget(
-  scope: ErasureScope,
+  { namespace, kind, key }: ErasureScope,
   plans: readonly ErasurePlan[],
   search: SearchResult,
 ): void {
@@ -188,13 +190,9 @@ function requireKnownTarget(
     search === 'absent'
       ? 'check the spelling'
       : 'not all history could be searched; if the spelling is right, erase without now and then trim the history';
-  throw notFoundError(scope, advice);
-}
-
-function notFoundError({ namespace, kind, key }: ErasureScope, advice: string): MetadError {
   const record = kind === undefined ? '' : `${kind} ${key} in `;
   const message = `no history of ${record}namespace ${namespace} was found, so nothing was erased; ${advice}`;
-  return new MetadError('NOT_FOUND', message);
+  throw new MetadError('NOT_FOUND', message);
 }
 
 /** Throws RULE_VIOLATED if any partition has records. `erased` lists the partitions already erased. */

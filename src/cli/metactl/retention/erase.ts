@@ -37,11 +37,17 @@ export const eraseHistory = subcommandWithRequestTimeout(
     );
     const request = { namespace, kind, id, now };
     await runRemoval<EraseReply>(session, flags, {
-      send: (dryRun) =>
-        session.admin('_any', 'record', 'erase', {
-          ...request,
-          dryRun,
-        }),
+      async send(dryRun, preview) {
+        // The user has confirmed nothing, so history that has appeared since the preview must stay.
+        if (preview?.items.length === 0) return { ...preview, dryRun };
+        const reply = await session.admin('_any', 'record', 'erase', { ...request, dryRun });
+        if (reply.items.length === 0) {
+          session.printer.note(
+            `warning: namespace ${namespace} has no records and no history; check the spelling`,
+          );
+        }
+        return reply;
+      },
       print(printer, { items, trimmed, found }) {
         if (found === false) printer.text(`No history of ${subject} was found.`);
         else printErasedHistory(printer, items);
@@ -51,10 +57,12 @@ export const eraseHistory = subcommandWithRequestTimeout(
         printTrimmedHistory(printer, trimmed);
       },
       question({ items, trimmed }) {
+        if (items.length === 0) return null;
         const others = now ? `, and remove ${describeTrimmedHistory(trimmed)}` : '';
         return `Permanently erase ${subject} (${describeHistoryRows(items)})${others}?`;
       },
-      conclusion({ found }, isChecked) {
+      conclusion({ items, found }, isChecked) {
+        if (items.length === 0) return 'Nothing was erased.';
         if (found === false) {
           return 'The erasure is recorded. Check the spelling, unless the history was already trimmed or erased.';
         }
