@@ -113,6 +113,8 @@ function testUpgradeFrom(commit: string, featureLevel: number): void {
       code: 0,
       out: expect.stringMatching(/was raised from \d+ to \d+/),
     });
+    // The warning precedes the backup, and therefore the change.
+    expect(/deny Transaction too.*backed up/s.test(raised.err)).toBe(!hasTransactions);
 
     if (!hasTransactions) await bank?.writeBesideTransactions();
 

@@ -1,3 +1,4 @@
+import { TRANSACTION_FEATURE_LEVEL } from '@metad/kinds/rules';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { BACKUP_BEFORE_CHANGE_FLAGS, backUpBeforeChange } from './backup-first.js';
 import { UsageError } from '../../errors.js';
@@ -16,6 +17,10 @@ const FLAGS = {
 const OLDER_TOOLS_NOTE =
   'upgrade these tools before the level is raised: metactl 0.3 or older wherever it creates backups, ' +
   'and every older program that runs "metactl backup verify --replay" or "metad restore"';
+
+const TRANSACTION_WARNING =
+  `warning: feature level ${TRANSACTION_FEATURE_LEVEL} enables the command Transaction. A broker permission or guard that denies ` +
+  'Batch does not deny the same steps in a Transaction; make it deny Transaction too';
 
 const COLUMNS = [
   ...fieldColumns('node', 'version'),
@@ -49,6 +54,9 @@ async function raiseLevel(
   const { printer } = session;
   let reply = await session.admin('_any', 'cluster', 'raise', { dryRun: true });
   if (reply.outcome === 'raised') printer.note(OLDER_TOOLS_NOTE);
+  if (reply.before < TRANSACTION_FEATURE_LEVEL && reply.featureLevel >= TRANSACTION_FEATURE_LEVEL) {
+    printer.note(TRANSACTION_WARNING);
+  }
   if (!dryRun && reply.outcome === 'raised') {
     await backUpBeforeChange(session, first);
     reply = await session.admin('_any', 'cluster', 'raise', { dryRun });
