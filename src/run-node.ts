@@ -31,6 +31,7 @@ import { NodeLifecycle } from './node/node-lifecycle.js';
 import { LocalNodeInfo } from './common/local-node-info.js';
 import type { Logger } from './common/logger.js';
 import { createNestLogger } from './node/nest-logger.js';
+import { exitOnSignalDuring } from './node/stop-signals.js';
 import { connectNats } from './transport/nats/nats-connection-monitor.js';
 import { NatsServerStrategy, ReservedPatternError } from './transport/nats/nats-server.strategy.js';
 import { MetricsRegistry } from './telemetry/metrics-registry.js';
@@ -64,7 +65,10 @@ export async function runNode(
       ? new HostedApplication(program.extensions, configuration, logger)
       : null;
   await application?.prepare(process.argv[1] ?? '');
-  const connection = await connectNats(nats, `${cluster}/${node}`, logger);
+  const connection = await exitOnSignalDuring(
+    connectNats(nats, `${cluster}/${node}`, logger),
+    logger,
+  );
   const tracing =
     configuration.tracing &&
     (await startOpenTelemetryTracing(configuration.tracing, { node, cluster, version }));

@@ -5,6 +5,7 @@ import { diskIdsOfMembers } from '@metad/state-machine';
 import { joinCluster } from '@metad/raft';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
+import { NatsConnectionMonitor } from '../transport/nats/nats-connection-monitor.js';
 import { BackgroundTasks } from './background-tasks.js';
 import { ConsensusService } from './consensus.service.js';
 import { LocalReplicas } from './local-replicas.js';
@@ -42,6 +43,7 @@ export class ConsensusLifecycle {
     private readonly handshake: PeerHandshake,
     private readonly rulesAgreement: RulesAgreement,
     private readonly backgroundTasks: BackgroundTasks,
+    private readonly natsConnectionMonitor: NatsConnectionMonitor,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {}
@@ -53,20 +55,31 @@ export class ConsensusLifecycle {
   }
 
   async start(): Promise<void> {
-    const { raft, directory, handshake, replicas, rulesAgreement: rules } = this;
+    const {
+      raft,
+      directory,
+      handshake,
+      replicas,
+      rulesAgreement: rules,
+      natsConnectionMonitor,
+    } = this;
     raft.node.onLeaderChange(({ partition, term, leader, serving }) =>
       this.logger.debug({ partition, term, leader, serving }, 'leadership changed'),
     );
     const { members: list, began } = await joinCluster({
       hello: handshake.hello(),
       identity: raft.disk,
-      ask: (peer) => handshake.greet(peer),
-      findServingNode: () => handshake.findServingNode(),
+      // A node that mistook an outage for the absence of peers could create a second cluster.
+      ask: (peer) => natsConnectionMonitor.retryAcrossOutages(() => handshake.greet(peer)),
+      findServingNode: () =>
+        natsConnectionMonitor.retryAcrossOutages(() => handshake.findServingNode()),
       clock: this.clock,
       onWaiting: (reason) => this.logger.warn({ reason }, 'waiting to join the cluster'),
     });
+    if (this.isStopped) return;
     this.machines.recordMembers(list);
     await raft.node.start();
+    if (this.isStopped) return;
     directory.onChange(({ incarnation, former = [], forgotten = {}, ...state }) => {
       const asOf = this.machines.system.appliedIndex();
       const list = { disks: diskIdsOfMembers(state), asOf, incarnation, former };

@@ -21,13 +21,24 @@ async function linesOfOneLife(level: string): Promise<string[]> {
   const strategy = {
     openAdmin: () => undefined,
     openShared: () => setImmediate(() => lifecycle.fail(new Error('enough'))),
-    flush: async () => {
+    close: done,
+  };
+  const monitor = {
+    waitForBroker: async () => {
       await done();
       lines.push('{"msg":"flushed"}');
     },
-    close: done,
   };
-  const given = [configuration, stage, logger, {}, new LifecycleHooks(), strategy, membership];
+  const given = [
+    configuration,
+    stage,
+    logger,
+    {},
+    new LifecycleHooks(),
+    strategy,
+    membership,
+    monitor,
+  ];
   const lifecycle: NodeLifecycle = new NodeLifecycle(...(given as unknown as Parts));
   const listens = { http: 'http://127.0.0.1:8080', probes: 'http://127.0.0.1:9080' };
   await lifecycle.untilStopped(listens);

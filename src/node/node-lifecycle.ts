@@ -3,6 +3,7 @@ import { MetadError } from '@metad/contract';
 import { delay, type PartitionId } from '@metad/foundation';
 import type { Configuration } from '../config/configuration.js';
 import type { Logger } from '../common/logger.js';
+import { NatsConnectionMonitor } from '../transport/nats/nats-connection-monitor.js';
 import { NatsServerStrategy } from '../transport/nats/nats-server.strategy.js';
 import { ConsensusLifecycle } from '../consensus/consensus-lifecycle.js';
 import { MembershipReconciler } from '../consensus/membership/membership-reconciler.js';
@@ -11,6 +12,7 @@ import { LifecycleHooks, type LifecycleHook } from '../common/lifecycle-hooks.js
 import { waitForPromiseOrTimeout } from '../common/wait-at-most.js';
 import { systemClock } from '@metad/client';
 import { NODE_CONFIGURATION_TOKEN, LOGGER } from '../common/tokens.js';
+import { STOP_SIGNALS } from './stop-signals.js';
 
 const drainTimeoutMs = 10_000;
 /**
@@ -60,6 +62,7 @@ export class NodeLifecycle {
     private readonly hooks: LifecycleHooks,
     private readonly strategy: NatsServerStrategy,
     private readonly membership: MembershipReconciler,
+    private readonly natsConnectionMonitor: NatsConnectionMonitor,
   ) {
     this.stopReason = new Promise((resolve) => (this.stopRequested = resolve));
   }
@@ -125,9 +128,11 @@ export class NodeLifecycle {
     this.listenToSignals();
     this.follow();
     this.strategy.openAdmin();
-    const starting = this.start(listens).catch((error: unknown) =>
-      this.fail(error instanceof Error ? error : new Error(String(error))),
-    );
+    const starting = this.start(listens).catch((error: unknown) => {
+      // A shutdown closes the log and the connection, which an unfinished step may still use.
+      if (this.isStopping) this.logger.debug({ err: error }, 'the startup was interrupted');
+      else this.fail(error instanceof Error ? error : new Error(String(error)));
+    });
     const reason = await this.stopReason;
     const atOnce = reason === 'fault' || this.state === 'starting';
     this.nodeInfo.state = 'stopping';
@@ -158,7 +163,7 @@ export class NodeLifecycle {
       );
     });
     // A request that follows the `ready` line must find this node's subscriptions at the broker.
-    await this.strategy.flush();
+    await this.natsConnectionMonitor.waitForBroker();
     if (this.isStopping) return;
     // Log the `ready` line regardless of the configured log level, because the programs that launch
     // a node wait for that line.
@@ -236,7 +241,7 @@ export class NodeLifecycle {
   }
 
   private listenToSignals(): void {
-    for (const signal of ['SIGTERM', 'SIGINT'] as const) {
+    for (const signal of STOP_SIGNALS) {
       process.on(signal, () => {
         if (this.isStopping) process.exit(130);
         this.signal = signal;

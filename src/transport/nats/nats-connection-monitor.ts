@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type NatsConnection, type NodeConnectionOptions } from '@nats-io/transport-node';
 import {
   BROKER_PING_OPTIONS,
@@ -26,6 +27,8 @@ const reconnectWaitMs = 250;
  * block the connection forever.
  */
 const greetingMsMax = 5_000;
+/** Time that the other nodes get to reconnect after this node has. */
+const peerReconnectMs = 8 * reconnectWaitMs;
 const firstWarningMs = 1_000;
 const warningIntervalMs = 5_000;
 /** The oldest nats-server that metad is tested with. */
@@ -147,6 +150,7 @@ function connectionOptions(
  */
 export class NatsConnectionMonitor {
   private isConnected = true;
+  private reconnectedAt = -Infinity;
   /** When the broker began to reject the login, or null if the last login succeeded. */
   private rejectedSince: number | null = null;
   /** The last logged error of the current outage. The client repeats it at every attempt. */
@@ -183,6 +187,38 @@ export class NatsConnectionMonitor {
     });
   }
 
+  /**
+   * Waits until the broker answers and has all subscriptions, however long it is unreachable. Throws
+   * if the connection is closed.
+   */
+  async waitForBroker(): Promise<void> {
+    while (!(await this.pingBroker())) await sleep(reconnectWaitMs);
+  }
+
+  /**
+   * Calls `ask`, which returns null if no peer answers, and repeats it as long as an outage of the
+   * broker can explain that result. Throws if the connection is closed.
+   */
+  async retryAcrossOutages<Reply>(ask: () => Promise<Reply | null>): Promise<Reply | null> {
+    for (;;) {
+      await this.waitForBroker();
+      const askedAt = performance.now();
+      const reply = await ask();
+      if (reply !== null) return reply;
+      if ((await this.pingBroker()) && askedAt - this.reconnectedAt >= peerReconnectMs) return null;
+      await sleep(reconnectWaitMs);
+    }
+  }
+
+  private async pingBroker(): Promise<boolean> {
+    if (this.connection.isClosed()) throw new Error('the connection to the broker has closed');
+    if (!this.isConnected) return false;
+    return this.connection.flush().then(
+      () => true,
+      () => false,
+    );
+  }
+
   /** Tracks and logs changes of the connection status until the connection is closed. */
   private async follow(): Promise<void> {
     this.checkServer();
@@ -205,6 +241,7 @@ export class NatsConnectionMonitor {
     this.loggedError = null;
     if (this.isConnected) return;
     this.isConnected = true;
+    this.reconnectedAt = performance.now();
     this.logger.info({ server }, 'broker connection restored');
     this.checkServer();
   }

@@ -197,11 +197,6 @@ export class NatsServerStrategy extends HandlerRegistry {
   override async close(): Promise<void> {
     await Promise.all([...this.subscriptions.keys()].map((subject) => this.unsubscribe(subject)));
     this.isShut = true;
-    await this.flush();
-  }
-
-  /** Waits until the broker has received all subscriptions and replies, or seems unreachable. */
-  async flush(): Promise<void> {
     await waitForPromiseOrTimeout(confirmMsMax, this.connection.flush()).catch(() => undefined);
   }
 

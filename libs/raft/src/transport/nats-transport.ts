@@ -140,8 +140,11 @@ export class NatsTransport implements Transport {
     this.subscribe(`${this.inboxBase}*`, (message) => this.onReply(message));
     this.subscribe(subjects.raft(cluster, self), (message) => this.onRequest(message, handler));
     // Make sure that the NATS server has registered the subscriptions for requests and for replies
-    // before this node sends its first request.
-    await connection.flush();
+    // before this node sends its first request. The flush fails if the connection is lost, but the
+    // NATS client then repeats the subscriptions when it reconnects.
+    await connection.flush().catch((error: unknown) => {
+      if (connection.isClosed()) throw error;
+    });
   }
 
   request(to: NodeName, frame: Uint8Array, timeoutMs: number, onReply: ReplyHandler): void {
