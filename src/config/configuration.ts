@@ -93,7 +93,12 @@ export const environmentSchema = z.object({
   METAD_HTTP_TLS_CA: optional,
   METAD_OIDC_ISSUER: z.string().refine(isHttpsOrLoopbackUrl, 'must be an https URL').optional(),
   METAD_OIDC_CLIENT_ID: z.string().max(256).optional(),
+  METAD_OIDC_AUDIENCES: list
+    .pipe(z.array(z.string().min(1, 'must not contain an empty audience').max(256)).max(32))
+    .optional(),
   METAD_OIDC_GROUPS_CLAIM: z.string().max(256).default('groups'),
+  METAD_OIDC_OFFLINE_ACCESS: onOrOff.default('off'),
+  METAD_OIDC_DISCOVERY_TOKEN_FILE: optional,
   METAD_SUBJECT_PREFIX: z
     .string()
     .regex(
@@ -407,10 +412,22 @@ function tracingOf(env: Environment): TracingSettings | null {
   return { endpoint: endpoint ?? 'http://127.0.0.1:4318', ratio: env.METAD_TRACE_RATIO };
 }
 
+function openIdSettings(env: Environment) {
+  const { METAD_OIDC_ISSUER: issuer, METAD_OIDC_CLIENT_ID: clientId } = env;
+  if (issuer === undefined || clientId === undefined) return null;
+  return {
+    issuer,
+    clientId,
+    audiences: env.METAD_OIDC_AUDIENCES ?? [],
+    groupsClaim: env.METAD_OIDC_GROUPS_CLAIM,
+    requestsOfflineAccess: env.METAD_OIDC_OFFLINE_ACCESS === 'on',
+    discoveryTokenFile: env.METAD_OIDC_DISCOVERY_TOKEN_FILE ?? null,
+  };
+}
+
 function httpSettings(env: Environment) {
   const { METAD_HTTP_TLS_CERT: cert, METAD_HTTP_TLS_KEY: key, METAD_HTTP_TLS_CA: ca } = env;
-  const { METAD_HTTP_PORT: port, METAD_OIDC_GROUPS_CLAIM: groupsClaim } = env;
-  const { METAD_OIDC_ISSUER: issuer, METAD_OIDC_CLIENT_ID: clientId } = env;
+  const { METAD_HTTP_PORT: port } = env;
   return {
     host: env.METAD_HTTP_HOST,
     port,
@@ -420,7 +437,7 @@ function httpSettings(env: Environment) {
     hosts: env.METAD_HTTP_HOSTS ?? [],
     tokensFile: env.METAD_HTTP_TOKENS_FILE ?? null,
     /** The OpenID Connect provider that authenticates users, or null if there is none. */
-    openId: issuer && clientId ? { issuer, clientId, groupsClaim } : null,
+    openId: openIdSettings(env),
     /**
      * Paths of the TLS files, or null for plain HTTP. If `ca` is set, clients must present a
      * certificate that it has signed.

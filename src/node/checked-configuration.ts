@@ -21,6 +21,7 @@ const FILES = [
   'METAD_HTTP_TLS_CERT',
   'METAD_HTTP_TLS_KEY',
   'METAD_HTTP_TLS_CA',
+  'METAD_OIDC_DISCOVERY_TOKEN_FILE',
 ] as const satisfies readonly EnvironmentVariable[];
 
 /**

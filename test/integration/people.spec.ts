@@ -9,10 +9,10 @@ import {
   type TokenHolder,
 } from '../../src/auth/tokens/bearer-token-authenticator.js';
 import { generateApiToken, hashToken } from '../../src/auth/tokens/tokens-file.js';
-import { OpenIdProvider } from '../../src/auth/oidc/open-id-provider.js';
+import { KeysUnavailableError, OpenIdProvider } from '../../src/auth/oidc/open-id-provider.js';
 import { TokenStore } from '../../src/auth/tokens/token-store.js';
 import express from 'express';
-import { generateKeyPair, SignJWT, UnsecuredJWT } from 'jose';
+import { errors, generateKeyPair, SignJWT, UnsecuredJWT } from 'jose';
 import { callerName } from '../../src/http/access/caller.js';
 import { HttpAuthenticator } from '../../src/http/access/http-authenticator.js';
 import { TestProvider } from '../fixtures/secured/open-id-provider.js';
@@ -147,6 +147,26 @@ describe('the OpenID provider', () => {
     expect(keysAsked()).toBe(2);
   });
 
+  it('must be asked before a token with a new key counts as invalid', async () => {
+    await holders.find(await provider.sign({}));
+    await provider.rotate();
+    const token = await provider.sign({});
+    await provider.rotate();
+    await expect(holders.find(token)).rejects.toThrow(KeysUnavailableError);
+    now += minuteMs;
+    provider.spoiled = '<html>';
+    await expect(holders.find(token)).rejects.toThrow(KeysUnavailableError);
+    now += minuteMs;
+    provider.spoiled = null;
+    await expect(holders.find(token)).rejects.toThrow(errors.JWKSNoMatchingKey);
+    await expect(holders.find(token)).rejects.toThrow(errors.JWKSNoMatchingKey);
+  });
+
+  it('is not asked for offline access by default', async () => {
+    await known.refresh();
+    expect(known.signIn?.scope).toBe('openid email groups');
+  });
+
   it('can revoke a key', async () => {
     const token = await provider.sign({ exp: Math.floor(now / 1_000) + 3_600 });
     await holders.find(token);
@@ -174,7 +194,8 @@ describe('the OpenID provider', () => {
 
   it('must report the configured issuer', async () => {
     open(`${provider.issuer}/`);
-    await expect(holders.find(await provider.sign({}))).rejects.toThrow(/not been fetched/);
+    const token = await provider.sign({ iss: `${provider.issuer}/` });
+    await expect(holders.find(token)).rejects.toThrow(/not been fetched/);
     expect(troubles).toEqual([`the provider reports a different issuer: ${provider.issuer}`]);
   });
 
@@ -194,7 +215,7 @@ describe('the OpenID provider', () => {
 });
 
 describe('HTTP authentication', () => {
-  it('answers a user with 200, 403 or 401, and reveals why a token is invalid only in the log', async () => {
+  it('answers a user with 503, 200, 403 or 401, and reveals why a token is invalid only in the log', async () => {
     const told: string[] = [];
     const door = new HttpAuthenticator({
       tokens: tokenStore,
@@ -223,16 +244,27 @@ describe('HTTP authentication', () => {
     };
     const groups = ['billing'];
     const nobody = '401 the token is not known, or has expired';
+    provider.spoiled = '<html>';
+    // These requests would exceed the limit on failed attempts if they counted as such.
+    for (let attempt = 0; attempt < 25; attempt += 1)
+      expect(await ask({ groups }, 'billing')).toMatch(/^503 the token cannot be verified until/);
+    for (const invalid of [{ exp: 1 }, { aud: 'shop' }, { iss: 'another' }])
+      expect(await ask({ groups, ...invalid }, 'billing')).toBe(nobody);
+    expect(told.splice(0)[0]).toMatch(/^null OVERLOADED: .* not valid JSON/);
+    provider.spoiled = null;
+    now += 1_000;
     expect(await ask({ groups }, 'billing')).toBe('200 person:ann@example.com');
     expect(await ask({ groups }, 'prices')).toBe(
       '403 a writer and a reader may not write in prices',
     );
-    expect(await ask({}, 'prices')).toBe(
+    expect(await ask({}, 'prices')).toMatch(/^403 .* has no claim "groups"/);
+    expect(await ask({ groups: [] }, 'prices')).toBe(
       '403 a user who is in no configured group may not write in prices',
     );
     expect(await ask({ groups, aud: 'shop' }, 'billing')).toBe(nobody);
     expect(told).toEqual([
       expect.stringMatching(/^person:ann@example.com FORBIDDEN: a writer and a reader/),
+      expect.stringMatching(/^person:ann@example.com FORBIDDEN: .* no claim "groups"/),
       expect.stringMatching(/^person:ann@example.com FORBIDDEN: a user who/),
       expect.stringMatching(/^null UNAUTHENTICATED: .* unexpected "aud" claim value$/),
     ]);

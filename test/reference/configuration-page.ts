@@ -125,7 +125,21 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   METAD_OIDC_CLIENT_ID: {
     meaning: 'Client id of this cluster at the provider, which is the audience of ID tokens.',
   },
-  METAD_OIDC_GROUPS_CLAIM: { meaning: "Claim of the ID token that lists the user's groups." },
+  METAD_OIDC_AUDIENCES: {
+    meaning: 'Up to 32 audiences, separated by commas, that are accepted besides the client id.',
+  },
+  METAD_OIDC_GROUPS_CLAIM: {
+    meaning:
+      "Claim of the ID token that lists the user's groups: a name, or a path such as `realm_access.roles`.",
+  },
+  METAD_OIDC_OFFLINE_ACCESS: {
+    meaning:
+      'With `on`, the dashboard requests the scope `offline_access`, which many providers require to [renew its token](../operations/dashboard.md#sign-in).',
+  },
+  METAD_OIDC_DISCOVERY_TOKEN_FILE: {
+    meaning:
+      "Path of a bearer token with which the node fetches the provider's discovery document and keys. It is reread for every refresh.",
+  },
   METAD_SUBJECT_PREFIX: { meaning: 'Prefix of all NATS subjects, 1 to 4 tokens.' },
   METAD_INBOX_PREFIX: {
     meaning:

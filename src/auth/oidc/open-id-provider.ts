@@ -1,7 +1,8 @@
 import type { SignInSettings } from '../browser/sign-in.js';
-import { createLocalJWKSet, errors, type JWTVerifyGetKey } from 'jose';
+import { createLocalJWKSet, errors, type CryptoKey, type JWSHeaderParameters } from 'jose';
 import { z } from 'zod';
 import { isHttpsOrLoopbackUrl } from '../../config/loopback.js';
+import { readSecret } from '../../config/secrets.js';
 import { fetchJsonWithLimits } from './bounded-json.js';
 
 /**
@@ -9,15 +10,30 @@ import { fetchJsonWithLimits } from './bounded-json.js';
  * with unknown key ids from flooding the provider with requests.
  */
 const refreshIntervalMsMin = 10_000;
+/** Minimum interval after a failed refresh. It is shorter, because valid tokens may be waiting. */
+const retryIntervalMsMin = 1_000;
 /** Age at which cached signing keys are refreshed, so that withdrawn keys stop being accepted. */
 const keysAgeMsMax = 600_000;
 const SCOPES = ['openid', 'profile', 'email', 'groups'];
 
 const endpoint = z.string().max(2_048).refine(isHttpsOrLoopbackUrl, 'must be an https URL');
+/**
+ * Kubernetes issuers omit the sign-in endpoints or give a URN as a placeholder. The dashboard then
+ * offers no sign-in, but tokens are still verified.
+ */
+const signInEndpoint = z
+  .union([
+    endpoint,
+    z
+      .string()
+      .startsWith('urn:')
+      .transform(() => null),
+  ])
+  .nullish();
 const descriptionSchema = z.object({
   issuer: z.string(),
-  authorization_endpoint: endpoint,
-  token_endpoint: endpoint,
+  authorization_endpoint: signInEndpoint,
+  token_endpoint: signInEndpoint,
   jwks_uri: endpoint,
   scopes_supported: z.array(z.string()).default(SCOPES.slice(0, 3)),
 });
@@ -26,15 +42,32 @@ const keysSchema = z.object({ keys: z.array(z.looseObject({ kty: z.string() })).
 interface OpenIdSettings {
   /** The issuer URL, exactly as it appears in the `iss` claim of tokens. */
   readonly issuer: string;
-  /** The OAuth client id, which must be in the audience of every token. */
+  /** The OAuth client id, which is also an accepted audience. */
   readonly clientId: string;
+  /** The audiences that are accepted besides the client id. */
+  readonly audiences?: readonly string[];
   readonly groupsClaim: string;
+  /** Whether the dashboard requests the scope `offline_access` to obtain a refresh token. */
+  readonly requestsOfflineAccess?: boolean;
+  /** A file with the bearer token that the provider requires for its discovery document and keys. */
+  readonly discoveryTokenFile?: string | null;
 }
 
 interface DiscoveryResult {
-  readonly signIn: SignInSettings;
-  readonly keyOf: JWTVerifyGetKey;
+  readonly signIn: SignInSettings | null;
+  readonly keyOf: ReturnType<typeof createLocalJWKSet>;
   readonly at: number;
+}
+
+/** A token may be valid, but cannot be verified until the provider's keys have been fetched. */
+export class KeysUnavailableError extends Error {
+  override readonly name = 'KeysUnavailableError';
+  constructor(
+    reason: string,
+    readonly retryAfterMs: number,
+  ) {
+    super(`the current signing keys of the OpenID provider have not been fetched: ${reason}`);
+  }
 }
 
 /**
@@ -55,34 +88,47 @@ export class OpenIdProvider {
     private readonly now: () => number = Date.now,
   ) {}
 
-  /** The provider's sign-in settings, or null until discovery has succeeded once. */
+  /** True once discovery has succeeded. */
+  get isDiscovered(): boolean {
+    return this.known !== null;
+  }
+
+  /** The provider's sign-in settings, or null if it offers no sign-in or is not discovered yet. */
   get signIn(): SignInSettings | null {
     return this.known?.signIn ?? null;
   }
 
   /**
    * Returns the public key that verifies a token. If the key is not cached, the keys are fetched
-   * again, because the OpenID provider may have added one.
+   * again, because the OpenID provider may have added one. Throws a KeysUnavailableError if that
+   * cannot be ruled out at the moment.
    */
-  readonly keyOf: JWTVerifyGetKey = async (header, token) => {
-    if (this.known === null) await this.refresh();
-    else if (this.now() - this.known.at > keysAgeMsMax) void this.refresh();
-    const { known } = this;
-    if (known === null)
-      throw new Error('the signing keys of the OpenID provider have not been fetched yet');
-    try {
-      return await known.keyOf(header, token);
-    } catch (error) {
-      if (!(error instanceof errors.JWKSNoMatchingKey)) throw error;
-      await this.refresh();
-      return (this.known ?? known).keyOf(header, token);
+  async findKey(header: JWSHeaderParameters, issuedAtSeconds = Infinity): Promise<CryptoKey> {
+    const cached = this.known;
+    if (cached !== null) {
+      if (this.now() - cached.at > keysAgeMsMax) void this.refresh();
+      try {
+        return await cached.keyOf(header);
+      } catch (error) {
+        if (!(error instanceof errors.JWKSNoMatchingKey)) throw error;
+      }
     }
-  };
+    await this.refresh();
+    const { known, trouble } = this;
+    if (known !== null && trouble === null) {
+      const isNewerThanToken = known !== cached || Math.floor(known.at / 1_000) > issuedAtSeconds;
+      if (isNewerThanToken) return known.keyOf(header);
+    }
+    throw new KeysUnavailableError(
+      trouble ?? 'no applicable key is cached, and the next refresh is not due yet',
+      Math.max(this.nextRefreshAt - this.now(), retryIntervalMsMin),
+    );
+  }
 
-  /** Refreshes the discovery document and keys, at most once per 10 s. Resolves even on failure. */
+  /** Refreshes the discovery document and keys, unless it is too early. Resolves even on failure. */
   refresh(): Promise<void> {
     if (this.asking !== null) return this.asking;
-    if (this.now() - this.askedAt < refreshIntervalMsMin) return Promise.resolve();
+    if (this.now() < this.nextRefreshAt) return Promise.resolve();
     this.askedAt = this.now();
     this.asking = this.discover()
       .then(
@@ -94,19 +140,23 @@ export class OpenIdProvider {
     return this.asking;
   }
 
+  private get nextRefreshAt(): number {
+    return this.askedAt + (this.trouble === null ? refreshIntervalMsMin : retryIntervalMsMin);
+  }
+
   private async discover(): Promise<void> {
-    const { issuer, clientId } = this.settings;
+    const { issuer, clientId, requestsOfflineAccess, discoveryTokenFile } = this.settings;
+    const bearerToken = discoveryTokenFile ? readDiscoveryToken(discoveryTokenFile) : null;
     const place = `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
-    const found = descriptionSchema.parse(await fetchJsonWithLimits(place));
+    const found = descriptionSchema.parse(await fetchJsonWithLimits(place, bearerToken));
     if (found.issuer !== issuer)
       throw new Error(`the provider reports a different issuer: ${found.issuer.slice(0, 200)}`);
-    const keys = keysSchema.parse(await fetchJsonWithLimits(found.jwks_uri));
-    const signIn = {
-      clientId,
-      authorize: found.authorization_endpoint,
-      token: found.token_endpoint,
-      scope: SCOPES.filter((scope) => found.scopes_supported.includes(scope)).join(' '),
-    };
+    const keys = keysSchema.parse(await fetchJsonWithLimits(found.jwks_uri, bearerToken));
+    const { authorization_endpoint: authorize, token_endpoint: token } = found;
+    const scopes = SCOPES.filter((scope) => found.scopes_supported.includes(scope));
+    if (requestsOfflineAccess) scopes.push('offline_access');
+    const signIn =
+      authorize && token ? { clientId, authorize, token, scope: scopes.join(' ') } : null;
     this.known = { signIn, keyOf: createLocalJWKSet(keys), at: this.now() };
   }
 
@@ -114,4 +164,11 @@ export class OpenIdProvider {
     if (trouble !== this.trouble) this.onTrouble(trouble);
     this.trouble = trouble;
   }
+}
+
+/** Reads and validates the token, because `fetch` quotes an invalid header in its error message. */
+function readDiscoveryToken(path: string): string {
+  const token = readSecret(path);
+  if (!/^[\x21-\x7e]+$/.test(token)) throw new Error(`${path} must contain one bearer token`);
+  return token;
 }

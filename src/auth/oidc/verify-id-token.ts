@@ -1,5 +1,6 @@
 import { userDisplayName } from '../browser/person-name.js';
-import { jwtVerify } from 'jose';
+import { decodeJwt, jwtVerify, UnsecuredJWT, type JWTVerifyGetKey } from 'jose';
+import { readGroupsClaim } from './groups-claim.js';
 import type { OpenIdProvider } from './open-id-provider.js';
 
 /**
@@ -21,12 +22,12 @@ const ALGORITHMS = [
 ];
 const clockToleranceSeconds = 30;
 const tokenCharsMax = 12 * 1024;
-const groupsMax = 1_000;
 
 /** A user whose ID token has been verified. */
 interface AuthenticatedUser {
   readonly name: string;
-  readonly groups: readonly string[];
+  /** Null if the token lacks the groups claim. */
+  readonly groups: readonly string[] | null;
   /** When the token expires, in milliseconds since the epoch. */
   readonly expiresAt: number;
 }
@@ -34,7 +35,7 @@ interface AuthenticatedUser {
 /**
  * Verifies an OpenID ID token and returns its user. Throws if the token is invalid. Callers may log
  * the error but must not send it to the client, because the details would help an attacker to forge
- * tokens.
+ * tokens. A KeysUnavailableError means that the token may be valid.
  */
 export async function verifyIdToken(
   token: string,
@@ -43,19 +44,29 @@ export async function verifyIdToken(
 ): Promise<AuthenticatedUser> {
   if (token.length > tokenCharsMax)
     throw new Error(`the token is longer than ${tokenCharsMax} characters`);
-  const { issuer, clientId, groupsClaim } = provider.settings;
-  const { payload } = await jwtVerify(token, provider.keyOf, {
+  const { issuer, clientId, audiences = [], groupsClaim } = provider.settings;
+  const rules = {
     issuer,
-    audience: clientId,
+    audience: [clientId, ...audiences],
     algorithms: ALGORITHMS,
     clockTolerance: clockToleranceSeconds,
     currentDate: new Date(now),
     requiredClaims: ['sub', 'exp'],
-  });
-  const groups = [payload[groupsClaim]].flat().filter((group) => typeof group === 'string');
+  };
+  const findKey: JWTVerifyGetKey = async (header) => {
+    const claims = decodeJwt(token);
+    try {
+      return await provider.findKey(header, claims.iat);
+    } catch (error) {
+      // No key makes an expired or foreign token valid, so an error in the claims takes precedence.
+      UnsecuredJWT.decode(new UnsecuredJWT(claims).encode(), rules);
+      throw error;
+    }
+  };
+  const { payload } = await jwtVerify(token, findKey, rules);
   return {
     name: userDisplayName(payload),
-    groups: groups.slice(0, groupsMax),
+    groups: readGroupsClaim(payload, groupsClaim),
     expiresAt: ((payload.exp ?? 0) + clockToleranceSeconds) * 1_000,
   };
 }

@@ -7,6 +7,8 @@ import type { AccessRight } from './tokens-file.js';
 export interface TokenHolder {
   readonly kind: 'token' | 'person';
   readonly name: string;
+  /** The name of the groups claim, if the caller's ID token lacks it. */
+  readonly missingClaim?: string;
   /**
    * Returns the caller's current access rights. The list is empty once the caller's token has
    * expired or been revoked.
@@ -38,6 +40,13 @@ export class BearerTokenAuthenticator {
     if (provider === null || !signed.test(given))
       throw new Error('the tokens file has no valid entry for this token');
     const { name, groups, expiresAt } = await verifyIdToken(given, provider, now());
+    if (groups === null)
+      return {
+        kind: 'person',
+        name,
+        rights: () => [],
+        missingClaim: provider.settings.groupsClaim,
+      };
     const rights = () => (now() < expiresAt ? book.rightsOf(groups) : []);
     return { kind: 'person', name, rights };
   }

@@ -42,7 +42,7 @@ export class PageController {
   @Get('dashboard/sign-in.json')
   signIn(): SignInOptions {
     const signIn = this.provider?.signIn ?? null;
-    const isAway = this.provider !== null && signIn === null;
+    const isAway = this.provider !== null && !this.provider.isDiscovered;
     if (isAway) void this.provider?.refresh();
     return { signIn, isAway };
   }
@@ -53,7 +53,7 @@ export class PageController {
     const name = HTML_FILES_BY_URL_PATH[request.path] ?? request.path;
     const body = files.get(name);
     if (body === undefined) throw routeNotFoundError(request);
-    const { signIn } = this.signIn();
+    const signIn = this.provider?.signIn ?? null;
     const headers = headersFor(importMap, signIn && new URL(signIn.token).origin);
     response.set(headers).type(extname(name)).send(body); // `send` adds an ETag header itself.
   }

@@ -5,7 +5,7 @@ import {
   BearerTokenAuthenticator,
   type TokenHolder,
 } from '../../auth/tokens/bearer-token-authenticator.js';
-import type { OpenIdProvider } from '../../auth/oidc/open-id-provider.js';
+import { KeysUnavailableError, type OpenIdProvider } from '../../auth/oidc/open-id-provider.js';
 import type { AccessRight } from '../../auth/tokens/tokens-file.js';
 import type { TokenStore } from '../../auth/tokens/token-store.js';
 import type { NextFunction, Request, Response } from 'express';
@@ -165,13 +165,17 @@ export class HttpAuthenticator {
       throw this.authenticationError(request, 'a token is needed: Authorization: Bearer …');
     }
     const holder = await holders.find(given).catch((error: Error) => {
+      if (error instanceof KeysUnavailableError) throw this.unavailableError(request, error);
       throw this.authenticationError(request, notKnown, `${notKnown}: ${error.message}`);
     });
-    const { kind, name } = holder;
+    const { kind, name, missingClaim } = holder;
     const rights = holder.rights();
     setRequestCaller(request, formatIdentity(kind, name), summarizePermissions(rights));
     if (hasPermission(rights, need)) return { request, holder, need };
-    const reason = `${describeRoles(rights)} may not ${describeNeed(need)}`;
+    const reason =
+      missingClaim === undefined
+        ? `${describeRoles(rights)} may not ${describeNeed(need)}`
+        : `the token grants no role, because it has no claim "${missingClaim}" that lists groups (see METAD_OIDC_GROUPS_CLAIM)`;
     this.report(request, formatIdentity(kind, name), 'FORBIDDEN', reason);
     throw new MetadError('FORBIDDEN', reason, { [kind]: name });
   }
@@ -190,6 +194,19 @@ export class HttpAuthenticator {
     }
     this.report(request, certificateName(request), 'UNAUTHENTICATED', why);
     return new MetadError('UNAUTHENTICATED', reason);
+  }
+
+  /**
+   * Returns the retryable error for a token that cannot be verified at the moment. The request does
+   * not count as a failed authentication attempt.
+   */
+  private unavailableError(request: Request, cause: KeysUnavailableError): MetadError {
+    this.report(request, certificateName(request), 'OVERLOADED', cause.message);
+    return new MetadError(
+      'OVERLOADED',
+      'the token cannot be verified until the node has fetched the signing keys of the OpenID provider',
+      { limit: 'openIdKeys', retryAfterMs: cause.retryAfterMs },
+    );
   }
 
   private report(request: Request, name: string | null, code: string, reason: string): void {
