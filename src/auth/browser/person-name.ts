@@ -12,14 +12,19 @@ export function userDisplayName(claims: Readonly<Record<string, unknown>>): stri
   return name.replace(/[^\p{L}\p{N}.@+_-]/gu, '_').slice(0, nameCharsMax);
 }
 
+/** Returns the claims of a JWT without verifying it. Throws if the token is not a JWT. */
+export function readUnverifiedClaims(token: string): Readonly<Record<string, unknown>> {
+  const [, payload, signature] = token.split('.');
+  if (payload === undefined || signature === undefined) throw new Error('the token is not a JWT');
+  const text = atob(payload.replaceAll('-', '+').replaceAll('_', '/'));
+  const bytes = Uint8Array.from(text, (char) => char.charCodeAt(0));
+  return JSON.parse(new TextDecoder().decode(bytes)) as Record<string, unknown>;
+}
+
 /** Returns the user name in a JWT without verifying it, or null if the token is not a JWT. */
 export function readUserNameFromToken(token: string): string | null {
-  const [, payload, signature] = token.split('.');
-  if (payload === undefined || signature === undefined) return null;
   try {
-    const text = atob(payload.replaceAll('-', '+').replaceAll('_', '/'));
-    const bytes = Uint8Array.from(text, (char) => char.charCodeAt(0));
-    return userDisplayName(JSON.parse(new TextDecoder().decode(bytes)) as Record<string, unknown>);
+    return userDisplayName(readUnverifiedClaims(token));
   } catch {
     return null;
   }

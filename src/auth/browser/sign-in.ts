@@ -1,17 +1,17 @@
+import { requestTokens, type IssuedTokens, type TokenEndpoint } from './token-endpoint.js';
+
 /** The OpenID provider settings that the dashboard needs for sign-in. None of them is secret. */
-export interface SignInSettings {
-  readonly clientId: string;
+export interface SignInSettings extends TokenEndpoint {
   /** The URL of the OpenID provider's authorization endpoint. */
   readonly authorize: string;
-  /** The URL of the OpenID provider's token endpoint. */
-  readonly token: string;
   readonly scope: string;
 }
 
 /** The sign-in options that a node sends to the dashboard. */
 export interface SignInOptions {
-  /** Null if no OpenID provider is configured or the provider has never responded. */
+  /** Null if no OpenID provider is configured, or it offers no sign-in or has never responded. */
   readonly signIn: SignInSettings | null;
+  /** True if an OpenID provider is configured but has never responded. */
   readonly isAway: boolean;
 }
 
@@ -22,11 +22,8 @@ interface PageLocation {
   readonly hash: string;
 }
 
-/**
- * The `sessionStorage` methods that sign-in uses to keep its state while the browser visits the
- * OpenID provider.
- */
-interface TabStore {
+/** The `sessionStorage` methods that sign-in uses, so that tests can replace them. */
+export interface TabStore {
   getItem(key: string): string | null;
   setItem(key: string, value: string): void;
   removeItem(key: string): void;
@@ -39,7 +36,6 @@ interface PendingSignIn {
 }
 
 const KEY = 'metad-sign-in';
-const timeoutMs = 15_000;
 
 const toBase64Url = (bytes: Uint8Array): string =>
   btoa(String.fromCharCode(...bytes))
@@ -79,20 +75,22 @@ export async function beginSignIn(
     state: pending.state,
     code_challenge: toBase64Url(new Uint8Array(digest)),
     code_challenge_method: 'S256',
+    // Providers may ignore `offline_access` without this prompt (OpenID Connect Core, section 11).
+    ...(facts.scope.split(' ').includes('offline_access') && { prompt: 'consent' }),
   };
   for (const [name, value] of Object.entries(asked)) url.searchParams.set(name, value);
   return url.href;
 }
 
 /**
- * Exchanges the authorization code in the page's URL for an ID token. Resolves with the token and
+ * Exchanges the authorization code in the page's URL for tokens. Resolves with the tokens and
  * the URL fragment from before sign-in. Rejects if this tab did not start the sign-in.
  */
 export async function completeSignIn(
   facts: SignInSettings,
   page: PageLocation,
   tab: TabStore,
-): Promise<{ readonly token: string; readonly hash: string }> {
+): Promise<{ readonly tokens: IssuedTokens; readonly hash: string }> {
   const answer = new URLSearchParams(page.search);
   const { state, verifier, hash } = JSON.parse(tab.getItem(KEY) ?? '{}') as Partial<PendingSignIn>;
   tab.removeItem(KEY);
@@ -104,17 +102,11 @@ export async function completeSignIn(
     throw new Error(
       `the OpenID provider rejected the sign-in: ${answer.get('error') ?? 'no reason'}`,
     );
-  const body = new URLSearchParams({
+  const tokens = await requestTokens(facts, {
     grant_type: 'authorization_code',
-    client_id: facts.clientId,
     code,
     redirect_uri: returnTo(page),
     code_verifier: verifier,
   });
-  const signal = AbortSignal.timeout(timeoutMs);
-  const response = await fetch(facts.token, { method: 'POST', body, signal });
-  const { id_token: token } = (await response.json()) as { id_token?: unknown };
-  if (typeof token !== 'string')
-    throw new Error(`the OpenID provider returned no ID token (HTTP ${response.status})`);
-  return { token, hash: hash ?? '' };
+  return { tokens, hash: hash ?? '' };
 }

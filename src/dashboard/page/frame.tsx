@@ -111,7 +111,7 @@ function Header({ seen, live }: FrameParts) {
  * Renders the banner shown while the dashboard is disconnected. Screen readers announce the
  * banner's message but not its reconnection countdown.
  */
-function Banner({ live }: FrameParts) {
+function Banner({ seen, live }: FrameParts) {
   const { link } = live;
   if (link.kind !== 'lost') return null;
   const left = link.retryAt - Date.now();
@@ -121,7 +121,9 @@ function Banner({ live }: FrameParts) {
       <strong>
         {needsToken ? 'No access' : 'Disconnected'} since {formatTime(link.since)}
       </strong>
-      <span>{toSentence(link.reason)} The data shown is from that time.</span>
+      <span>
+        {toSentence(link.reason)} {seen && 'The data shown is from that time.'}
+      </span>
       <span class="muted num" aria-live="off">
         {needsToken || (left > 0 ? `next try in ${formatDuration(left)}` : 'trying now')}
       </span>

@@ -79,6 +79,7 @@ describeWith(missingChromium(), 'users', () => {
     await page.reload();
     await page.getByRole('button', { name: 'bob@example.com' }).click();
     await page.getByRole('dialog', { name: 'Signed in as bob@example.com' }).waitFor();
+    await page.getByText('This session has no refresh token').waitFor();
     expect(await accessibilityFaults(page)).toEqual([]);
     await page.getByRole('button', { name: 'Sign out' }).click();
     await page.getByRole('dialog', { name: 'Sign in' }).waitFor();

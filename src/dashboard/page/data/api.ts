@@ -1,4 +1,5 @@
 import { readUserNameFromToken } from '../../../auth/browser/person-name.js';
+import { StoredBearerToken } from '../../../auth/browser/stored-bearer-token.js';
 
 /** A validation error for one request field, such as `data.node` with the reason `is required`. */
 export interface RequestFieldError {
@@ -18,16 +19,8 @@ export class ApiError extends Error {
   }
 }
 
-const KEY = 'metad-token';
-
 /** The bearer token (an API token or a user's ID token). It is stored until the tab is closed. */
-export const storedBearerToken = {
-  get: (): string => sessionStorage.getItem(KEY) ?? '',
-  set: (value: string): void => {
-    if (value === '') sessionStorage.removeItem(KEY);
-    else sessionStorage.setItem(KEY, value);
-  },
-};
+export const storedBearerToken = new StoredBearerToken(globalThis.sessionStorage);
 
 let onRefused = (_error: ApiError): void => undefined;
 
@@ -36,8 +29,25 @@ export function setAccessDeniedListener(listener: typeof onRefused): void {
   onRefused = listener;
 }
 
-/** Sends a request with the bearer token. Throws a TypeError if the node is unreachable. */
-export function fetchWithToken(path: string, init: RequestInit = {}): Promise<Response> {
+/**
+ * Sends a request with the bearer token. Throws a TypeError if the node is unreachable. After status
+ * 401, a renewable token is renewed and the request, which had no effect, is sent once more.
+ */
+export async function fetchWithToken(path: string, init: RequestInit = {}): Promise<Response> {
+  const sent = storedBearerToken.get();
+  const response = await fetchOnce(path, init);
+  // After many failed attempts from one address, the node answers an expired token with 429.
+  if (response.status === 429) void storedBearerToken.renewIfDue();
+  if (response.status !== 401 || !storedBearerToken.isRenewable) return response;
+  if (storedBearerToken.get() === sent) {
+    await storedBearerToken.renew().catch(({ message }: Error) => {
+      throw new ApiError(503, `your session cannot be renewed at the moment: ${message}`);
+    });
+  }
+  return storedBearerToken.isRenewable ? fetchOnce(path, init) : response;
+}
+
+function fetchOnce(path: string, init: RequestInit): Promise<Response> {
   const headers = new Headers(init.headers);
   const held = storedBearerToken.get();
   if (held !== '') headers.set('Authorization', `Bearer ${held}`);

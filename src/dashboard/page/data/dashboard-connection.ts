@@ -1,4 +1,4 @@
-import { ApiError, fetchOrThrow } from './api.js';
+import { ApiError, fetchOrThrow, storedBearerToken } from './api.js';
 import { loadPermissions } from './rights.js';
 import { ServerSentEventParser, type ServerSentEvent } from './server-sent-event-parser.js';
 
@@ -22,6 +22,8 @@ export type ConnectionState =
 const silenceMsMax = 6_000;
 const backOffMsMin = 500;
 const backOffMsMax = 10_000;
+/** The abort reason of a stream that the dashboard replaces on purpose. */
+const RECONNECTING = new Error('reconnecting');
 
 /**
  * Keeps the dashboard's event stream open, reconnecting with exponential backoff. It uses `fetch`,
@@ -45,6 +47,7 @@ export class DashboardConnection {
     for (;;) {
       const fault = await this.read().catch((error: unknown) => error);
       clearTimeout(this.silence);
+      if (this.attempt.signal.reason === RECONNECTING) continue;
       const needsToken = fault instanceof ApiError && [401, 403].includes(fault.status);
       const delay = needsToken ? Infinity : this.nextDelay();
       const since = this.link.kind === 'lost' ? this.link.since : Date.now();
@@ -60,7 +63,7 @@ export class DashboardConnection {
   /** Reconnects immediately with the current token. */
   retry(): void {
     this.failures = 0;
-    this.attempt.abort(new Error('reconnecting'));
+    this.attempt.abort(RECONNECTING);
     this.wake();
   }
 
@@ -72,7 +75,8 @@ export class DashboardConnection {
     this.attempt = new AbortController();
     this.listenForSilence();
     const parser = new ServerSentEventParser();
-    await loadPermissions();
+    await loadPermissions(this.attempt.signal);
+    const token = storedBearerToken.get();
     const response = await fetchOrThrow(this.path, { signal: this.attempt.signal });
     const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
     for (;;) {
@@ -80,6 +84,10 @@ export class DashboardConnection {
       if (part === undefined || part.done) throw new Error('the node ended the stream');
       this.listenForSilence();
       for (const event of parser.feed(part.value)) this.take(event);
+      // Events drive the renewal, because browsers delay the timers of a background tab.
+      void storedBearerToken.renewIfDue();
+      // The node closes a stream when the token that opened it expires.
+      if (storedBearerToken.get() !== token) this.retry();
     }
   }
 

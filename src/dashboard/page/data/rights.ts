@@ -16,8 +16,8 @@ let held: Rights = { mayOperate: true, writesIn: null };
 /**
  * Fetches the user's permissions. Called on every reconnect, because the token may have changed.
  */
-export async function loadPermissions(): Promise<void> {
-  held = (await (await fetchOrThrow('/api/v1/access')).json()) as Rights;
+export async function loadPermissions(signal: AbortSignal): Promise<void> {
+  held = (await (await fetchOrThrow('/api/v1/access', { signal })).json()) as Rights;
 }
 
 /** Returns the reason why the user may not run admin operations, or null if they may. */

@@ -21,7 +21,7 @@ function use(value: string, live: Live): void {
  * open. `why` tells the user why authentication is needed.
  */
 export function openSignInDialog(live: Live, why?: string): void {
-  if (open?.isConnected) return;
+  if (open?.open) return;
   const person = readUserNameFromToken(storedBearerToken.get());
   if (person !== null) open = openDialog(signedIn(person, live, why));
   else if (signInOptions().signIn !== null && storedBearerToken.get() === '')
@@ -32,6 +32,11 @@ export function openSignInDialog(live: Live, why?: string): void {
 const signedIn = (person: string, live: Live, why?: string): DialogOptions => ({
   title: `Signed in as ${person}`,
   lead: why ?? 'You have the permissions of the groups that you belong to.',
+  content: !storedBearerToken.isRenewable && (
+    <p class="muted small">
+      This session has no refresh token, so it ends when its ID token expires.
+    </p>
+  ),
   cancel: 'Close',
   submit: 'Sign out',
   onSubmit: () => use('', live),
