@@ -78,7 +78,18 @@ export class FileCheckpointStore implements CheckpointStore {
       await file.close();
     }
     await rename(`${path}.new`, path);
+    await this.syncFolder();
     return true;
+  }
+
+  /** Makes a rename survive a power failure, on the platforms that can synchronize a folder. */
+  private async syncFolder(): Promise<void> {
+    try {
+      const folder = await open(this.folder, 'r');
+      await folder.sync().finally(() => folder.close());
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'EIO') throw error;
+    }
   }
 
   private pathOf(name: string): string {

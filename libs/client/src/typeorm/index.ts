@@ -20,6 +20,7 @@ export type {
 export {
   EventCheckpoint,
   TypeOrmCheckpointStore,
+  type TypeOrmCheckpointStoreOptions,
   repositoryInCheckpointTransaction,
   /** @deprecated Use `repositoryInCheckpointTransaction`. */
   repositoryInCheckpointTransaction as withCheckpoint,

@@ -1,6 +1,9 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { EntitySchema, type DataSource, type EntityManager, type Repository } from 'typeorm';
+import { checkArgument, integer } from '../coordination/check-options.js';
+import { timerMsMax } from '../coordination/lease.js';
 import type { CheckpointStore } from '../cqrs/checkpoint-store.js';
+import { PostgresTransactions } from './postgres-transactions.js';
 
 interface CheckpointRow {
   readonly name: string;
@@ -18,8 +21,16 @@ export const EventCheckpoint = new EntitySchema<CheckpointRow>({
 const current = new AsyncLocalStorage<EntityManager>();
 const warnedEntities = new WeakSet<object>();
 
-/** Time after which PostgreSQL ends the transaction of a frozen instance, which holds the row lock. */
-const silenceMsMax = 30_000;
+const timeoutMsDefault = 30_000;
+const timeoutMsMin = 100;
+
+export interface TypeOrmCheckpointStoreOptions {
+  /**
+   * Time after which the store gives up a connection that does not answer, and PostgreSQL ends the
+   * transaction of a frozen instance. It does not limit handlers or statements. Default 30,000.
+   */
+  readonly timeoutMs?: number | undefined;
+}
 
 /** Returns the manager of the current checkpoint transaction, if it is on the same data source. */
 function findTransaction(other: EntityManager): EntityManager | undefined {
@@ -64,15 +75,30 @@ const dataSourceOf = (manager: EntityManager): unknown =>
  * another instance takes over if the active instance stops.
  */
 export class TypeOrmCheckpointStore implements CheckpointStore {
-  constructor(private readonly dataSource: DataSource) {}
+  private readonly timeoutMs: number;
+
+  constructor(
+    private readonly dataSource: DataSource,
+    { timeoutMs = timeoutMsDefault }: TypeOrmCheckpointStoreOptions = {},
+  ) {
+    checkArgument(
+      'TypeOrmCheckpointStore',
+      'timeoutMs',
+      timeoutMs,
+      integer(timeoutMsMin, timerMsMax),
+    );
+    this.timeoutMs = timeoutMs;
+  }
 
   async load(name: string): Promise<string | null> {
-    const manager = findTransaction(this.dataSource.manager);
-    const row = await (manager ?? this.dataSource.manager).findOne(EventCheckpoint, {
-      where: { name },
-      // The row lock makes other instances wait until this transaction ends.
-      ...(manager && { lock: { mode: 'pessimistic_write' } }),
-    });
+    const isInTransaction = findTransaction(this.dataSource.manager) !== undefined;
+    const row = await this.withManager((manager) =>
+      manager.findOne(EventCheckpoint, {
+        where: { name },
+        // The row lock makes other instances wait until this transaction ends.
+        ...(isInTransaction && { lock: { mode: 'pessimistic_write' } }),
+      }),
+    );
     return row?.position ?? null;
   }
 
@@ -83,32 +109,35 @@ export class TypeOrmCheckpointStore implements CheckpointStore {
       .split('.')
       .map((part) => driver.escape(part))
       .join('.');
-    const { manager } = this.dataSource;
-    const rows: unknown = await (findTransaction(manager) ?? manager).query(
-      `INSERT INTO ${table} AS held (name, position) VALUES ($1, $2)
-        ON CONFLICT (name) DO UPDATE SET position = $2 WHERE held.position = $3 RETURNING name`,
-      [name, position, before],
+    // A row that has disappeared must not be inserted again: the handlers' writes may be lost too.
+    const write =
+      before === null
+        ? `INSERT INTO ${table} (name, position) VALUES ($1, $2) ON CONFLICT (name) DO NOTHING`
+        : `UPDATE ${table} SET position = $2 WHERE name = $1 AND position = $3`;
+    const rows = await this.withManager((manager) =>
+      manager.query<unknown[]>(
+        `WITH saved AS (${write} RETURNING name) SELECT name FROM saved`,
+        before === null ? [name, position] : [name, position, before],
+      ),
     );
-    return (rows as readonly unknown[]).length > 0;
+    return rows.length > 0;
   }
 
   async transaction(work: () => Promise<void>): Promise<void> {
-    await this.dataSource.transaction(async (manager) => {
-      if (this.dataSource.options.type !== 'postgres') return current.run(manager, work);
-      await manager.query(`SET LOCAL idle_in_transaction_session_timeout = ${silenceMsMax}`);
-      // The heartbeat keeps a slow handler's transaction open. If it fails, so does the checkpoint.
-      let heartbeat: Promise<unknown> | null = null;
-      const timer = setInterval(() => {
-        heartbeat ??= manager.query('SELECT 1').then(
-          () => (heartbeat = null),
-          () => null,
-        );
-      }, silenceMsMax / 6);
-      try {
-        await current.run(manager, work);
-      } finally {
-        clearInterval(timer);
-      }
-    });
+    const run = (manager: EntityManager): Promise<void> => current.run(manager, work);
+    await (this.postgresTransactions?.run(run) ?? this.dataSource.transaction(run));
+  }
+
+  private get postgresTransactions(): PostgresTransactions | null {
+    return PostgresTransactions.of(this.dataSource, this.timeoutMs);
+  }
+
+  /** Runs a statement in the current checkpoint transaction, or else in one of its own. */
+  private withManager<Result>(run: (manager: EntityManager) => Promise<Result>): Promise<Result> {
+    const { manager } = this.dataSource;
+    const transaction = findTransaction(manager);
+    if (transaction !== undefined) return run(transaction);
+    // At a stricter default level, a lost compare-and-set would be a serialization failure.
+    return this.postgresTransactions?.run(run, 'READ COMMITTED') ?? run(manager);
   }
 }
