@@ -1,8 +1,8 @@
 import type { RecordBody } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
-import { addRecordGetters } from '../compat/record-getters.js';
 import { checkOptions, optional } from '../coordination/check-options.js';
 import { checkBeforeReading } from '../coordination/lease.js';
+import { copyOptions, copyRecord } from '../copy.js';
 import type { ReconcileContext, ReconcileHandler, ReconcileResult } from './reconciler-types.js';
 
 const resultChecks = {
@@ -39,7 +39,6 @@ export class HandlerCaller {
     const controller = new AbortController();
     const signal = checkBeforeReading(controller.signal, () => stopSignal.aborted);
     const timeOut = (): void => {
-      if (signal.aborted) return;
       const error = new Error(`${method} did not finish within ${timeoutMs} ms (timeoutMs)`);
       controller.abort(Object.assign(error, { name: 'TimeoutError' }));
       onTimeout(error);
@@ -47,10 +46,11 @@ export class HandlerCaller {
     const cancelTimer = timeoutMs === undefined ? null : clock.after(timeoutMs, timeOut);
     this.controllers.add(controller);
     try {
-      const result = (await this.handler[method]?.(copyOf(record), { ...context, signal })) ?? {};
+      const result =
+        (await this.handler[method]?.(copyRecord(record), { ...context, signal })) ?? {};
       if (signal.aborted) return null;
       checkOptions(`the result of ${method}`, result, resultChecks);
-      return result;
+      return copyOptions(result);
     } catch (error) {
       if (signal.aborted) return null;
       throw error;
@@ -59,11 +59,4 @@ export class HandlerCaller {
       this.controllers.delete(controller);
     }
   }
-}
-
-/** A handler that modified the cached status and returned it would otherwise cause no write. */
-function copyOf(record: RecordBody): RecordBody {
-  const copy = JSON.parse(JSON.stringify(record)) as RecordBody;
-  addRecordGetters(copy);
-  return copy;
 }

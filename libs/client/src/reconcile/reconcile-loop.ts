@@ -20,6 +20,7 @@ import type {
   ReconcilerStatus,
 } from './reconciler-types.js';
 import { isConflict, ResultWriter } from './result-writer.js';
+import { UnsettledCalls } from './unsettled-calls.js';
 import { WorkQueue, type Priority } from './work-queue.js';
 
 const concurrencyDefault = 8;
@@ -30,6 +31,13 @@ const retryMsMax = 300_000;
 const childrenRetryMsMax = 30_000;
 /** Losing a race with another writer is normal, and is reported only after this many failures. */
 const quietRacesMax = 3;
+/**
+ * The number of times that watches may end the delay of a record that keeps failing. A failed call
+ * may itself cause the watched change, for example by releasing what it had reserved.
+ */
+const immediateWakesMax = 3;
+/** After those times, a watch only shortens the delay to this length. */
+const wokenRetryMsMax = 10_000;
 /** Calls that do no I/O would otherwise keep the event loop from renewing the leadership. */
 const callsPerTurnMax = 64;
 
@@ -38,6 +46,15 @@ export interface ReconcilerDefinition {
   readonly options: ReconcilerOptions;
   readonly handler: ReconcileHandler;
   readonly report: (error: unknown, id?: string) => void;
+  readonly closeSignal: AbortSignal;
+}
+
+interface Failure extends FailingRecord {
+  /** The number of the consecutive failed calls that a watch had asked for. */
+  readonly wakes: number;
+  /** The monotonic time from which a watch may queue the record. */
+  wakeableAt: number;
+  isWoken: boolean;
 }
 
 /**
@@ -57,9 +74,12 @@ export class ReconcileLoop {
   private readonly workQueue = new WorkQueue();
   private readonly delayQueue: DelayQueue<Priority>;
   private readonly running = new Set<string>();
+  /** The running calls that have timed out or are inherited. `concurrency` does not count them. */
+  private readonly overdue = new Set<string>();
+  private readonly unsettledCalls: UnsettledCalls;
   /** The records that are due, but must wait for their running call or for the cache. */
   private readonly deferred = new Map<string, Priority>();
-  private readonly failing = new Map<string, FailingRecord>();
+  private readonly failing = new Map<string, Failure>();
   private callsInTurn = 0;
   private wake = (): void => {};
 
@@ -75,6 +95,8 @@ export class ReconcileLoop {
     setMaxListeners(0, this.signal);
     leadership.signal.addEventListener('abort', () => this.stop(leadership.signal.reason));
     this.handlerCaller = new HandlerCaller(clock, handler, options.timeoutMs, this.signal);
+    const scope = `${context.client.namespace}/${options.name}/${kind.name}`;
+    this.unsettledCalls = new UnsettledCalls(context.core, scope);
     this.resultWriter = new ResultWriter(context, kind, this.signal);
     this.delayQueue = new DelayQueue(clock, (id, priority) => this.enqueue(id, priority));
     this.caches = new ReconcilerCaches(context.client, kind.name, options, {
@@ -83,7 +105,7 @@ export class ReconcileLoop {
         // The changes during a call are examined when the call ends.
         if (!this.running.has(id)) this.examine(id, before);
       },
-      onMapped: (id) => this.enqueue(id, 'changed'),
+      onMapped: (id) => this.enqueueOrDelay(id, 'changed'),
       onError: report,
     });
   }
@@ -98,7 +120,11 @@ export class ReconcileLoop {
       queued: this.workQueue.size,
       running: this.running.size,
       oldestWaitMs: this.workQueue.oldestWaitMs(this.context.core.clock.monotonic()),
-      failing: [...this.failing.values()],
+      failing: [...this.failing.values()].map(({ id, error, failures }) => ({
+        id,
+        error,
+        failures,
+      })),
     };
   }
 
@@ -111,9 +137,10 @@ export class ReconcileLoop {
     try {
       await rejectOnAbort(caches.ready(), signal);
       void caches.firstEnded().then((kind) => this.stop(new Error(`the watch of ${kind} ended`)));
+      this.inheritCalls();
       this.enqueueAll();
       caches.startReporting();
-      while (!signal.aborted || this.running.size > 0) {
+      while (!signal.aborted || this.mustWaitForCalls) {
         const woken = new Promise<void>((resolve) => (this.wake = resolve));
         this.startCalls();
         await woken;
@@ -123,6 +150,25 @@ export class ReconcileLoop {
       this.delayQueue.stopTimer();
       await caches.close();
     }
+  }
+
+  /** Only `close()` waits for overdue calls. They must not keep the instance from leading again. */
+  private get mustWaitForCalls(): boolean {
+    return this.running.size > (this.definition.closeSignal.aborted ? 0 : this.overdue.size);
+  }
+
+  private inheritCalls(): void {
+    for (const id of this.unsettledCalls.inherit((settled) => this.endCall(settled, null))) {
+      this.running.add(id);
+      this.markOverdue(id, new Error('a call of an earlier leadership has not finished'));
+    }
+  }
+
+  private markOverdue(id: string, error: Error): void {
+    this.overdue.add(id);
+    this.caches.lookupTracker.end(id, null);
+    if (!this.signal.aborted) this.recordFailure(id, error);
+    this.wake();
   }
 
   private stop(reason: unknown): void {
@@ -166,6 +212,15 @@ export class ReconcileLoop {
     this.wake();
   }
 
+  /** Queues a record that has not changed itself, as early as its failures allow. */
+  private enqueueOrDelay(id: string, priority: Priority): void {
+    const failure = this.failing.get(id);
+    if (failure === undefined || this.running.has(id)) return this.enqueue(id, priority);
+    failure.isWoken = true;
+    this.deferred.delete(id);
+    this.delayQueue.set(id, priority, failure.wakeableAt - this.context.core.clock.monotonic());
+  }
+
   /** Compares the cached record with an earlier state, and queues or forgets the record. */
   private examine(id: string, before: RecordBody | null): void {
     const { resultWriter, workQueue, delayQueue, deferred, failing } = this;
@@ -179,12 +234,15 @@ export class ReconcileLoop {
     } else if (!isOwnWrite && this.findUnchanged(id, before) === null) {
       failing.delete(id);
       this.enqueue(id, 'changed');
-    } else if (deferred.has(id)) this.enqueue(id, 'routine');
+    } else if (deferred.has(id)) this.enqueueOrDelay(id, deferred.get(id) as Priority);
   }
 
   private startCalls(): void {
     const { concurrency = concurrencyDefault } = this.definition.options;
-    while (this.running.size < concurrency && this.callsInTurn < callsPerTurnMax) {
+    while (
+      this.running.size - this.overdue.size < concurrency &&
+      this.callsInTurn < callsPerTurnMax
+    ) {
       const next = this.signal.aborted ? null : this.workQueue.take();
       if (next === null) return;
       if (this.callsInTurn === 0) setImmediate(() => this.beginTurn());
@@ -201,6 +259,7 @@ export class ReconcileLoop {
   private async process(id: string, priority: Priority): Promise<void> {
     const record = this.find(id) as RecordBody;
     this.running.add(id);
+    const reportSettled = this.unsettledCalls.add(id);
     this.caches.lookupTracker.begin(id, record);
     try {
       const result = await (this.resultWriter.hasUnsent(id)
@@ -212,10 +271,15 @@ export class ReconcileLoop {
       const isOutdated = isConflict(error) && this.findUnchanged(id, record) === null;
       if (!isOutdated && !this.signal.aborted) this.recordFailure(id, error);
     }
-    const failure = this.failing.get(id);
-    if (failure !== undefined) this.delayQueue.set(id, priority, this.retryDelayMs(failure));
+    if (!this.signal.aborted) this.scheduleRetry(id, priority);
+    reportSettled();
+    this.endCall(id, record);
+  }
+
+  private endCall(id: string, seen: RecordBody | null): void {
     this.running.delete(id);
-    this.examine(id, record);
+    this.overdue.delete(id);
+    if (!this.signal.aborted) this.examine(id, seen);
     this.wake();
   }
 
@@ -231,10 +295,10 @@ export class ReconcileLoop {
     const context = {
       fence: this.leadership.fence,
       unchanged: kind.unchangedStep(id, record),
-      cache: this.caches.get.bind(this.caches) as ReconcileContext['cache'],
+      cache: this.caches.createViews() as ReconcileContext['cache'],
     };
     const method = kind.methodFor(record) as keyof ReconcileHandler;
-    const onTimeout = (error: Error): void => this.recordFailure(id, error);
+    const onTimeout = (error: Error): void => this.markOverdue(id, error);
     const result = await this.handlerCaller.call(method, record, context, onTimeout);
     const current = this.findUnchanged(id, record);
     if (result === null || current === null) return null;
@@ -251,9 +315,20 @@ export class ReconcileLoop {
     else this.delayQueue.set(id, 'routine', this.withJitter(resyncMs));
   }
 
+  private scheduleRetry(id: string, priority: Priority): void {
+    const failure = this.failing.get(id);
+    if (failure === undefined) return;
+    const delayMs = this.retryDelayMs(failure);
+    const wokenDelayMs = failure.wakes < immediateWakesMax ? 0 : Math.min(delayMs, wokenRetryMsMax);
+    failure.wakeableAt = this.context.core.clock.monotonic() + wokenDelayMs;
+    this.delayQueue.set(id, priority, delayMs);
+  }
+
   private recordFailure(id: string, thrown: unknown): void {
-    const failures = (this.failing.get(id)?.failures ?? 0) + 1;
-    const failure = { id, error: toError(thrown), failures };
+    const previous = this.failing.get(id);
+    const failures = (previous?.failures ?? 0) + 1;
+    const wakes = previous?.isWoken === true ? previous.wakes + 1 : 0;
+    const failure = { id, error: toError(thrown), failures, wakes, wakeableAt: 0, isWoken: false };
     this.failing.set(id, failure);
     const hasLostRace = isConflict(thrown) || isRuleViolation(thrown, 'capacity');
     if (hasLostRace && failures <= quietRacesMax) return;

@@ -578,6 +578,135 @@ describe('an error', () => {
   });
 });
 
+describe('a call that does not settle', () => {
+  it('gives up its share of concurrency after timeoutMs, and keeps its record', async () => {
+    for (const name of 'bcdefgh') await put(name);
+    const { wait, open } = gate();
+    const worker = await start({
+      reconcile: ({ id }) => (id === 'ok' ? {} : wait()),
+      timeoutMs: 200,
+    });
+    await put('ok');
+    await put('a', { cpu: 2 });
+    await clock.advance(199);
+    expect(worker.calls).toHaveLength(8);
+    await clock.advance(2_000);
+    expect(worker.calls.slice(8)).toEqual(['ok']);
+    expect(worker.status().failing).toHaveLength(8);
+    open();
+    await worker.idle();
+    expect(worker.calls.slice(8)).toEqual(['ok', 'a']);
+  });
+
+  it.each([200, 4_000])(
+    'keeps only its record in the next leadership (timeoutMs %d)',
+    async (timeoutMs) => {
+      const { wait, open } = gate();
+      const reconcile = ({ id }) => (id === 'a' ? wait() : {});
+      const worker = await start({ reconcile, timeoutMs, ttlMs: 3_000, concurrency: 1 });
+      await memory.advance(3_001);
+      await clock.advance(5_000);
+      await put('b').then(settle);
+      expect(worker.calls).toEqual(['a', 'b']);
+      expect(worker.errors.at(-1)).toBe('a: a call of an earlier leadership has not finished');
+      open();
+      await worker.idle();
+      expect([worker.calls, worker.status().failing]).toEqual([['a', 'b', 'a'], []]);
+    },
+  );
+
+  it("keeps its record from the client's other reconciler of that name", async () => {
+    const { wait, open } = gate();
+    const worker = await start({ reconcile: wait, ttlMs: 3_000 });
+    await memory.advance(3_001);
+    await clock.advance(3_000);
+    await worker.start();
+    expect([worker.status().isLeader, worker.calls]).toEqual([true, ['a']]);
+    open();
+    await worker.idle();
+    expect(worker.calls).toEqual(['a', 'a']);
+  });
+});
+
+describe('a watch of a failing record', () => {
+  const watches = [{ kind: 'machine', map: (_, __, cache) => cache.all() }];
+
+  it.each([
+    ['a', 'before'],
+    ['a', 'after'],
+    ['abc', 'after'],
+  ])(
+    'does not multiply the calls of %s, whose release arrives %s the failure',
+    async (names, when) => {
+      for (const name of names) await put(name);
+      let cpu = 0;
+      const reconcile = async () => {
+        await touchMachine(++cpu);
+        clock.after(when === 'before' ? 10 : 60, () => void touchMachine(++cpu));
+        await new Promise<void>((resolve) => (gates.push(resolve), clock.after(50, resolve)));
+        return fail();
+      };
+      const worker = await start({ watches, reconcile });
+      await clock.advance(5_000);
+      for (const name of names)
+        expect([6, 7]).toContain(worker.calls.filter((id) => id === name).length);
+    },
+  );
+
+  it('ends the delay three times in a row, and then shortens it to 10 s', async () => {
+    const worker = await start({ watches, reconcile: fail, ttlMs: 3_600_000 });
+    await clock.advance(200_000);
+    worker.calls = [];
+    for (const cpu of [1, 2, 3, 4]) await touchMachine(cpu).then(worker.idle);
+    await clock.advance(9_999);
+    expect(worker.calls).toHaveLength(3);
+    await clock.advance(20_000);
+    expect(worker.calls).toHaveLength(4);
+    await touchMachine(5).then(worker.idle);
+    expect(worker.calls).toHaveLength(5);
+  });
+});
+
+describe('the application may modify', () => {
+  it('the records that indexes, maps and caches receive or return', async () => {
+    await put('a', { status: { address: 'old' } });
+    const seen: unknown[] = [];
+    const spoil = (record) => ((record.data.cpu = -1), record);
+    const worker = await start({
+      indexes: { all: (record) => (spoil(record), 'all') },
+      watches: [
+        {
+          kind: 'machine',
+          map: (machine, _, cache) => (spoil(machine), cache.by('all', 'all').map(spoil)),
+        },
+      ],
+      reconcile: (_, { cache }) => {
+        const { data } = cache('workload').get('a');
+        seen.push([data.cpu, cache('machine').get('m')?.data.cpu]);
+        expect([...cache('workload').all()].map(spoil)[0].data).toBe(data);
+        return { status: Object.assign(data.status, { address: 'new' }) };
+      },
+    });
+    for (const cpu of [2, 3]) await touchMachine(cpu).then(worker.idle);
+    expect(seen).toEqual([
+      [1, undefined],
+      [1, 2],
+      [1, 3],
+    ]);
+    expect([(await read('a')).status, worker.errors]).toEqual([{ address: 'new' }, []]);
+  });
+
+  it('the options and the result of status()', async () => {
+    const watch = { kind: 'machine', map: () => ['a'] };
+    const [leader, standby] = [await start({ reconcile: fail, watches: [watch] }), await start()];
+    watch.map = () => [];
+    Object.assign(leader.status().failing[0]!, { failures: 50 });
+    Object.assign(standby.status(), { isLeader: true });
+    await touchMachine(1).then(leader.idle);
+    expect([leader.status().failing[0]!.failures, standby.status().isLeader]).toEqual([2, false]);
+  });
+});
+
 describe('the start', () => {
   const reconcile = () => {};
 

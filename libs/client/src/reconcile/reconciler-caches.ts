@@ -1,9 +1,11 @@
 import type { RecordBody } from '@metad/contract';
-import { isObject } from '@metad/foundation';
+import { isObject, memoizeByObject } from '@metad/foundation';
 import { fullIdOf, kindOf } from '../compat/record-identity.js';
+import { copyRecord } from '../copy.js';
 import type { KindName } from '../kinds/any-kind.js';
 import type { MetadClient } from '../metad-client.js';
 import type { CacheOptions, RecordCache } from '../watch/record-cache.js';
+import { createCacheView } from './cache-view.js';
 import { nameOfKind } from './check-reconciler.js';
 import { LookupTracker } from './lookup-tracker.js';
 import type {
@@ -17,6 +19,16 @@ type Changed = RecordBody | null;
 
 const indexEntry = (index: string, value: string): string => JSON.stringify([index, value]);
 
+type Indexes = NonNullable<CacheOptions<RecordBody>['indexes']>;
+
+const withCopiedRecords = (indexes: Indexes): Indexes =>
+  Object.fromEntries(
+    Object.entries(indexes).map(([name, index]) => [
+      name,
+      (record: RecordBody) => index.call(indexes, copyRecord(record)),
+    ]),
+  );
+
 interface CacheListener {
   /** Called when a record of the reconciled kind has changed. */
   onChange(record: Changed, before: Changed): void;
@@ -25,12 +37,13 @@ interface CacheListener {
   onError(error: unknown): void;
 }
 
-/** The caches of the reconciled kind and of the watched kinds, one for each kind. */
+/**
+ * The caches of the reconciled kind and of the watched kinds, one for each kind. The application
+ * receives only copies of their records, because the cached ones decide which writes are needed.
+ */
 export class ReconcilerCaches {
   readonly reconciled: RecordCache<RecordBody>;
   readonly lookupTracker = new LookupTracker((record) => this.indexEntriesOf(record));
-  /** The cache of the reconciled kind as a `map` receives it. */
-  private readonly tracked: ReconcilerCache;
   private readonly reconciledIndexes: ReconcilerOptions['indexes'];
   private readonly byKind = new Map<string, RecordCache<RecordBody>>();
   private isReporting = false;
@@ -46,7 +59,9 @@ export class ReconcilerCaches {
       const ownIndexes = { ...(kind === reconciledKind && indexes) };
       const options: CacheOptions<RecordBody> = {
         consistency: 'linearizable',
-        indexes: watchesOfKind.reduce((all, watch) => ({ ...all, ...watch.indexes }), ownIndexes),
+        indexes: withCopiedRecords(
+          watchesOfKind.reduce((all, watch) => ({ ...all, ...watch.indexes }), ownIndexes),
+        ),
         onChange: (record, before) => {
           if (!this.isReporting) return;
           if (kind === reconciledKind) listener.onChange(record, before);
@@ -58,18 +73,7 @@ export class ReconcilerCaches {
       const cache: unknown = client.cache(kind as KindName, options);
       this.byKind.set(kind, cache as RecordCache<RecordBody>);
     }
-    const reconciled = (this.reconciled = this.get(reconciledKind));
-    this.tracked = {
-      get: (id, namespace) => reconciled.get(id, namespace),
-      all: () => reconciled.all(),
-      by: (index, value) => {
-        this.lookupTracker.add(indexEntry(index, value));
-        return reconciled.by(index, value);
-      },
-      get size() {
-        return reconciled.size;
-      },
-    };
+    this.reconciled = this.get(reconciledKind);
   }
 
   /** True while every cache is loaded and receives changes. */
@@ -77,7 +81,13 @@ export class ReconcilerCaches {
     return this.isReporting && this.all().every((cache) => cache.standing().live);
   }
 
-  get(kind: KindReference): RecordCache<RecordBody> {
+  /** Returns the function `cache` for one call, which gets the same copy of a record every time. */
+  createViews(): (kind: KindReference) => ReconcilerCache {
+    const copy = memoizeByObject(copyRecord);
+    return (kind) => createCacheView(this.get(kind), copy);
+  }
+
+  private get(kind: KindReference): RecordCache<RecordBody> {
     const cache = this.byKind.get(nameOfKind(kind));
     if (cache !== undefined) return cache;
     throw new Error(`the reconciler has no cache of ${nameOfKind(kind)}; add the kind to watches`);
@@ -122,8 +132,12 @@ export class ReconcilerCaches {
       new TypeError(
         `the map of ${nameOfKind(watch.kind)} must return an array of ids or of ${this.reconciledKind} records`,
       );
+    const copy = memoizeByObject(copyRecord);
+    const view = createCacheView(this.reconciled, copy, (index, value) =>
+      this.lookupTracker.add(indexEntry(index, value)),
+    );
     try {
-      const ids: unknown = watch.map(record, before, this.tracked);
+      const ids: unknown = watch.map(record && copy(record), before && copy(before), view);
       if (typeof ids !== 'object' || ids === null || !(Symbol.iterator in ids)) throw invalid();
       for (const item of ids as Iterable<RecordBody | string>) {
         const id = isObject(item) && kindOf(item) === this.reconciledKind ? fullIdOf(item) : item;

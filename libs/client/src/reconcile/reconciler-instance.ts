@@ -23,7 +23,7 @@ import type {
 
 /** The real time between two checks of `idle()`. */
 const idlePollMs = 2;
-const STANDBY = { isLeader: false, queued: 0, running: 0, oldestWaitMs: 0, failing: [] } as const;
+const STANDBY = { isLeader: false, queued: 0, running: 0, oldestWaitMs: 0 };
 
 /** The open reconcilers of each client. */
 const instancesByClient = new WeakMap<ClientCore, Set<ReconcilerInstance>>();
@@ -62,7 +62,7 @@ export class ReconcilerInstance implements RunningReconciler {
   }
 
   status(): ReconcilerStatus {
-    return this.loop?.status() ?? STANDBY;
+    return this.loop?.status() ?? { ...STANDBY, failing: [] };
   }
 
   async idle(): Promise<void> {
@@ -125,7 +125,13 @@ export class ReconcilerInstance implements RunningReconciler {
     const { name, ttlMs } = options;
     const kind = new ReconciledKind(declaration, options);
     if (isParsedDeclaration(declaration)) context.core.points.add(declaration);
-    const definition = { kind, options, handler, report: this.report.bind(this) };
+    const definition = {
+      kind,
+      options,
+      handler,
+      report: this.report.bind(this),
+      closeSignal: this.closing.signal,
+    };
     const onError = (error: Error): void => {
       this.startError = isTransient(error) ? null : error;
       this.report(error);

@@ -61,7 +61,7 @@ export interface ReconcilerOptions<
   readonly name: string;
   /** The kind's finalizer whose cleanup the handler's `finalize` performs. */
   readonly finalizer?: (Kind extends AnyKindDeclaration ? KindFinalizer<Kind> : string) | undefined;
-  /** Maximum number of calls that run at the same time. Default 8. */
+  /** Maximum number of calls that run at the same time and have not timed out. Default 8. */
   readonly concurrency?: number | undefined;
   /** The time to live of the leadership, as in `elect`. */
   readonly ttlMs?: number | undefined;
@@ -92,7 +92,7 @@ export interface ReconcileContext<
   readonly fence: number;
   /** A step that fails its transaction unless the record still has the generation of this call. */
   readonly unchanged: CheckStep;
-  /** Returns the cache of the reconciled kind or of a watched kind. */
+  /** Returns the cache of the reconciled kind or of a watched kind. Its records are copies. */
   readonly cache: <Kind extends Cached>(kind: Kind) => ReconcilerCache<Kind, K>;
 }
 
