@@ -15,6 +15,7 @@ import { RetryingCaller } from './call/retrying-caller.js';
 import type { ClientStatistics } from './call/call-statistics.js';
 import type { ClientOptions } from './client-options.js';
 import { OpenHandles } from './coordination/open-handles.js';
+import { copyData } from './copy.js';
 import { PartitionMapCache } from './routing/partition-map-cache.js';
 import { PartitionKeyHashResolver } from './routing/partition-key-hash-resolver.js';
 import { ConnectionStatusTracker } from './wire/connection-status-tracker.js';
@@ -62,8 +63,12 @@ export class ClientCore {
     this.handles = new OpenHandles(this.clock, options.closeTimeoutMs);
     this.subjects = createNatsSubjectBuilders(options.subjectPrefix ?? 'metad.v1');
     this.requester = new NatsRequester(connection, this.clock, this.newInboxToken(), options);
-    this.backoff = options.backoff ?? backoffDefault;
-    this.kinds = [...BUILT_IN_DECLARATIONS, lockKindDeclaration, ...(options.kinds ?? [])];
+    this.backoff = copyData(options.backoff ?? backoffDefault);
+    this.kinds = copyData([
+      ...BUILT_IN_DECLARATIONS,
+      lockKindDeclaration,
+      ...(options.kinds ?? []),
+    ]);
     this.points = new PartitionKeyHashResolver(this.kinds);
     this.routes = new PartitionMapCache(this.requester, this.subjects, this.clock);
     this.follower = new ConnectionStatusTracker(connection, this.clock, {
@@ -77,8 +82,10 @@ export class ClientCore {
       },
       refused: (subject) => this.requester.refuse(subject),
     });
-    this.requestSerializer = new RequestSerializer(options.strict === true, (warning, key) =>
-      this.warnOnce(warning, key),
+    this.requestSerializer = new RequestSerializer(
+      options.strict === true,
+      (warning, key) => this.warnOnce(warning, key),
+      (command) => this.points.kindOfCommand(command),
     );
     this.caller = this.newCaller(options);
   }

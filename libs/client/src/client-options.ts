@@ -26,7 +26,9 @@ export interface ClientOptions<
   readonly kinds?: readonly Kind[];
   /**
    * If true, a call fails with INVALID_ARGUMENT if a property of its `expect`, query parameters or
-   * filter is undefined. By default, the client omits the property and reports a warning.
+   * filter is undefined. By default, the client omits the property and reports a warning. The same
+   * holds for a method in `data`, and for `ttlMs: Infinity` and undefined array items, which are
+   * sent as null.
    */
   readonly strict?: boolean;
   /** Prefix of the cluster's NATS subjects. Default `metad.v1`. */
@@ -70,7 +72,7 @@ export interface ClientOptions<
   readonly onRetry?: (report: RetryReport) => void;
   /**
    * Called for the first warning with each code in the replies to commands, and once for each
-   * undefined condition (see `strict`). By default, the client passes the warning to
+   * field that `strict` would reject. By default, the client passes the warning to
    * `process.emitWarning`. Must not throw.
    */
   readonly onWarning?: (warning: CommandWarning) => void;

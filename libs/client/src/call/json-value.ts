@@ -4,13 +4,26 @@ import { invalidFieldError } from '@metad/contract';
 /** The property names and array indexes that lead to a value. */
 export type FieldPath = readonly (string | number)[];
 
+/** A value that JSON cannot represent. */
+export interface UnsupportedValue {
+  readonly path: FieldPath;
+  readonly value: unknown;
+  /** The object or array that contains the value. */
+  readonly parent: unknown;
+  readonly description: string;
+}
+
 /**
  * Throws INVALID_ARGUMENT if `JSON.stringify` would change the meaning of a value in `root`. For
  * example, NaN would become null, which removes a field, and a Map would become an empty object.
  * An object with a `toJSON` method is judged by that method's result. Undefined properties are
- * reported to `onUndefined`.
+ * reported to `onUndefined`. A value for which `tolerate` returns true causes no error.
  */
-export function checkJsonValues(root: unknown, onUndefined?: (path: FieldPath) => void): void {
+export function checkJsonValues(
+  root: unknown,
+  onUndefined?: (path: FieldPath) => void,
+  tolerate?: (unsupported: UnsupportedValue) => boolean,
+): void {
   const path: (string | number)[] = [];
   const ancestors: unknown[] = [];
   const reject = (what: string): never => {
@@ -20,11 +33,14 @@ export function checkJsonValues(root: unknown, onUndefined?: (path: FieldPath) =
     if (typeof given === 'string') return;
     const value = hasToJson(given) ? given.toJSON(String(path.at(-1) ?? '')) : given;
     if (value === null && types.isDate(given)) reject('an invalid Date');
-    if (value === undefined) {
-      return typeof path.at(-1) === 'number' ? reject('undefined') : onUndefined?.(path);
+    if (value === undefined && typeof path.at(-1) !== 'number') return onUndefined?.(path);
+    const description = value === undefined ? 'undefined' : describeUnsupported(value);
+    if (
+      description !== null &&
+      !tolerate?.({ path, value, parent: ancestors.at(-1), description })
+    ) {
+      reject(description);
     }
-    const unsupported = describeUnsupported(value);
-    if (unsupported !== null) reject(unsupported);
     if (typeof value !== 'object' || value === null) return;
     if (ancestors.includes(given)) reject('a circular reference');
     ancestors.push(given);

@@ -4,11 +4,12 @@ import { MemoryMetad } from '../testing/memory-metad.js';
 const key = { tenantId: 'acme', resourceId: 'db' };
 const data = { ...key, node: 'a' };
 const step = { command: 'AssignResource', data, expect: { exists: true, node: undefined } };
+const note = { kind: 'note', about: 'A note', key: ['name'], fields: { body: { type: 'json' } } };
 let memory, strict, lenient, warnings;
 
 beforeEach(async () => {
   warnings = [];
-  memory = new MemoryMetad({ strict: true });
+  memory = new MemoryMetad({ strict: true, kinds: [note] });
   strict = await memory.client('prod');
   const onWarning = (warning) => warnings.push(warning);
   lenient = await memory.client({ namespace: 'prod', strict: false, onWarning });
@@ -79,6 +80,59 @@ describe('an undefined condition', () => {
   });
 });
 
+describe('a value whose conversion keeps the meaning of the call', () => {
+  class Note {
+    name = 'n';
+    body = 1;
+    print = () => this.name;
+  }
+
+  it.each<[string, object, unknown]>([
+    ['data.print is a function', new Note(), 1],
+    ['data.print is a function', { ...new Note() }, 1],
+    ['data.body.print is a function', { name: 'n', body: new Note() }, { name: 'n', body: 1 }],
+    ['data.body.1 is undefined', { name: 'n', body: [1, undefined, undefined] }, [1, null, null]],
+  ])('is rejected if strict, and otherwise reported once: %s', async (text, given, body) => {
+    for (const call of [
+      (client) => client.command('PutNote', given),
+      (client) => client.update('note', 'n', () => given),
+      (client) => client.batch([{ command: 'PatchNote', data: given }]),
+    ]) {
+      await lenient.command('PutNote', { name: 'n', body: 0 });
+      await expect(call(strict)).rejects.toMatchObject(invalid(text));
+      await call(lenient);
+      expect((await lenient.query('GetNote', { name: 'n' })).item.data).toEqual({
+        name: 'n',
+        body,
+      });
+    }
+    const warning = { code: 'NON_JSON_VALUE', message: expect.stringContaining(text) };
+    expect(warnings).toEqual([warning, warning]);
+  });
+
+  it('is ttlMs: Infinity, which removes the time limit', async () => {
+    const claim = (client, ttlMs) =>
+      client.command('ClaimOwnership', { ...key, owner: 'o', ttlMs });
+    await claim(lenient, 5_000);
+    await expect(claim(strict, Infinity)).rejects.toMatchObject(invalid('ttlMs is Infinity'));
+    await expect(claim(lenient, NaN)).rejects.toMatchObject(invalid('ttlMs is NaN'));
+    await claim(lenient, Infinity);
+    await memory.advance(60_000);
+    expect((await lenient.query('GetResource', key)).item.owner).toBe('o');
+    expect(warnings).toMatchObject([{ code: 'NON_JSON_VALUE' }]);
+  });
+
+  it('is not an undefined filter value or step', async () => {
+    const type = ['a', undefined];
+    for (const call of [
+      () => lenient.query('ListResources', { type }),
+      () => lenient.batch([{ command: 'AssignResource', data }, undefined]),
+    ]) {
+      await expect(call()).rejects.toMatchObject(invalid('.1 is undefined'));
+    }
+  });
+});
+
 describe('a value', () => {
   const circular = {};
   Object.assign(circular, { circular });
@@ -96,7 +150,9 @@ describe('a value', () => {
     [' is an instance of Promise', Promise.resolve()],
     [' is an instance of Error', Object.assign(new Error('a'), { code: 1 })],
     [' is an instance of Uint8Array', new Uint8Array(1)],
-    ['.1 is undefined', ['a', undefined]],
+    [' is Infinity', Infinity],
+    ['.ttlMs is Infinity', { ttlMs: Infinity }],
+    ['.0 is a function', [() => 1]],
     ['.circular is a circular reference', circular],
   ])('is always rejected if type%s', async (reason, type) => {
     for (const call of [

@@ -3,10 +3,10 @@ import { isObject } from '@metad/foundation';
 import { createMergePatch, queryNames } from '@metad/kinds';
 import { retryBackoffMs } from '../call/backoff.js';
 import { waitOrAbort } from '../call/abort.js';
-import { checkJsonValues } from '../call/json-value.js';
 import { timeoutMsDefault, type ClientCore } from '../client-core.js';
 import type { CommandOptions, QueryOptions, UpdateOptions } from '../client-options.js';
 import type { CommandReply } from '../compat/record-types.js';
+import { copyRecord } from '../copy.js';
 import { findCommand, toKeyFields, type RecordUpdate } from './kind-names.js';
 
 type Data = Readonly<Record<string, unknown>>;
@@ -33,7 +33,7 @@ export async function updateRecord(
 ): Promise<CommandReply> {
   const waitForRetry = createRetryWait(core, options);
   for (;;) {
-    const { command, data, expect } = await planUpdate(client, update, options);
+    const { command, data, expect } = await planUpdate(core, client, update, options);
     try {
       // The write has the full timeout, because a write that is cut short has an unknown outcome.
       return await client.command(command, data, { ...options, expect });
@@ -45,6 +45,7 @@ export async function updateRecord(
 
 /** Reads a record, and returns the command that writes its new data unless the record has changed. */
 export async function planUpdate(
+  core: ClientCore,
   client: RecordAccess,
   { kind, id, change }: RecordUpdate,
   { timeoutMs, signal }: UpdateOptions,
@@ -57,9 +58,13 @@ export async function planUpdate(
     ...(signal && { signal }),
   });
   const record = item as RecordBody;
-  const wanted = await change(structuredClone(record.data), record);
+  const wanted = await change(structuredClone(record.data), copyRecord(record));
   checkNewData(wanted, key);
-  const data = kind.commands[command] === 'put' ? wanted : toMergeData(record.data, wanted);
+  // Serializing drops undefined properties, which must count as removed.
+  const sent = core.requestSerializer.normalizeData(command, wanted);
+  // A `merge` command requires all of the new data, with null for each removal.
+  const data =
+    kind.commands[command] === 'put' ? sent : { ...sent, ...createMergePatch(record.data, sent) };
   return { command, data, expect: { version: record.version } };
 }
 
@@ -82,14 +87,6 @@ export function createRetryWait(core: ClientCore, options: UpdateOptions): () =>
     await waitOrAbort(clock, waitMs, signal);
     return true;
   };
-}
-
-/** Returns all of the new data, as a `merge` command requires, with null for each removal. */
-function toMergeData(stored: Data, wanted: Data): Data {
-  checkJsonValues({ data: wanted });
-  // Serializing drops undefined properties, which must count as removed.
-  const sent = JSON.parse(JSON.stringify(wanted)) as Data;
-  return { ...sent, ...createMergePatch(stored, sent) };
 }
 
 function checkNewData(data: unknown, key: Data): asserts data is Data {

@@ -31,6 +31,10 @@ export class PartitionKeyHashResolver {
       this.byQuery.set(name, kind);
   }
 
+  kindOfCommand(command: string): KindDeclaration | undefined {
+    return this.byCommand.get(command);
+  }
+
   /**
    * Returns the hash of a command's partition key, or null if it cannot be computed. A batch uses
    * the key of its first command that is not a check step. The leader rejects the batch if any

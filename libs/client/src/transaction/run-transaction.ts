@@ -27,9 +27,11 @@ export async function runTransaction(
   options: TransactionOptions,
 ): Promise<CommandReply> {
   checkTransaction(steps, options);
-  if (steps.some(isUpdate)) return sendUpdates(core, client, steps, options);
+  if (steps.some(isUpdate)) return sendUpdates(core, client, [...steps], options);
   const isReadOnly = steps.every((step) => isGet(step) || isCheck(step));
-  return isReadOnly ? sendReadOnly(core, client, steps, options) : send(client, steps, options);
+  return isReadOnly
+    ? sendReadOnly(core, client, [...steps], options)
+    : send(client, [...steps], options);
 }
 
 function checkTransaction(steps: readonly TransactionStep[], options: TransactionOptions): void {
@@ -88,7 +90,9 @@ async function sendUpdates(
   let rejected: { readonly versions: string; readonly error: MetadError } | undefined;
   for (;;) {
     const writes = await Promise.all(
-      steps.map(async (step) => (isUpdate(step) ? planUpdate(client, step.update, options) : null)),
+      steps.map(async (step) =>
+        isUpdate(step) ? planUpdate(core, client, step.update, options) : null,
+      ),
     );
     const versions = writes.map((write) => write?.expect.version).join();
     if (versions === rejected?.versions) throw withOwnConflictHint(rejected.error);
