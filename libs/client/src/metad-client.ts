@@ -63,6 +63,7 @@ import {
   type ShardWorkerOptions,
 } from './coordination/shard-worker.js';
 import { checkCloseTimeout } from './coordination/open-handles.js';
+import { copyData, copyOptions } from './copy.js';
 import type { KindRecords, RecordOfKind } from './kinds/catalog.js';
 import type { BatchEntry } from './kinds/any-kind.js';
 import type { QueryReplyOf, CommandDataOf, QueryItemOf, QueryParamsOf } from './kinds/catalog.js';
@@ -113,8 +114,9 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
 
   /** Creates a client with its own NATS connection, which `close()` closes. */
   static async connect<const K extends KindDeclaration = KindDeclaration>(
-    options: ClientOptions<K> & OpenConnectionOptions,
+    given: ClientOptions<K> & OpenConnectionOptions,
   ): Promise<MetadClient<K>> {
+    const options = copyOptions(given);
     checkCloseTimeout(options.closeTimeoutMs);
     const connection = await openConnection(options);
     const core = await ClientCore.start(connection, options);
@@ -125,8 +127,9 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
   /** Creates a client on an existing NATS connection, which the caller must close. */
   static async over<const K extends KindDeclaration = KindDeclaration>(
     connection: WireConnection,
-    options: ClientOptions<K>,
+    given: ClientOptions<K>,
   ): Promise<MetadClient<K>> {
+    const options = copyOptions(given);
     checkCloseTimeout(options.closeTimeoutMs);
     const core = await ClientCore.start(connection, options);
     return new MetadClient(core, options.namespace, new SessionPositions(), async () => {});
@@ -161,7 +164,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     const handle = new KindHandle(this, declaration, (client, update, options) =>
       updateRecord(this.core, client, update, options),
     );
-    if (isParsedDeclaration(declaration)) this.core.points.add(declaration);
+    if (isParsedDeclaration(declaration)) this.core.points.add(copyData(declaration));
     return handle;
   }
 
@@ -176,6 +179,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     options: CommandOptions = {},
   ): Promise<CommandReply> {
     const call = this.commandCall(name, data, options);
+    const { dryRun } = options;
     let reply: ParsedReplyBody;
     try {
       reply = await this.core.caller.run(call);
@@ -184,7 +188,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     }
     const { position } = reply;
     // A dry run writes nothing, so later read-your-writes queries need not wait for its position.
-    const wrote = options.dryRun !== true && typeof position === 'string' && position !== '';
+    const wrote = dryRun !== true && typeof position === 'string' && position !== '';
     if (wrote) this.session.note(position);
     addRecordGetters(reply['record']);
     const accepted = reply as unknown as CommandReply;
@@ -419,8 +423,8 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     const { timeoutMs = timeoutMsDefault } = this.core.options;
     return new ReconcilerInstance(
       { ...this.coordination(), fetchKind: (name) => this.fetchKind(name, timeoutMs) },
-      kind,
-      options as unknown as ReconcilerOptions,
+      copyData(kind),
+      copyData(options) as unknown as ReconcilerOptions,
       handler,
     );
   }

@@ -118,7 +118,7 @@ export async function* observeLeader(
         await waitOrAbort(core.clock, recheckMs, signal);
         continue;
       }
-      if (last === undefined || leader?.fence !== last?.fence) yield leader;
+      if (last === undefined || leader?.fence !== last?.fence) yield leader && { ...leader };
       last = leader;
       await watch.until(() => watch.changes > seen, signal);
     }

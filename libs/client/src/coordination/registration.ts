@@ -1,6 +1,7 @@
 import { MetadError } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import { waitOrAbort } from '../call/abort.js';
+import { copyOptions } from '../copy.js';
 import {
   checkOptions,
   checks,
@@ -61,7 +62,7 @@ export async function register(
     metadata: optional((value) => (isObject(value) ? null : 'must be an object of strings')),
     onError: checks.onError,
   });
-  const registration = new RenewedRegistration(context, options);
+  const registration = new RenewedRegistration(context, copyOptions(options));
   await registration.registered;
   return { close: () => registration.close() };
 }

@@ -7,6 +7,7 @@ import {
   type ResolvedRoute,
   type ResolvedShard,
 } from '@metad/kinds/resolution';
+import { copyData, copyRecord } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
 import type { CacheStatus, RecordCache } from '../watch/record-cache.js';
 import { checkArgument, checkOptions, checks, id, optional, type Check } from './check-options.js';
@@ -87,7 +88,16 @@ function cacheOptionsFor(
 ): RouterOptions & { readonly filter: { readonly id: string } } {
   checkArgument(method, 'namespace', namespace, isOneNamespace);
   checkOptions(method, options, { onChange: optional(checks.handler), onError: checks.onError });
-  return { ...options, filter: { id: recordId } };
+  const onChange: ((...records: unknown[]) => void) | undefined = options.onChange;
+  return {
+    ...options,
+    // The cache passes its records, which a JavaScript program can read although the type omits them.
+    ...(onChange && {
+      onChange: (...records: (RecordBody | null)[]) =>
+        onChange(...records.map((record) => record && copyRecord(record))),
+    }),
+    filter: { id: recordId },
+  };
 }
 
 function createRouter<R extends RecordBody, Input, Result>(
@@ -101,7 +111,7 @@ function createRouter<R extends RecordBody, Input, Result>(
     close: () => cache.close(),
     resolve(input) {
       const record = cache.get(recordId);
-      if (record !== null) return resolveIn(record, input);
+      if (record !== null) return copyData(resolveIn(record, input));
       if (cache.standing().ready) return null;
       throw new Error(`the router has not loaded ${recordId} yet: await ready() before resolve()`);
     },

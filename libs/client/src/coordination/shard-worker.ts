@@ -1,4 +1,5 @@
 import type { Shard } from '@metad/kinds';
+import { copyData } from '../copy.js';
 import type { Fenced } from '../transaction/transaction-types.js';
 import { checkArgument, checkOptions, checks, id, ttlMsDefault } from './check-options.js';
 import { Contender, type ContenderOptions } from './contender.js';
@@ -105,6 +106,8 @@ class Worker implements ShardWorker {
   private readonly assigner: Contender;
   private readonly refusals: ShardRefusals;
   private readonly assigned = new Map<string, AssignedShard>();
+  /** The application's copy of the shard for each period of ownership. */
+  private readonly shardCopies = new WeakMap<Lease, Shard>();
   /** The contenders that were stopped but have not yet released their locks. */
   private readonly stopping = new Set<Promise<void>>();
   private readonly forget: () => void;
@@ -151,7 +154,9 @@ class Worker implements ShardWorker {
 
   shards(): ShardOwnership[] {
     return [...this.assigned.values()].flatMap(({ shard, contender: { lease } }) =>
-      lease === null ? [] : [{ shard, fence: lease.fence, signal: lease.signal }],
+      lease === null
+        ? []
+        : [{ shard: this.copyShard(shard, lease), fence: lease.fence, signal: lease.signal }],
     );
   }
 
@@ -223,10 +228,8 @@ class Worker implements ShardWorker {
    * Runs the handler. Rejects if the handler is still running `ttlMs` after the renewals ended, so
    * that a handler that hangs cannot keep the worker from serving the shard again.
    */
-  private async serve(
-    shard: Shard,
-    { fence, held, signal, renewalSignal, ttlMs }: Lease,
-  ): Promise<void> {
+  private async serve(shard: Shard, lease: Lease): Promise<void> {
+    const { fence, held, signal, renewalSignal, ttlMs } = lease;
     const { core } = this.context;
     let reject: (error: Error) => void = () => {};
     const overdue = new Promise<never>((_resolve, rejectOverdue) => (reject = rejectOverdue));
@@ -242,7 +245,10 @@ class Worker implements ShardWorker {
     renewalSignal.addEventListener('abort', startTimer);
     const forget = core.onClose(stopTimer);
     try {
-      await Promise.race([this.handler({ shard, fence, held, signal }), overdue]);
+      await Promise.race([
+        this.handler({ shard: this.copyShard(shard, lease), fence, held, signal }),
+        overdue,
+      ]);
     } catch (error) {
       if (!signal.aborted) this.refusals.recordFailure(shard.shardId);
       throw error;
@@ -250,6 +256,12 @@ class Worker implements ShardWorker {
       forget();
       stopTimer();
     }
+  }
+
+  private copyShard(shard: Shard, lease: Lease): Shard {
+    const copy = this.shardCopies.get(lease) ?? copyData(shard);
+    this.shardCopies.set(lease, copy);
+    return copy;
   }
 
   /** Holds the lock that states a refusal, until the returned function is called. */

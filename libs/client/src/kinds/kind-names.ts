@@ -7,6 +7,7 @@ import {
   type CommandVerb,
   type KindDeclaration,
 } from '@metad/kinds';
+import { copyData } from '../copy.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
@@ -35,7 +36,7 @@ export function kindNamesOf(declaration: AnyKindDeclaration): KindNames {
       'must be a declaration, such as one that metactl kind types generates',
     );
   }
-  if (isParsedDeclaration(declaration)) return declaration;
+  if (isParsedDeclaration(declaration)) return copyData(declaration);
   const { kind, plural, key, fields = {} } = declaration;
   const verbs: CommandVerb[] = ['put', 'patch', 'delete'];
   if (given['finalizers'] !== undefined) verbs.push('finalize');
@@ -43,7 +44,7 @@ export function kindNamesOf(declaration: AnyKindDeclaration): KindNames {
   return {
     kind,
     ...(plural !== undefined && { plural }),
-    key: key as KindNames['key'],
+    key: copyData(key) as KindNames['key'],
     numbered: Object.fromEntries(integers.map((name) => [name, { type: 'integer', min: 0 }])),
     commands: Object.fromEntries(verbs.map((verb) => [toPascalCase(`${verb}-${kind}`), verb])),
   };

@@ -2,6 +2,7 @@ import { MetadError, formatIdentity, createNatsSubjectBuilders } from '@metad/co
 import type { Clock } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import type { ClientOptions } from '../client-options.js';
+import { copyData } from '../copy.js';
 import { MetadClient } from '../metad-client.js';
 import type { WireConnection, WireMessage } from '../wire/wire-connection.js';
 import { MemoryClientClock } from './double/memory-client-clock.js';
@@ -57,7 +58,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
 
   constructor(options: MemoryMetadOptions<K> = {}) {
     const { kinds = [], partitions = 8, strictBatches = false, now = new Date() } = options;
-    this.kinds = parseKinds(kinds) as K[];
+    this.kinds = parseKinds(copyData(kinds)) as K[];
     this.strict = options.strict ?? false;
     this.partitions = new MemoryPartitions(this.kinds, partitions, now.getTime());
     this.clocks.push(this.partitions.lockClock);
@@ -85,7 +86,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   get wire(): { connection: WireConnection; clock: Clock; kinds: readonly K[] } {
     const clock = new MemoryClientClock(() => this.partitions.time);
     this.clocks.push(clock);
-    return { connection: this.broker.connect(), clock, kinds: this.kinds };
+    return { connection: this.broker.connect(), clock, kinds: copyData(this.kinds) };
   }
 
   /** Creates a client that is connected to this instance and closed by `close`. */
