@@ -7,7 +7,7 @@ import { dirname } from 'node:path';
  */
 export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'libs/client/': /client|coordination|examples\/|conformance\/contract|releases\/exports/,
-  'libs/contract/': /conformance|releases\/compatibility|openapi/,
+  'libs/contract/': /conformance|releases\/compatibility|openapi|go-router/,
   'libs/eventsourcing/': /test\/property|own-kinds/,
   'libs/foundation/': /conformance\/contract|simulation/,
   'libs/kinds/': /kind|filters|one-line|test\/property/,
@@ -40,7 +40,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'src/telemetry/': /observability|tracing/,
   'src/testing/': /own-kinds/,
   'src/transport/': /broker|permissions|regained|renewed|topology|account-import/,
-  'src/watch/': /watch|event-feed|caches/,
+  'src/watch/': /watch|event-feed|caches|go-router/,
   'test/contract/managed-fields': /managed-fields|conformance\/contract|application-modules/,
   'test/operators/': /operators/,
   'test/system/releases/transaction-upgrade': /upgrade/,

@@ -1,0 +1,5 @@
+module example.com/go-router
+
+go 1.19
+
+require github.com/nats-io/nats.go v1.22.1
