@@ -1,5 +1,6 @@
 import { Injectable } from '@nestjs/common';
 import { parseWithSchema, unknownNameError } from '@metad/contract';
+import { omitZeroValues } from '@metad/contract/requests';
 import { invariant } from '@metad/foundation';
 import { asMetadError } from '../transport/incoming-request.js';
 import { findAdminOperations, type AdminOperation } from './admin-operation.js';
@@ -114,4 +115,8 @@ const perform = async (
   operation: AdminOperation,
   body: unknown,
   caller: AdminCaller,
-): Promise<unknown> => operation.handle(parseWithSchema(operation.schema, body), caller);
+): Promise<unknown> => {
+  const { schema } = operation;
+  const request = caller.via === 'node' ? body : omitZeroValues(schema, body);
+  return operation.handle(parseWithSchema(schema, request), caller);
+};

@@ -1,6 +1,7 @@
 import { Module, type DynamicModule, type Provider, type Type } from '@nestjs/common';
 import { APP_GUARD, APP_INTERCEPTOR, Reflector } from '@nestjs/core';
 import type { ApplicationNestComponents } from '../common/extensions.js';
+import { KnownKinds } from '../consensus/known-kinds.js';
 import { EventBusModule } from '../events/event-bus.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
 import { restrictGuardToCommands, restrictInterceptorToCommands } from './command-enhancers.js';
@@ -27,13 +28,13 @@ export class ApplicationModule {
 function register<Enhancer extends object>(
   globalToken: string,
   enhancer: Enhancer | Type<Enhancer>,
-  adapt: (enhancer: Enhancer, reflector: Reflector) => Enhancer,
+  adapt: (enhancer: Enhancer, reflector: Reflector, kinds: KnownKinds) => Enhancer,
 ): Provider[] {
   const provide = Symbol(globalToken);
   return [
     typeof enhancer === 'function'
       ? { provide, useClass: enhancer }
       : { provide, useValue: enhancer },
-    { provide: globalToken, inject: [provide, Reflector], useFactory: adapt },
+    { provide: globalToken, inject: [provide, Reflector, KnownKinds], useFactory: adapt },
   ];
 }

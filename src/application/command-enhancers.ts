@@ -8,6 +8,7 @@ import type { Reflector } from '@nestjs/core';
 import { ExecutionContextHost } from '@nestjs/core/helpers/execution-context-host.js';
 import { AcceptsCommands } from '../command/accepts-commands.decorator.js';
 import { InFlightCommand } from '../command/in-flight-command.js';
+import type { KnownKinds } from '../consensus/known-kinds.js';
 import { incomingRequestOf } from './incoming-request-of.js';
 
 /**
@@ -35,6 +36,7 @@ const commandContexts = new WeakMap<object, ExecutionContext>();
 function commandContextOf(
   context: ExecutionContext,
   reflector: Reflector,
+  kinds: KnownKinds,
 ): ExecutionContext | null {
   const accepts = reflector.get(AcceptsCommands, context.getHandler());
   const request = incomingRequestOf(context);
@@ -43,7 +45,7 @@ function commandContextOf(
   if (known !== undefined) return known;
 
   const submission = new InFlightCommand(request, accepts === 'leader');
-  submission.read();
+  submission.read(kinds.now.registry);
   const { namespace, command } = submission;
   const about: CommandContext = {
     namespace,
@@ -59,9 +61,13 @@ function commandContextOf(
 }
 
 /** Returns a global guard that consults `guard` for commands and allows everything else. */
-export const restrictGuardToCommands = (guard: CanActivate, reflector: Reflector): CanActivate => ({
+export const restrictGuardToCommands = (
+  guard: CanActivate,
+  reflector: Reflector,
+  kinds: KnownKinds,
+): CanActivate => ({
   canActivate(context: ExecutionContext) {
-    const command = commandContextOf(context, reflector);
+    const command = commandContextOf(context, reflector, kinds);
     return command === null || guard.canActivate(command);
   },
 });
@@ -70,9 +76,10 @@ export const restrictGuardToCommands = (guard: CanActivate, reflector: Reflector
 export const restrictInterceptorToCommands = (
   interceptor: NestInterceptor,
   reflector: Reflector,
+  kinds: KnownKinds,
 ): NestInterceptor => ({
   intercept(context: ExecutionContext, next: CallHandler) {
-    const command = commandContextOf(context, reflector);
+    const command = commandContextOf(context, reflector, kinds);
     return command === null ? next.handle() : interceptor.intercept(command, next);
   },
 });

@@ -26,6 +26,7 @@ import {
   validateCommand,
   validateSetRecordCommand,
   SET_RECORD_COMMAND_NAME,
+  type KindRegistry,
   type ValidatedCommand,
   type PartitionRouting,
 } from '@metad/kinds/rules';
@@ -64,6 +65,10 @@ export class CommandRouter {
     private readonly kinds: KnownKinds,
     private readonly directory: PartitionDirectory,
   ) {}
+
+  get registry(): KindRegistry {
+    return this.kinds.now.registry;
+  }
 
   /**
    * Validates a command and finds its partition. Throws UNKNOWN_COMMAND, INVALID_ARGUMENT,

@@ -1,10 +1,12 @@
 import { requireValidName, type CommandRequest } from '@metad/contract';
 import {
+  omitCommandZeroValues,
   resolveRequestName,
   resolveRequestNamespace,
   parseCommandEnvelope,
   type RequestBody,
 } from '@metad/contract/requests';
+import { hasSteps, type KindRegistry } from '@metad/kinds/rules';
 import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 import type { RoutedCommand } from './command-router.js';
@@ -48,7 +50,7 @@ export class InFlightCommand {
    * Parses and validates the request's namespace, its command name and the fields that all commands
    * share, such as `commandId`. Throws TOO_LARGE or INVALID_ARGUMENT.
    */
-  read(): void {
+  read(registry: KindRegistry): void {
     const { isAtLeader, request } = this;
     if (!isAtLeader) {
       const [namespace = '', command = '', user] = request.names;
@@ -56,7 +58,10 @@ export class InFlightCommand {
       this.command = command;
       if (user !== undefined) requireValidName('user', user);
     }
-    this.body = request.read();
+    const { value } = request.read();
+    const name = isAtLeader ? value['command'] : this.command;
+    const isBatch = typeof name === 'string' && hasSteps(registry, name);
+    this.body = request.replaceBody(omitCommandZeroValues(value, isBatch));
     const { namespace, command } = this.body.value;
     this.namespace = resolveRequestNamespace(isAtLeader ? null : this.namespace, namespace);
     this.command = resolveRequestName('command', isAtLeader ? null : this.command, command);

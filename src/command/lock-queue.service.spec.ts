@@ -63,7 +63,7 @@ const releaseSlots = (submission) => (submission.slots = 0);
 function receive(command, envelope, { namespace = 'prod', isBatched = false, ...state } = {}) {
   const request = new TestRequest([namespace, command], { commandId: randomUUID(), ...envelope });
   const submission = new InFlightCommand(Object.assign(request, { isBatched }), false);
-  submission.read();
+  submission.read(BUILT_IN_KINDS);
   return Object.assign(submission, { slots: 1, attempts: 1 }, state);
 }
 
@@ -267,7 +267,7 @@ describe('claims without wait', () => {
 });
 
 describe('the field wait', () => {
-  it.each([{}, { ms: -1 }, { ms: 2_001 }, { ms: 0.5 }, { ms: 1, ticket: '?' }, null])(
+  it.each([{}, { ms: -1 }, { ms: 2_001 }, { ms: 0.5 }, { ms: 1, ticket: '?' }, 0])(
     'must not be %j',
     (wait) => {
       expect(() => claim('a', { wait })).toThrow(/wait/);

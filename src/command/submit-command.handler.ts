@@ -68,7 +68,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     const trace = this.tracer?.receive(request.header('traceparent'));
     const submission = new InFlightCommand(request, partition !== null, trace);
     try {
-      submission.read();
+      submission.read(this.router.registry);
       const { namespace, envelope, bytes } = submission;
       requireSingleNamespaceForCommand(namespace);
       const needed = Math.ceil(bytes.length / bytesPerSlot);

@@ -137,7 +137,7 @@ describe('an invalid query', () => {
     ['GetTenant', { params: 'acme' }, 'params must be an object'],
     [
       'ListResources',
-      { params: { nod: 'a' }, limit: 0, consistency: 'strong' },
+      { params: { nod: 'a' }, limit: -1, consistency: 'strong' },
       'consistency must be linearizable or session or bounded or any; limit must be at least 1; ' +
         'params.nod is not a known field; did you mean node?',
     ],

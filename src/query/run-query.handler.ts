@@ -1,6 +1,10 @@
 import { QueryBus, QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
 import type { QueryRequest } from '@metad/contract';
-import { resolveRequestName, resolveRequestNamespace } from '@metad/contract/requests';
+import {
+  omitQueryZeroValues,
+  resolveRequestName,
+  resolveRequestNamespace,
+} from '@metad/contract/requests';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { asMetadError } from '../transport/incoming-request.js';
@@ -26,11 +30,14 @@ export class RunQueryHandler implements IQueryHandler<RunQuery> {
     const startedAt = performance.now();
     let label = UNKNOWN;
     try {
-      const { value, body } = request.read();
-      const { namespace: namespaceInBody, query: queryInBody, ...envelope } = value;
       // A request sent to a partition leader's NATS subject carries the namespace and query name in
       // its body, not in the subject.
       const [inAddress = null, queryInAddress = null] = partition === null ? request.names : [];
+      const given = request.read().value;
+      const { value, body } = request.replaceBody(
+        omitQueryZeroValues(given, queryInAddress ?? given['query']),
+      );
+      const { namespace: namespaceInBody, query: queryInBody, ...envelope } = value;
       const namespace = resolveRequestNamespace(inAddress, namespaceInBody);
       const query = resolveRequestName('query', queryInAddress, queryInBody);
       label = query;

@@ -4,6 +4,7 @@ import { invalidFieldError, MetadError } from '@metad/contract';
 import {
   extractClientProxyPacketId,
   readRequestBody,
+  withRequestValue,
   type RequestBody,
 } from '@metad/contract/requests';
 import type { Logger } from '../common/logger.js';
@@ -83,6 +84,12 @@ export abstract class IncomingRequest {
     return this.body;
   }
 
+  /** Replaces the body that is handled, forwarded and logged. Throws TOO_LARGE. */
+  replaceBody(value: RequestBody['value']): RequestBody {
+    this.body = withRequestValue(this.read(), value, this.settings.requestBytesMax);
+    return this.body;
+  }
+
   /**
    * Throws INVALID_ARGUMENT if an object in the body has the same name twice. `JSON.parse` keeps
    * only the last value, so a filter would silently lose a condition. Call `read` first.
@@ -140,11 +147,8 @@ export abstract class IncomingRequest {
 
   private adapt(given: RequestBody): RequestBody {
     const value = this.settings.adapter?.request(this.nameIn(given), given.value) ?? given.value;
-    if (value === given.value) return given;
-    this.wasAdapted = true;
-    // The text is parsed again, so that this node applies exactly the value that it logs.
-    const text = JSON.stringify(value);
-    return { ...given, value: JSON.parse(text) as typeof value, body: Buffer.from(text) };
+    this.wasAdapted = value !== given.value;
+    return withRequestValue(given, value, Infinity);
   }
 
   /** Returns the command or query name, which a request to a partition's leader has in its body. */

@@ -191,7 +191,7 @@ describe('bad lines', () => {
       place('a', { namespace: '_all' }),
       place('a', { command: 'Place.Tenant' }),
       place('a', { meta: 'text' }),
-      place('a', { expect: null }),
+      place('a', { expect: 'text' }),
       place('a'.repeat(2_000_000)),
       { kind: 'missing', data: {} },
       { kind: 'tenant', owner: 'me', data: { tenantId: 'a', cell: 'eu-1' } },

@@ -352,7 +352,7 @@ describe('bad requests', () => {
     [{ params: { node: 7 } }, 'params.node'],
     [{ params: { node: 'a\u0000b' } }, 'params.node'],
     [{ limit: 1_001 }, 'limit'],
-    [{ limit: 0 }, 'limit'],
+    [{ limit: -1 }, 'limit'],
     [{ cursor: 'garbage!' }, 'cursor'],
     [{ cursor: Buffer.from('{"v":1,"q":"x","k":[]}').toString('base64url') }, 'cursor'],
     [{ consistency: 'eventually' }, 'consistency'],

@@ -1,4 +1,5 @@
 import { ALL_NAMESPACES, INVALID_NAME_MESSAGE, NAME_PATTERN } from '@metad/contract';
+import { rejectZeroValue } from '@metad/contract/requests';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { RETENTION_MINIMUMS } from '@metad/state-machine';
 import { z } from 'zod';
@@ -36,7 +37,14 @@ export const trimBody = z.strictObject({
 export type TrimBody = z.infer<typeof trimBody>;
 
 export const eraseBody = z
-  .strictObject({ namespace, kind: kind.optional(), id: id.optional(), now: flag, dryRun: flag })
+  .strictObject({
+    namespace,
+    // Without these two fields, the whole namespace is erased.
+    kind: rejectZeroValue(kind.optional()),
+    id: rejectZeroValue(id.optional()),
+    now: flag,
+    dryRun: flag,
+  })
   .refine((body) => (body.kind === undefined) === (body.id === undefined), {
     path: ['id'],
     error: 'must be given together with kind',

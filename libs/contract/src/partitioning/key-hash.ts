@@ -27,7 +27,7 @@ export function loadKeyHashFunction(): Promise<void> {
 }
 
 function hash(text: string): void {
-  invariant(hasher !== null, 'loadHasher() must be awaited before a key is hashed');
+  invariant(hasher !== null, 'loadKeyHashFunction() must be awaited before a key is hashed');
   word[0] = hasher.h64(text);
 }
 

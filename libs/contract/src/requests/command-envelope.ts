@@ -4,6 +4,7 @@ import { parseWithSchema } from '../schema-errors.js';
 import { LOCK_WAIT_MS_MAX, type CommandRequest } from '../envelope.js';
 import { isObject } from '@metad/foundation';
 import { z } from 'zod';
+import { omitZeroValues } from './zero-values.js';
 
 const plainText = (charsMax: number) =>
   z
@@ -48,8 +49,8 @@ export const commandEnvelopeSchema = z.strictObject({
     .optional(),
   dryRun: z.boolean().optional(),
   brief: z.boolean().describe('If true, the reply omits the events and the record.').optional(),
-  namespace: z.string().optional(),
-  command: z.string().optional(),
+  namespace: z.string().min(1).optional(),
+  command: z.string().min(1).optional(),
 });
 
 /** Schema of the field `wait`, which only `_AcquireLock` has. */
@@ -64,6 +65,25 @@ export const lockWaitSchema = z
   .describe("Waits in the lock's queue. After ALREADY_OWNED, ask again with details.ticket.");
 
 const claimEnvelopeSchema = commandEnvelopeSchema.extend({ wait: lockWaitSchema.optional() });
+
+const stepsEnvelopeSchema = claimEnvelopeSchema.extend({
+  data: z.object({ commands: z.array(commandEnvelopeSchema.pick({ expect: true })) }),
+});
+
+/** Removes the zero values from the envelope of a command, and from those of its steps. */
+export function omitCommandZeroValues(
+  value: Readonly<Record<string, unknown>>,
+  hasSteps: boolean,
+): Readonly<Record<string, unknown>> {
+  if (hasSteps) return omitZeroValues(stepsEnvelopeSchema, value);
+  // Most requests skip the walk: only these three fields can hide a zero in a truthy value.
+  for (const name in value) {
+    if (!value[name] || name === 'meta' || name === 'wait' || name === 'deadline') {
+      return omitZeroValues(claimEnvelopeSchema, value);
+    }
+  }
+  return value;
+}
 
 /**
  * Schema of a request for `SetRecord`, the administrative command that overwrites or removes a

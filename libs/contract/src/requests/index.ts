@@ -3,6 +3,7 @@
 export {
   commandEnvelopeSchema,
   lockWaitSchema,
+  omitCommandZeroValues,
   parseCommandEnvelope,
   forwardedSetRecordSchema,
   setRecordSchema,
@@ -14,11 +15,13 @@ export {
   resolveRequestName,
   resolveRequestNamespace,
 } from './names.js';
-export { parseQueryRequest, queryOptionsSchema } from './query-request.js';
+export { omitQueryZeroValues, parseQueryRequest, queryOptionsSchema } from './query-request.js';
 export type { ValidatedQueryRequest } from './query-request.js';
 export {
   extractClientProxyPacketId,
   readRequestBody,
   requestTooLargeError,
+  withRequestValue,
 } from './request-body.js';
 export type { RequestBody } from './request-body.js';
+export { omitZeroValues, rejectZeroValue } from './zero-values.js';

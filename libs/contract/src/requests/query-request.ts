@@ -4,6 +4,7 @@ import { invalidArgumentError } from '../field-errors.js';
 import { DEFAULT_API_LIMITS } from '../limits.js';
 import type { ReadConsistencyLevel, QueryRequest } from '../envelope.js';
 import { z } from 'zod';
+import { omitZeroValues } from './zero-values.js';
 
 /** A query request whose fields have all been validated. */
 export interface ValidatedQueryRequest {
@@ -39,6 +40,38 @@ export const queryOptionsSchema = z
     error: 'is required when consistency is "bounded"',
     when: () => true,
   });
+
+const text = z.string().min(1).optional();
+const map = z.record(z.string(), z.unknown()).optional();
+
+const envelopeWith = (params: z.ZodRawShape): z.ZodType =>
+  z.object({
+    ...queryOptionsSchema.shape,
+    position: text,
+    cursor: text,
+    namespace: text,
+    query: text,
+    params: z.object(params).optional(),
+  });
+
+const queryEnvelopeSchema = envelopeWith({});
+
+/**
+ * The parameters that may have a zero value, by query. Filters on single fields are not among them,
+ * because a list for `tenantId: ""` must not return the records of all tenants.
+ */
+const ENVELOPE_SCHEMAS = new Map<unknown, z.ZodType>([
+  ['Browse', envelopeWith({ where: map })],
+  ['CountBy', envelopeWith({ where: map })],
+  ['Facets', envelopeWith({ where: map })],
+  ['Catchup', envelopeWith({ after: text, filter: map })],
+  ['GetCommandOutcome', envelopeWith({ key: text })],
+  ['ResolveRoute', envelopeWith({ headers: map })],
+]);
+
+/** Removes the zero values from the request of a query, whose name is not validated yet. */
+export const omitQueryZeroValues = <Value>(value: Value, query: unknown): Value =>
+  omitZeroValues(ENVELOPE_SCHEMAS.get(query) ?? queryEnvelopeSchema, value);
 
 /**
  * Validates a query's options and parameters. Throws INVALID_ARGUMENT with the invalid fields.

@@ -20,7 +20,7 @@ describe('a request body', () => {
     expect(parse('{"commandId":"a","data":{}}').value).toEqual({ commandId: 'a', data: {} });
   });
 
-  it.each(['{', 'null', '[]', '"x"', '12', '{"a":}'])('is rejected when it is %s', (text) => {
+  it.each(['{', 'false', '[]', '"x"', '12', '{"a":}'])('is rejected when it is %s', (text) => {
     expect(refusal(text).code).toBe('INVALID_ARGUMENT');
   });
 

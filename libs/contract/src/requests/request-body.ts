@@ -51,6 +51,23 @@ export function readRequestBody(
   return { value: parseObject(own), body: Buffer.from(own), packetId: packet.id };
 }
 
+/**
+ * Returns a request body with another value and the bytes of that value. Throws TOO_LARGE if they
+ * exceed `bytesMax`, which is possible because a number such as `1e15` is written out in full.
+ */
+export function withRequestValue(
+  given: RequestBody,
+  value: RequestBody['value'],
+  bytesMax: number,
+): RequestBody {
+  if (value === given.value) return given;
+  const text = JSON.stringify(value);
+  const body = Buffer.from(text);
+  if (body.length > bytesMax) throw requestTooLargeError(bytesMax);
+  // The text is parsed again, so that this node applies exactly the value that it logs.
+  return { value: parseObject(text), body, packetId: given.packetId };
+}
+
 /** Creates the TOO_LARGE error, also for a body that is rejected before it has fully arrived. */
 export const requestTooLargeError = (max: number): MetadError =>
   new MetadError('TOO_LARGE', `the request is larger than requestBytesMax, ${max} bytes`, {
@@ -68,7 +85,8 @@ const asBuffer = (data: Uint8Array): Buffer =>
 function parseObject(text: string): Record<string, unknown> {
   let value: unknown;
   try {
-    value = text === '' ? {} : JSON.parse(text);
+    // Go encodes a nil map as `null`.
+    value = text === '' ? {} : (JSON.parse(text) ?? {});
   } catch (error) {
     const reason = (error as SyntaxError).message.slice(0, 120);
     throw invalidFieldError('', `the body is not JSON: ${reason}`);

@@ -208,7 +208,7 @@ export function listsChapter(bench: () => Bench): void {
 
     it.each([
       ['limit', { limit: 1_001 }],
-      ['limit', { limit: 0 }],
+      ['limit', { limit: -1 }],
       ['cursor', { cursor: 'nonsense' }],
       ['maxLagMs', { consistency: 'bounded' }],
       ['consistency', { consistency: 'eventual' }],

@@ -5,6 +5,8 @@ import {
   resolveRequestNamespace,
   parseCommandEnvelope,
   readRequestBody,
+  omitCommandZeroValues,
+  withRequestValue,
 } from '@metad/contract/requests';
 import {
   checkRecordBytesPerCommand,
@@ -15,7 +17,7 @@ import {
   type ApplyResult,
   type RenewalResult,
 } from '@metad/state-machine';
-import { validateCommand } from '@metad/kinds/rules';
+import { hasSteps, validateCommand } from '@metad/kinds/rules';
 import { asPartitionId } from '@metad/foundation';
 import type { MemoryPartitions } from './memory-partitions.js';
 
@@ -29,12 +31,15 @@ export async function decideCommand(
   provedBy: string | null,
   strictBatches: boolean,
 ): Promise<CommandReply> {
-  const { value, body } = readRequestBody(data, DEFAULT_API_LIMITS.requestBytesMax);
+  const { registry } = partitions.now;
+  const { requestBytesMax } = DEFAULT_API_LIMITS;
+  const given = readRequestBody(data, requestBytesMax);
+  const stated = omitCommandZeroValues(given.value, hasSteps(registry, named));
+  const { value, body } = withRequestValue(given, stated, requestBytesMax);
   const namespace = resolveRequestNamespace(sentTo, value['namespace']);
   const command = resolveRequestName('command', named, value['command']);
   const request = parseCommandEnvelope(value, command);
   requireSingleNamespaceForCommand(namespace);
-  const { registry } = partitions.now;
   const checked = validateCommand(registry, namespace, command, request, ({ key, prefix }) =>
     partitions.partitionOf(key, prefix),
   );

@@ -12,6 +12,7 @@ import {
   checkQueryNamespaceScope,
   resolveRequestName,
   resolveRequestNamespace,
+  omitQueryZeroValues,
   parseQueryRequest,
   readRequestBody,
   type ValidatedQueryRequest,
@@ -45,7 +46,7 @@ export class MemoryQueryHandler {
   answer([sentTo = '', named = '']: readonly string[], data: Uint8Array): QueryReply {
     const { partitions: state } = this;
     const { value } = readRequestBody(data, DEFAULT_API_LIMITS.requestBytesMax);
-    const { namespace: inBody, query: queryInBody, ...request } = value;
+    const { namespace: inBody, query: queryInBody, ...request } = omitQueryZeroValues(value, named);
     const namespace = resolveRequestNamespace(sentTo, inBody);
     const name = resolveRequestName('query', named, queryInBody);
     const catalog = queryCatalogOf(state.now);
