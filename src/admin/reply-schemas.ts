@@ -4,6 +4,7 @@ import type { AdminOperations } from '@metad/contract';
 const text = z.string();
 const count = z.int().min(0);
 const time = z.string().meta({ format: 'date-time' });
+const anyObject = z.looseObject({});
 const itemsOf = <Item extends z.ZodType>(item: Item) => z.object({ items: z.array(item) });
 
 const projectionStatus = z
@@ -18,8 +19,16 @@ const projectionStatus = z
       .describe('True if the node cannot open the database until an operator removes `reason`'),
     lagEntries: z.int(),
     lagMs: z.int(),
+    heartbeatAgeMs: z.int().optional().describe('Time since the projection was last active'),
     checkpoints: z.array(
-      z.object({ partition: count, index: count, rows: z.int(), position: text }),
+      z.object({
+        partition: count,
+        index: count,
+        rows: z.int(),
+        position: text,
+        term: count.optional(),
+        digest: text.optional(),
+      }),
     ),
     failure: z
       .object({
@@ -41,6 +50,9 @@ const verificationStatus = z
   .meta({ title: 'Admin_VerificationStatus' });
 
 const verification = z.object({
+  projection: text.optional(),
+  version: count.optional(),
+  partitions: z.array(anyObject).optional(),
   equal: z.boolean(),
   differences: z.array(
     z.object({
@@ -60,15 +72,20 @@ const job = z
     node: text,
     kind: z.enum(['rebuild', 'rollback', 'verify', 'roll-out']),
     projection: text,
+    version: count.nullish().describe('The version of the tables'),
+    options: anyObject.optional(),
     state: z.enum(['running', 'paused', 'ready', 'done', 'failed', 'cancelled']),
     reason: text.optional(),
     done: count,
     total: count,
+    rate: z.number().optional().describe('Log entries per second'),
     remainingMs: z.number().nullable(),
     report: z
       .object({
         verification: verification.nullish(),
         activated: z.boolean().optional(),
+        replaced: count.nullish().describe('The version of the replaced tables'),
+        nodes: z.array(anyObject).optional().describe('The progress of a roll-out on each node'),
         equalsLive: z.boolean().nullish(),
         differingRows: count.nullish().describe('Rows in which the replaced tables differed'),
         lostHistoryRows: count.optional().describe('History rows that the new table lacks'),
@@ -118,7 +135,6 @@ const clusterReplicas = z.object({
 
 const started = z.object({ jobId: text });
 const paused = z.object({ name: text, changed: z.boolean() });
-const anyObject = z.looseObject({});
 
 /**
  * The reply of every administrative operation that is meant for operators, for the OpenAPI document.

@@ -61,6 +61,20 @@ describe('a client for TypeScript', () => {
       }
       type Schemas = components['schemas'];
       export const shard = ({ shards }: Schemas['ShardMapRecordData']) => shards[0]?.node;
+      export const enough: Schemas['GpuPoolExpectation'] = { size: { gte: 2 }, node: null };
+      export const large: Schemas['ListGpuPoolsParams'] = { size: { gt: 4 }, label: { a: 'b' } };
+      export const batch: Schemas['BatchData'] = {
+        commands: [{ command: 'PutGpuPool', data: pool, expect: enough }],
+      };
+      export const browse: Schemas['BrowseParams'] = { kind: 'gpu-pool', where: large };
+      export const apply: Schemas['Admin_KindApplyRequest'] = { written: { kind: 'host' } };
+      type Page = Schemas['GetHistoryReply' | 'BrowseReply' | 'CountByReply'];
+      export const count = ({ items }: Page): number => items.length;
+      export const after = ({ changes }: Schemas['GpuPoolCommandReply']) => changes?.[0]?.after;
+      // @ts-expect-error there is no such comparison
+      export const about: Schemas['GpuPoolExpectation'] = { size: { about: 2 } };
+      // @ts-expect-error the bound of a number is a number
+      export const many: Schemas['ListGpuPoolsParams'] = { size: { gt: 'many' } };
       // @ts-expect-error it has no such state
       export const gone: Schemas['PutGpuPoolData'] = { ...pool, state: 'gone' };
       // @ts-expect-error nor such a field
@@ -77,6 +91,15 @@ describe('a client for TypeScript', () => {
     expect(await compiled.catch(({ stdout }: { stdout: string }) => ({ stdout }))).toMatchObject({
       stdout: '',
     });
+  });
+});
+
+describe('the parameter unions', () => {
+  it('removes the unions from the document if it is false', async () => {
+    const get = async (query: string) => (await fetch(`${node.http}/openapi.json${query}`)).text();
+    expect(await get('')).toContain('"anyOf"');
+    expect(await get('?unions=false')).toMatch(/^(?!.*"anyOf").*"GpuPoolExpectation"/);
+    expect(await get('?unions=no')).toContain('must be true or false');
   });
 });
 

@@ -2,9 +2,10 @@
  * JSON schemas for the API messages, mostly replies, that have no Zod schema from which the OpenAPI
  * document could be generated.
  */
+import { ANY_OBJECT } from './openapi-schema-registry.js';
+
 const TEXT = { type: 'string' };
 const WHOLE = { type: 'integer', format: 'int64' };
-const ANYTHING = { type: 'object' };
 
 const reference = (schema: string) => ({ $ref: `#/components/schemas/${schema}` });
 
@@ -26,7 +27,7 @@ export const TRANSACTION_REPLY_PROPERTIES = {
   reads: {
     type: 'array',
     description: 'The record, or null, of each get step; absent from a duplicate',
-    items: { ...ANYTHING, nullable: true },
+    items: { ...ANY_OBJECT, nullable: true },
   },
 };
 
@@ -51,6 +52,12 @@ export const commandReplySchema = (record: object, properties: object = {}) => (
     },
     events: { type: 'array', items: reference('CommandEvent') },
     record: { ...record, nullable: true },
+    dryRun: { type: 'boolean' },
+    changes: {
+      type: 'array',
+      description: 'Present in a dry run: each record before and after the command',
+      items: reference('DryRun_Change'),
+    },
     ...properties,
   },
 });
@@ -84,7 +91,20 @@ export const SHARED_OPENAPI_SCHEMAS = {
   CommandEvent: {
     type: 'object',
     required: ['type', 'data'],
-    properties: { type: TEXT, data: ANYTHING },
+    properties: { type: TEXT, data: ANY_OBJECT },
+  },
+  // The underscore keeps the name apart from the schemas of an application's kinds.
+  DryRun_Change: {
+    type: 'object',
+    required: ['type', 'kind', 'namespace', 'key', 'before', 'after'],
+    properties: {
+      type: TEXT,
+      kind: TEXT,
+      namespace: TEXT,
+      key: TEXT,
+      before: { ...ANY_OBJECT, nullable: true },
+      after: { ...ANY_OBJECT, nullable: true },
+    },
   },
   BatchData: {
     type: 'object',
@@ -99,8 +119,8 @@ export const SHARED_OPENAPI_SCHEMAS = {
     required: ['command', 'data'],
     properties: {
       command: { ...TEXT, description: 'The name of a command, check, or, in a transaction, get' },
-      data: ANYTHING,
-      expect: ANYTHING,
+      data: ANY_OBJECT,
+      expect: ANY_OBJECT,
     },
   },
   ErrorReply: ERROR_REPLY,
@@ -116,13 +136,13 @@ export const SHARED_OPENAPI_SCHEMAS = {
         description: 'True if the command certainly did not take effect',
       },
       retryable: { type: 'boolean' },
-      details: ANYTHING,
+      details: ANY_OBJECT,
     },
   },
   // No operation refers to these three schemas. Code generated for release 0.1 names them.
-  CommandReply: commandReplySchema(ANYTHING),
+  CommandReply: commandReplySchema(ANY_OBJECT),
   QueryReply: {
-    ...queryReplySchema({ item: ANYTHING, items: { type: 'array', items: ANYTHING } }),
+    ...queryReplySchema({ item: ANY_OBJECT, items: { type: 'array', items: ANY_OBJECT } }),
     required: ['position', 'lagMs'],
   },
   Error: ERROR_REPLY,

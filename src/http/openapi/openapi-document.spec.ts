@@ -9,6 +9,7 @@ import { queryCatalogOf } from '@metad/kinds/queries';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { applyTestKind, GPU_POOL_TEST_KIND } from '../../consensus/kinds/testing/applied.js';
 import { openApiDocument } from './openapi-document.js';
+import { withoutUnions } from './openapi-schema-registry.js';
 
 interface Document {
   readonly paths: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
@@ -18,8 +19,8 @@ interface Document {
 const known = new KnownKinds();
 applyTestKind(known, GPU_POOL_TEST_KIND);
 const document = openApiDocument(known.now, '0') as unknown as Document;
-const schemas = document.components['schemas'] ?? {};
-const text = JSON.stringify(document);
+const text = JSON.stringify(document, withoutUnions);
+const { schemas } = JSON.parse(text).components;
 
 const reference = (name: string) => ({ $ref: `#/components/schemas/${name}` });
 const fieldsOf = (name: string) => schemas[name]?.['properties'];
@@ -32,6 +33,10 @@ describe('the OpenAPI document', () => {
     }
     expect(paths).toContain('/api/v1/queries/{namespace}/GetResource');
     expect(paths).toContain('/api/v1/queries/{namespace}/CountBy');
+  });
+
+  it.each(['GetHistory', 'Browse', 'CountBy'])('describes the result of %s as a list', (name) => {
+    expect(schemas[`${name}Reply`].required).toEqual(['items', 'position', 'lagMs']);
   });
 
   it('describes the reads of a transaction', () => {
@@ -121,6 +126,7 @@ describe('the API documentation page', () => {
     expect(types).toMatchObject({
       'data.state': '"building" or "ready"',
       'data.labels': 'by name: string',
+      'expect.size': 'integer or null or comparison',
       'expect.node': 'string or null',
     });
   });
@@ -162,15 +168,19 @@ describe('the OpenAPI document of a kind with managed fields', () => {
     });
   });
 
-  it('keeps the types of conditions that also take comparisons', () => {
-    expect(all.HostExpectation.properties).toMatchObject({
-      cpu: {
-        type: 'integer',
-        minimum: 0,
-        nullable: true,
-        description: expect.stringContaining('gte'),
+  it('describes the comparisons of a condition', () => {
+    expect(all.HostExpectation.properties.freeCpu.anyOf).toMatchObject([
+      { type: 'integer', nullable: true },
+      { properties: { gte: { type: 'integer' } } },
+    ]);
+  });
+
+  it("gives a condition its field's type in the document without unions", () => {
+    expect(JSON.parse(JSON.stringify(all.HostExpectation.properties, withoutUnions))).toMatchObject(
+      {
+        cpu: { type: 'integer', minimum: 0, nullable: true },
+        deletingAt: { type: 'string', nullable: true },
       },
-      deletingAt: { type: 'string', nullable: true },
-    });
+    );
   });
 });

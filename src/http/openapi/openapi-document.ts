@@ -27,7 +27,11 @@ import {
   createPathItem,
   WATCH_AND_ADMIN_OPENAPI_PATHS,
 } from './operations.js';
-import { joinPreconditionSchemas, OpenApiSchemaRegistry } from './openapi-schema-registry.js';
+import {
+  ANY_OBJECT,
+  keepConditionAlternatives,
+  OpenApiSchemaRegistry,
+} from './openapi-schema-registry.js';
 import {
   commandEnvelopeSchema,
   lockWaitSchema,
@@ -41,7 +45,16 @@ type Schemas = Readonly<Record<string, JsonSchema>>;
 
 /** The OpenAPI tag of operations that apply to more than one kind. */
 const ALL_KINDS = 'all kinds';
-const ANYTHING = { type: 'object' };
+
+/** The property in which each type of query returns its result. */
+const RESULT_PROPERTIES: Readonly<Record<QueryDefinition['mode'], 'item' | 'items'>> = {
+  record: 'item',
+  row: 'item',
+  outcome: 'item',
+  list: 'items',
+  chosen: 'items',
+  events: 'items',
+};
 
 /** Builds the OpenAPI 3.0 document of the HTTP API from the schemas that validate requests. */
 export function openApiDocument(
@@ -110,12 +123,12 @@ class DescribedKinds {
     const queries = queryCatalogOf(kinds);
     for (const name of queries.names()) {
       if (this.paths[queryPath(name)] !== undefined) continue;
-      this.addQuery(queries.find(name) as QueryDefinition, ALL_KINDS, ANYTHING);
+      this.addQuery(queries.find(name) as QueryDefinition, ALL_KINDS, ANY_OBJECT);
     }
   }
 
   private addCommandWithSteps(name: string, replyProperties: object): void {
-    const reply = this.schemas.add(`${name}Reply`, commandReplySchema(ANYTHING, replyProperties));
+    const reply = this.schemas.add(`${name}Reply`, commandReplySchema(ANY_OBJECT, replyProperties));
     this.addCommand(name, ALL_KINDS, SHARED_OPENAPI_SCHEMAS.BatchData, { reply });
   }
 
@@ -126,7 +139,7 @@ class DescribedKinds {
     const record = schemas.add(`${name}Record`, this.recordOf(kind));
     const expect = schemas.add(
       `${name}Expectation`,
-      schemas.of(expectation, joinPreconditionSchemas),
+      schemas.of(expectation, keepConditionAlternatives),
     );
     const reply = schemas.add(`${name}CommandReply`, commandReplySchema({ allOf: [record] }));
     for (const command of commands) {
@@ -141,7 +154,7 @@ class DescribedKinds {
     const { get, list } = queryNames(declaration);
     for (const query of queriesForKind(declaration).queries) {
       const isRecord = query.name === get || query.name === list;
-      this.addQuery(query, tagOf(kind.kind), isRecord ? record : ANYTHING);
+      this.addQuery(query, tagOf(kind.kind), isRecord ? record : ANY_OBJECT);
     }
   }
 
@@ -171,12 +184,10 @@ class DescribedKinds {
   private addQuery(query: QueryDefinition, tag: string, item: JsonSchema): void {
     const { mode, params } = query;
     const name = operationIdOf(query.name);
-    const isList = mode === 'list' || mode === 'events';
+    const isList = RESULT_PROPERTIES[mode] === 'items';
     const found = isList ? { items: { type: 'array', items: item } } : { item };
     const reply = this.schemas.add(`${name}Reply`, queryReplySchema(found));
-    // Query parameters may also be sent as strings, so their schemas are unions with the string
-    // type. Document only the first alternative, which is the parameter's actual type.
-    const schema = this.schemas.of(params, (first) => first);
+    const schema = this.schemas.of(params, keepConditionAlternatives);
     const own = { params: this.schemas.add(`${name}Params`, schema) };
     const required = schema['required'] === undefined ? {} : { required: ['params'] };
     const asked = { ...withProperties(this.query, own), ...required };

@@ -21,6 +21,12 @@ describe('the OpenAPI schema of a command with a custom rule', () => {
     });
   });
 
+  it('states that an object takes further properties', () => {
+    for (const schema of [z.looseObject({ kind: z.string() }), z.record(z.string(), z.unknown())]) {
+      expect(written(schema)).toMatchObject({ additionalProperties: true });
+    }
+  });
+
   it('can be null, or of several types', () => {
     expect(written(z.union([z.string(), z.boolean()]).nullable())).toEqual({
       description: 'string or boolean',

@@ -1,9 +1,13 @@
 import { isDeepStrictEqual } from 'node:util';
-import { COMPARISON_OPERATORS, type JsonSchema } from '@metad/kinds';
+import type { JsonSchema } from '@metad/kinds';
 import { z } from 'zod';
 
-type Join = (one: JsonSchema, other: JsonSchema) => JsonSchema;
+/** Returns the alternatives with which the document describes a union. */
+type Join = (alternatives: readonly JsonSchema[]) => readonly JsonSchema[];
 type Schemas = Readonly<Record<string, JsonSchema>>;
+
+/** An object with any properties. Generators read a bare `type: object` as an empty object. */
+export const ANY_OBJECT = { type: 'object', additionalProperties: true };
 
 export const schemaReference = (schema: string): JsonSchema => ({
   $ref: `#/components/schemas/${schema}`,
@@ -26,11 +30,8 @@ export class OpenApiSchemaRegistry {
     return schemaReference(name);
   }
 
-  /**
-   * Converts a request's Zod schema to an OpenAPI schema. `join` merges the alternatives of a union
-   * into one schema.
-   */
-  of(schema: z.ZodType, join: Join = mergeSchemas): JsonSchema {
+  /** Converts a Zod schema to an OpenAPI schema. */
+  of(schema: z.ZodType, join: Join = mergeAlternatives): JsonSchema {
     const options = { io: 'input', unrepresentable: 'any', target: 'openapi-3.0' } as const;
     const { definitions: _definitions, ...converted } = z.toJSONSchema(schema, options);
     return this.portable(converted, join);
@@ -38,11 +39,14 @@ export class OpenApiSchemaRegistry {
 
   /**
    * Simplifies a JSON schema by removing constructs that OpenAPI code generators handle badly:
-   * - unions;
+   * - unions, unless `join` keeps them;
    * - default values, which cause generators to treat the field as required;
    * - patterns that use Unicode classes or appear together with a `format`.
    */
-  portable({ allOf, anyOf, oneOf, ...schema }: JsonSchema, join: Join = mergeSchemas): JsonSchema {
+  portable(
+    { allOf, anyOf, oneOf, ...schema }: JsonSchema,
+    join: Join = mergeAlternatives,
+  ): JsonSchema {
     if (schema['$ref'] !== undefined) return {}; // A recursive schema becomes "any value".
     // Merge the parts of `allOf` into one schema. If several parts have a `pattern`, only the last
     // pattern is kept.
@@ -53,7 +57,10 @@ export class OpenApiSchemaRegistry {
     if (choices !== undefined) {
       const values = choices.filter(({ type }) => type !== 'null');
       const orNone = values.length < choices.length && { nullable: true };
-      return this.portable({ ...values.reduce(join), ...schema, ...orNone }, join);
+      const [first, ...others] = join(values);
+      const main = this.portable({ ...first, ...schema, ...orNone }, join);
+      if (others.length === 0) return main;
+      return { anyOf: [main, ...others.map((other) => this.portable(other, join))] };
     }
     const words = Object.entries(schema).filter(
       ([word, value]) => !isUnportableKeyword(word, value, schema),
@@ -63,6 +70,9 @@ export class OpenApiSchemaRegistry {
     );
     if (result['type'] === 'integer' && !(Number(result['maximum']) < 2 ** 31)) {
       result['format'] = 'int64';
+    }
+    if (result['type'] === 'object' && Object.keys(result['properties'] ?? {}).length === 0) {
+      result['additionalProperties'] ??= true;
     }
     return title === undefined ? result : this.add(title as string, result);
   }
@@ -74,19 +84,25 @@ export class OpenApiSchemaRegistry {
         fields.map(([name, schema]) => [name, this.portable(schema, join)]),
       );
     }
+    if (word === 'additionalProperties' && isDeepStrictEqual(value, {})) return true;
     const isSchema = word === 'items' || word === 'additionalProperties';
     return isSchema && typeof value === 'object' ? this.portable(value as JsonSchema, join) : value;
   }
 }
 
+const mergeAlternatives: Join = (alternatives) => [alternatives.reduce(mergeSchemas)];
+
 /**
- * Joins the alternatives of a precondition. A field that also takes a comparison keeps the type of
- * its value, because generated clients would otherwise lose that type.
+ * Keeps the alternatives of a precondition or filter, of which the first is the field's own type.
+ * The spelling of a number or boolean as a string is left out, so that compilers check the type.
  */
-export function joinPreconditionSchemas(one: JsonSchema, other: JsonSchema): JsonSchema {
-  if (!isDeepStrictEqual(Object.keys(other['properties'] ?? {}), COMPARISON_OPERATORS))
-    return mergeSchemas(one, other);
-  return { ...one, description: 'The server also accepts a comparison such as {"gte": value}.' };
+export const keepConditionAlternatives: Join = (alternatives) =>
+  alternatives.filter(({ type }, at) => at === 0 || type !== 'string');
+
+/** A replacer for `JSON.stringify` that reduces every union to its first alternative. */
+export function withoutUnions(name: string, value: unknown): unknown {
+  const alternatives = (value as JsonSchema | null)?.['anyOf'];
+  return Array.isArray(alternatives) ? withoutUnions(name, alternatives[0]) : value;
 }
 
 /** Merges two schemas into one that accepts every value that either of them accepts. */
@@ -117,8 +133,6 @@ function mergeSchemas(one: JsonSchema, other: JsonSchema): JsonSchema {
 
 function isUnportableKeyword(word: string, value: unknown, { format }: JsonSchema): boolean {
   if (word === 'pattern') return format !== undefined || String(value).includes('\\p{');
-  // `additionalProperties: {}` is the default in JSON Schema, so it can be omitted.
-  if (word === 'additionalProperties') return isDeepStrictEqual(value, {});
   if (word !== 'minimum' && word !== 'maximum') return word === 'default';
   return Math.abs(value as number) === Number.MAX_SAFE_INTEGER;
 }

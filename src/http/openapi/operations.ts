@@ -1,6 +1,6 @@
 import { ERROR_CODES } from '@metad/contract';
 import type { JsonSchema } from '@metad/kinds';
-import { schemaReference } from './openapi-schema-registry.js';
+import { ANY_OBJECT, schemaReference } from './openapi-schema-registry.js';
 
 const TEXT = { type: 'string' };
 const inPath = (name: string, schema: JsonSchema = TEXT) => ({
@@ -94,9 +94,9 @@ export const WATCH_AND_ADMIN_OPENAPI_PATHS = {
       operationId: 'admin',
       tags: ['administration'],
       parameters: [inPath('node'), inPath('noun'), inPath('verb')],
-      requestBody: { content: { 'application/json': { schema: { type: 'object' } } } },
+      requestBody: { content: { 'application/json': { schema: ANY_OBJECT } } },
       responses: {
-        200: json('The result of the administrative operation', { type: 'object' }),
+        200: json('The result of the administrative operation', ANY_OBJECT),
         ...ERRORS,
       },
     },

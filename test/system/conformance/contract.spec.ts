@@ -10,7 +10,9 @@ import { errorsChapter, lostQuorumChapter } from './checklist/errors.js';
 import { leaderListsChapter } from './checklist/leader-lists.js';
 import { listsChapter } from './checklist/lists.js';
 import { lookUpsChapter } from './checklist/look-ups.js';
+import { openApiChapter } from './checklist/openapi.js';
 import { watchingChapter } from './checklist/watching.js';
+import { zeroValuesChapter } from './checklist/zero-values.js';
 import { managedFieldsChapter } from './ways/managed-fields.js';
 import { waysChapter } from './ways/ways.js';
 
@@ -35,8 +37,10 @@ leaderListsChapter(here);
 watchingChapter(here);
 administrationChapter(here);
 doorsChapter(here);
+zeroValuesChapter(here);
 managedFieldsChapter(here);
 lostQuorumChapter(here);
+openApiChapter(here);
 
 describe('the contract', () => {
   it('has no name that the tests did not exercise', () => {

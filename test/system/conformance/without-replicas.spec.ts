@@ -9,8 +9,9 @@ import { CONSISTENCIES } from './checklist/contract-names.js';
 import { Ledger } from './checklist/ledger.js';
 import { listsChapter } from './checklist/lists.js';
 import { lookUpsChapter } from './checklist/look-ups.js';
+import { openApiChapter } from './checklist/openapi.js';
 import { writeSample } from './checklist/sample.js';
-import { replyOf, Wire, type Answer, type Fields } from './checklist/wire.js';
+import { replyOf, routeOf, Wire, type Answer, type Fields } from './checklist/wire.js';
 
 // Runs four nodes with replication factor 3. The first tests move all replicas off n4, and the
 // conformance chapters then send their requests to that node.
@@ -18,27 +19,25 @@ import { replyOf, Wire, type Answer, type Fields } from './checklist/wire.js';
 const HOLDERS = ['n1', 'n2', 'n3'];
 const PARTITIONS = Array.from({ length: partitions }, (_, at) => at + 1);
 const TENANTS = Array.from({ length: 24 }, (_, at) => `placed-${at}`);
-const ROUTES: Readonly<Record<string, string>> = {
-  cmd: 'commands',
-  query: 'queries',
-  admin: 'admin',
-};
+const ledger = new Ledger();
 
 /** Sends the requests that any node may answer to one node, through its HTTP API. */
 class NodeWire extends Wire {
-  constructor(private readonly address: string) {
-    super(cluster.nats, cluster.broker.prefix, new Ledger());
+  constructor(readonly address: string) {
+    super(cluster.nats, cluster.broker.prefix, ledger);
   }
 
   override async askOnce(subject: string, body: Fields): Promise<Answer> {
-    const [type = '', ...names] = subject.split('.');
-    if (ROUTES[type] === undefined) return super.askOnce(subject, body);
-    const response = await fetch(`${this.address}/api/v1/${ROUTES[type]}/${names.join('/')}`, {
+    const route = routeOf(subject);
+    if (route === null) return super.askOnce(subject, body);
+    const response = await fetch(`${this.address}/api/v1/${route}`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify(body),
     });
-    return this.read((await response.json()) as Fields);
+    const reply = (await response.json()) as Fields;
+    ledger.exchanges.push({ route, request: body, reply });
+    return this.read(reply);
   }
 }
 
@@ -299,3 +298,5 @@ describe('a node that holds nothing, while other nodes are unresponsive', () => 
     }
   });
 });
+
+openApiChapter(() => ({ ledger, http: wires.map(({ address }) => address) }));

@@ -22,7 +22,9 @@ async function overHttp(
     headers: { 'content-type': 'application/json', ...headers },
     body: JSON.stringify(body),
   });
-  const answer = wire.read((await response.json()) as Fields);
+  const reply = (await response.json()) as Fields;
+  wire.ledger.exchanges.push({ route: path, request: body, reply });
+  const answer = wire.read(reply);
   if (response.status === (answer.error?.status ?? 200)) return answer;
   throw new Error(`status ${response.status}, but ${JSON.stringify(answer)}`);
 }

@@ -1,5 +1,9 @@
+import type { Exchange } from '../../../../src/http/openapi/testing/openapi-validator.js';
+
 /** Records which names of the contract were exercised. Only a reply from the service counts. */
 export class Ledger {
+  /** The requests and replies that the OpenAPI document must describe. */
+  readonly exchanges: Exchange[] = [];
   private readonly met = new Set<string>();
 
   note(topic: string, ...names: readonly string[]): void {

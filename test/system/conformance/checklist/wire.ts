@@ -22,6 +22,18 @@ export interface WireError {
 
 const ERROR_FIELDS = ['code', 'definite', 'details', 'message', 'retryable', 'status'];
 
+const ROUTES: Readonly<Record<string, string>> = {
+  cmd: 'commands',
+  query: 'queries',
+  admin: 'admin',
+};
+
+/** Returns the HTTP route that takes the same bodies as a subject, or null if there is none. */
+export function routeOf(subject: string): string | null {
+  const [type = '', ...names] = subject.split('.');
+  return ROUTES[type] === undefined ? null : [ROUTES[type], ...names].join('/');
+}
+
 /**
  * Sends raw NATS requests. Checks every error against the contract's definition of its code, and
  * records the names that each reply exercised in the ledger.
@@ -40,7 +52,9 @@ export class Wire {
     const message = await this.nats.request(`${this.prefix}.${subject}`, payload, options);
     const status = message.headers?.get('Nats-Service-Error-Code') ?? '';
     const text = message.headers?.get('Nats-Service-Error') ?? '';
-    const answer = this.read(message.json<Fields>());
+    const [route, reply] = [routeOf(subject), message.json<Fields>()];
+    if (route !== null) this.ledger.exchanges.push({ route, request: body, reply });
+    const answer = this.read(reply);
     const { error } = answer;
     const said = error === null ? ['', ''] : [String(error.status), error.code];
     if (status !== said[0] || text.split(':', 1)[0] !== said[1]) {

@@ -16,9 +16,9 @@ export function managedFieldsChapter(bench: () => Bench): void {
     });
 
     describeManagedFields('over NATS', () => natsWay(bench().cluster.broker, '@nats-io'));
-    describeManagedFields('over HTTP', () => httpWay(bench().http[1]));
+    describeManagedFields('over HTTP', () => httpWay(bench().http[1], bench().ledger));
     describeTransactions('over NATS', () => natsWay(bench().cluster.broker, '@nats-io'));
-    describeTransactions('over HTTP', () => httpWay(bench().http[1]));
+    describeTransactions('over HTTP', () => httpWay(bench().http[1], bench().ledger));
 
     it("the client sends a transaction directly to its home's leader", async () => {
       const { url: servers, prefix: subjectPrefix } = bench().cluster.broker;

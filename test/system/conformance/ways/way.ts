@@ -5,6 +5,7 @@ import { connect as connectNew } from '@nats-io/transport-node';
 import { connect as connectOld } from 'nats';
 import { firstValueFrom } from 'rxjs';
 import { patienceMs } from '../../../fixtures/eventually.js';
+import type { Ledger } from '../checklist/ledger.js';
 
 export type Body = Readonly<Record<string, unknown>>;
 
@@ -120,17 +121,19 @@ export function proxyWay({ url, prefix }: Place): Way {
   };
 }
 
-export function httpWay(url: string): Way {
+export function httpWay(url: string, ledger?: Ledger): Way {
   return {
     name: 'HTTP',
     call: async (kind, namespace, name, body) => {
-      const folder = kind === 'command' ? 'commands' : 'queries';
-      const response = await fetch(`${url}/api/v1/${folder}/${namespace}/${name}`, {
+      const route = `${kind === 'command' ? 'commands' : 'queries'}/${namespace}/${name}`;
+      const response = await fetch(`${url}/api/v1/${route}`, {
         method: 'POST',
         headers: { 'content-type': 'application/json' },
         body: JSON.stringify(body),
       });
-      const answer = answerOf((await response.json()) as Body);
+      const reply = (await response.json()) as Body;
+      ledger?.exchanges.push({ route, request: body, reply });
+      const answer = answerOf(reply);
       const expected = 'error' in answer ? answer.error['status'] : 200;
       if (response.status !== expected) {
         throw new Error(`status is ${response.status}, body says ${String(expected)}`);

@@ -135,7 +135,7 @@ export function waysChapter(bench: () => Bench): void {
 
   describe('every transport to the service', () => {
     beforeAll(async () => {
-      const { cluster, http } = bench();
+      const { cluster, http, ledger } = bench();
       const { broker } = cluster;
       ways = [
         await clientWay(broker, 'leader'),
@@ -143,7 +143,7 @@ export function waysChapter(bench: () => Bench): void {
         await natsWay(broker, '@nats-io'),
         await natsWay(broker, 'nats 2'),
         proxyWay(broker),
-        httpWay(http[1] ?? ''),
+        httpWay(http[1] ?? '', ledger),
         await memoryWay(),
       ];
       let tags = 0;

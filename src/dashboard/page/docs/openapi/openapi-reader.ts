@@ -2,6 +2,8 @@
 export interface OpenApiSchema {
   readonly $ref?: string;
   readonly allOf?: readonly OpenApiSchema[];
+  /** The forms of a condition. The first is the field's own type. */
+  readonly anyOf?: readonly OpenApiSchema[];
   readonly type?: string;
   readonly format?: string;
   readonly description?: string;
@@ -118,10 +120,13 @@ export class OpenApiReader {
   private found(schema: OpenApiSchema): OpenApiSchema {
     const [name] = /\w+$/.exec(schema.$ref ?? '') ?? [];
     if (name !== undefined) return this.description.components.schemas[name] ?? {};
-    return schema.allOf ? { ...schema, ...this.found(schema.allOf[0] ?? {}) } : schema;
+    const [first] = schema.allOf ?? schema.anyOf ?? [];
+    return first ? { ...schema, ...this.found(first) } : schema;
   }
 
   private typeOf(schema: OpenApiSchema): string {
+    if (schema.anyOf) return schema.anyOf.map((one) => this.typeOf(one)).join(' or ');
+    if (schema.properties?.['gte'] && schema.properties['ne']) return 'comparison';
     const { type = 'anything', items, additionalProperties: values } = this.found(schema);
     if (schema.enum) return schema.enum.map((value) => JSON.stringify(value)).join(' or ');
     if (items) return `list of ${this.typeOf(items)}`;
