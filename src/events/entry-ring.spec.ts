@@ -24,6 +24,28 @@ function ringWith(marks: ReaderPositions) {
 }
 
 describe('entries in memory', () => {
+  it('cover the last 8 s for watches that resume, except under heavy load', () => {
+    let now = 0;
+    const ring = new EntryRing(
+      undefined,
+      () => false,
+      () => now,
+    );
+    const countKeptAt = (perSecond: number): number => {
+      for (let left = perSecond * 20; left > 0; left -= 1) {
+        now += 1_000 / perSecond;
+        ring.push({ partition: one, index: ring.head(one) + 1 } as never, 500);
+      }
+      return ring.head(one) - ring.lowestCursor(one);
+    };
+    for (const perSecond of [100, 1_000, 2_000]) {
+      const kept = countKeptAt(perSecond);
+      expect(kept).toBeGreaterThanOrEqual(perSecond * 8);
+      expect(kept).toBeLessThanOrEqual(perSecond * 8 + 512);
+      expect(countKeptAt(3_000)).toBe(512);
+    }
+  });
+
   it('are kept while a reader still needs them, and evicted otherwise', () => {
     let now = 0;
     const marks = new ReaderPositions(() => now);

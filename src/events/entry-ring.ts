@@ -1,5 +1,6 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { invariant, asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
+import { RecentEntryCounter } from './recent-entry-counter.js';
 
 export interface EntryRingLimits {
   /** Maximum number of buffered entries, across all partitions of the node. */
@@ -10,12 +11,15 @@ export interface EntryRingLimits {
    * usually starts slightly behind the newest entry.
    */
   readonly entriesMin: number;
+  /** The entries of the last few seconds also stay buffered, unless there are more than this. */
+  readonly recentEntriesMax?: number;
 }
 
 const defaultEntryRingLimits: EntryRingLimits = {
   entriesMax: 65_536,
   bytesMax: 16 * 1024 * 1024,
   entriesMin: 512,
+  recentEntriesMax: 16_384,
 };
 
 /**
@@ -51,6 +55,7 @@ export class EntryRing {
    */
   private readonly owners: (Tail | undefined)[];
   private readonly sizes: Int32Array;
+  private readonly recentEntryCounter: RecentEntryCounter;
   private oldest = 0;
   private count = 0;
   private bytes = 0;
@@ -58,7 +63,9 @@ export class EntryRing {
   constructor(
     private readonly limits: EntryRingLimits = defaultEntryRingLimits,
     private readonly isNeeded: IsEntryNeeded = () => true,
+    monotonic: () => number = () => 0,
   ) {
+    this.recentEntryCounter = new RecentEntryCounter(limits.recentEntriesMax ?? 0, monotonic);
     this.owners = new Array<Tail | undefined>(limits.entriesMax);
     this.sizes = new Int32Array(limits.entriesMax);
   }
@@ -91,6 +98,7 @@ export class EntryRing {
     this.sizes[slot] = bytes;
     this.count += 1;
     this.bytes += bytes;
+    this.recentEntryCounter.countEntry();
     this.evictConsumed(evictionsPerPushMax);
   }
 
@@ -180,6 +188,7 @@ export class EntryRing {
    */
   private isOldestUnwanted(): boolean {
     if (this.count <= this.limits.entriesMin) return false;
+    if (this.count <= this.recentEntryCounter.entriesToKeep) return false;
     const tail = this.owners[this.oldest];
     if (tail === undefined || tail.skipped === tail.entries.length) return true;
     return !this.isNeeded(tail.partition, cursorBefore(tail) + 1);

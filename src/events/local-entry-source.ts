@@ -53,8 +53,10 @@ export class LocalEntrySource implements AppliedLogEntrySource {
     @Optional() limits?: EntryRingLimits,
   ) {
     this.positions = new ReaderPositions(() => ports.monotonic());
-    this.ring = new EntryRing(limits, (partition, index) =>
-      this.positions.isNeeded(partition, index),
+    this.ring = new EntryRing(
+      limits,
+      (partition, index) => this.positions.isNeeded(partition, index),
+      () => ports.monotonic(),
     );
     this.replayer = new Replayer(
       ports,

@@ -1,0 +1,40 @@
+/**
+ * A watch that leaves a failed node resumes from a position that is up to this old: 5 s since its
+ * last progress message, and the time to detect the failure and to reach another node.
+ */
+const recentMs = 8_000;
+/** The clock is read only once for this many entries. */
+const entriesPerSample = 256;
+
+/**
+ * Determines how many of the newest entries stay in memory for watches that resume on this node.
+ * Without these entries, the watches of a failed node would queue for one log replay each.
+ *
+ * Entries that are kept for seconds reach the garbage collector's old generation, which costs
+ * throughput. If there are more than `recentEntriesMax` recent entries, none is therefore kept.
+ */
+export class RecentEntryCounter {
+  entriesToKeep = 0;
+  /** The times at which the recent samples were completed, oldest first. */
+  private readonly sampledAt: number[] = [];
+  private unsampled = 0;
+
+  constructor(
+    private readonly recentEntriesMax: number,
+    private readonly monotonic: () => number,
+  ) {}
+
+  countEntry(): void {
+    this.unsampled = (this.unsampled + 1) % entriesPerSample;
+    if (this.unsampled > 0) return;
+    const { sampledAt } = this;
+    const now = this.monotonic();
+    sampledAt.push(now);
+    while (now - (sampledAt[0] ?? now) > recentMs) sampledAt.shift();
+    const recent = sampledAt.length * entriesPerSample;
+    if (recent > this.recentEntriesMax) {
+      sampledAt.shift();
+      this.entriesToKeep = 0;
+    } else this.entriesToKeep = recent + entriesPerSample;
+  }
+}
