@@ -56,7 +56,10 @@ class ScriptedNode {
       return null;
     }
     if (this.refuse !== null) return this.refuse.toBody();
-    if (body['ping'] === true) return { node: 'n2' };
+    if (body['ping'] === true) {
+      if (this.heartbeats === 'sent') return { node: 'n2' };
+      return invalidFieldError('ping', 'is not a known field').toBody();
+    }
     if (this.heartbeats === 'rejected' && 'heartbeat' in body) {
       return invalidFieldError('heartbeat', 'is not a known field').toBody();
     }
@@ -394,6 +397,31 @@ describe('a watch with heartbeats', () => {
     node.silent = false;
     await pass(5_500);
     expect(node.opened).toMatchObject([{ node: 'n2' }]);
+  });
+
+  it('keeps avoiding a silent node when it reopens for another reason', async () => {
+    await open();
+    await pass(1_350);
+    node.say({ event: 'reset', reason: 'SLOW_CONSUMER', available: null });
+    await pass(100);
+    expect(node.opened.map((request) => request['node'])).toEqual([undefined, 'n2', 'n2']);
+  });
+
+  it('asks for them again once the nodes have been upgraded', async () => {
+    node.heartbeats = 'rejected';
+    client.watch();
+    const reportProgress = async () => {
+      for (let count = 0; count < 10 && node.opened.length < 2; count += 1) {
+        await pass(4_000);
+        node.say({ event: 'progress', position: 'm1.aa.1.20' });
+        await pass(100);
+      }
+    };
+    await reportProgress();
+    expect(node.opened).toHaveLength(1);
+    node.heartbeats = 'sent';
+    await reportProgress();
+    expect(node.opened[1]).toMatchObject({ from: 'm1.aa.1.20', heartbeat: true, node: 'n2' });
   });
 
   it('opens without them on a node of an earlier release', async () => {

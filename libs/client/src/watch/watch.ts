@@ -26,6 +26,8 @@ const bufferMax = 8_192;
  */
 const silenceMs = 15_000;
 const checkMs = 1_000;
+/** Interval at which a watch without heartbeats looks for a node that sends them. */
+const upgradeCheckMs = 30_000;
 
 type Wire = { readonly event: string } & Readonly<Record<string, unknown>>;
 /** The fields of the request to open a watch that nodes before 0.5 reject. */
@@ -80,6 +82,12 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private session: { readonly id: string; readonly inbox: WatchInbox } | null = null;
   /** Null while the watch is not open, or if its node sends no heartbeats. */
   private heartbeatMonitor: HeartbeatMonitor | null = null;
+  /**
+   * True once a node has been silent. The broker may keep passing requests to that node, so every
+   * later request names a node that has answered a ping.
+   */
+  private choosesNode = false;
+  private upgradeCheckedAt = 0;
   /** Number of snapshots that were begun since the last complete one. */
   private snapshotAttempts = 0;
   private readonly filter: RecordFilter;
@@ -218,6 +226,10 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private async openUntilDone(node: string | undefined): Promise<void> {
     let liveness: LivenessFields = { heartbeat: true, node };
     for (let attempt = 1; !this.ended; attempt += 1) {
+      if (this.choosesNode && liveness.heartbeat && liveness.node === undefined) {
+        liveness = { heartbeat: true, node: (await this.ports.ping?.())?.node };
+        if (this.ended) return;
+      }
       try {
         await this.openOnce(liveness);
         return;
@@ -234,9 +246,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
         if (this.from !== 'snapshot' && this.isLost(error.code)) this.restart(error.code);
         else if (error.code !== 'POSITION_COMPACTED' && !mayRetry(error)) throw error;
         await this.ports.backoff(attempt);
-        // After a timeout, the broker might pass the next request to the same frozen node.
-        const running = error.code === 'DEADLINE_EXCEEDED' ? await this.ports.ping?.() : null;
-        liveness = { heartbeat: true, node: running?.node };
+        if (error.code === 'DEADLINE_EXCEEDED') this.choosesNode = true;
+        liveness = { heartbeat: true };
       }
     }
   }
@@ -265,12 +276,14 @@ export class Watch implements AsyncIterable<WatchMessage> {
     if (this.session?.id !== id) return;
     this.opening = false;
     this.heardAt = this.ports.clock.monotonic();
+    this.upgradeCheckedAt = this.heardAt;
     this.declaration = reply['declaration'] as KindDeclaration | undefined;
     const { heartbeatMs } = reply;
     if (typeof heartbeatMs === 'number') {
-      this.heartbeatMonitor = new HeartbeatMonitor(this.ports, heartbeatMs, (node) =>
-        this.reopen(node),
-      );
+      this.heartbeatMonitor = new HeartbeatMonitor(this.ports, heartbeatMs, (node) => {
+        this.choosesNode = true;
+        this.reopen(node);
+      });
     }
     this.setInSnapshot(from === 'snapshot');
     if (typeof reply['position'] === 'string') this.cursor.reach(reply['position']);
@@ -320,6 +333,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
         break;
       case 'progress':
         this.onProgress(wire, reply);
+        if (this.heartbeatMonitor === null) void this.moveToUpgradedNode(now);
         break;
       case 'reset':
         this.onReset(String(wire['reason']), wire['horizon'] !== undefined);
@@ -349,6 +363,19 @@ export class Watch implements AsyncIterable<WatchMessage> {
     if (hidden && this.buffer.length === 0 && this.taken === null) {
       if (reply !== '') this.ports.answer(reply);
     } else this.push(message, reply, hidden);
+  }
+
+  /**
+   * During an upgrade, the request that omits `heartbeat` for an old node can reach a new one. That
+   * node will not restart again, so the watch would stay without heartbeats. Only new nodes answer a
+   * ping with their name.
+   */
+  private async moveToUpgradedNode(now: number): Promise<void> {
+    if (now - this.upgradeCheckedAt < upgradeCheckMs) return;
+    this.upgradeCheckedAt = now;
+    const { session } = this;
+    const node = (await this.ports.ping?.())?.node;
+    if (node !== undefined && this.session === session) this.reopen(node);
   }
 
   /** Handles the end of a stream. No node serves a position that is behind a retention horizon. */
