@@ -31,8 +31,8 @@ describe('entries in memory', () => {
       () => false,
       () => now,
     );
-    const countKeptAt = (perSecond: number): number => {
-      for (let left = perSecond * 20; left > 0; left -= 1) {
+    const countKeptAt = (perSecond: number, seconds = 20): number => {
+      for (let left = perSecond * seconds; left > 0; left -= 1) {
         now += 1_000 / perSecond;
         ring.push({ partition: one, index: ring.head(one) + 1 } as never, 500);
       }
@@ -42,8 +42,10 @@ describe('entries in memory', () => {
       const kept = countKeptAt(perSecond);
       expect(kept).toBeGreaterThanOrEqual(perSecond * 8);
       expect(kept).toBeLessThanOrEqual(perSecond * 8 + 512);
-      expect(countKeptAt(3_000)).toBe(512);
+      expect(countKeptAt(5_000)).toBe(512);
     }
+    expect(countKeptAt(1_000, 3)).toBeGreaterThan(2_500);
+    expect(countKeptAt(3_000)).toBe(16_384);
   });
 
   it('are kept while a reader still needs them, and evicted otherwise', () => {

@@ -11,7 +11,7 @@ export interface EntryRingLimits {
    * usually starts slightly behind the newest entry.
    */
   readonly entriesMin: number;
-  /** The entries of the last few seconds also stay buffered, unless there are more than this. */
+  /** Maximum number of entries that stay buffered only because they are a few seconds old. */
   readonly recentEntriesMax?: number;
 }
 

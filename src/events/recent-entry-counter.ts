@@ -5,13 +5,14 @@
 const recentMs = 8_000;
 /** The clock is read only once for this many entries. */
 const entriesPerSample = 256;
+const heavySamplesPerSecond = 4_096 / entriesPerSample;
 
 /**
  * Determines how many of the newest entries stay in memory for watches that resume on this node.
  * Without these entries, the watches of a failed node would queue for one log replay each.
  *
  * Entries that are kept for seconds reach the garbage collector's old generation, which costs
- * throughput. If there are more than `recentEntriesMax` recent entries, none is therefore kept.
+ * throughput. None is therefore kept under a heavy load that exceeds `recentEntriesMax` anyway.
  */
 export class RecentEntryCounter {
   entriesToKeep = 0;
@@ -32,9 +33,11 @@ export class RecentEntryCounter {
     sampledAt.push(now);
     while (now - (sampledAt[0] ?? now) > recentMs) sampledAt.shift();
     const recent = sampledAt.length * entriesPerSample;
-    if (recent > this.recentEntriesMax) {
-      sampledAt.shift();
-      this.entriesToKeep = 0;
-    } else this.entriesToKeep = recent + entriesPerSample;
+    this.entriesToKeep = Math.min(recent + entriesPerSample, this.recentEntriesMax);
+    if (recent <= this.recentEntriesMax) return;
+    sampledAt.shift();
+    // Only the last second counts, so that a burst such as the node's start has no lasting effect.
+    const isHeavy = now - (sampledAt.at(-1 - heavySamplesPerSecond) ?? -Infinity) < 1_000;
+    if (isHeavy) this.entriesToKeep = 0;
   }
 }
