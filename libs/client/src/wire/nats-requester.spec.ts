@@ -77,6 +77,21 @@ describe('requests in flight', () => {
     expect(outcome).toBe('timeout');
   });
 
+  it('cause earlier and more probes for a while after a probe was lost', async () => {
+    const { clock, requester, answer, published } = connected();
+    const countProbesDuring = async (ms: number) => {
+      const request = published.length;
+      void requester.gather('p.1.cmd', '{}', attemptMs);
+      await clock.advance(ms);
+      answer(request, {});
+      return published.length - request - 1;
+    };
+    expect(await countProbesDuring(650)).toBe(1 + 4);
+    expect(await countProbesDuring(200)).toBe(4);
+    await clock.advance(3_000);
+    expect(await countProbesDuring(350)).toBe(1);
+  });
+
   it('time out if a new leader subscribed after they were sent', async () => {
     const { clock, requester, answer } = connected();
     const ended: string[] = [];

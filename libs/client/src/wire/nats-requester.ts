@@ -70,6 +70,13 @@ const probeAfterMs = 300;
  * that took longer to arrive than the probe.
  */
 const transitAllowanceMs = 100;
+/**
+ * A frozen former leader stays in its queue group, and receives half of the requests and probes. For
+ * `forMs` after a probe has gone unanswered, the client therefore probes sooner and sends several
+ * copies, of which one is likely to reach the new leader.
+ */
+const eagerProbing = { forMs: 2_000, afterMs: 150, copies: 4 };
+const normalProbing = { afterMs: probeAfterMs, copies: 1 };
 const PROBE_PAYLOAD = '[]';
 const pendingMaxDefault = 16_384;
 
@@ -94,6 +101,8 @@ export class NatsRequester {
   private gone = { subject: '', at: 0 };
   /** The time of the last liveness probe, by leader subject. */
   private readonly probedAt = new Map<string, number>();
+  /** The time at which a probe last went unanswered, by leader subject. */
+  private readonly probeLostAt = new Map<string, number>();
   readonly pendingMax: number;
   private readonly headers: { readonly headers?: NatsMessageHeaders };
   private sequence = 0;
@@ -339,15 +348,23 @@ export class NatsRequester {
    * long it has been subscribed.
    */
   private probe(subject: string, now: number): void {
-    if (now - (this.probedAt.get(subject) ?? -probeAfterMs) < probeAfterMs) return;
+    const { afterMs, copies } = this.probingOf(subject, now);
+    if (now - (this.probedAt.get(subject) ?? -afterMs) < afterMs) return;
     this.probedAt.set(subject, now);
-    this.publish(subject, PROBE_PAYLOAD, {
-      subject,
-      at: now,
-      requests: [],
-      queue: null,
-      isToLeader: false,
-    });
+    for (let copy = 0; copy < copies; copy += 1) {
+      this.publish(subject, PROBE_PAYLOAD, {
+        subject,
+        at: now,
+        requests: [],
+        queue: null,
+        isToLeader: false,
+      });
+    }
+  }
+
+  private probingOf(subject: string, now: number): typeof normalProbing {
+    const lostAt = this.probeLostAt.get(subject) ?? -Infinity;
+    return now - lostAt < eagerProbing.forMs ? eagerProbing : normalProbing;
   }
 
   private clearQueue(subject: string, reason: UnsentReason): void {
@@ -398,8 +415,10 @@ export class NatsRequester {
         if (request.dueAt <= now) this.end(request, TIMEOUT);
         if (request.resolve !== null) open += 1;
       }
+      if (sent.requests.length === 0 && isOld) this.probeLostAt.set(sent.subject, now);
       if (open === 0) this.forget(token, sent);
-      else if (isOld && sent.isToLeader) doubtful.add(sent.subject);
+      else if (sent.isToLeader && now - sent.at >= this.probingOf(sent.subject, now).afterMs)
+        doubtful.add(sent.subject);
     }
     for (const subject of doubtful) this.probe(subject, now);
     for (const sent of this.sent.values()) this.scheduleSweep(sweepDelayMsFor(sent));
