@@ -82,7 +82,7 @@ func (c *Client) Command(ctx context.Context, name string, data, expect Fields) 
 	command := struct {
 		ID     string `json:"commandId"`
 		Data   Fields `json:"data"`
-		Expect Fields `json:"expect,omitempty"`
+		Expect Fields `json:"expect"`
 	}{newUUIDv7(), data, expect}
 
 	mayHaveRun := false

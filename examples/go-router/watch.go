@@ -21,7 +21,7 @@ type message struct {
 	Event, ID, Reason  string
 	Record             *Resource
 	Position, Previous position
-	Left, More         bool
+	Left, More, Behind bool
 	Ordinal            int
 	Messages           *int
 }
@@ -122,7 +122,7 @@ func (w *watcher) consume(ctx context.Context, sub *nats.Subscription, silenceMa
 		case "progress":
 			if w.reached != nil && len(held) == 0 {
 				w.reached.advance(m.Position)
-				live = true
+				live = !m.Behind
 			}
 		case "reset":
 			return &Error{Code: m.Reason, Message: "the node reset the watch", Retryable: true}

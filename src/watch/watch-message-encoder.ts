@@ -105,10 +105,11 @@ export class WatchMessageEncoder {
 
   /**
    * Encodes a watch's progress message. `messages` is the number of messages sent earlier on the
-   * watch, which lets the client detect lost messages.
+   * watch, which lets the client detect lost messages. `behind` says that the node has applied
+   * entries that the watch has yet to read.
    */
-  progress(position: string, messages: number): Uint8Array {
-    return encode({ event: 'progress', position, messages });
+  progress(position: string, messages: number, behind: boolean): Uint8Array {
+    return encode({ event: 'progress', position, messages, ...(behind && { behind }) });
   }
 
   /**

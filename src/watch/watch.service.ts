@@ -161,6 +161,8 @@ export class WatchService implements OnModuleInit {
     const watcher = this.inboxDelivery.open(namespace, request, (sink) =>
       this.sessions.open(filter, from, sink),
     );
+    // A consumer that has left a failed node learns from `progress` that it is current again.
+    if (heartbeat && typeof from !== 'string') watcher.progressAt = -Infinity;
     // Return the start position, so that a client can resume without a gap even if it loses its
     // connection to this node before the first message. A watch that starts with a snapshot has no
     // position yet, and reports one after the snapshot.

@@ -112,6 +112,17 @@ describe('a filter', () => {
     expect(consumer.all('change', 'previous')).toEqual(['m1.aa.1.0', 'm1.aa.1.1', 'm1.aa.1.4']);
   });
 
+  it('marks the progress of a watch that is still catching up', async () => {
+    log.append(1, assign('a'));
+    const consumer = node.watch('m1.aa.1.0', { id: 'a' });
+    for (const now of [4_000, 8_000]) {
+      node.now = now;
+      node.sessions.sweep();
+      await node.settle();
+    }
+    expect(consumer.all('progress', 'behind')).toEqual([true, undefined]);
+  });
+
   it('spans namespaces when the watch does', async () => {
     const consumer = node.watch('now', {}, '_all');
     log.append(1, { namespace: 'test', key: 'x', value: on('n1') });

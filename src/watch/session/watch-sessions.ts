@@ -129,7 +129,7 @@ export class WatchSessions {
         const isLevel = watcher.isLiveEverywhere && watcher.filter.partitionKeys === null;
         const position = isLevel ? (shared ??= hub.positionOf(watcher)) : hub.positionOf(watcher);
         watcher.progressAt = now;
-        watcher.send(messages.progress(position, watcher.messages), true);
+        watcher.send(messages.progress(position, watcher.messages, watcher.behind.size > 0), true);
       }
     }
   }

@@ -329,7 +329,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
         this.setInSnapshot(false);
         this.blockedSince = null;
         this.cursor.reach(String(wire['position']));
-        this.push({ event: 'snapshot-end', position: String(wire['position']) }, reply);
+        this.push(wire as unknown as WatchMessage, reply);
         break;
       case 'progress':
         this.onProgress(wire, reply);

@@ -77,7 +77,11 @@ export function watchingChapter(bench: () => Bench): void {
           position: expect.stringMatching(positionText),
         },
       ]);
-      expect(end).toEqual({ event: 'snapshot-end', position: expect.stringMatching(joinedText) });
+      expect(end).toEqual({
+        event: 'snapshot-end',
+        position: expect.stringMatching(joinedText),
+        messages: 1,
+      });
       await assign('w-snap', 'r2', 'n3');
       expect(await watcher.first('change')).toMatchObject({ before: { data: { node: 'n2' } } });
       bench().ledger.note('watch', 'filter node');
