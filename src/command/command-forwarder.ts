@@ -1,7 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { isDefiniteRejection, readReply, NatsRequester, type RequestOutcome } from '@metad/client';
-import { MetadError, type NatsSubjectBuilders } from '@metad/contract';
-import { AUTHENTICATED_COMMAND_FEATURE_LEVEL } from '@metad/state-machine';
+import { LEVEL_OF, MetadError, type NatsSubjectBuilders } from '@metad/contract';
 import type { Clock, PartitionId } from '@metad/foundation';
 import { CLOCK, NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
@@ -49,8 +48,7 @@ export class CommandForwarder {
     // nodes support this. A leader that runs an older release does not subscribe to the NATS
     // subject that carries the name.
     const passesCaller =
-      provedBy !== null &&
-      this.directory.cluster().featureLevel >= AUTHENTICATED_COMMAND_FEATURE_LEVEL;
+      provedBy !== null && this.directory.cluster().featureLevel >= LEVEL_OF.authenticatedSenders;
     const toLeader = passesCaller ? provedCommand(partition, provedBy) : leaderCommand(partition);
     const subject = kind === 'command' ? toLeader : leaderQuery(partition);
     const mayBeParked = names['command'] === '_AcquireLock';

@@ -1,27 +1,19 @@
 import { Injectable } from '@nestjs/common';
-import { invalidFieldError, MetadError, type CommandRequest } from '@metad/contract';
+import { LEVEL_OF, invalidFieldError, MetadError, type CommandRequest } from '@metad/contract';
 import type { SetRecordRequest } from '@metad/contract/requests';
-import {
-  claimRouting,
-  LOCK_QUEUE_FEATURE_LEVEL,
-  SET_RECORD_COMMAND_FEATURE_LEVEL,
-  type DrivenCommand,
-  type PrepareEntryPayload,
-} from '@metad/state-machine';
+import { claimRouting, type DrivenCommand, type PrepareEntryPayload } from '@metad/state-machine';
 import { asPartitionId, type PartitionId } from '@metad/foundation';
-import { isLockKind, LOCK_FEATURE_LEVEL, MANAGED_FIELDS_FEATURE_LEVEL } from '@metad/kinds';
+import { isLockKind } from '@metad/kinds';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { partitionMovedError } from '../consensus/proposal-outcome.js';
 import {
-  CHECK_STEP_FEATURE_LEVEL,
   CHECK_STEP_NAME,
   checkValuesAtLevel,
   expectsComparison,
   expectsOwnershipTtl,
   hasSteps,
   isTransaction,
-  TRANSACTION_FEATURE_LEVEL,
   usesLevel4Rules,
   validateCommand,
   validateSetRecordCommand,
@@ -29,12 +21,6 @@ import {
   type ValidatedCommand,
   type PartitionRouting,
 } from '@metad/kinds/rules';
-
-/**
- * First feature level at which a precondition may name the time to live of an ownership. Nodes that
- * support only lower levels would decide such a command differently.
- */
-const EXPECTED_OWNERSHIP_TTL_FEATURE_LEVEL = 3;
 
 /** A validated command, together with the partition that owns its key. */
 export interface RoutedCommand {
@@ -71,12 +57,11 @@ export class CommandRouter {
    */
   route(namespace: string, command: string, request: CommandRequest): RoutedCommand {
     const { registry } = this.kinds.now;
-    if (isTransaction(registry, command))
-      this.requireLevel(TRANSACTION_FEATURE_LEVEL, 'a transaction');
+    if (isTransaction(registry, command)) this.requireLevel(LEVEL_OF.transactions, 'a transaction');
     const checked = validateCommand(registry, namespace, command, request, this.partitionOf);
     if (checked.steps.some(({ registered }) => isLockKind(registered.kind.kind))) {
-      this.requireLevel(LOCK_FEATURE_LEVEL, 'a lock');
-      if (request.wait !== undefined) this.requireLevel(LOCK_QUEUE_FEATURE_LEVEL, 'the field wait');
+      this.requireLevel(LEVEL_OF.locks, 'a lock');
+      if (request.wait !== undefined) this.requireLevel(LEVEL_OF.lockQueues, 'the field wait');
     }
     this.checkKindLevel(checked);
     checkValuesAtLevel(command, request, checked, this.directory.cluster().featureLevel);
@@ -89,7 +74,7 @@ export class CommandRouter {
    * UNKNOWN_KIND, or RULE_VIOLATED if the cluster's feature level is too low.
    */
   routeSetting({ namespace, ...request }: SetRecordRequest): RoutedCommand {
-    this.requireLevel(SET_RECORD_COMMAND_FEATURE_LEVEL, 'setting a record');
+    this.requireLevel(LEVEL_OF.setRecord, 'setting a record');
     const { registry } = this.kinds.now;
     const checked = validateSetRecordCommand(registry, namespace, request, this.partitionOf);
     this.checkKindLevel(checked);
@@ -155,10 +140,10 @@ export class CommandRouter {
 
   /** A compiled-in kind exists at every feature level, even if its options need a higher one. */
   private checkKindLevel({ steps }: ValidatedCommand): void {
-    if (this.directory.cluster().featureLevel >= MANAGED_FIELDS_FEATURE_LEVEL) return;
+    if (this.directory.cluster().featureLevel >= LEVEL_OF.managedFields) return;
     const step = steps.find(({ registered }) => usesLevel4Rules(registered.kind.declaration));
     if (step === undefined) return;
-    this.requireLevel(MANAGED_FIELDS_FEATURE_LEVEL, `the kind ${step.registered.kind.kind}`);
+    this.requireLevel(LEVEL_OF.managedFields, `the kind ${step.registered.kind.kind}`);
   }
 
   private checkPreconditionLevel(
@@ -169,21 +154,21 @@ export class CommandRouter {
     const isBatch = hasSteps(this.kinds.now.registry, command);
     if (!isBatch && request.expect === undefined) return;
     if (steps.some(({ registered }) => registered.definition.name === CHECK_STEP_NAME)) {
-      this.requireLevel(CHECK_STEP_FEATURE_LEVEL, 'a check step');
+      this.requireLevel(LEVEL_OF.checkSteps, 'a check step');
     }
     const commands = isBatch ? (request.data['commands'] as CommandRequest[]) : [request];
     const namesTtl = steps.some(
       ({ registered }, at) =>
         'ttlMs' in (commands[at]?.expect ?? {}) && expectsOwnershipTtl(registered.kind.declaration),
     );
-    if (namesTtl) this.requireLevel(EXPECTED_OWNERSHIP_TTL_FEATURE_LEVEL, 'expect.ttlMs');
-    if (this.directory.cluster().featureLevel >= MANAGED_FIELDS_FEATURE_LEVEL) return;
+    if (namesTtl) this.requireLevel(LEVEL_OF.expectedOwnershipTtl, 'expect.ttlMs');
+    if (this.directory.cluster().featureLevel >= LEVEL_OF.managedFields) return;
     const compares = steps.some(({ registered: { kind } }, at) =>
       Object.entries(commands[at]?.expect ?? {}).some(([path, wanted]) =>
         expectsComparison(kind.declaration, path, wanted),
       ),
     );
-    if (compares) this.requireLevel(MANAGED_FIELDS_FEATURE_LEVEL, 'a comparison in expect');
+    if (compares) this.requireLevel(LEVEL_OF.managedFields, 'a comparison in expect');
   }
 
   private requireLevel(level: number, feature: string): void {

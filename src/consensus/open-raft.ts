@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
 import { freemem } from 'node:os';
-import { createNatsSubjectBuilders } from '@metad/contract';
+import { LEVEL_OF, createNatsSubjectBuilders } from '@metad/contract';
 import {
   asNodeName,
   seededRandom,
@@ -10,7 +10,6 @@ import {
 } from '@metad/foundation';
 import { CpuUsageMeter } from '../limits/cpu-usage-meter.js';
 import { processMemoryLimit } from '../limits/memory/process-memory-meter.js';
-import { SPLIT_FRAMES_FEATURE_LEVEL } from '../transport/nats/broker-limits.js';
 import { createNodeInboxPrefix } from '../transport/nats/reply-subject-policy.js';
 import { UnknownLevel } from '@metad/state-machine';
 import {
@@ -119,8 +118,7 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
     secrets: configuration.nodeSecrets,
     onFault: (fault) => logger.warn(fault),
     inbox: createNodeInboxPrefix(),
-    peersJoinFragments: () =>
-      (machines.system.state()?.featureLevel ?? 1) >= SPLIT_FRAMES_FEATURE_LEVEL,
+    peersJoinFragments: () => (machines.system.state()?.featureLevel ?? 1) >= LEVEL_OF.splitFrames,
   });
   const node = createRaftNode({
     self,

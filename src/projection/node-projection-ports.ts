@@ -1,6 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { EventBus } from '@nestjs/cqrs';
-import type { NatsSubjectBuilders } from '@metad/contract';
+import { LEVEL_OF, type NatsSubjectBuilders } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import {
   asLogIndex,
@@ -9,11 +9,7 @@ import {
   type LogIndex,
   type PartitionId,
 } from '@metad/foundation';
-import {
-  NO_ERASURES,
-  REMEMBERED_ERASURES_FEATURE_LEVEL,
-  type RememberedErasures,
-} from '@metad/state-machine';
+import { NO_ERASURES, type RememberedErasures } from '@metad/state-machine';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { z } from 'zod';
 import type { Logger } from '../common/logger.js';
@@ -39,8 +35,6 @@ import { NodeReplicaPlacement } from './node-replica-placement.js';
 import type { ProjectionEngineDependencies } from './projection-ports.js';
 
 const readIndexMs = 2_000;
-/** Below this level, release 0.3 may resume a rebuild, and would not create the absent indexes. */
-const DEFERRED_INDEXES_FEATURE_LEVEL = 4;
 /**
  * The name under which the projections ask the Raft log not to compact entries that they still
  * need.
@@ -99,7 +93,7 @@ export class NodeProjectionPorts {
       hold: (partition, index) => consensus.node.holdLog(partition, LOG_HOLDER, asLogIndex(index)),
       trimPoint: (partition) => this.trimPoint(partition),
       erasures: (partition) => this.readErasures(partition),
-      mayDeferIndexes: () => directory.cluster().featureLevel >= DEFERRED_INDEXES_FEATURE_LEVEL,
+      mayDeferIndexes: () => directory.cluster().featureLevel >= LEVEL_OF.deferredIndexes,
       peers: {
         names: () => directory.members(),
         ask: (peer, noun, verb, body) => this.peerAdmin.ask(peer, noun, verb, body),
@@ -112,8 +106,7 @@ export class NodeProjectionPorts {
   }
 
   private async readErasures(partition: PartitionId): Promise<RememberedErasures> {
-    if (this.directory.cluster().featureLevel < REMEMBERED_ERASURES_FEATURE_LEVEL)
-      return NO_ERASURES;
+    if (this.directory.cluster().featureLevel < LEVEL_OF.rememberedErasures) return NO_ERASURES;
     return this.replicaLocator.runOnReplica(
       partition,
       ['retention', 'erasures', { partition }],

@@ -1,6 +1,6 @@
 import { Module } from '@nestjs/common';
 import { DiscoveryModule } from '@nestjs/core';
-import { LOCK_FEATURE_LEVEL } from '@metad/kinds';
+import { LEVEL_OF } from '@metad/contract';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import { ProjectionRegistry } from '@metad/projection';
 import { NODE_CONFIGURATION_TOKEN, COMPILED_RECORD_KINDS_TOKEN } from '../common/tokens.js';
@@ -48,7 +48,7 @@ function createProjectionService(
   const service = new ProjectionService(() => kinds.now(), dependencies, settings);
   known.onChange(() => service.follow());
   directory.onChange(({ featureLevel }) => {
-    if (hasLocks || featureLevel < LOCK_FEATURE_LEVEL) return;
+    if (hasLocks || featureLevel < LEVEL_OF.locks) return;
     hasLocks = true;
     service.follow();
   });

@@ -92,3 +92,4 @@ export type {
   EraseReply,
   RetentionCheckReply,
 } from './admin/retention-replies.js';
+export { LEVEL_OF } from './feature-levels.js';

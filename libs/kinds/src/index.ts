@@ -27,7 +27,7 @@ export {
   SHARD_COLUMNS,
   ROUTING_TABLE_ROUTE_COLUMNS,
 };
-export { isLockKind, LOCK_FEATURE_LEVEL, lockKindDeclaration } from './lock.js';
+export { isLockKind, lockKindDeclaration } from './lock.js';
 export type { AcquireLockCommandData, ReleaseLockCommandData } from './lock.js';
 export {
   fieldDefaultValue,
@@ -54,7 +54,6 @@ export {
   desiredStateOf,
   GENERATION_FIELDS,
   isBeingDeleted,
-  MANAGED_FIELDS_FEATURE_LEVEL,
   managedFieldNames,
   withoutManagedFields,
 } from './managed-fields.js';

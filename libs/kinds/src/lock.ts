@@ -1,8 +1,5 @@
 import { defineKind } from './declaration.js';
 
-/** First feature level at which a cluster accepts the commands of the `_lock` kind. */
-export const LOCK_FEATURE_LEVEL = 3;
-
 /**
  * Declares the kind behind locks, elections and shard claims. A record exists only while its lock
  * is held.

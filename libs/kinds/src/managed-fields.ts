@@ -1,9 +1,6 @@
 /** Managed fields are ordinary fields in a record's `data` whose values metad writes. */
 import type { KindDeclaration } from './declaration.js';
 
-/** First feature level with managed fields, patterns on key fields and comparisons in `expect`. */
-export const MANAGED_FIELDS_FEATURE_LEVEL = 4;
-
 /** The fields that the option `reconciled` adds to a kind. */
 export const GENERATION_FIELDS = {
   generation: { type: 'integer', managed: true },

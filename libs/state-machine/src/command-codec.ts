@@ -1,14 +1,10 @@
+import { LEVEL_OF } from '@metad/contract';
 import { invariant } from '@metad/foundation';
 import type { LogTime } from '@metad/foundation';
-import { TRANSACTION_FEATURE_LEVEL, type DynamicKindsDiff } from '@metad/kinds/rules';
-import { CARRIED_ENTRY_FEATURE_LEVEL, type CarriedEntry } from './carried/carried-entry.js';
+import { type DynamicKindsDiff } from '@metad/kinds/rules';
+import { type CarriedEntry } from './carried/carried-entry.js';
 import type { InheritedAge, LeaderClockReading } from './log-clock.js';
-import {
-  FEATURE_LEVELS,
-  assertFeatureLevelSupported,
-  AUTHENTICATED_COMMAND_FEATURE_LEVEL,
-  UnreadableEntry,
-} from './feature-level.js';
+import { FEATURE_LEVELS, assertFeatureLevelSupported, UnreadableEntry } from './feature-level.js';
 import type { StateMachineSettings } from './machine-settings.js';
 import type { EraseEntryPayload } from './retention/erasure.js';
 import type { RetainEntryPayload } from './retention/partition-retention.js';
@@ -179,8 +175,7 @@ export interface LogEntryHeaderFields extends LeaderClockReading {
 
 export function encodeCommandLogEntry(entry: CommandEntry): Uint8Array {
   const { namespace, command, body } = entry;
-  const provedBy =
-    entry.level < AUTHENTICATED_COMMAND_FEATURE_LEVEL ? null : (entry.provedBy ?? null);
+  const provedBy = entry.level < LEVEL_OF.authenticatedSenders ? null : (entry.provedBy ?? null);
   const proofBytes = provedBy === null ? 0 : 2 + Buffer.byteLength(provedBy);
   const names = HEADER_BYTES + proofBytes;
   const start = names + 2 + namespace.length + command.length;
@@ -210,7 +205,7 @@ export function encodeJsonLogEntry<Type extends keyof Payloads>(
   const text = JSON.stringify(payload);
   const bytes = allocateEntry(HEADER_BYTES + Buffer.byteLength(text));
   // A leader can receive a part of a transaction before it learns that the level was raised.
-  const levelMin = TRANSACTION_TYPES.includes(type) ? TRANSACTION_FEATURE_LEVEL : 0;
+  const levelMin = TRANSACTION_TYPES.includes(type) ? LEVEL_OF.transactions : 0;
   writeHeader(bytes, type, { ...stamp, level: Math.max(stamp.level, levelMin) });
   bytes.write(text, HEADER_BYTES);
   return bytes;
@@ -218,7 +213,7 @@ export function encodeJsonLogEntry<Type extends keyof Payloads>(
 
 /** Encodes the result of a log entry of release 0.1. */
 export function encodeCarriedEntry({ time, ...payload }: CarriedEntry): Uint8Array {
-  const stamp = { time: time as LogTime, monotonic: time, level: CARRIED_ENTRY_FEATURE_LEVEL };
+  const stamp = { time: time as LogTime, monotonic: time, level: LEVEL_OF.carriedEntries };
   return encodeJsonLogEntry('carried', stamp, payload);
 }
 

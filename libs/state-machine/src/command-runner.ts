@@ -1,3 +1,4 @@
+import { LEVEL_OF } from '@metad/contract';
 import { invariant } from '@metad/foundation';
 import {
   LEASE_PROLONGED_EVENT_TYPE,
@@ -11,11 +12,10 @@ import {
   type StoredRecord,
   type JsonRecordData,
 } from '@metad/eventsourcing';
-import { isLockKind, keyFieldsOf, LOCK_FEATURE_LEVEL, type KindDeclaration } from '@metad/kinds';
+import { isLockKind, keyFieldsOf, type KindDeclaration } from '@metad/kinds';
 import {
   BATCH_COMMAND_NAME,
   changesOnlyManagedFields,
-  CHECK_STEP_FEATURE_LEVEL,
   CHECK_STEP_NAME,
   findCheckStep,
   findGetStep,
@@ -23,9 +23,7 @@ import {
   isReadOnlyStep,
   isTransaction,
   normalizePreconditions,
-  RICH_VALUES_FEATURE_LEVEL,
   SET_RECORD_COMMAND_NAME,
-  TRANSACTION_FEATURE_LEVEL,
   withFieldDefaults,
   type ActiveKinds,
   type KindDefinition,
@@ -35,10 +33,6 @@ import {
 } from '@metad/kinds/rules';
 import { applyUnchecked } from './apply-unchecked.js';
 import { checkCommandPreconditions } from './checks/expectation.js';
-import {
-  MERGED_BATCH_CHANGES_FEATURE_LEVEL,
-  SET_RECORD_COMMAND_FEATURE_LEVEL,
-} from './feature-level.js';
 import { checkDeletionMayBegin } from './managed/lifecycle.js';
 import { ManagedFieldRules, unmanagedBytesOf } from './managed/managed-field-rules.js';
 import { recordAfterEvent, renewedLease, type RecordAddress } from './next-record.js';
@@ -47,9 +41,6 @@ import type { StateMachineSettings } from './machine-settings.js';
 import type { EntryExecution } from './state/entry-execution.js';
 import { parentKeyOf } from './records/parent-key.js';
 import type { RecordStore } from './records/record-store.js';
-
-/** First feature level at which a rejected removal names the kinds of the remaining children. */
-const CHILD_KINDS_FEATURE_LEVEL = 3;
 
 /** A command that is ready to run: its id and deadline have already been checked. */
 interface RunnableCommand {
@@ -82,7 +73,7 @@ export class CommandRunner {
     if (
       command.command === BATCH_COMMAND_NAME ||
       (isTransaction(this.registry, command.command) &&
-        execution.context.level >= TRANSACTION_FEATURE_LEVEL)
+        execution.context.level >= LEVEL_OF.transactions)
     ) {
       return this.runAllSteps(command, execution);
     }
@@ -139,7 +130,7 @@ export class CommandRunner {
     const registered = isSetRecordCommand(command, level)
       ? this.registry.setRecordCommand(data)
       : this.registry.command(command);
-    return level < LOCK_FEATURE_LEVEL && isLockKind(registered?.kind.kind) ? null : registered;
+    return level < LEVEL_OF.locks && isLockKind(registered?.kind.kind) ? null : registered;
   }
 
   private runOne(
@@ -195,7 +186,7 @@ export class CommandRunner {
     execution: EntryExecution,
   ): Rejection | null {
     if (expect === null) return null;
-    const isRich = execution.context.level >= RICH_VALUES_FEATURE_LEVEL;
+    const isRich = execution.context.level >= LEVEL_OF.richValues;
     const wanted = isRich ? normalizePreconditions(kind, expect) : expect;
     return checkCommandPreconditions(
       wanted,
@@ -207,7 +198,7 @@ export class CommandRunner {
 
   /** Returns a record as preconditions and replies see it: with its defaults from level 3 on. */
   private shown(record: StoredRecord | null, { context }: EntryExecution): StoredRecord | null {
-    return record === null || context.level < RICH_VALUES_FEATURE_LEVEL
+    return record === null || context.level < LEVEL_OF.richValues
       ? record
       : withFieldDefaults(record, this.registry);
   }
@@ -265,7 +256,7 @@ export class CommandRunner {
       reads.push(outcome.record);
       readPositions.push(at);
     }
-    if (execution.context.level >= MERGED_BATCH_CHANGES_FEATURE_LEVEL) {
+    if (execution.context.level >= LEVEL_OF.mergedBatchChanges) {
       execution.join(this.isWhole, changePositions);
     }
     return {
@@ -438,7 +429,7 @@ export class CommandRunner {
     { kind, namespace, key }: RecordAddress,
     level: number,
   ): Rejection {
-    if (cause.rule !== 'removed-without-dependents' || level < CHILD_KINDS_FEATURE_LEVEL)
+    if (cause.rule !== 'removed-without-dependents' || level < LEVEL_OF.childKindsInRejections)
       return cause;
     const counts = this.store.childCountsOf(kind.kind, namespace, key);
     if (counts.length === 0) return cause;
@@ -458,13 +449,13 @@ export class CommandRunner {
 }
 
 const isSetRecordCommand = (command: string, level: number): boolean =>
-  command === SET_RECORD_COMMAND_NAME && level >= SET_RECORD_COMMAND_FEATURE_LEVEL;
+  command === SET_RECORD_COMMAND_NAME && level >= LEVEL_OF.setRecord;
 
 const isCheckStep = (command: string, level: number): boolean =>
-  command === CHECK_STEP_NAME && level >= CHECK_STEP_FEATURE_LEVEL;
+  command === CHECK_STEP_NAME && level >= LEVEL_OF.checkSteps;
 
 const isGetStep = (command: string, level: number): boolean =>
-  command === GET_STEP_NAME && level >= TRANSACTION_FEATURE_LEVEL;
+  command === GET_STEP_NAME && level >= LEVEL_OF.transactions;
 
 function unknown({ command, data }: RunnableCommand, { context }: EntryExecution): Rejection {
   const rules = "this cluster's rules know no";

@@ -26,33 +26,6 @@ export const FEATURE_LEVELS: FeatureLevels = [
   'capacity, reconciled kinds, finalizers, patterns on key fields, comparisons in expect, transactions, uniqueInNamespace, queues for locks, changes between text and enum, kinds with up to 4,096 fields, declarations that exceed one log entry, erasures that outlast an older copy of the database, and event delivery that continues after a restore',
 ];
 
-/**
- * First feature level at which the log may contain `SetRecord` commands, which overwrite a record
- * directly.
- */
-export const SET_RECORD_COMMAND_FEATURE_LEVEL = 2;
-
-/**
- * First feature level at which command ids are deduplicated per namespace. From this level on, one
- * namespace cannot collide with another's command ids or fill the whole deduplication table.
- */
-export const PER_NAMESPACE_COMMAND_IDS_FEATURE_LEVEL = 2;
-
-/** First feature level at which a batch merges repeated writes of one record into one change. */
-export const MERGED_BATCH_CHANGES_FEATURE_LEVEL = 2;
-
-/** First feature level at which a log entry may record the authenticated sender of its command. */
-export const AUTHENTICATED_COMMAND_FEATURE_LEVEL = 2;
-
-/**
- * First feature level at which the deduplication table has a lower default memory limit for stored
- * command results.
- */
-export const SMALLER_RESULT_CACHE_FEATURE_LEVEL = 2;
-
-/** First feature level at which partition 0 stores namespace quotas. */
-export const QUOTAS_FEATURE_LEVEL = 2;
-
 /** Creates the error for a request that uses a feature above the cluster's active level. */
 export function featureLevelError(
   feature: string,

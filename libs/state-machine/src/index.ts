@@ -10,7 +10,7 @@
  *   stores them in snapshots. Rewording one makes the replicas of two releases differ.
  */
 export { LockQueues } from './lock-queue/lock-queues.js';
-export { isLockCommand, LOCK_QUEUE_FEATURE_LEVEL } from './lock-queue/lock-request.js';
+export { isLockCommand } from './lock-queue/lock-request.js';
 export { PartitionStateMachine } from './partition-state-machine.js';
 export type { DigestCheckedStateMachine } from './digest-checked-state-machine.js';
 export {
@@ -57,8 +57,6 @@ export { checkRecordBytesPerCommand, maxRecordBytesPerCommand } from './checks/w
 export {
   FEATURE_LEVELS,
   featureLevelError,
-  AUTHENTICATED_COMMAND_FEATURE_LEVEL,
-  SET_RECORD_COMMAND_FEATURE_LEVEL,
   UnknownLevel,
   UnreadableEntry,
 } from './feature-level.js';
@@ -71,7 +69,7 @@ export type {
 export { topNamespaceUsage, sumNamespaceUsage } from './records/namespace-usage.js';
 export type { NodeNamespaceUsage } from './records/namespace-usage.js';
 export type { NamespaceRecordUsage } from './records/kind-namespace-pairs.js';
-export { CONTINUOUS_LEASES_FEATURE_LEVEL, LEASE_GRACE_MS } from './records/lease-schedule.js';
+export { LEASE_GRACE_MS } from './records/lease-schedule.js';
 export {
   findBlockingRecords,
   findConstraintViolations,
@@ -100,7 +98,7 @@ export {
   settledReplicas,
 } from './system/placement.js';
 export type { ClusterBootstrapConfig } from './system/initial-placement.js';
-export { activeMemberNames, PLACEMENT_FEATURE_LEVEL } from './system/placement-rules.js';
+export { activeMemberNames } from './system/placement-rules.js';
 export { areSameNodes, holdsPlacedReplicas } from './system/placement-state.js';
 export type {
   PartitionPlacement,
@@ -114,16 +112,11 @@ export type {
   SystemState,
 } from './system/system-state.js';
 export type { RememberedErasure, RememberedErasures } from './retention/partition-retention.js';
-export {
-  countRecordsInScope,
-  hashErasureScope,
-  NO_ERASURES,
-  REMEMBERED_ERASURES_FEATURE_LEVEL,
-} from './retention/erasure.js';
+export { countRecordsInScope, hashErasureScope, NO_ERASURES } from './retention/erasure.js';
 export type { EraseEntryPayload, RetentionEntryResult } from './retention/erasure.js';
 export { NO_HORIZON } from './retention/partition-retention.js';
 export type { Horizon, RetainEntryPayload } from './retention/partition-retention.js';
-export { RETENTION_FEATURE_LEVEL, RETENTION_MINIMUMS } from './retention/retention-policy.js';
+export { RETENTION_MINIMUMS } from './retention/retention-policy.js';
 export type { RetentionPolicy, RevisedRetentionPolicy } from './retention/retention-policy.js';
 export { retentionPolicyOf } from './system/retention-rules.js';
 export { DEFAULT_STATE_MACHINE_SETTINGS } from './machine-settings.js';

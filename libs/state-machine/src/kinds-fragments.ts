@@ -4,6 +4,7 @@
  * therefore splits the JSON text of the `DynamicKindsDiff` into fragments, which the partition
  * collects in its replicated state and applies with the last one.
  */
+import { LEVEL_OF } from '@metad/contract';
 import { sha256Hex } from '@metad/eventsourcing';
 import type { DynamicKindsDiff } from '@metad/kinds/rules';
 import {
@@ -16,8 +17,6 @@ import {
   type PartialKindsDiff,
   type UserPartitionState,
 } from './state/machine-state.js';
-
-const KINDS_FRAGMENTS_FEATURE_LEVEL = 4;
 
 /** Length of a fragment in UTF-16 code units. Its entry has up to three times as many bytes. */
 const fragmentLengthMax = 128 * 1024;
@@ -32,7 +31,7 @@ export function encodeKindsEntries(
   partial: PartialKindsDiff | null,
 ): Uint8Array[] {
   const json = JSON.stringify(diff);
-  if (json.length <= fragmentLengthMax || stamp.level < KINDS_FRAGMENTS_FEATURE_LEVEL) {
+  if (json.length <= fragmentLengthMax || stamp.level < LEVEL_OF.largeDeclarations) {
     return [encodeJsonLogEntry('kinds', stamp, diff)];
   }
   const { generation } = diff;

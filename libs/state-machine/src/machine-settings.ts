@@ -1,5 +1,4 @@
-import { DEFAULT_API_LIMITS } from '@metad/contract';
-import { SMALLER_RESULT_CACHE_FEATURE_LEVEL } from './feature-level.js';
+import { LEVEL_OF, DEFAULT_API_LIMITS } from '@metad/contract';
 
 /**
  * Limits that affect the outcome of applying a command. They are replicated state and are set by a
@@ -55,8 +54,7 @@ export function raisePartitionFeatureLevel(
   level: number,
 ): void {
   const { settings } = state;
-  const isNew =
-    state.level < SMALLER_RESULT_CACHE_FEATURE_LEVEL && level >= SMALLER_RESULT_CACHE_FEATURE_LEVEL;
+  const isNew = state.level < LEVEL_OF.smallerResultCache && level >= LEVEL_OF.smallerResultCache;
   if (isNew && settings.outcomeBytesMax === DEFAULT_STATE_MACHINE_SETTINGS.outcomeBytesMax) {
     state.settings = { ...settings, outcomeBytesMax: OUTCOME_BYTES_MAX };
   }

@@ -1,3 +1,4 @@
+import { LEVEL_OF } from '@metad/contract';
 import type { DomainEvent, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import type { KindDeclaration } from '@metad/kinds';
 import { applyUnchecked } from './apply-unchecked.js';
@@ -5,12 +6,6 @@ import type { RestoreOrRecoveryEntryPayload } from './command-codec.js';
 import { EntryExecution } from './state/entry-execution.js';
 import type { UserPartitionState } from './state/machine-state.js';
 import { TransactionTable } from './transactions/transaction-table.js';
-
-/**
- * First feature level at which a restore moves the version counter to a value derived from the
- * clock, and gives every owner a new fence.
- */
-const RISING_FENCES_FEATURE_LEVEL = 3;
 
 /**
  * Applies the first entry after a restore or recovery, and returns its changes. The version counter
@@ -29,7 +24,7 @@ export function beginPartitionIncarnation(
   state.transactions = new TransactionTable();
   // Partition 0 may have been restored to an earlier revision of the retention policy.
   if (state.retention !== null) state.retention = { ...state.retention, revision: 0 };
-  if (level < RISING_FENCES_FEATURE_LEVEL) {
+  if (level < LEVEL_OF.risingFences) {
     state.version += versionsSkipped;
     return [];
   }

@@ -6,7 +6,7 @@ import {
   type PartitionId,
   type Term,
 } from '@metad/foundation';
-import type { CommandRequest } from '@metad/contract';
+import { LEVEL_OF, type CommandRequest } from '@metad/contract';
 import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import type { Entry, SnapshotMeta, StateSnapshot, StateMachine } from '@metad/raft';
 import {
@@ -52,14 +52,12 @@ import {
   type PartialKindsDiff,
   type UserPartitionState,
 } from './state/machine-state.js';
-import { CONTINUOUS_LEASES_FEATURE_LEVEL } from './records/lease-schedule.js';
 import { RecordStore } from './records/record-store.js';
 import { unparsedRecordToJson } from './record-text.js';
 import { DeduplicationTable } from './deduplication/deduplication-table.js';
 import {
   countRecordsInScope,
   NO_ERASURES,
-  REMEMBERED_ERASURES_FEATURE_LEVEL,
   rememberErasure,
   type EraseEntryPayload,
   type RetentionEntryResult,
@@ -73,10 +71,7 @@ import {
   type RememberedErasures,
   type RetainEntryPayload,
 } from './retention/partition-retention.js';
-import {
-  RETENTION_FEATURE_LEVEL,
-  type RevisedRetentionPolicy,
-} from './retention/retention-policy.js';
+import { type RevisedRetentionPolicy } from './retention/retention-policy.js';
 import type {
   ForgetEntryPayload,
   PrepareEntryPayload,
@@ -254,11 +249,11 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     else if (entry.term === state.clock.term) state.clock.observe(entry.term, decoded);
     else this.beginTerm(decoded);
     // The history that a restore discards may have renewed any lease, so a restore restarts them.
-    if (decoded.type === 'incarnation' && state.level >= CONTINUOUS_LEASES_FEATURE_LEVEL) {
+    if (decoded.type === 'incarnation' && state.level >= LEVEL_OF.continuousLeases) {
       state.records.leases.grantAll(state.clock);
     }
     state.remembered.evict(state.clock.age, state.settings, hasIdsPerNamespace(state));
-    if (state.level >= RETENTION_FEATURE_LEVEL && decoded.time > state.latestTime) {
+    if (state.level >= LEVEL_OF.retention && decoded.time > state.latestTime) {
       state.latestTime = decoded.time;
     }
     if (state.retention !== null && decoded.type !== 'retain' && decoded.type !== 'digest') {
@@ -378,7 +373,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   /** Advances the clocks to the first timestamped entry of a term, and extends the leases. */
   private beginTerm(decoded: DecodedStateMachineEntry): void {
     const { clock, term, level, records } = this.state;
-    if (level < CONTINUOUS_LEASES_FEATURE_LEVEL) {
+    if (level < LEVEL_OF.continuousLeases) {
       clock.observe(term, decoded);
       records.leases.grantAll(clock);
       return;
@@ -470,7 +465,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       this.dispatch(NOTHING_DONE);
     } else {
       remembered.shortenOutcomesOf(scope.namespace);
-      if (this.state.level >= REMEMBERED_ERASURES_FEATURE_LEVEL) {
+      if (this.state.level >= LEVEL_OF.rememberedErasures) {
         const retention = this.state.retention ?? initialRetention(index);
         this.state.retention = rememberErasure(retention, scope, index);
       }

@@ -1,6 +1,7 @@
+import { LEVEL_OF } from '@metad/contract';
 import type { JsonRecordData, Rejection } from '@metad/eventsourcing';
 import type { LogIndex } from '@metad/foundation';
-import { hasSteps, TRANSACTION_FEATURE_LEVEL } from '@metad/kinds/rules';
+import { hasSteps } from '@metad/kinds/rules';
 import { checkCommandDeadline } from './checks/deadline.js';
 import type { LogEntryHeaderFields } from './command-codec.js';
 import { accepted, refused, type CommandRunner } from './command-runner.js';
@@ -92,7 +93,7 @@ export class RequestExecutor {
 
   dryRunPart(payload: PrepareEntryPayload, now: LogEntryHeaderFields): DryRunResult {
     const run = (execution: EntryExecution): CommandOutcome => this.runPart(payload, execution);
-    const level = Math.max(now.level, TRANSACTION_FEATURE_LEVEL);
+    const level = Math.max(now.level, LEVEL_OF.transactions);
     return this.runAndUndo(
       payload.namespace,
       deduplicatedRequestOf(payload),
@@ -176,7 +177,7 @@ export class RequestExecutor {
   }
 
   private claimsOf({ context, changes, positions }: EntryExecution): readonly ClaimChange[] {
-    if (context.level < TRANSACTION_FEATURE_LEVEL) return [];
+    if (context.level < LEVEL_OF.transactions) return [];
     return claimChangesOf(this.state.kinds.registry, changes, positions);
   }
 

@@ -1,9 +1,8 @@
 import { Injectable } from '@nestjs/common';
-import { MetadError, type ClusterReplicasReply } from '@metad/contract';
+import { LEVEL_OF, MetadError, type ClusterReplicasReply } from '@metad/contract';
 import {
   decideSystemCommand,
   featureLevelError,
-  PLACEMENT_FEATURE_LEVEL,
   requestedReplicationFactor,
   type ReplicationFactor,
   type SystemState,
@@ -36,9 +35,9 @@ export class ReplicationFactorService {
     await leader.caughtUp();
     // Below feature level 3, the leader of partition 0 may run a release that lacks the operation.
     const { featureLevel } = this.status.state();
-    if (featureLevel < PLACEMENT_FEATURE_LEVEL) {
+    if (featureLevel < LEVEL_OF.placement) {
       if (factor === 'all') return this.status.show();
-      throw featureLevelError('a replication factor', PLACEMENT_FEATURE_LEVEL, featureLevel);
+      throw featureLevelError('a replication factor', LEVEL_OF.placement, featureLevel);
     }
     return leader.runOnLeader(['placement', 'set', { factor, dryRun }], changeMs, () =>
       this.setAsLeader(factor, dryRun),

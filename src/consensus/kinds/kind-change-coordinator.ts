@@ -1,10 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
+import { LEVEL_OF } from '@metad/contract';
 import { PeriodicTask, type Clock, type NodeName, type PartitionId } from '@metad/foundation';
-import {
-  decideKindCommand,
-  RETENTION_FEATURE_LEVEL,
-  type KindDeclarationCommand,
-} from '@metad/state-machine';
+import { decideKindCommand, type KindDeclarationCommand } from '@metad/state-machine';
 import {
   diffDynamicKinds,
   type DynamicKind,
@@ -152,7 +149,7 @@ export class KindChangeCoordinator implements BackgroundTask {
     if (count === 0 && !isDone) return;
     const reason = `${count} ${count === 1 ? 'record stands' : 'records stand'} in the way`;
     const reported = records.slice(0, reportedRecordsMax);
-    const logged = this.directory.cluster().featureLevel < RETENTION_FEATURE_LEVEL ? reported : [];
+    const logged = this.directory.cluster().featureLevel < LEVEL_OF.retention ? reported : [];
     const refused = count === 0 ? null : { reason, records: logged, count };
     const settled = this.change({ type: 'SettleKind', kind, generation, refused });
     if (refused === null) this.blocking.delete(kind);

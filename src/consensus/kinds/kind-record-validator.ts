@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Inject, Injectable } from '@nestjs/common';
-import { MetadError } from '@metad/contract';
+import { LEVEL_OF, MetadError } from '@metad/contract';
 import { asPartitionId, type Clock, type PartitionId } from '@metad/foundation';
 import {
   findBlockingRecords,
@@ -17,7 +17,6 @@ import { keyFieldsOf, type CommandVerb } from '@metad/kinds';
 import {
   isInFinalRewrite,
   replacesDefault,
-  RICH_DECLARATIONS_FEATURE_LEVEL,
   type KindDefinition,
   type RecordBlockingKindChange,
 } from '@metad/kinds/rules';
@@ -177,7 +176,7 @@ export class KindRecordValidator {
     const { records, kinds } = replica.machine;
     const removal = `a field was removed from the kind ${kind.kind}`;
     yield this.rewrite(replica, kind, findConstraintViolations(records, kind), removal);
-    if (this.directory.cluster().featureLevel >= RICH_DECLARATIONS_FEATURE_LEVEL) {
+    if (this.directory.cluster().featureLevel >= LEVEL_OF.richDeclarations) {
       yield this.storeDefaults(replica, kind);
     }
     const reason = `the kind ${kind.kind} was changed`;

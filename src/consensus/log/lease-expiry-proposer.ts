@@ -1,10 +1,10 @@
 import { Inject, Injectable } from '@nestjs/common';
+import { LEVEL_OF } from '@metad/contract';
 import type { StoredRecord } from '@metad/eventsourcing';
 import { PeriodicTask, type Clock, type PartitionId, type Term } from '@metad/foundation';
 import type { Logger } from '../../common/logger.js';
 import type { LeaderChange } from '@metad/raft';
 import {
-  CONTINUOUS_LEASES_FEATURE_LEVEL,
   encodeJsonLogEntry,
   lockKeyOfRecord,
   TransactionDriver,
@@ -136,7 +136,7 @@ export class LeaseExpiryProposer implements BackgroundTask {
       .takeDueExpiries(term, stamp.monotonic, expiriesPerEntryMax)
       .filter((record) => !this.deferIfLocked(partition, term, record));
     const isCheckpointDue =
-      stamp.level >= CONTINUOUS_LEASES_FEATURE_LEVEL &&
+      stamp.level >= LEVEL_OF.continuousLeases &&
       elapsedMs >= (this.catchingUp.get(partition) ?? checkpointIntervalMs(machine));
     if (due.length === 0 && !isCheckpointDue) return;
     if (this.catchingUp.has(partition)) this.catchingUp.set(partition, checkpointMsMin);

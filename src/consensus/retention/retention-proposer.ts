@@ -1,10 +1,10 @@
 import { Inject, Injectable } from '@nestjs/common';
+import { LEVEL_OF } from '@metad/contract';
 import { PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
 import {
   encodeJsonLogEntry,
   featureLevelError,
   lockKeyOfRecord,
-  RETENTION_FEATURE_LEVEL,
   retentionPolicyOf,
   TransactionDriver,
   type EraseResult,
@@ -60,8 +60,8 @@ export class RetentionProposer implements BackgroundTask {
   /** Throws RULE_VIOLATED if the cluster's feature level is too low for retention and erasure. */
   requireFeatureLevel(feature: string): void {
     const { featureLevel } = this.directory.cluster();
-    if (featureLevel >= RETENTION_FEATURE_LEVEL) return;
-    throw featureLevelError(feature, RETENTION_FEATURE_LEVEL, featureLevel);
+    if (featureLevel >= LEVEL_OF.retention) return;
+    throw featureLevelError(feature, LEVEL_OF.retention, featureLevel);
   }
 
   /**

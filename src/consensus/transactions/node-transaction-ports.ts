@@ -1,6 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
+import { LEVEL_OF } from '@metad/contract';
 import { invariant, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
-import { TRANSACTION_FEATURE_LEVEL, type PartitionRouting } from '@metad/kinds/rules';
+import { type PartitionRouting } from '@metad/kinds/rules';
 import type {
   ApplyResult,
   LogEntryHeaderFields,
@@ -58,7 +59,7 @@ export class NodeTransactionPorts implements TransactionPorts {
       this.consensusService.serves(partition) &&
       this.partitionStateMachines.has(partition) &&
       this.partitionDirectory.known &&
-      this.partitionDirectory.cluster().featureLevel >= TRANSACTION_FEATURE_LEVEL
+      this.partitionDirectory.cluster().featureLevel >= LEVEL_OF.transactions
     );
   }
 

@@ -3,12 +3,6 @@ import { DEFAULT_API_LIMITS } from '@metad/contract';
 /** The default `max_payload` of nats-server. Every message of metad fits into it. */
 export const DEFAULT_PAYLOAD_BYTES_MAX = 1024 * 1024;
 
-/**
- * First feature level at which every member can join Raft frames that were split to fit the broker,
- * so that the broker no longer limits the size of a log entry.
- */
-export const SPLIT_FRAMES_FEATURE_LEVEL = 3;
-
 /** The UTF-8 encoding of one UTF-16 code unit has at most three bytes. */
 const bytesPerCharMax = 3;
 

@@ -1,6 +1,5 @@
-import { MetadError } from '@metad/contract';
+import { LEVEL_OF, MetadError } from '@metad/contract';
 import { asLogTime, delay, seededRandom } from '@metad/foundation';
-import { TRANSACTION_FEATURE_LEVEL } from '@metad/kinds/rules';
 import { ManualClock } from '../../../libs/client/src/testing/manual-clock.js';
 
 export function check(holds: boolean, invariant: string, facts: unknown): asserts holds {
@@ -37,7 +36,7 @@ export class World {
   stamp = () => ({
     time: asLogTime(this.clock.now()),
     monotonic: this.clock.monotonic(),
-    level: TRANSACTION_FEATURE_LEVEL,
+    level: LEVEL_OF.transactions,
   });
 
   spawn(task: Promise<unknown>) {

@@ -1,4 +1,4 @@
-import { invalidArgumentError, MetadError } from '@metad/contract';
+import { LEVEL_OF, invalidArgumentError, MetadError } from '@metad/contract';
 import {
   reject,
   rejection,
@@ -22,7 +22,6 @@ import { withOmittedStatus } from '../rules/declared/lifecycle.js';
 import { changesOnlyManagedFields, hasManagedFields } from '../rules/declared/managed-values.js';
 import {
   hasDeclaredDefaults,
-  RICH_VALUES_FEATURE_LEVEL,
   someField,
   withCanonicalTimes,
   withDefaults,
@@ -187,7 +186,7 @@ function decideBy(
   );
 
   const inUtc = (declared: Fields, data: JsonRecordData, level: number): JsonRecordData =>
-    level >= RICH_VALUES_FEATURE_LEVEL ? withCanonicalTimes(declared, data) : data;
+    level >= LEVEL_OF.richValues ? withCanonicalTimes(declared, data) : data;
 
   /** Converts a command's data to stored form. A patch gets no defaults, which would overwrite. */
   const normalizedData = (
@@ -300,7 +299,7 @@ function decideBy(
 function recordValidator({ declaration, form }: KindDefinition) {
   const level2Form = commandValidators(declaration, 'put', 'level2');
   return ({ data }: DomainEvent, command: JsonRecordData, level: number): Rejection | null => {
-    const { schema } = level >= RICH_VALUES_FEATURE_LEVEL ? form : level2Form;
+    const { schema } = level >= LEVEL_OF.richValues ? form : level2Form;
     const [issue] = schema().safeParse(data).error?.issues ?? [];
     const fault =
       issue !== undefined

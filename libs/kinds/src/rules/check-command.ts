@@ -32,9 +32,6 @@ export const BATCH_COMMAND_NAME = 'Batch';
 /** Name of the batch whose steps may belong to different partitions. */
 export const TRANSACTION_COMMAND_NAME = 'Transaction';
 
-/** First feature level at which a cluster accepts transactions. */
-export const TRANSACTION_FEATURE_LEVEL = 4;
-
 /** A compiled-in kind may have a command named `Transaction`, which takes precedence. */
 export const isTransaction = (registry: KindRegistry, command: string): boolean =>
   command === TRANSACTION_COMMAND_NAME && registry.command(command) === null;

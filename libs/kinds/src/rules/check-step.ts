@@ -12,9 +12,6 @@ import type { KindRegistry, RegisteredCommand } from './kind-registry.js';
  */
 export const CHECK_STEP_NAME = 'check';
 
-/** First feature level at which a batch may contain check steps. */
-export const CHECK_STEP_FEATURE_LEVEL = 3;
-
 /** Name of the transaction step that returns a record as the earlier steps left it. */
 export const GET_STEP_NAME = 'get';
 

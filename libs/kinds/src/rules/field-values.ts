@@ -15,9 +15,6 @@ import { fieldDefaultValue, itemDeclaration, type FieldDeclaration } from '../in
 /** The declared fields of a kind, a command or a nested object. */
 export type Fields = Readonly<Record<string, FieldDeclaration>>;
 
-/** First feature level with nested values, defaults, any RFC 3339 time and null inside `json`. */
-export const RICH_VALUES_FEATURE_LEVEL = 3;
-
 /** Builds a cached function that returns true if a field at any depth satisfies `test`. */
 export function someField(test: (field: FieldDeclaration) => boolean): (fields: Fields) => boolean {
   const holds = (field: FieldDeclaration): boolean => {

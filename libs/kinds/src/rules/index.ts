@@ -24,14 +24,9 @@ export const BUILT_IN_KINDS = new KindRegistry([
 ]);
 
 export { BATCH_COMMAND_NAME, validateCommand, validateSetRecordCommand } from './check-command.js';
-export { CHECK_STEP_FEATURE_LEVEL, CHECK_STEP_NAME, findCheckStep } from './check-step.js';
+export { CHECK_STEP_NAME, findCheckStep } from './check-step.js';
 export { findGetStep, GET_STEP_NAME, isReadOnlyStep } from './check-step.js';
-export {
-  hasSteps,
-  isTransaction,
-  TRANSACTION_COMMAND_NAME,
-  TRANSACTION_FEATURE_LEVEL,
-} from './check-command.js';
+export { hasSteps, isTransaction, TRANSACTION_COMMAND_NAME } from './check-command.js';
 export type { PartSteps, RequestStep, ValidatedPart } from './check-command.js';
 export { SET_RECORD_COMMAND_NAME } from './declared/set-record.js';
 export type { ValidatedCommand, ValidatedCommandStep } from './check-command.js';
@@ -40,7 +35,7 @@ export type { RegisteredCommand } from './kind-registry.js';
 export type { KindDefinition, PartitionRouting } from './kind.js';
 export { buildKindDefinition } from './define-kind.js';
 export { mayLackFieldDefaults, withFieldDefaults } from './declared/whole-record.js';
-export { normalizeFieldValues, RICH_VALUES_FEATURE_LEVEL } from './field-values.js';
+export { normalizeFieldValues } from './field-values.js';
 export { MAX_FILLED_DEFAULTS_BYTES } from './default-size.js';
 export { checkValuesAtLevel } from './level-2-values.js';
 export { checkBatchPatternWork, hasPatterns, MAX_PATTERN_WORK, patternWork } from './patterns.js';
@@ -56,7 +51,6 @@ export {
   capacityKindNames,
   changesCapacity,
   changesFieldType,
-  ENUM_CHANGE_FEATURE_LEVEL,
   diffKindDeclarations,
   managedNameErrors,
   isStricterKindDeclaration,
@@ -70,7 +64,6 @@ export { withoutRemovedDefaults } from './removed-fields.js';
 export {
   findLevel4DeclarationFeature,
   findRichDeclarationFeature,
-  RICH_DECLARATIONS_FEATURE_LEVEL,
 } from './dynamic/declaration-level.js';
 export { DECLARATION_LIMITS } from './dynamic/declaration-limits.js';
 export { createFieldDefaultsApplier } from './declared/whole-record.js';

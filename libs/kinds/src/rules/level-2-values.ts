@@ -1,4 +1,5 @@
 import {
+  LEVEL_OF,
   collectFieldErrors,
   invalidArgumentError,
   MetadError,
@@ -8,7 +9,7 @@ import type { JsonRecordData } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
 import { isOptionalField } from '../index.js';
 import { BATCH_COMMAND_NAME, type ValidatedCommand } from './check-command.js';
-import { RICH_VALUES_FEATURE_LEVEL, type Fields } from './field-values.js';
+import { type Fields } from './field-values.js';
 import { SET_RECORD_COMMAND_NAME } from './declared/set-record.js';
 import { fieldSchema } from './field-rules.js';
 import { level2JsonPatchSchema } from './fields.js';
@@ -23,7 +24,7 @@ export function checkValuesAtLevel(
   { steps }: ValidatedCommand,
   level: number,
 ): void {
-  if (level >= RICH_VALUES_FEATURE_LEVEL) return;
+  if (level >= LEVEL_OF.richValues) return;
   const isBatch = command === BATCH_COMMAND_NAME;
   const requests = isBatch ? (request.data['commands'] as (typeof request)[]) : [request];
   const errors = steps.flatMap(({ registered: { kind, definition }, data }, at) => {
@@ -39,7 +40,7 @@ export function checkValuesAtLevel(
   });
   if (errors.length === 0) return;
   const { code, message, details } = invalidArgumentError(errors);
-  const hint = `feature level ${RICH_VALUES_FEATURE_LEVEL} accepts more, but the cluster is at level ${level}`;
+  const hint = `feature level ${LEVEL_OF.richValues} accepts more, but the cluster is at level ${level}`;
   throw new MetadError(code, `${message} (${hint})`, details);
 }
 

@@ -1,4 +1,4 @@
-import type { CommandRequest } from '@metad/contract';
+import { LEVEL_OF, type CommandRequest } from '@metad/contract';
 import {
   LEASE_PROLONGED_EVENT_TYPE,
   recordHash,
@@ -20,7 +20,6 @@ import { raisePartitionFeatureLevel } from '../machine-settings.js';
 import type { CommandOutcome } from '../outcome.js';
 import type { UserPartitionState } from '../state/machine-state.js';
 import {
-  CARRIED_ENTRY_FEATURE_LEVEL,
   type CarriedChange,
   type CarriedCommand,
   type CarriedEntry,
@@ -38,7 +37,7 @@ export function applyCarriedEntry(
   state: UserPartitionState,
   body: string,
 ): Omit<AppliedEntry, 'partition' | 'index' | 'term' | 'time'> {
-  invariant(state.level >= CARRIED_ENTRY_FEATURE_LEVEL, 'a carried entry requires feature level 3');
+  invariant(state.level >= LEVEL_OF.carriedEntries, 'a carried entry requires feature level 3');
   const entry = JSON.parse(body) as Omit<CarriedEntry, 'time'>;
   const { commandId, command, actor, reason, rejected, renewals = [] } = entry;
   // A fence of release 0.1 is a log index, and a new fence is a version. The version counter
@@ -55,7 +54,7 @@ export async function loadCarriedSnapshot(
   state: UserPartitionState,
   { index, term, time, records, commands = [], horizon = 0 }: CarriedSnapshot,
 ): Promise<void> {
-  raisePartitionFeatureLevel(state, CARRIED_ENTRY_FEATURE_LEVEL);
+  raisePartitionFeatureLevel(state, LEVEL_OF.carriedEntries);
   state.index = index as LogIndex;
   state.term = term as Term;
   state.version = index;

@@ -2,9 +2,6 @@ import type { JsonRecordData } from '@metad/eventsourcing';
 import type { DeduplicationEntry } from '../deduplication/deduplication-row-store.js';
 import type { AcceptedCommandOutcome, RejectedCommandOutcome } from '../outcome.js';
 
-/** First feature level at which the log may contain `carried` entries. */
-export const CARRIED_ENTRY_FEATURE_LEVEL = 3;
-
 /**
  * The result of one log entry of release 0.1, whose rules differ from today's. `metad migrate`
  * writes it at the index of the original entry, and the state machine applies it without deciding

@@ -1,11 +1,7 @@
+import { LEVEL_OF } from '@metad/contract';
 import { rejection, isJsonEqual } from '@metad/eventsourcing';
 import type { Rejection, StoredRecord, JsonRecordData } from '@metad/eventsourcing';
-import {
-  buildRecordPredicate,
-  MANAGED_FIELDS_FEATURE_LEVEL,
-  valueAtPath,
-  type KindDeclaration,
-} from '@metad/kinds';
+import { buildRecordPredicate, valueAtPath, type KindDeclaration } from '@metad/kinds';
 import { expectsComparison } from '@metad/kinds/rules';
 
 /**
@@ -24,7 +20,7 @@ export function checkCommandPreconditions(
 ): Rejection | null {
   for (const name in expect) {
     const wanted = expect[name];
-    const compares = level >= MANAGED_FIELDS_FEATURE_LEVEL && expectsComparison(kind, name, wanted);
+    const compares = level >= LEVEL_OF.managedFields && expectsComparison(kind, name, wanted);
     if (compares && record !== null && buildRecordPredicate(kind, { [name]: wanted })(record))
       continue;
     // A comparison that does not hold is reported like any other unequal value.

@@ -1,4 +1,4 @@
-import { MetadError } from '@metad/contract';
+import { LEVEL_OF, MetadError } from '@metad/contract';
 import { hashContent } from '@metad/eventsourcing';
 import {
   checkBatchPatternWork,
@@ -8,7 +8,6 @@ import {
   type ValidatedCommand,
   type ValidatedCommandStep,
 } from '@metad/kinds/rules';
-import { MERGED_BATCH_CHANGES_FEATURE_LEVEL } from '../feature-level.js';
 import { parentKeyOf } from '../records/parent-key.js';
 import type { RecordStore } from '../records/record-store.js';
 
@@ -118,7 +117,7 @@ function workOfBatch(
     sizes.set(name, size);
     const isJoined =
       before !== undefined &&
-      level >= MERGED_BATCH_CHANGES_FEATURE_LEVEL &&
+      level >= LEVEL_OF.mergedBatchChanges &&
       MERGEABLE_VERBS.includes(kind.declaration.commands[definition.name]);
     work += isJoined ? size * MERGED_CHANGE_COST : size;
     const { parent } = kind.declaration;

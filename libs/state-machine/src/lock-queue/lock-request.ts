@@ -2,9 +2,6 @@ import type { CommandRequest } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import type { ApplyResult } from '../outcome.js';
 
-/** First feature level at which `_AcquireLock` accepts the field `wait`. */
-export const LOCK_QUEUE_FEATURE_LEVEL = 4;
-
 export const isLockCommand = (command: string): boolean =>
   command === '_AcquireLock' || command === '_ReleaseLock';
 

@@ -1,3 +1,4 @@
+import { LEVEL_OF } from '@metad/contract';
 import {
   recordHash,
   rejection,
@@ -7,7 +8,7 @@ import {
   type StoredRecord,
 } from '@metad/eventsourcing';
 import { memoizeByObject } from '@metad/foundation';
-import { MANAGED_FIELDS_FEATURE_LEVEL, withoutManagedFields } from '@metad/kinds';
+import { withoutManagedFields } from '@metad/kinds';
 import {
   hasManagedFields,
   managedFieldsUpdate,
@@ -49,8 +50,8 @@ export class ManagedFieldRules {
 
   /** Rejects the commands of a compiled-in kind whose options need a higher feature level. */
   checkLevel({ kind, declaration }: KindDefinition, featureLevel: number): Rejection | null {
-    if (featureLevel >= MANAGED_FIELDS_FEATURE_LEVEL || !usesLevel4Rules(declaration)) return null;
-    const message = `the kind ${kind} requires feature level ${MANAGED_FIELDS_FEATURE_LEVEL}`;
+    if (featureLevel >= LEVEL_OF.managedFields || !usesLevel4Rules(declaration)) return null;
+    const message = `the kind ${kind} requires feature level ${LEVEL_OF.managedFields}`;
     return rejection('RULE_VIOLATED', 'feature-level', message, { featureLevel });
   }
 

@@ -3,9 +3,6 @@ import type { CumulativeLeaderTimeMs, LogTime } from '@metad/foundation';
 import type { Lease, RecordOwnerLease, StoredRecord } from '@metad/eventsourcing';
 import type { RecordRows } from './record-rows.js';
 
-/** First feature level at which a leader change does not restart leases. */
-export const CONTINUOUS_LEASES_FEATURE_LEVEL = 3;
-
 /**
  * Time that a holder has to find a new leader and renew its lease, unless the lease's TTL is
  * shorter. This is a replicated rule, so changing it requires a new feature level.

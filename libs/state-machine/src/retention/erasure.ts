@@ -29,9 +29,6 @@ export function countRecordsInScope(
   return records.getUnparsed(kind, namespace, key) === null ? 0 : 1;
 }
 
-/** First feature level at which a partition remembers its erasures. */
-export const REMEMBERED_ERASURES_FEATURE_LEVEL = 4;
-
 /** Maximum number of erasures that a partition remembers. The oldest is forgotten first. */
 export const REMEMBERED_ERASURES_MAX = 1_000;
 

@@ -1,6 +1,3 @@
-/** First feature level with a retention policy, and with `retain` and `erase` entries. */
-export const RETENTION_FEATURE_LEVEL = 3;
-
 /** How much history each user partition keeps. The stricter limit applies. */
 export interface RetentionPolicy {
   /** History is removed once the partition has aged this many milliseconds since it was written. */

@@ -1,3 +1,4 @@
+import { LEVEL_OF } from '@metad/contract';
 import { invariant, type LogIndex, type Term } from '@metad/foundation';
 import { hashContent } from '@metad/eventsourcing';
 import type { DynamicKindSet } from '@metad/kinds/rules';
@@ -26,7 +27,6 @@ import type { LeaseSchedule } from '../records/lease-schedule.js';
 import type { KindAndNamespace } from '../records/kind-namespace-pairs.js';
 import type { DeduplicationSnapshot } from '../deduplication/deduplication-table.js';
 import type { PartitionRetention } from '../retention/partition-retention.js';
-import { RETENTION_FEATURE_LEVEL } from '../retention/retention-policy.js';
 import type { EntryReference } from '../transactions/transaction-entries.js';
 import type { StoredPart, TransactionTableHeader } from '../transactions/transaction-table.js';
 
@@ -293,8 +293,7 @@ function readHeader(state: UserPartitionState, header: Header): void {
   );
   state.partialKindsDiff = header.partialKindsDiff ?? null;
   Object.assign(state.clock, header.clock);
-  if (header.level >= RETENTION_FEATURE_LEVEL)
-    state.latestTime = header.latestTime ?? header.clock.time;
+  if (header.level >= LEVEL_OF.retention) state.latestTime = header.latestTime ?? header.clock.time;
   state.retention = header.retention ?? null;
   if (header.transactions !== undefined) state.transactions.restoreHeader(header.transactions);
   state.remembered.forgotten.restore(header.forgotten);

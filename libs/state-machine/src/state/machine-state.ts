@@ -1,6 +1,6 @@
+import { LEVEL_OF } from '@metad/contract';
 import type { LogIndex, Term } from '@metad/foundation';
 import type { ActiveKinds } from '@metad/kinds/rules';
-import { PER_NAMESPACE_COMMAND_IDS_FEATURE_LEVEL } from '../feature-level.js';
 import type { LogClock } from '../log-clock.js';
 import type { StateMachineSettings } from '../machine-settings.js';
 import type { RecordStore } from '../records/record-store.js';
@@ -45,7 +45,7 @@ export interface PartialKindsDiff {
 
 /** Returns true if two namespaces can use one command id without being retries of each other. */
 export const hasIdsPerNamespace = ({ level }: UserPartitionState): boolean =>
-  level >= PER_NAMESPACE_COMMAND_IDS_FEATURE_LEVEL;
+  level >= LEVEL_OF.commandIdsPerNamespace;
 
 /** Updates the record kinds that a partition accepts. `step` is a `DynamicKindsDiff` encoded as JSON. */
 export function applyKindDeclarationsChange(state: UserPartitionState, step: string): void {

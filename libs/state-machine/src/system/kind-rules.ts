@@ -1,11 +1,12 @@
 import {
+  LEVEL_OF,
   invalidArgumentError,
   MetadError,
   unknownNameError,
   type FieldError,
 } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
-import { MANAGED_FIELDS_FEATURE_LEVEL, type KindDeclaration } from '@metad/kinds';
+import { type KindDeclaration } from '@metad/kinds';
 import {
   capacityKindNames,
   consumingFields,
@@ -15,10 +16,8 @@ import {
   isInFinalRewrite,
   needsFinalRewrite,
   changesFieldType,
-  ENUM_CHANGE_FEATURE_LEVEL,
   findLevel4DeclarationFeature,
   findRichDeclarationFeature,
-  RICH_DECLARATIONS_FEATURE_LEVEL,
   parseKindDeclaration,
   parseNewKindDeclaration,
   type DynamicKind,
@@ -35,8 +34,8 @@ const removedWithoutHistoryMax = 1_000;
 
 /** The highest level comes first, so that an error names the level that suffices. */
 const FEATURES_BY_LEVEL = [
-  [MANAGED_FIELDS_FEATURE_LEVEL, findLevel4DeclarationFeature],
-  [RICH_DECLARATIONS_FEATURE_LEVEL, findRichDeclarationFeature],
+  [LEVEL_OF.managedFields, findLevel4DeclarationFeature],
+  [LEVEL_OF.richDeclarations, findRichDeclarationFeature],
 ] as const;
 
 /**
@@ -129,12 +128,8 @@ function applyKind(
     ...consumedRemainderErrors(after, others),
   ];
   if (faults.length > 0) throw invalidArgumentError(faults);
-  if (featureLevel < ENUM_CHANGE_FEATURE_LEVEL && changesFieldType(before, after)) {
-    throw featureLevelError(
-      'a change between text and enum',
-      ENUM_CHANGE_FEATURE_LEVEL,
-      featureLevel,
-    );
+  if (featureLevel < LEVEL_OF.enumChanges && changesFieldType(before, after)) {
+    throw featureLevelError('a change between text and enum', LEVEL_OF.enumChanges, featureLevel);
   }
   const { since } = known;
   return isStricterKindDeclaration(before, after)

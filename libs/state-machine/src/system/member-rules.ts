@@ -1,3 +1,4 @@
+import { LEVEL_OF } from '@metad/contract';
 import { recordNodeBusinessRulesFingerprint } from './active-rules.js';
 import {
   acceptSystemCommand,
@@ -17,9 +18,6 @@ export const isActiveMember = ({ disk, leaving }: ClusterMember): boolean =>
   disk !== null && leaving === undefined;
 
 const membersMax = 15;
-
-/** First feature level at which partition 0 itself rejects the disk id of a removed member. */
-const REMOVED_DISK_CHECK_FEATURE_LEVEL = 3;
 
 export function allowMemberToJoin(
   state: SystemState,
@@ -46,7 +44,7 @@ export function admitJoiningNode(
       'member-expected',
       `the cluster is not expecting node ${node} to join`,
     );
-  if (state.featureLevel >= REMOVED_DISK_CHECK_FEATURE_LEVEL && state.forgotten?.[node] === disk) {
+  if (state.featureLevel >= LEVEL_OF.removedDiskCheck && state.forgotten?.[node] === disk) {
     return rejectSystemCommand(
       'disk-removed',
       `disk ${disk} of node ${node} was removed from the cluster and cannot join again`,

@@ -1,3 +1,4 @@
+import { LEVEL_OF } from '@metad/contract';
 import { featureLevelError } from '../feature-level.js';
 import {
   acceptSystemCommand,
@@ -19,9 +20,6 @@ import type { SystemState } from './system-state.js';
 // leader of each partition carries them out and reports their end (`Settled`). The planner can
 // therefore change without a new feature level. A node leaves a partition's `holders` only through
 // `Settled`.
-
-/** First feature level at which a cluster can have a replication factor. */
-export const PLACEMENT_FEATURE_LEVEL = 3;
 
 /** Returns the placement of a cluster that has just been created or restored. */
 export function initialPlacement(
@@ -50,10 +48,10 @@ export function setReplicationFactor(
     return acceptSystemCommand({ ...state, placement: { ...state.placement, factor } });
   }
   if (factor === 'all') return acceptSystemCommand(state);
-  if (state.featureLevel < PLACEMENT_FEATURE_LEVEL) {
+  if (state.featureLevel < LEVEL_OF.placement) {
     const { message } = featureLevelError(
       'a replication factor',
-      PLACEMENT_FEATURE_LEVEL,
+      LEVEL_OF.placement,
       state.featureLevel,
     );
     return rejectSystemCommand('feature-level', message);

@@ -1,5 +1,5 @@
+import { LEVEL_OF } from '@metad/contract';
 import { DEFAULT_NAMESPACE_QUOTA, type NamespaceQuota } from '../checks/namespace-quota.js';
-import { QUOTAS_FEATURE_LEVEL } from '../feature-level.js';
 import {
   acceptSystemCommand,
   rejectSystemCommand,
@@ -23,8 +23,8 @@ export function setQuota(
   command: SystemCommandOfType<'SetQuota'>,
 ): SystemCommandDecision {
   const { namespace, quota } = command;
-  if (state.featureLevel < QUOTAS_FEATURE_LEVEL) {
-    const message = `setting quotas requires feature level ${QUOTAS_FEATURE_LEVEL}`;
+  if (state.featureLevel < LEVEL_OF.quotas) {
+    const message = `setting quotas requires feature level ${LEVEL_OF.quotas}`;
     return rejectSystemCommand(
       'level-knows-quotas',
       `${message}; run metactl cluster level --raise`,

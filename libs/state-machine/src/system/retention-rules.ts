@@ -1,9 +1,6 @@
+import { LEVEL_OF } from '@metad/contract';
 import { featureLevelError } from '../feature-level.js';
-import {
-  KEEP_FOREVER,
-  RETENTION_FEATURE_LEVEL,
-  type RevisedRetentionPolicy,
-} from '../retention/retention-policy.js';
+import { KEEP_FOREVER, type RevisedRetentionPolicy } from '../retention/retention-policy.js';
 import {
   acceptSystemCommand,
   rejectSystemCommand,
@@ -21,8 +18,8 @@ export function setRetention(
   state: SystemState,
   { keepMs, maxEntries }: SystemCommandOfType<'SetRetention'>,
 ): SystemCommandDecision {
-  if (state.featureLevel < RETENTION_FEATURE_LEVEL) {
-    const { message } = featureLevelError('retention', RETENTION_FEATURE_LEVEL, state.featureLevel);
+  if (state.featureLevel < LEVEL_OF.retention) {
+    const { message } = featureLevelError('retention', LEVEL_OF.retention, state.featureLevel);
     return rejectSystemCommand('feature-level', message);
   }
   const current = retentionPolicyOf(state);

@@ -1,3 +1,4 @@
+import { LEVEL_OF } from '@metad/contract';
 import { applyDynamicKindsDiff } from '@metad/kinds/rules';
 import { initialBusinessRulesFingerprints } from './active-rules.js';
 import {
@@ -129,9 +130,6 @@ function raiseLevel(
   return acceptSystemCommand({ ...state, featureLevel: level, levelKnownBy: knownBy });
 }
 
-/** First feature level at which partition 0 records backups. */
-export const BACKUP_TRACKING_FEATURE_LEVEL = 2;
-
 /**
  * Returns the time up to which the newest backup contains every commit. Returns 0 if there is no
  * backup, and null if the cluster's feature level is too low to track backups.
@@ -139,7 +137,7 @@ export const BACKUP_TRACKING_FEATURE_LEVEL = 2;
 export const newestBackupTime = (
   state: Pick<SystemState, 'featureLevel' | 'backedUpUntil'> | null,
 ): number | null =>
-  state === null || state.featureLevel < BACKUP_TRACKING_FEATURE_LEVEL
+  state === null || state.featureLevel < LEVEL_OF.backupTracking
     ? null
     : (state.backedUpUntil ?? 0);
 
@@ -151,7 +149,7 @@ function noteBackup(
   if (newest === null) {
     return rejectSystemCommand(
       'level-knows-backups',
-      `recording a backup requires feature level ${BACKUP_TRACKING_FEATURE_LEVEL}`,
+      `recording a backup requires feature level ${LEVEL_OF.backupTracking}`,
     );
   }
   return acceptSystemCommand(until <= newest ? state : { ...state, backedUpUntil: until });

@@ -6,7 +6,7 @@ import {
   type LogIndex,
   type Term,
 } from '@metad/foundation';
-import type { CommandRequest } from '@metad/contract';
+import { LEVEL_OF, type CommandRequest } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { Entry } from '@metad/raft';
 import { keyFieldsOf, toPascalCase } from '@metad/kinds';
@@ -14,7 +14,6 @@ import {
   diffDynamicKinds,
   isInFinalRewrite,
   replacesDefault,
-  RICH_DECLARATIONS_FEATURE_LEVEL,
   type KindRegistry,
   type RecordBlockingKindChange,
 } from '@metad/kinds/rules';
@@ -130,7 +129,7 @@ export class StateMachineHarness {
       const isFinal = isInFinalRewrite(applied);
       if (isFinal) rewrite(records.splice(0));
       const storesDefaults = isFinal
-        ? this.level >= RICH_DECLARATIONS_FEATURE_LEVEL
+        ? this.level >= LEVEL_OF.richDeclarations
         : definition.next && replacesDefault(definition.declaration, definition.next.declaration);
       if (storesDefaults && records.length === 0) {
         rewrite(findRecordsLackingDefaults(this.machine.records, definition));

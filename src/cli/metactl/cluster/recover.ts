@@ -1,6 +1,5 @@
 import { systemClock } from '@metad/client';
-import { MetadError } from '@metad/contract';
-import { TRANSACTION_FEATURE_LEVEL } from '@metad/kinds/rules';
+import { LEVEL_OF, MetadError } from '@metad/contract';
 import { BackupFault } from '../../../backup/manifest.js';
 import {
   describeMissingReplicas,
@@ -163,7 +162,7 @@ export const printRecoveryPlan = subcommandWithRequestTimeout(
     const names = dead.split(',').filter((name) => name !== '');
     const { plan, featureLevel } = await planFor(session, names, values.node);
     session.printer.value(plan);
-    if (featureLevel >= TRANSACTION_FEATURE_LEVEL) {
+    if (featureLevel >= LEVEL_OF.transactions) {
       session.printer.note(
         'If a surviving log lacks part of a transaction, the other partitions also lose all commands from that ' +
           'transaction on, even if they have a majority. recover apply prints those losses and does not change the cluster.',

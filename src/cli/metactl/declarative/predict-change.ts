@@ -1,9 +1,9 @@
-import { collectFieldErrors, invalidArgumentError, MetadError } from '@metad/contract';
+import { LEVEL_OF, collectFieldErrors, invalidArgumentError, MetadError } from '@metad/contract';
 import type { RecordBody } from '@metad/contract';
 import { ABSENT_RECORD_STATE, type DecideContext } from '@metad/eventsourcing';
 import { memoizeByObject } from '@metad/foundation';
 import { withoutManagedFields, type KindDeclaration } from '@metad/kinds';
-import { buildKindDefinition, RICH_VALUES_FEATURE_LEVEL } from '@metad/kinds/rules';
+import { buildKindDefinition } from '@metad/kinds/rules';
 import type { DesiredRecord } from './desired-record.js';
 import { writableData } from './desired-state.js';
 import { compareWithStored, type RecordChange } from './record-writer.js';
@@ -33,7 +33,7 @@ export function predictChange(desired: DesiredRecord, before: RecordBody | null)
   if (faults.length > 0) throw invalidArgumentError(faults);
   const state = { ...ABSENT_RECORD_STATE, value: before?.data ?? null, hasParent: true };
   // The decision on a put depends on the feature level, but not on the time or the log position.
-  const context = { level: RICH_VALUES_FEATURE_LEVEL } as DecideContext;
+  const context = { level: LEVEL_OF.richValues } as DecideContext;
   const decision = definition.decide(state, { name: 'Put', data, expect: null }, context);
   if (!decision.accepted) {
     const { code, message, details } = decision.rejection;

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MetadClient } from '@metad/client';
-import { MetadError, type CommandReply, type CommandRequest } from '@metad/contract';
+import { LEVEL_OF, MetadError, type CommandReply, type CommandRequest } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import { isTransientError } from '../../errors.js';
 import { toCliError } from '../sending/send.js';
@@ -8,8 +8,6 @@ import { isBuiltInKind } from '../session/kind-declaration-resolver.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 
 const retryWaitMs = 200;
-/** Below this feature level, a cluster may have nodes of release 0.2, which reject `brief`. */
-const BRIEF_REPLY_FEATURE_LEVEL = 3;
 
 export type ImportRequest = Omit<CommandRequest, 'deadline'>;
 
@@ -36,7 +34,7 @@ export async function connectTarget(
   const connect = (kinds: readonly KindDeclaration[]): Promise<MetadClient> =>
     session.client({ namespace: 'metactl', routing: 'leader', kinds });
   const general = await connect([]);
-  const isBrief = wantsBrief && featureLevel >= BRIEF_REPLY_FEATURE_LEVEL;
+  const isBrief = wantsBrief && featureLevel >= LEVEL_OF.briefReplies;
   // A client can send commands to the leaders in batches only if it has their kind's declaration.
   const clientsByKind = new Map<KindDeclaration, Promise<MetadClient>>();
   const clientsByCommand = new Map<string, MetadClient>();

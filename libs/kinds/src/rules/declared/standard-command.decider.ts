@@ -1,4 +1,4 @@
-import { DEFAULT_API_LIMITS } from '@metad/contract';
+import { LEVEL_OF, DEFAULT_API_LIMITS } from '@metad/contract';
 import { accept, reject, acceptAndRenewLease, isJsonEqual } from '@metad/eventsourcing';
 import type {
   DecideContext,
@@ -18,12 +18,7 @@ import {
   type KindDeclaration,
 } from '../../index.js';
 import { checkEnumTransitions, checkImmutableFields } from './field-changes.js';
-import {
-  hasDeclaredDefaults,
-  normalizeFieldValues,
-  RICH_VALUES_FEATURE_LEVEL,
-  withDefaults,
-} from '../field-values.js';
+import { hasDeclaredDefaults, normalizeFieldValues, withDefaults } from '../field-values.js';
 import {
   checkChangeDuringDeletion,
   checkFinalizer,
@@ -160,7 +155,7 @@ export class StandardCommandDecider {
   ): Decision {
     const { kind } = this;
     const record =
-      level >= RICH_VALUES_FEATURE_LEVEL
+      level >= LEVEL_OF.richValues
         ? normalizeFieldValues(kind.fields, data)
         : withDefaults(kind.fields, data);
     return (

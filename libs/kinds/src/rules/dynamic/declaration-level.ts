@@ -1,13 +1,6 @@
 import { DECLARATION_LIMITS } from './declaration-limits.js';
 import { kindDeclarationSchema, type SubmittedField } from './declaration-schema.js';
 
-/**
- * First feature level at which a declaration may have nested fields, defaults, immutable fields,
- * constrained strings, names with underscores, or the `history` option. Older binaries cannot parse
- * such a declaration.
- */
-export const RICH_DECLARATIONS_FEATURE_LEVEL = 3;
-
 /** Maximum number of enum values below feature level 3. */
 const basicEnumValuesMax = 64;
 

@@ -119,9 +119,6 @@ const typeOf = (field: FieldDeclaration): string =>
 /** Records and tables store the value of an `enum` as they store a `text`. */
 const storedTypeOf = (field: FieldDeclaration): string => typeOf(field).replace('enum', 'text');
 
-/** First feature level at which a field may change from `text` to `enum` or back. */
-export const ENUM_CHANGE_FEATURE_LEVEL = 4;
-
 export const changesFieldType = (before: KindDeclaration, after: KindDeclaration): boolean =>
   someField(
     before,

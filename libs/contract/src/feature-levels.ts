@@ -1,0 +1,65 @@
+/**
+ * The first feature level of each rule and format. The feature level is the single number that
+ * versions a cluster; `FeatureLevels` in the state machine explains how it is raised. Old logs replay
+ * by these numbers, so a released entry never changes.
+ */
+export const LEVEL_OF = {
+  /** The log may contain `SetRecord` commands, which overwrite a record directly. */
+  setRecord: 2,
+  /** A namespace cannot collide with another's command ids, or fill the deduplication table. */
+  commandIdsPerNamespace: 2,
+  /** A batch merges repeated writes of one record into one change. */
+  mergedBatchChanges: 2,
+  /** A log entry may record the authenticated sender of its command. */
+  authenticatedSenders: 2,
+  /** The deduplication table has a lower default memory limit for stored results. */
+  smallerResultCache: 2,
+  /** Partition 0 stores the quotas of namespaces. */
+  quotas: 2,
+  /** Partition 0 records backups. */
+  backupTracking: 2,
+
+  /** The cluster accepts the commands of the `_lock` kind. */
+  locks: 3,
+  /** A batch may contain check steps. */
+  checkSteps: 3,
+  /** A declaration may have nested fields, defaults, constrained strings and similar options. */
+  richDeclarations: 3,
+  /** Records may have nested values, defaults, any RFC 3339 time, and null inside `json`. */
+  richValues: 3,
+  /** The log may contain `carried` entries. */
+  carriedEntries: 3,
+  /** A rejected removal names the kinds of the remaining children. */
+  childKindsInRejections: 3,
+  /** A restore derives the version counter from the clock, and gives every owner a new fence. */
+  risingFences: 3,
+  /** A change of leader does not restart leases. */
+  continuousLeases: 3,
+  /** The cluster has a retention policy, and the log may contain `retain` and `erase` entries. */
+  retention: 3,
+  /** Partition 0 itself rejects the disk id of a removed member. */
+  removedDiskCheck: 3,
+  /** The cluster may have a replication factor. */
+  placement: 3,
+  /** Every node accepts the request field `brief`. */
+  briefReplies: 3,
+  /** A precondition may name the time to live of an ownership. */
+  expectedOwnershipTtl: 3,
+  /** Every member joins split Raft frames, so the broker does not limit the size of an entry. */
+  splitFrames: 3,
+
+  /** Kinds may have managed fields and patterns on key fields, and `expect` may compare values. */
+  managedFields: 4,
+  /** The cluster accepts transactions, and kinds may have `uniqueInNamespace`. */
+  transactions: 4,
+  /** A field may change from `text` to `enum` or back. */
+  enumChanges: 4,
+  /** Declarations may have more fields, and may be sent in several log entries. */
+  largeDeclarations: 4,
+  /** `_AcquireLock` accepts the field `wait`. */
+  lockQueues: 4,
+  /** A partition remembers its erasures. */
+  rememberedErasures: 4,
+  /** Every node that may resume a rebuild creates the indexes that the rebuild has deferred. */
+  deferredIndexes: 4,
+} as const;
