@@ -5,6 +5,7 @@ import {
   type Decision,
   type DomainEvent,
   type RecordCommand,
+  type RecordState,
   type Rejection,
   type JsonRecordData,
 } from '@metad/eventsourcing';
@@ -17,7 +18,7 @@ import {
   commandValidators,
   buildStandardCommands,
 } from '../rules/commands.js';
-import { checkImmutableFields } from '../rules/declared/field-changes.js';
+import { checkWrite } from '../rules/declared/write-checks.js';
 import { withOmittedStatus } from '../rules/declared/lifecycle.js';
 import { changesOnlyManagedFields, hasManagedFields } from '../rules/declared/managed-values.js';
 import {
@@ -181,6 +182,7 @@ function decideBy(
 
   const { fields } = declaration;
   const isManaged = hasManagedFields(declaration);
+  const writer = rules.enforceMoves === true ? 'rulesWithMoves' : 'rules';
   const commandFields = new Map(
     [...plain.commands, ...ownCommands].map((command) => [command.name, command.fields ?? {}]),
   );
@@ -229,7 +231,7 @@ function decideBy(
   /** Checks the records that the application's rules write. */
   const checkedOwn = (
     decision: Decision,
-    value: JsonRecordData | null,
+    { value, hasParent }: RecordState,
     command: JsonRecordData,
     level: number,
   ): Decision => {
@@ -240,7 +242,7 @@ function decideBy(
       if (!stated(event.type)) continue;
       const misfit = misfitOf(event, command, level) ?? checkRecord(before, event.data);
       if (misfit !== null) return { accepted: false, rejection: misfit };
-      const forbidden = checkImmutableFields(declaration, before, event.data);
+      const forbidden = checkWrite(writer, declaration, { value: before, hasParent }, event.data);
       if (forbidden !== null) return forbidden;
       before = event.data;
     }
@@ -271,7 +273,7 @@ function decideBy(
         const decision = isManaged
           ? withManagedEvents(plain, stated, normalized, state, { ...command, data }, context)
           : normalized;
-        return checkedOwn(decision, value, data, context.level);
+        return checkedOwn(decision, { ...state, value }, data, context.level);
       }
       // The application's command logic returned no decision. Use the built-in logic if the command
       // is a standard one, such as put or delete. Also use it if the record does not exist, in

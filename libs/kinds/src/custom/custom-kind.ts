@@ -91,6 +91,8 @@ export interface KindRules<
   readonly version: number;
   readonly commands?: C;
   readonly events?: readonly E[];
+  /** If true, the records that `decide` writes must obey the `initial` and `moves` of enum fields. */
+  readonly enforceMoves?: boolean;
   /**
    * Accepts or rejects a command. Return null to use the standard handling of put, patch, delete
    * and ownership commands. For a custom command, return null only if the record does not exist,
@@ -123,6 +125,7 @@ export interface UntypedCustomKindRules {
   readonly version: number;
   readonly commands?: CustomCommands;
   readonly events?: readonly string[];
+  readonly enforceMoves?: boolean;
   decide(state: RecordState, command: RecordCommand, context: DecideContext): Decision | null;
   check?(record: JsonRecordData): Rejection | null;
 }

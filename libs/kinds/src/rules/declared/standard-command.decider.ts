@@ -17,10 +17,8 @@ import {
   type EventEffectOnRecord,
   type KindDeclaration,
 } from '../../index.js';
-import { checkEnumTransitions, checkImmutableFields } from './field-changes.js';
 import { hasDeclaredDefaults, normalizeFieldValues, withDefaults } from '../field-values.js';
 import {
-  checkChangeDuringDeletion,
   checkFinalizer,
   owedFinalizers,
   rejectAsBeingDeleted,
@@ -33,6 +31,7 @@ import { countLabels, applyMergePatch } from './merge.js';
 import { withoutUndeclaredNestedFields } from '../removed-fields.js';
 import type { SetRecordHandler } from '../kind.js';
 import type { SetRecordCommandData } from './set-record.js';
+import { checkWrite } from './write-checks.js';
 
 type Command = RecordCommand<string, JsonRecordData>;
 
@@ -110,7 +109,7 @@ export class StandardCommandDecider {
     const decision =
       record === null
         ? this.remove(state, { name, data: key, expect }, context)
-        : (this.checkParentExists(state, record) ??
+        : (checkWrite('setRecord', this.kind, state, record) ??
           this.put(
             state,
             withDefaults(this.kind.fields, withStoredStatus(this.kind, value, record)),
@@ -158,23 +157,7 @@ export class StandardCommandDecider {
       level >= LEVEL_OF.richValues
         ? normalizeFieldValues(kind.fields, data)
         : withDefaults(kind.fields, data);
-    return (
-      this.checkParentExists(state, record) ??
-      checkChangeDuringDeletion(kind, state.value, record) ??
-      checkImmutableFields(kind, state.value, record) ??
-      checkEnumTransitions(kind, state.value, record) ??
-      this.put(state, record, patch)
-    );
-  }
-
-  private checkParentExists(
-    { value, hasParent }: RecordState,
-    data: JsonRecordData,
-  ): Decision | null {
-    if (value !== null || hasParent) return null;
-    const { kind, by } = this.kind.parent as NonNullable<KindDeclaration['parent']>;
-    const message = `there is no ${kind} ${by.map((field) => data[field]).join('/')}`;
-    return reject('RULE_VIOLATED', 'parent-exists', message);
+    return checkWrite('standard', kind, state, record) ?? this.put(state, record, patch);
   }
 
   private put(state: ManagedRecordState, data: JsonRecordData, patch?: JsonRecordData): Decision {

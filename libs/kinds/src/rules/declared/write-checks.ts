@@ -1,0 +1,67 @@
+import { reject, type Decision, type JsonRecordData, type RecordState } from '@metad/eventsourcing';
+import type { KindDeclaration } from '../../declaration.js';
+import { checkEnumTransitions, checkImmutableFields } from './field-changes.js';
+import { checkChangeDuringDeletion } from './lifecycle.js';
+
+/**
+ * What produces a record's new data: a put, merge or patch; the administrative `SetRecord`; or the
+ * rules of a TypeScript kind, with or without `enforceMoves`.
+ */
+export type Writer = 'standard' | 'setRecord' | 'rules' | 'rulesWithMoves';
+
+interface WriteCheck {
+  readonly check: (
+    kind: KindDeclaration,
+    before: JsonRecordData | null,
+    after: JsonRecordData,
+    hasParent: boolean,
+  ) => Decision<never> | null;
+  readonly binds: Readonly<Record<Writer, boolean>>;
+}
+
+const checkParentExists: WriteCheck['check'] = ({ parent }, before, after, hasParent) => {
+  if (before !== null || hasParent || parent === undefined) return null;
+  const message = `there is no ${parent.kind} ${parent.by.map((field) => after[field]).join('/')}`;
+  return reject('RULE_VIOLATED', 'parent-exists', message);
+};
+
+/**
+ * The checks that compare a record's new data with its stored state, and the writers that each one
+ * binds. The first rejection is stored as the command's outcome, so the order must not change.
+ *
+ * The state machine then checks what must hold for every record, whatever wrote it: its size, the
+ * capacity of its parent, its declaration and its unique values.
+ */
+const WRITE_CHECKS: readonly WriteCheck[] = [
+  {
+    check: checkParentExists,
+    binds: { standard: true, setRecord: true, rules: false, rulesWithMoves: false },
+  },
+  // `SetRecord` is rejected during a deletion in any case, and `withManagedEvents` checks the rules.
+  {
+    check: checkChangeDuringDeletion,
+    binds: { standard: true, setRecord: false, rules: false, rulesWithMoves: false },
+  },
+  {
+    check: checkImmutableFields,
+    binds: { standard: true, setRecord: false, rules: true, rulesWithMoves: true },
+  },
+  {
+    check: checkEnumTransitions,
+    binds: { standard: true, setRecord: false, rules: false, rulesWithMoves: true },
+  },
+];
+
+/** Returns a rejection if `writer` may not replace a record's data with `after`, and otherwise null. */
+export function checkWrite(
+  writer: Writer,
+  kind: KindDeclaration,
+  { value, hasParent }: Pick<RecordState, 'value' | 'hasParent'>,
+  after: JsonRecordData,
+): Decision<never> | null {
+  for (const { check, binds } of WRITE_CHECKS) {
+    const rejected = binds[writer] ? check(kind, value, after, hasParent) : null;
+    if (rejected !== null) return rejected;
+  }
+  return null;
+}
