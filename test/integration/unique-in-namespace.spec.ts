@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { findLevel4DeclarationFeature, parseNewKindDeclaration } from '@metad/kinds/rules';
+import { declarationLevel, parseNewKindDeclaration } from '@metad/kinds/rules';
 import { createSinglePartitionDriver } from '../../src/consensus/testing/create-single-partition-driver.js';
 import { PartitionWithParts } from '../fixtures/open-parts.js';
 
@@ -33,7 +33,7 @@ describe('the declaration of uniqueInNamespace', () => {
   });
 
   it('needs feature level 4', () => {
-    expect(findLevel4DeclarationFeature(site)).toBe('uniqueInNamespace');
+    expect(declarationLevel(site)).toEqual({ level: 4, path: 'uniqueInNamespace' });
   });
 });
 

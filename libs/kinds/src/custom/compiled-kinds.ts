@@ -1,13 +1,13 @@
 import { hashContent } from '@metad/eventsourcing';
 import type { ProjectionDefinition } from '@metad/projection';
 import type { KindDeclaration } from '../index.js';
-import { BUILT_IN_KINDS, consumingFields, KindRegistry, remainderFields } from '../rules/index.js';
+import { BUILT_IN_KINDS, KindRegistry } from '../rules/index.js';
 import type { CustomKindWithRules } from './custom-kind.js';
 import type { UntypedCustomProjection } from './custom-projection.js';
 import { buildCustomProjection } from './build-projection.js';
 import { withErrorPrefix, buildCustomKind, type CommandLogicErrorHandler } from './build-kind.js';
 import { validateProjections } from './validate-projections.js';
-import { namespaceConstraintNames } from '../rules/unique-in-namespace.js';
+import { permanentTypeScriptOptions } from '../rules/dynamic/declaration-level.js';
 
 /**
  * The kinds (record types) and projections that are compiled into a server binary, as opposed to
@@ -76,31 +76,23 @@ export function compileKinds(
  * in, so that a release with different defaults produces the same fingerprint.
  */
 function fingerprintOf({ rules, ...written }: CustomKindWithRules): string {
-  const { version = 0, commands = {}, events = [] } = rules ?? {};
-  const { high, low } = hashContent({ written, commands, events });
+  const { version = 0, commands = {}, events = [], enforceMoves } = rules ?? {};
+  const { high, low } = hashContent({
+    written,
+    commands,
+    events,
+    ...(enforceMoves === true && { enforceMoves }),
+  });
   const digest = [high, low].map((lane) => (lane >>> 0).toString(16).padStart(8, '0')).join('');
   return `rules ${version}, declaration ${digest}`;
 }
 
 const OPTIONS_SEPARATOR = ', options ';
 
-/**
- * Returns the end of a fingerprint, which lists the options that a compiled-in kind has from its
- * first version or never. The declaration is not in the log, so old entries would replay to other
- * records and versions if these options changed. The text is stored and must keep its form.
- */
+/** Returns the end of a fingerprint. The text is stored and must keep its form. */
 function permanentOptionsSuffix(kind: KindDeclaration): string {
-  const { reconciled, finalizers } = kind;
-  const options = [
-    ...(reconciled ? ['reconciled'] : []),
-    ...(finalizers ? [`finalizers ${finalizers.join(' ')}`] : []),
-    ...remainderFields(kind).map(
-      ({ remainder, capacity }) => `${remainder} remainderOf ${capacity}`,
-    ),
-    ...consumingFields(kind).map(({ name, remainder }) => `${name} consumes ${remainder}`),
-    ...namespaceConstraintNames(kind).map((name) => `uniqueInNamespace ${name}`),
-  ];
-  return options.length === 0 ? '' : OPTIONS_SEPARATOR + options.sort().join('; ');
+  const options = permanentTypeScriptOptions(kind);
+  return options.length === 0 ? '' : OPTIONS_SEPARATOR + options.join('; ');
 }
 
 /** Returns the reason why the fingerprints `own` must not replace `agreed`, or null if they may. */

@@ -1,4 +1,4 @@
-import type { JsonRecordData } from '@metad/eventsourcing';
+import { isJsonEqual, type JsonRecordData } from '@metad/eventsourcing';
 import { memoizeByObject } from '@metad/foundation';
 import type { KindDeclaration } from '../index.js';
 
@@ -34,3 +34,26 @@ export function amountIn(
   const amount = data[name] ?? current.fields[name]?.default ?? pending.fields[name]?.default;
   return Number.isSafeInteger(amount) ? BigInt(amount as number) : 0n;
 }
+
+/** Returns everything in a declaration that determines remainders, its own or its parent's. */
+function capacityOf(kind: KindDeclaration): object {
+  const defaultOf = (name: string): unknown => kind.fields[name]?.default ?? 0;
+  return Object.fromEntries([
+    ...remainderFields(kind).map(
+      ({ remainder, capacity }) => [remainder, [capacity, defaultOf(capacity)]] as const,
+    ),
+    ...consumingFields(kind).map(
+      ({ name, remainder }) => [name, [remainder, defaultOf(name)]] as const,
+    ),
+  ]);
+}
+
+/** Returns true if `after` may give records of the kind, or their parents, other remainders. */
+export const changesCapacity = (before: KindDeclaration, after: KindDeclaration): boolean =>
+  !isJsonEqual(capacityOf(before), capacityOf(after));
+
+/** Returns the names of the kinds whose remainders depend on a declaration. */
+export const capacityKindNames = (kind: KindDeclaration): string[] => [
+  ...(remainderFields(kind).length > 0 ? [kind.kind] : []),
+  ...(kind.parent && consumingFields(kind).length > 0 ? [kind.parent.kind] : []),
+];

@@ -48,23 +48,18 @@ export {
   isInFinalRewrite,
 } from './dynamic/active-kinds.js';
 export {
-  capacityKindNames,
-  changesCapacity,
   changesFieldType,
   diffKindDeclarations,
-  managedNameErrors,
   isStricterKindDeclaration,
-  HISTORY_RESUMED_ERROR,
   immutablePropertyErrors,
   needsFinalRewrite,
   replacesDefault,
 } from './dynamic/kind-changes.js';
+export { managedNameErrors } from './options/fields-option.js';
+export { HISTORY_RESUMED_ERROR } from './options/kind-options.js';
 export { unknownRemainderErrors } from './dynamic/managed-field-errors.js';
 export { withoutRemovedDefaults } from './removed-fields.js';
-export {
-  findLevel4DeclarationFeature,
-  findRichDeclarationFeature,
-} from './dynamic/declaration-level.js';
+export { declarationLevel, usesLevel4Rules } from './dynamic/declaration-level.js';
 export { DECLARATION_LIMITS } from './dynamic/declaration-limits.js';
 export { createFieldDefaultsApplier } from './declared/whole-record.js';
 export type {
@@ -79,12 +74,17 @@ export { expectsComparison, expectsOwnershipTtl, normalizePreconditions } from '
 export { withRecordValidation } from './dynamic/record-validation.js';
 export { shardsMax } from './shard-map/shard-map.commands.js';
 export { markChangesWithoutHistory, markRecordsWithoutHistory } from './without-history.js';
-export { amountIn, consumingFields, remainderFields } from './capacity-fields.js';
+export {
+  amountIn,
+  capacityKindNames,
+  changesCapacity,
+  consumingFields,
+  remainderFields,
+} from './capacity-fields.js';
 export {
   changesOnlyManagedFields,
   hasManagedFields,
   managedFieldsUpdate,
-  usesLevel4Rules,
   usesManagedFields,
 } from './declared/managed-values.js';
 export type { ManagedRecordState } from './declared/managed-values.js';

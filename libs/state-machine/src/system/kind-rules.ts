@@ -16,8 +16,7 @@ import {
   isInFinalRewrite,
   needsFinalRewrite,
   changesFieldType,
-  findLevel4DeclarationFeature,
-  findRichDeclarationFeature,
+  declarationLevel,
   parseKindDeclaration,
   parseNewKindDeclaration,
   type DynamicKind,
@@ -31,12 +30,6 @@ import { FEATURE_LEVELS, featureLevelError } from '../feature-level.js';
 const kindsMax = 200;
 /** Number of removed kinds without history whose names are remembered. The oldest is forgotten. */
 const removedWithoutHistoryMax = 1_000;
-
-/** The highest level comes first, so that an error names the level that suffices. */
-const FEATURES_BY_LEVEL = [
-  [LEVEL_OF.managedFields, findLevel4DeclarationFeature],
-  [LEVEL_OF.richDeclarations, findRichDeclarationFeature],
-] as const;
 
 /**
  * A command that creates, changes or removes a dynamic kind (a record type declared at run time).
@@ -100,11 +93,9 @@ function applyKind(
   const others = declared.filter(({ kind }) => known === undefined || kind !== name);
   const isSame = known !== undefined && isJsonEqual(known.next ?? known.written, written);
   const after = (isSame ? parseKindDeclaration : parseNewKindDeclaration)(written, others);
-  for (const [level, findFeature] of FEATURES_BY_LEVEL) {
-    const feature = featureLevel < level ? findFeature(written) : null;
-    if (feature !== null)
-      throw featureLevelError(`${feature} of kind ${after.kind}`, level, featureLevel);
-  }
+  const { level, path } = declarationLevel(written);
+  if (featureLevel < level)
+    throw featureLevelError(`${path} of kind ${after.kind}`, level, featureLevel);
   const generation = state.generation + 1;
   const { kind } = after;
   if (known === undefined) {

@@ -42,10 +42,6 @@ export const hasManagedFields = (kind: KindDeclaration): boolean => namesOf(kind
 export const usesManagedFields = (kind: KindDeclaration): boolean =>
   hasManagedFields(kind) || consumingFields(kind).length > 0;
 
-/** Returns true if the commands of a kind cannot be decided below feature level 4. */
-export const usesLevel4Rules = (kind: KindDeclaration): boolean =>
-  usesManagedFields(kind) || kind.uniqueInNamespace !== undefined;
-
 export const nextVersionOf = ({ nextVersion, version }: Inputs): number =>
   nextVersion ?? version + 1;
 

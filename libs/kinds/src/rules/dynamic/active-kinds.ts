@@ -1,9 +1,10 @@
+import { LEVEL_OF } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import type { KindDeclaration } from '../../index.js';
 import { buildKindDefinition } from '../define-kind.js';
 import type { KindDefinition } from '../kind.js';
 import { KindRegistry } from '../kind-registry.js';
-import { findLevel4DeclarationFeature, findRichDeclarationFeature } from './declaration-level.js';
+import { declarationLevel } from './declaration-level.js';
 import { withRecordValidation } from './record-validation.js';
 import { parseKindDeclaration } from './read-kind.js';
 
@@ -235,7 +236,7 @@ function definitionOf(
     buildKindDefinition(parseKindDeclaration(one, others));
   if (!next) return withRecordValidation(made(written), next);
   const isRich = [written, next].some(
-    (one) => (findRichDeclarationFeature(one) ?? findLevel4DeclarationFeature(one)) !== null,
+    (one) => declarationLevel(one).level >= LEVEL_OF.richDeclarations,
   );
   return withRecordValidation(made(written), made(next), isRich);
 }

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import type { MetadError } from '@metad/contract';
 import { compileKinds } from '../../custom/compiled-kinds.js';
 import { fieldAtPath, filterableFields, indexedFields, valueAtPath } from '../../index.js';
-import { findRichDeclarationFeature } from './declaration-level.js';
+import { declarationLevel } from './declaration-level.js';
 import { parseNewKindDeclaration } from './read-kind.js';
 
 const kindWith = (fields: object, more: object = {}) => ({
@@ -164,11 +164,16 @@ describe('the features of a declaration that need feature level 3', () => {
     [{ a: { type: 'integer', immutable: false } }, 'fields.a.immutable'],
     [{ a: { type: 'enum', values: Object.keys(many(65, () => text)) } }, 'fields.a.values'],
   ])('are found in %j', (fields, path) => {
-    expect(findRichDeclarationFeature(kindWith(fields))).toBe(path);
+    expect(declarationLevel(kindWith(fields))).toMatchObject(
+      path === null ? { level: 1 } : { level: 3, path },
+    );
   });
 
   it('include an underscore in the key', () => {
-    expect(findRichDeclarationFeature(kindWith({}, { key: ['a', 'b_c'] }))).toBe('key.1');
+    expect(declarationLevel(kindWith({}, { key: ['a', 'b_c'] }))).toEqual({
+      level: 3,
+      path: 'key.1',
+    });
   });
 });
 

@@ -1,0 +1,71 @@
+// The parts of the row `fields` of `KIND_OPTIONS`, which applies `FIELD_OPTIONS` at every depth.
+import { LEVEL_OF, type FieldError } from '@metad/contract';
+import { isOptionalField, type KindDeclaration } from '../../declaration.js';
+import { GENERATION_FIELDS } from '../../managed-fields.js';
+import { changesCapacity } from '../capacity-fields.js';
+import { DECLARATION_LIMITS } from '../dynamic/declaration-limits.js';
+import type { SubmittedField, ValidatedKindProperties } from '../dynamic/declaration-schema.js';
+import { walkFields, type DeclaredFields } from '../dynamic/read-fields.js';
+import type { LevelRequirement } from './declaration-option.js';
+import { FIELD_OPTIONS, hasDefault } from './field-options.js';
+import { pairFields, someFieldPair } from './field-pairs.js';
+
+const OPTIONS = Object.entries(FIELD_OPTIONS);
+
+export function* fieldLevels({ fields }: ValidatedKindProperties): Generator<LevelRequirement> {
+  const all = [...walkFields(fields as DeclaredFields, 'fields')];
+  for (const [path, field] of all) {
+    if (path.includes('_')) yield [path, LEVEL_OF.richDeclarations];
+    for (const [name, { level, levelIn }] of OPTIONS) {
+      if (name in field) yield [`${path}.${name}`, levelIn?.(field as SubmittedField) || level];
+    }
+  }
+  const { level3AllFieldsMax } = DECLARATION_LIMITS;
+  if (all.length > level3AllFieldsMax) {
+    yield [`fields (more than ${level3AllFieldsMax} at all depths)`, LEVEL_OF.largeDeclarations];
+  }
+}
+
+export const hasStricterFields = (before: KindDeclaration, after: KindDeclaration): boolean =>
+  changesCapacity(before, after) ||
+  someFieldPair(before, after, ({ was, is, isRepeated }) => {
+    if (is === undefined) return true;
+    // A new default in every item of a list or a map can exceed the size limit on omitted defaults.
+    if (was === undefined) return !isOptionalField(is) || (isRepeated && hasDefault(is));
+    return OPTIONS.some(([, { isStricter }]) => isStricter(was, is));
+  });
+
+export const rewritesFields = (before: KindDeclaration, after: KindDeclaration): boolean =>
+  changesCapacity(before, after) ||
+  someFieldPair(before, after, ({ was, is }) => {
+    if (was === undefined) return false;
+    // Records store the default of a removed field, which must be dropped.
+    if (is === undefined) return hasDefault(was);
+    return OPTIONS.some(([, { rewrites }]) => rewrites(was, is));
+  });
+
+export function permanentFieldErrors(
+  before: KindDeclaration,
+  after: KindDeclaration,
+): FieldError[] {
+  const errors = managedNameErrors(before, after);
+  for (const { path, was, is } of pairFields(before.fields, after.fields)) {
+    if (!was || !is || was.managed !== is.managed) continue;
+    for (const { field, reason } of OPTIONS.flatMap(([, { permanent }]) => permanent(was, is))) {
+      errors.push({ field: `${path}.${field}`, reason });
+    }
+  }
+  return errors;
+}
+
+/** Returns an error for each field that is managed in one declaration and ordinary in the other. */
+export function managedNameErrors(before: KindDeclaration, after: KindDeclaration): FieldError[] {
+  return Object.entries(after.fields).flatMap(([name, is]) => {
+    const was = before.fields[name];
+    if (was === undefined || was.managed === is.managed) return [];
+    const option = name in GENERATION_FIELDS ? 'reconciled' : 'finalizers';
+    const field = is.managed && !('remainderOf' in is) ? option : `fields.${name}`;
+    const reason = `cannot make the existing field ${name} ${is.managed ? 'managed' : 'ordinary'}; remove that field in a change of its own first`;
+    return [{ field, reason }];
+  });
+}

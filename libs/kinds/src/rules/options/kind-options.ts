@@ -1,0 +1,162 @@
+import { LEVEL_OF, type FieldError } from '@metad/contract';
+import { isJsonEqual } from '@metad/eventsourcing';
+import type { KindDeclaration } from '../../declaration.js';
+import { consumingFields, remainderFields } from '../capacity-fields.js';
+import type { ValidatedKindProperties } from '../dynamic/declaration-schema.js';
+import { changesUniqueInNamespace, namespaceConstraintNames } from '../unique-in-namespace.js';
+import {
+  CHANGES_FREELY,
+  mustKeep,
+  never,
+  none,
+  type DeclarationOption,
+  type LevelRequirement,
+} from './declaration-option.js';
+import {
+  fieldLevels,
+  hasStricterFields,
+  permanentFieldErrors,
+  rewritesFields,
+} from './fields-option.js';
+
+interface KindOption extends DeclarationOption<KindDeclaration> {
+  /** Lists the parts of the option's value that may need a higher level than the option itself. */
+  readonly levelsIn?: (submitted: ValidatedKindProperties) => Iterable<LevelRequirement>;
+  /**
+   * Describes what a TypeScript kind has from its first version or never. Such a declaration is not
+   * in the log, so old entries would replay to other records and versions after a change.
+   * Fingerprints store these texts, so they must keep their form.
+   */
+  readonly permanentInTypeScript: (kind: KindDeclaration) => readonly string[];
+}
+
+/** The error for a declaration that keeps history under a name whose history was switched off. */
+export const HISTORY_RESUMED_ERROR: FieldError = {
+  field: 'history',
+  reason:
+    'must stay false, because the history of this kind lacks the changes that were made while ' +
+    'it was switched off; create a kind with another name',
+};
+
+const placeOf = ({ parent }: KindDeclaration) => parent && { kind: parent.kind, by: parent.by };
+
+const keyErrors = (was: KindDeclaration, is: KindDeclaration): FieldError[] => [
+  ...mustKeep('key', was.key, is.key),
+  ...mustKeep('key', was.numbered, is.numbered),
+];
+
+const parentErrors = (was: KindDeclaration, is: KindDeclaration): FieldError[] =>
+  mustKeep('parent', placeOf(was), placeOf(is));
+
+/** The key and the parent also determine the partition key, and report their own changes. */
+function togetherErrors(was: KindDeclaration, is: KindDeclaration): FieldError[] {
+  const isReported = keyErrors(was, is).length + parentErrors(was, is).length > 0;
+  if (isReported || was.partitionKey === is.partitionKey) return [];
+  const reason = 'cannot be changed, because it determines the partition of each record';
+  return [{ field: 'together', reason }];
+}
+
+const changesReconciled = (was: KindDeclaration, is: KindDeclaration): boolean =>
+  was.reconciled !== is.reconciled;
+
+/** Every top-level option of a declaration, in the order in which errors are reported. */
+export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOption>> = {
+  kind: { level: 1, ...CHANGES_FREELY, permanentInTypeScript: none },
+  plural: { level: 1, ...CHANGES_FREELY, permanentInTypeScript: none },
+  about: { level: 1, ...CHANGES_FREELY, permanentInTypeScript: none },
+  indexes: { level: 1, ...CHANGES_FREELY, permanentInTypeScript: none },
+  key: {
+    level: 1,
+    levelsIn: ({ key }) =>
+      key.map((name, at) => [`key.${at}`, name.includes('_') ? LEVEL_OF.richDeclarations : 1]),
+    isStricter: (was, { keyPatterns = {} }) =>
+      Object.entries(keyPatterns).some(
+        ([name, { pattern }]) => pattern !== was.keyPatterns?.[name]?.pattern,
+      ),
+    rewrites: never,
+    permanent: keyErrors,
+    permanentInTypeScript: none,
+  },
+  parent: {
+    level: 1,
+    isStricter: (was, is) => is.parent?.required === true && was.parent?.required !== true,
+    rewrites: never,
+    permanent: parentErrors,
+    permanentInTypeScript: none,
+  },
+  together: {
+    level: 1,
+    isStricter: never,
+    rewrites: never,
+    permanent: togetherErrors,
+    permanentInTypeScript: none,
+  },
+  fields: {
+    level: 1,
+    levelsIn: fieldLevels,
+    isStricter: hasStricterFields,
+    rewrites: rewritesFields,
+    permanent: permanentFieldErrors,
+    permanentInTypeScript: (kind) => [
+      ...remainderFields(kind).map(
+        ({ remainder, capacity }) => `${remainder} remainderOf ${capacity}`,
+      ),
+      ...consumingFields(kind).map(({ name, remainder }) => `${name} consumes ${remainder}`),
+    ],
+  },
+  unique: {
+    level: 1,
+    isStricter: (was, { unique = [] }) =>
+      unique.some((names) => !was.unique?.some((known) => isJsonEqual(known, names))),
+    rewrites: never,
+    permanent: none,
+    permanentInTypeScript: none,
+  },
+  owner: {
+    level: 1,
+    isStricter: (was, is) => was.owner === true && is.owner !== true,
+    rewrites: never,
+    permanent: none,
+    permanentInTypeScript: none,
+  },
+  ttl: {
+    level: 1,
+    isStricter: (was, is) => was.ttl !== is.ttl && is.ttl !== 'optional',
+    rewrites: never,
+    permanent: none,
+    permanentInTypeScript: none,
+  },
+  history: {
+    level: LEVEL_OF.richDeclarations,
+    isStricter: never,
+    rewrites: never,
+    permanent: (was, is) =>
+      was.history === false && is.history !== false ? [HISTORY_RESUMED_ERROR] : [],
+    permanentInTypeScript: none,
+  },
+  reconciled: {
+    level: LEVEL_OF.managedFields,
+    isStricter: changesReconciled,
+    rewrites: changesReconciled,
+    permanent: none,
+    permanentInTypeScript: ({ reconciled }) => (reconciled ? ['reconciled'] : []),
+  },
+  finalizers: {
+    level: LEVEL_OF.managedFields,
+    // A record that is being deleted may still owe a removed finalizer.
+    isStricter: ({ finalizers = [] }, is) =>
+      finalizers.some((name) => !is.finalizers?.includes(name)),
+    rewrites: never,
+    permanent: none,
+    permanentInTypeScript: ({ finalizers }) =>
+      finalizers ? [`finalizers ${finalizers.join(' ')}`] : [],
+  },
+  uniqueInNamespace: {
+    level: LEVEL_OF.transactions,
+    isStricter: changesUniqueInNamespace,
+    rewrites: never,
+    permanent: none,
+    permanentInTypeScript: (kind) =>
+      namespaceConstraintNames(kind).map((name) => `uniqueInNamespace ${name}`),
+  },
+};
