@@ -1,10 +1,11 @@
-import { invalidArgumentError, MetadError } from '@metad/contract';
+import { LEVEL_OF, invalidArgumentError, MetadError } from '@metad/contract';
 import {
   reject,
   rejection,
   type Decision,
   type DomainEvent,
   type RecordCommand,
+  type RecordState,
   type Rejection,
   type JsonRecordData,
 } from '@metad/eventsourcing';
@@ -17,12 +18,11 @@ import {
   commandValidators,
   buildStandardCommands,
 } from '../rules/commands.js';
-import { checkImmutableFields } from '../rules/declared/field-changes.js';
+import { checkWrite } from '../rules/declared/write-checks.js';
 import { withOmittedStatus } from '../rules/declared/lifecycle.js';
 import { changesOnlyManagedFields, hasManagedFields } from '../rules/declared/managed-values.js';
 import {
   hasDeclaredDefaults,
-  RICH_VALUES_FEATURE_LEVEL,
   someField,
   withCanonicalTimes,
   withDefaults,
@@ -182,12 +182,13 @@ function decideBy(
 
   const { fields } = declaration;
   const isManaged = hasManagedFields(declaration);
+  const writer = rules.enforceMoves === true ? 'rulesWithMoves' : 'rules';
   const commandFields = new Map(
     [...plain.commands, ...ownCommands].map((command) => [command.name, command.fields ?? {}]),
   );
 
   const inUtc = (declared: Fields, data: JsonRecordData, level: number): JsonRecordData =>
-    level >= RICH_VALUES_FEATURE_LEVEL ? withCanonicalTimes(declared, data) : data;
+    level >= LEVEL_OF.richValues ? withCanonicalTimes(declared, data) : data;
 
   /** Converts a command's data to stored form. A patch gets no defaults, which would overwrite. */
   const normalizedData = (
@@ -230,7 +231,7 @@ function decideBy(
   /** Checks the records that the application's rules write. */
   const checkedOwn = (
     decision: Decision,
-    value: JsonRecordData | null,
+    { value, hasParent }: RecordState,
     command: JsonRecordData,
     level: number,
   ): Decision => {
@@ -241,7 +242,7 @@ function decideBy(
       if (!stated(event.type)) continue;
       const misfit = misfitOf(event, command, level) ?? checkRecord(before, event.data);
       if (misfit !== null) return { accepted: false, rejection: misfit };
-      const forbidden = checkImmutableFields(declaration, before, event.data);
+      const forbidden = checkWrite(writer, declaration, { value: before, hasParent }, event.data);
       if (forbidden !== null) return forbidden;
       before = event.data;
     }
@@ -272,7 +273,7 @@ function decideBy(
         const decision = isManaged
           ? withManagedEvents(plain, stated, normalized, state, { ...command, data }, context)
           : normalized;
-        return checkedOwn(decision, value, data, context.level);
+        return checkedOwn(decision, { ...state, value }, data, context.level);
       }
       // The application's command logic returned no decision. Use the built-in logic if the command
       // is a standard one, such as put or delete. Also use it if the record does not exist, in
@@ -300,7 +301,7 @@ function decideBy(
 function recordValidator({ declaration, form }: KindDefinition) {
   const level2Form = commandValidators(declaration, 'put', 'level2');
   return ({ data }: DomainEvent, command: JsonRecordData, level: number): Rejection | null => {
-    const { schema } = level >= RICH_VALUES_FEATURE_LEVEL ? form : level2Form;
+    const { schema } = level >= LEVEL_OF.richValues ? form : level2Form;
     const [issue] = schema().safeParse(data).error?.issues ?? [];
     const fault =
       issue !== undefined

@@ -24,14 +24,9 @@ export const BUILT_IN_KINDS = new KindRegistry([
 ]);
 
 export { BATCH_COMMAND_NAME, validateCommand, validateSetRecordCommand } from './check-command.js';
-export { CHECK_STEP_FEATURE_LEVEL, CHECK_STEP_NAME, findCheckStep } from './check-step.js';
+export { CHECK_STEP_NAME, findCheckStep } from './check-step.js';
 export { findGetStep, GET_STEP_NAME, isReadOnlyStep } from './check-step.js';
-export {
-  hasSteps,
-  isTransaction,
-  TRANSACTION_COMMAND_NAME,
-  TRANSACTION_FEATURE_LEVEL,
-} from './check-command.js';
+export { hasSteps, isTransaction, TRANSACTION_COMMAND_NAME } from './check-command.js';
 export type { PartSteps, RequestStep, ValidatedPart } from './check-command.js';
 export { SET_RECORD_COMMAND_NAME } from './declared/set-record.js';
 export type { ValidatedCommand, ValidatedCommandStep } from './check-command.js';
@@ -40,7 +35,7 @@ export type { RegisteredCommand } from './kind-registry.js';
 export type { KindDefinition, PartitionRouting } from './kind.js';
 export { buildKindDefinition } from './define-kind.js';
 export { mayLackFieldDefaults, withFieldDefaults } from './declared/whole-record.js';
-export { normalizeFieldValues, RICH_VALUES_FEATURE_LEVEL } from './field-values.js';
+export { normalizeFieldValues } from './field-values.js';
 export { MAX_FILLED_DEFAULTS_BYTES } from './default-size.js';
 export { checkValuesAtLevel } from './level-2-values.js';
 export { checkBatchPatternWork, hasPatterns, MAX_PATTERN_WORK, patternWork } from './patterns.js';
@@ -53,25 +48,18 @@ export {
   isInFinalRewrite,
 } from './dynamic/active-kinds.js';
 export {
-  capacityKindNames,
-  changesCapacity,
   changesFieldType,
-  ENUM_CHANGE_FEATURE_LEVEL,
   diffKindDeclarations,
-  managedNameErrors,
   isStricterKindDeclaration,
-  HISTORY_RESUMED_ERROR,
   immutablePropertyErrors,
   needsFinalRewrite,
   replacesDefault,
 } from './dynamic/kind-changes.js';
+export { managedNameErrors } from './options/fields-option.js';
+export { HISTORY_RESUMED_ERROR } from './options/kind-options.js';
 export { unknownRemainderErrors } from './dynamic/managed-field-errors.js';
 export { withoutRemovedDefaults } from './removed-fields.js';
-export {
-  findLevel4DeclarationFeature,
-  findRichDeclarationFeature,
-  RICH_DECLARATIONS_FEATURE_LEVEL,
-} from './dynamic/declaration-level.js';
+export { declarationLevel, usesLevel4Rules } from './dynamic/declaration-level.js';
 export { DECLARATION_LIMITS } from './dynamic/declaration-limits.js';
 export { createFieldDefaultsApplier } from './declared/whole-record.js';
 export type {
@@ -86,12 +74,17 @@ export { expectsComparison, expectsOwnershipTtl, normalizePreconditions } from '
 export { withRecordValidation } from './dynamic/record-validation.js';
 export { shardsMax } from './shard-map/shard-map.commands.js';
 export { markChangesWithoutHistory, markRecordsWithoutHistory } from './without-history.js';
-export { amountIn, consumingFields, remainderFields } from './capacity-fields.js';
+export {
+  amountIn,
+  capacityKindNames,
+  changesCapacity,
+  consumingFields,
+  remainderFields,
+} from './capacity-fields.js';
 export {
   changesOnlyManagedFields,
   hasManagedFields,
   managedFieldsUpdate,
-  usesLevel4Rules,
   usesManagedFields,
 } from './declared/managed-values.js';
 export type { ManagedRecordState } from './declared/managed-values.js';

@@ -1,11 +1,12 @@
 import {
+  LEVEL_OF,
   invalidArgumentError,
   MetadError,
   unknownNameError,
   type FieldError,
 } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
-import { MANAGED_FIELDS_FEATURE_LEVEL, type KindDeclaration } from '@metad/kinds';
+import { type KindDeclaration } from '@metad/kinds';
 import {
   capacityKindNames,
   consumingFields,
@@ -15,10 +16,7 @@ import {
   isInFinalRewrite,
   needsFinalRewrite,
   changesFieldType,
-  ENUM_CHANGE_FEATURE_LEVEL,
-  findLevel4DeclarationFeature,
-  findRichDeclarationFeature,
-  RICH_DECLARATIONS_FEATURE_LEVEL,
+  declarationLevel,
   parseKindDeclaration,
   parseNewKindDeclaration,
   type DynamicKind,
@@ -32,12 +30,6 @@ import { FEATURE_LEVELS, featureLevelError } from '../feature-level.js';
 const kindsMax = 200;
 /** Number of removed kinds without history whose names are remembered. The oldest is forgotten. */
 const removedWithoutHistoryMax = 1_000;
-
-/** The highest level comes first, so that an error names the level that suffices. */
-const FEATURES_BY_LEVEL = [
-  [MANAGED_FIELDS_FEATURE_LEVEL, findLevel4DeclarationFeature],
-  [RICH_DECLARATIONS_FEATURE_LEVEL, findRichDeclarationFeature],
-] as const;
 
 /**
  * A command that creates, changes or removes a dynamic kind (a record type declared at run time).
@@ -101,11 +93,9 @@ function applyKind(
   const others = declared.filter(({ kind }) => known === undefined || kind !== name);
   const isSame = known !== undefined && isJsonEqual(known.next ?? known.written, written);
   const after = (isSame ? parseKindDeclaration : parseNewKindDeclaration)(written, others);
-  for (const [level, findFeature] of FEATURES_BY_LEVEL) {
-    const feature = featureLevel < level ? findFeature(written) : null;
-    if (feature !== null)
-      throw featureLevelError(`${feature} of kind ${after.kind}`, level, featureLevel);
-  }
+  const { level, path } = declarationLevel(written);
+  if (featureLevel < level)
+    throw featureLevelError(`${path} of kind ${after.kind}`, level, featureLevel);
   const generation = state.generation + 1;
   const { kind } = after;
   if (known === undefined) {
@@ -129,12 +119,8 @@ function applyKind(
     ...consumedRemainderErrors(after, others),
   ];
   if (faults.length > 0) throw invalidArgumentError(faults);
-  if (featureLevel < ENUM_CHANGE_FEATURE_LEVEL && changesFieldType(before, after)) {
-    throw featureLevelError(
-      'a change between text and enum',
-      ENUM_CHANGE_FEATURE_LEVEL,
-      featureLevel,
-    );
+  if (featureLevel < LEVEL_OF.enumChanges && changesFieldType(before, after)) {
+    throw featureLevelError('a change between text and enum', LEVEL_OF.enumChanges, featureLevel);
   }
   const { since } = known;
   return isStricterKindDeclaration(before, after)
