@@ -1,4 +1,4 @@
-import { TRANSACTION_FEATURE_LEVEL } from '@metad/kinds/rules';
+import { LEVEL_OF } from '@metad/contract';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { BACKUP_BEFORE_CHANGE_FLAGS, backUpBeforeChange } from './backup-first.js';
 import { UsageError } from '../../errors.js';
@@ -19,7 +19,7 @@ const OLDER_TOOLS_NOTE =
   'and every older program that runs "metactl backup verify --replay" or "metad restore"';
 
 const TRANSACTION_WARNING =
-  `warning: feature level ${TRANSACTION_FEATURE_LEVEL} enables the command Transaction. A broker permission or guard that denies ` +
+  `warning: feature level ${LEVEL_OF.transactions} enables the command Transaction. A broker permission or guard that denies ` +
   'Batch does not deny the same steps in a Transaction; make it deny Transaction too';
 
 const COLUMNS = [
@@ -54,7 +54,7 @@ async function raiseLevel(
   const { printer } = session;
   let reply = await session.admin('_any', 'cluster', 'raise', { dryRun: true });
   if (reply.outcome === 'raised') printer.note(OLDER_TOOLS_NOTE);
-  if (reply.before < TRANSACTION_FEATURE_LEVEL && reply.featureLevel >= TRANSACTION_FEATURE_LEVEL) {
+  if (reply.before < LEVEL_OF.transactions && reply.featureLevel >= LEVEL_OF.transactions) {
     printer.note(TRANSACTION_WARNING);
   }
   if (!dryRun && reply.outcome === 'raised') {
