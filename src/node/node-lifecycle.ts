@@ -137,6 +137,7 @@ export class NodeLifecycle {
     const atOnce = reason === 'fault' || this.state === 'starting';
     this.nodeInfo.state = 'stopping';
     this.logger.info({ reason }, 'stopping');
+    if (!atOnce) for (const hook of this.hooks.all) await hook.beforeDrain?.();
     const stopping = this.stop(atOnce);
     await waitForPromiseOrTimeout(reason === 'fault' ? failedStopMsMax : stopMsMax, stopping);
     await waitForPromiseOrTimeout(100, starting);

@@ -313,7 +313,7 @@ describe("an application's controllers", () => {
   });
 });
 
-it('finishes the running commands of a saga before the shutdown hooks', async () => {
+it('finishes the running commands of a saga before the drain and the shutdown hooks', async () => {
   writeFileSync(`${file}.hold`, '');
   for (let at = 0; at < 10; at += 1) await assign('mail', String(at));
   const begun = () => lines().filter(({ mailing }) => mailing);
@@ -324,6 +324,7 @@ it('finishes the running commands of a saga before the shutdown hooks', async ()
   await node.says(/"msg":"stopping"/);
   rmSync(`${file}.hold`);
   expect(await stopped).toBe(0);
+  expect(node.text.lastIndexOf('sent a mail')).toBeLessThan(node.text.indexOf('"msg":"drained"'));
   const own = lines().filter((line) => line.pid === pid);
   const mailed = own.flatMap((line) => line.mailed ?? []);
   expect(mailed.pop()).toBe('closed');

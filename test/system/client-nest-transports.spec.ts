@@ -184,9 +184,7 @@ describe.each(['http', 'microservice', 'hybrid'])('a Nest application of type %s
   it('logs the error of an @EventPattern', async () => {
     warnings.length = 0;
     proxy.emit(`${namespace}.event`, 'stranger');
-    const warning = await eventually('a warning', () =>
-      warnings.find((w) => w.includes('stranger')),
-    );
-    expect(warning).toMatch(/^NOT_FOUND/);
+    await eventually('a warning', () => warnings.length > 0);
+    expect(warnings).toEqual([expect.stringMatching(/^NOT_FOUND/)]);
   });
 });
