@@ -172,6 +172,23 @@ describeWith(missingNatsServer(), 'each user', () => {
     await connection.close();
   });
 
+  it('can ping the nodes, and receive heartbeats from the node that it names', async () => {
+    const connection = await acme.open();
+    const ask = async (body) =>
+      (await connection.request(own.watch, JSON.stringify(body), { timeout: patienceMs })).json();
+    expect(await ask({ ping: true })).toEqual({ node: 'n1' });
+    const inbox = '_INBOX.acme.named';
+    const events: string[] = [];
+    connection.subscribe(inbox, {
+      callback: (_error, message) => void events.push(message.json<any>().event),
+    });
+    const reply = await ask({ watchId: 'named', inbox, node: 'n1', heartbeat: true });
+    expect(reply).toMatchObject({ node: 'n1', heartbeatMs: 500 });
+    await eventually('a heartbeat arrives', () => events.includes('heartbeat'));
+    expect(await ask({ close: 'named', inbox })).toEqual({ closed: 'named' });
+    await connection.close();
+  });
+
   it('gets replies only on its own inboxes, whatever reply subject a request names', async () => {
     const [all, connection] = [await witness.open(), await acme.open()];
     const heard: string[] = [];

@@ -1,8 +1,12 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, expect, it, jest } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { MetadClient } from '@metad/client';
+import { MemoryCheckpointStore, MetadataEventsModule, TenantPlaced } from '@metad/client/cqrs';
+import { METADATA_CLIENT } from '@metad/client/nest';
+import { CqrsModule, EventsHandler } from '@nestjs/cqrs';
+import { Test } from '@nestjs/testing';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { openConnection } from '../../libs/client/src/wire/open-connection.js';
 import { brokerAddressFromEnv, connectBroker } from '../../src/cli/broker-address.js';
@@ -39,6 +43,62 @@ function recordStatuses(connection: NatsConnection) {
   })();
   return statuses;
 }
+
+/** Records the requests that open a watch on tenants in a namespace, and who has accepted each. */
+async function recordWatches(connection: NatsConnection, namespace: string) {
+  const watches: { watchId: string; node?: string; acceptedBy?: string }[] = [];
+  connection.subscribe(`metad.v1.watch.${namespace}`, {
+    callback: (_error, message) => {
+      const request = message.json<any>();
+      if (request.watchId && request.filter.kind !== '_lock') watches.push(request);
+    },
+  });
+  connection.subscribe('_INBOX.>', {
+    callback: (_error, message) => {
+      const watch = watches.find(({ watchId }) => message.string().includes(watchId));
+      if (watch) watch.acceptedBy ??= message.json<any>().node;
+    },
+  });
+  await connection.flush();
+  return watches;
+}
+
+/** Each function starts a consumer that reports the cells of tenants. Its result stops the consumer. */
+const CONSUMERS = {
+  async cache(client: MetadClient, onCell) {
+    const cache = client.cache('tenant', { onChange: (tenant) => onCell(tenant?.data.cell) });
+    await cache.ready();
+    return () => cache.close();
+  },
+  async subscription(client: MetadClient, onCell) {
+    @EventsHandler(TenantPlaced)
+    class Handler {
+      handle({ data }) {
+        onCell(data.cell);
+      }
+    }
+    const checkpoints = new MemoryCheckpointStore();
+    const providers = [{ provide: METADATA_CLIENT, useValue: client }];
+    const application = await Test.createTestingModule({
+      imports: [
+        { module: class ClientModule {}, global: true, providers, exports: [METADATA_CLIENT] },
+        CqrsModule.forRoot(),
+        MetadataEventsModule.forRoot({ name: 'cells', checkpoints }),
+      ],
+      providers: [Handler],
+    }).compile();
+    await application.init();
+    return () => application.close();
+  },
+  async reconciler(client: MetadClient, onCell) {
+    // The lease outlasts the test, because its renewals may go to the frozen node.
+    const options = { name: 'cells', ttlMs: patienceMs };
+    const reconciler = client.reconcile('tenant', options, {
+      reconcile: ({ data }) => void onCell(data.cell),
+    });
+    return () => reconciler.close();
+  },
+};
 
 describeWith(missingNatsServer(), 'three routed brokers', () => {
   beforeAll(async () => {
@@ -123,5 +183,72 @@ describeWith(missingNatsServer(), 'three routed brokers', () => {
       await eventually('the watch delivers the change', () => cache.get('acme/db'));
     });
     expect(statuses.find(({ type }) => type === 'reconnecting')?.port).toBe(brokers[1]?.port);
+  });
+
+  describe('with three nodes', () => {
+    const brokerOf = { n1: 0, n2: 1, n3: 1 };
+    const nodes = new Map<string, TestNode>();
+
+    beforeAll(async () => {
+      for (const [name, broker] of Object.entries(brokerOf)) {
+        const env = {
+          METAD_NODE: name,
+          METAD_MEMBERS: 'n1,n2,n3',
+          METAD_NODE_SECRET: 'a secret of this test',
+          METAD_DATA_DIR: join(folder, `member-${name}`),
+          NATS_URL: urlsFor('ops:sesame')[broker],
+        };
+        nodes.set(name, new TestNode(folder, env));
+      }
+      await Promise.all([...nodes.values()].map((node) => node.ready()));
+    });
+    afterAll(() => Promise.all([...nodes.values()].map((node) => node.kill())));
+
+    async function connectClient(broker: number, namespace: string) {
+      const connection = await open(urlsFor('ops:sesame')[broker]);
+      const client = await MetadClient.over(connection, { namespace, timeoutMs: patienceMs });
+      cleanups.push(() => client.close());
+      return { connection, client };
+    }
+
+    /** Restarts a consumer until the broker has passed its watch to `node`. */
+    async function startConsumerOn(node: string, type: string) {
+      const namespace = `${type}-${node}`;
+      const { connection, client } = await connectClient(brokerOf[node], namespace);
+      const { client: writer } = await connectClient(1 - brokerOf[node], namespace);
+      const watches = await recordWatches(connection, namespace);
+      const cells = new Set<string>();
+      const moveTenant = async (cell: string) => {
+        await writer.command('PlaceTenant', { tenantId: 'acme', cell });
+        await eventually(`the ${type} reports ${cell}`, () => cells.has(cell));
+      };
+      for (let attempt = 1; ; attempt += 1) {
+        const stop = await CONSUMERS[type](client, (cell) => cells.add(cell));
+        await eventually('the watch is open', () => watches.at(-1)?.acceptedBy);
+        await moveTenant(`old-${attempt}`);
+        if (watches.splice(0).at(-1)?.acceptedBy === node) {
+          cleanups.push(stop);
+          return { watches, moveTenant };
+        }
+        await stop();
+      }
+    }
+
+    it.each([
+      ['is the only one on their broker', 'n1'],
+      ['shares their broker with another node', 'n2'],
+    ])('let all types of consumer leave a frozen node that %s', async (_case, frozen) => {
+      const consumers = await Promise.all(
+        Object.keys(CONSUMERS).map((type) => startConsumerOn(frozen, type)),
+      );
+      await whileStopped([nodes.get(frozen)!.pid], () =>
+        Promise.all(consumers.map(({ moveTenant }) => moveTenant('new'))),
+      );
+      for (const { watches } of consumers) {
+        // After 15 s of silence, the first request would name no node.
+        expect(watches[0]?.node).toMatch(/^n[123]$/);
+        expect(watches.at(-1)?.node).not.toBe(frozen);
+      }
+    });
   });
 });
