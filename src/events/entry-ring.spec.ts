@@ -44,7 +44,8 @@ describe('entries in memory', () => {
       expect(kept).toBeLessThanOrEqual(perSecond * 8 + 512);
       expect(countKeptAt(5_000)).toBe(512);
     }
-    expect(countKeptAt(1_000, 3)).toBeGreaterThan(2_500);
+    expect(countKeptAt(50_000, 1)).toBe(512);
+    expect(countKeptAt(1_000, 3)).toBeGreaterThanOrEqual(3_000);
     expect(countKeptAt(3_000)).toBe(16_384);
   });
 

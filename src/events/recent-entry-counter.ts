@@ -5,7 +5,7 @@
 const recentMs = 8_000;
 /** The clock is read only once for this many entries. */
 const entriesPerSample = 256;
-const heavySamplesPerSecond = 4_096 / entriesPerSample;
+const heavyEntriesPerSecond = 4_096;
 
 /**
  * Determines how many of the newest entries stay in memory for watches that resume on this node.
@@ -36,8 +36,13 @@ export class RecentEntryCounter {
     this.entriesToKeep = Math.min(recent + entriesPerSample, this.recentEntriesMax);
     if (recent <= this.recentEntriesMax) return;
     sampledAt.shift();
-    // Only the last second counts, so that a burst such as the node's start has no lasting effect.
-    const isHeavy = now - (sampledAt.at(-1 - heavySamplesPerSecond) ?? -Infinity) < 1_000;
-    if (isHeavy) this.entriesToKeep = 0;
+    // The short measurement detects the end of a burst, such as the node's start, before the first
+    // entry after it is evicted.
+    if (this.isHeavy(16, now) && this.isHeavy(2, now)) this.entriesToKeep = 0;
+  }
+
+  private isHeavy(samples: number, now: number): boolean {
+    const seconds = (now - (this.sampledAt.at(-1 - samples) ?? -Infinity)) / 1_000;
+    return samples * entriesPerSample > seconds * heavyEntriesPerSecond;
   }
 }
