@@ -7,12 +7,14 @@ import { example } from './control-plane/example.js';
 import { reconciler } from './control-plane/reconciler.js';
 import { ensureFolder } from './load/system-under-test.js';
 import { baseline, BASELINE_LOADS } from './measures/baseline/baseline.js';
+import { cacheFailover } from './measures/cache-failover.js';
 import { measureMetadAlone } from './measures/commands.js';
 import { consensus } from './measures/consensus.js';
 import { coordination } from './measures/coordination.js';
 import { failover } from './measures/failover.js';
 import { growth } from './measures/growth.js';
 import { idle } from './measures/idle.js';
+import { idleWatches } from './measures/idle-watches.js';
 import { importRecords } from './measures/import.js';
 import { lookUps } from './measures/look-ups.js';
 import { measurePeer } from './measures/peer-alone.js';
@@ -45,6 +47,8 @@ import { saveReport } from './report/save.js';
 const usage = `usage: npm run bench -- <what> [options]
   commands | reads        metad alone: closed and open loops, with and without projections
   watch | look-ups | projection | rebuild | failover | idle | recovery | growth
+  cache-failover          time until 100 caches are current after a node is killed or frozen
+  idle-watches <release>  CPU time and messages of 1,000 idle watches, against a release
   tables                  command throughput with no tables, shared tables and per-node tables
   lists                   indexed list queries through the client, compared with a plain SELECT
   selectors               label selectors, ranges and sorting, compared with an equality filter
@@ -93,6 +97,8 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   commands: (options) => measureMetadAlone('commands', options),
   reads: (options) => measureMetadAlone('reads', options, [false]),
   watch,
+  'cache-failover': cacheFailover,
+  'idle-watches': idleWatches,
   'look-ups': lookUps,
   consensus,
   projection,

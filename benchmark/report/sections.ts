@@ -258,6 +258,46 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'cache-failover',
+    title: 'Failover of caches',
+    method:
+      'One client has 100 caches of tenants, on three nodes with one broker, no tables and 30,000 ' +
+      'other records. A node is killed or frozen, and the client moves 16 tenants at once. Times ' +
+      'run from the signal until every move is acknowledged, and until every cache shows every ' +
+      'move. Each result is the worst of three rounds, one for each node. A busy cluster also gets ' +
+      '1,000 writes per second to the other records. Other work loaded the machine during this run.\n\n' +
+      'Above 2,000 log entries per second, a node may not have kept the entries that a resumed watch ' +
+      'has missed. The watches then queue for log replays, which can take tens of seconds.',
+    figures: ['SIGKILL, idle', 'SIGKILL, busy', 'SIGSTOP, idle', 'SIGSTOP, busy'].flatMap(
+      (fault) => [
+        [`${fault}: write`, `${fault}: moves acknowledged`, 'ms'],
+        [`${fault}: caches`, `${fault}: all caches current`, 'ms'],
+      ],
+    ),
+  },
+  {
+    what: 'idle-watches',
+    argument: '0.4',
+    title: 'Idle watches',
+    method:
+      'One process keeps 1,000 empty caches open on three nodes without tables. Release 0.4, which ' +
+      'sends no heartbeats, runs at the same time with its own broker and client library. The ' +
+      'results are means over 20 s, after 15 s of rest. Messages are those that the client receives ' +
+      'and sends. Other work loaded the machine during this run.',
+    figures: (
+      [
+        ['0 watches: nodes', 'CPU, three nodes without watches', '% of a core'],
+        ['1000 watches: nodes', 'CPU, three nodes', '% of a core'],
+        ['1000 watches: broker', 'CPU, broker', '% of a core'],
+        ['1000 watches: client', 'CPU, client', '% of a core'],
+        ['1000 watches: messages', 'Messages', 'per second'],
+      ] as const
+    ).flatMap(([name, label, unit]) => [
+      [`current, ${name}`, label, unit],
+      [`baseline, ${name}`, `${label}, release 0.4`, unit],
+    ]),
+  },
+  {
     what: 'coordination',
     title: 'Locks and shards',
     method:

@@ -1,0 +1,21 @@
+import { once } from 'node:events';
+import { pathToFileURL } from 'node:url';
+import type * as Client from '@metad/client';
+import { connect } from '@nats-io/transport-node';
+
+/**
+ * A process that keeps caches open with the client library of a given build. Each message from its
+ * parent is a number of caches to add. The reply is the number of NATS messages that the process has
+ * received and sent so far.
+ */
+const [, , library = '', servers = ''] = process.argv;
+const { MetadClient } = (await import(pathToFileURL(library).href)) as typeof Client;
+const connection = await connect({ servers });
+const client = await MetadClient.over(connection, { namespace: 'idle' });
+process.on('disconnect', () => process.exit());
+for (;;) {
+  const { inMsgs, outMsgs } = connection.stats();
+  process.send?.(inMsgs + outMsgs);
+  const [count] = (await once(process, 'message')) as [number];
+  await Promise.all(Array.from({ length: count }, () => client.cache('tenant').ready()));
+}

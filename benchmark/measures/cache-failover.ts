@@ -1,0 +1,98 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MetadClient } from '@metad/client';
+import { eventually } from '../../test/cluster/process/child.js';
+import type { MetadNode } from '../../test/cluster/process/metad-node.js';
+import { SystemUnderTest } from '../load/system-under-test.js';
+import { namespace } from '../peers/metad/records.js';
+import { startMetad, type MetadServers } from '../peers/metad/servers.js';
+import { describeMachine } from '../report/machine.js';
+import type { Figure, FigureReport } from '../report/report.js';
+import type { VersusOptions } from './versus.js';
+
+const cacheCount = 100;
+/** Several tenants move, so that the failed node is likely to lead the partition of one of them. */
+const tenants = Array.from({ length: 16 }, (_, at) => `tenant-${at}`);
+const records = 30_000;
+const writesPerSecond = 1_000;
+/** A watch's position is oldest just before its first progress message, which is due at 3.5 s. */
+const beforeFaultMs = 3_000;
+const heartbeatMs = 500;
+const loadSeconds = 6;
+const timeoutMs = 60_000;
+
+/** Milliseconds from the signal until the moves are acknowledged, and until all caches show them. */
+type Delays = Readonly<Record<'write' | 'caches', number>>;
+
+/** Measures how soon 100 caches show a new placement after a node is killed or frozen. */
+export async function cacheFailover(options: VersusOptions): Promise<FigureReport> {
+  const side = await SystemUnderTest.start('metad', options.directory, (directory) =>
+    startMetad({ ...options, projections: false, directory }),
+  );
+  const rows: Figure[] = [];
+  try {
+    await side.fill(records);
+    for (const load of options.quick ? ['busy'] : ['idle', 'busy']) {
+      for (const signal of ['SIGKILL', 'SIGSTOP'] as const) {
+        const rounds: Delays[] = [];
+        for (const node of side.servers.nodes.slice(0, options.quick ? 1 : undefined)) {
+          const delays = await measureRound(side, node, signal, load === 'busy');
+          console.log(`  ${signal} ${node.name}, ${load}: ${JSON.stringify(delays)}`);
+          rounds.push(delays);
+        }
+        for (const part of ['write', 'caches'] as const) {
+          const value = Math.max(...rounds.map((delays) => delays[part]));
+          rows.push({ name: `${signal}, ${load}: ${part}`, unit: 'ms', value });
+        }
+      }
+    }
+  } finally {
+    await side.kill();
+  }
+  const note = `the slowest of ${cacheCount} caches, in the worst round; each node fails in turn`;
+  return { what: 'cache-failover', machine: describeMachine(), note, rows };
+}
+
+/** Each round opens new caches, because the earlier ones have left the node that failed last. */
+async function measureRound(
+  side: SystemUnderTest<MetadServers>,
+  node: MetadNode,
+  signal: 'SIGKILL' | 'SIGSTOP',
+  isBusy: boolean,
+): Promise<Delays> {
+  const client = await MetadClient.connect({ servers: side.servers.natsUrl, namespace, timeoutMs });
+  const moveTenants = (cell: string): Promise<unknown> =>
+    Promise.all(tenants.map((tenantId) => client.command('PlaceTenant', { tenantId, cell })));
+  try {
+    await moveTenants('old');
+    let changedAt = 0;
+    const onChange = (): void => void (changedAt = performance.now());
+    const caches = Array.from({ length: cacheCount }, () => client.cache('tenant', { onChange }));
+    await Promise.all(caches.map((cache) => cache.ready()));
+    const writing = isBusy ? writeOtherRecords(side) : null;
+    await sleep(beforeFaultMs + Math.random() * heartbeatMs);
+
+    const failedAt = performance.now();
+    node.signal(signal);
+    await moveTenants('new');
+    const writtenAt = performance.now();
+    const areCurrent = async (): Promise<boolean> =>
+      caches.every((cache) => tenants.every((id) => cache.get(id)?.data.cell === 'new'));
+    await eventually('all caches to show the new placements', areCurrent, timeoutMs);
+
+    if (signal === 'SIGSTOP') node.signal('SIGCONT');
+    else {
+      await node.end('SIGKILL');
+      await node.start();
+    }
+    await writing;
+    return { write: Math.round(writtenAt - failedAt), caches: Math.round(changedAt - failedAt) };
+  } finally {
+    await client.close();
+  }
+}
+
+function writeOtherRecords(side: SystemUnderTest): Promise<unknown> {
+  const arrival = { kind: 'open', perSecond: writesPerSecond, outstandingMax: 4_096 } as const;
+  const plan = { records, valueBytes: 256, seconds: loadSeconds, warmupSeconds: 0 };
+  return side.run({ ...plan, operation: 'put', arrival });
+}
