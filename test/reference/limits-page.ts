@@ -102,6 +102,16 @@ function applicationRows(): Row[] {
       'The retries continue at that interval',
     ],
     [
+      'Calls of a reconciler that have timed out but not settled',
+      'One for each record',
+      'The record waits',
+    ],
+    [
+      'Consecutive retry delays of a record that watches end',
+      count(ofClient('reconcile/reconcile-loop', 'immediateWakesMax')),
+      `A watch shortens the delay to ${seconds(ofClient('reconcile/reconcile-loop', 'wokenRetryMsMax'))}`,
+    ],
+    [
       'Time for which `waitForJob` gets no answer',
       seconds(ofClient('call/wait-for-job', 'absenceMsMax')),
       'The call throws',
@@ -112,9 +122,19 @@ function applicationRows(): Row[] {
       'Further warnings are dropped',
     ],
     [
-      'Time for which a frozen instance locks a TypeORM checkpoint',
-      seconds(ofClient('typeorm/typeorm-checkpoint-store', 'silenceMsMax')),
-      'PostgreSQL ends its transaction',
+      "Silence of a TypeORM checkpoint's connection (`timeoutMs`)",
+      `${seconds(ofClient('typeorm/typeorm-checkpoint-store', 'timeoutMsDefault'))} by default`,
+      'The store closes the connection unless its statement is running, and PostgreSQL ends the transaction of a frozen instance',
+    ],
+    [
+      'Wait for the commands of sagas when a node stops',
+      `${seconds(sourceConstant('src/application/event-delivery.ts', 'beforeDrainMsMax'))} before the drain`,
+      'An error names the commands that do not finish during the rest of the stop',
+    ],
+    [
+      'Wait for the commands of sagas when a client application stops',
+      seconds(ofClient('cqrs/subscription-registry', 'sagaCommandsWaitMsMax')),
+      'An error names the unfinished commands',
     ],
     [
       'Attempts of `EventSubscriptions.rebuild` to replace a moving checkpoint',
@@ -411,6 +431,16 @@ function readRows(): Row[] {
       'Wait for the requested consistency',
       seconds(sourceConstant('src/query/query.module.ts', 'consistencyWaitMs')),
       `${error('POSITION_NOT_REACHED')} or ${error('NO_LEADER')}`,
+    ],
+    [
+      "Silence of a watch's node",
+      `2.5 heartbeats of ${sourceConstant('src/watch/watch.service.ts', 'heartbeatMs')} ms`,
+      'The client moves to another node. Each attempt at a snapshot doubles the limit',
+    ],
+    [
+      'Log entries kept in memory for watches that resume',
+      `Those of the last ${seconds(sourceConstant('src/events/recent-entry-counter.ts', 'recentMs'))}, at most ${count(sourceConstant('src/events/entry-ring.ts', 'recentEntriesMax'))}; fewer under heavy load`,
+      'The node replays its log for the watch',
     ],
     [
       'Unacknowledged messages of a watch',
