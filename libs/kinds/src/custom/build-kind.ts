@@ -2,6 +2,7 @@ import { LEVEL_OF, invalidArgumentError, MetadError } from '@metad/contract';
 import {
   reject,
   rejection,
+  type DecideContext,
   type Decision,
   type DomainEvent,
   type RecordCommand,
@@ -205,13 +206,19 @@ function decideBy(
     return withRuleDefaults(declared, withOmittedStatus(declaration, stored, written));
   };
 
-  const checkRecord = (before: JsonRecordData | null, after: JsonRecordData): Rejection | null =>
-    changesOnlyManagedFields(declaration, before, after) ? null : (rules.check?.(after) ?? null);
+  const checkRecord = (
+    before: JsonRecordData | null,
+    after: JsonRecordData,
+    now: number,
+  ): Rejection | null =>
+    changesOnlyManagedFields(declaration, before, after)
+      ? null
+      : (rules.check?.(after, now) ?? null);
 
-  const checked = (decision: Decision, value: JsonRecordData | null): Decision => {
+  const checked = (decision: Decision, value: JsonRecordData | null, now: number): Decision => {
     if (!decision.accepted) return decision;
     for (const event of decision.events) {
-      const misfit = stated(event.type) ? checkRecord(value, event.data) : null;
+      const misfit = stated(event.type) ? checkRecord(value, event.data, now) : null;
       if (misfit !== null) return { accepted: false, rejection: misfit };
     }
     return decision;
@@ -233,14 +240,14 @@ function decideBy(
     decision: Decision,
     { value, hasParent }: RecordState,
     command: JsonRecordData,
-    level: number,
+    { level, now }: DecideContext,
   ): Decision => {
     if (!decision.accepted) return decision;
     let before = value;
     for (const event of decision.events) {
       if (declaration.events[event.type] === 'delete') before = null;
       if (!stated(event.type)) continue;
-      const misfit = misfitOf(event, command, level) ?? checkRecord(before, event.data);
+      const misfit = misfitOf(event, command, level) ?? checkRecord(before, event.data, now);
       if (misfit !== null) return { accepted: false, rejection: misfit };
       const forbidden = checkWrite(writer, declaration, { value: before, hasParent }, event.data);
       if (forbidden !== null) return forbidden;
@@ -263,7 +270,7 @@ function decideBy(
         declaration.commands[name] === 'finalize' ||
         isRewrite(command)
       ) {
-        return checked(plain.decide(state, command, context), state.value);
+        return checked(plain.decide(state, command, context), state.value, context.now);
       }
       const data = normalizedData(command, state.value, context.level);
       const value = state.value && withRuleDefaults(fields, state.value);
@@ -273,13 +280,13 @@ function decideBy(
         const decision = isManaged
           ? withManagedEvents(plain, stated, normalized, state, { ...command, data }, context)
           : normalized;
-        return checkedOwn(decision, { ...state, value }, data, context.level);
+        return checkedOwn(decision, { ...state, value }, data, context);
       }
       // The application's command logic returned no decision. Use the built-in logic if the command
       // is a standard one, such as put or delete. Also use it if the record does not exist, in
       // which case it rejects an application-defined command.
       if (state.value === null || declaration.commands[command.name] !== undefined) {
-        return checked(plain.decide(state, command, context), state.value);
+        return checked(plain.decide(state, command, context), state.value, context.now);
       }
       throw new Error(
         'decide() returned null for a custom command; it must accept or reject the command',

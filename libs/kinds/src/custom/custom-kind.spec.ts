@@ -180,3 +180,36 @@ describe('the kinds compiled into a binary', () => {
     );
   });
 });
+
+describe('enforceMoves', () => {
+  const state = { type: 'enum', values: ['new', 'running', 'done'] };
+  const moves = { new: ['running'], running: ['done'] };
+  const compile = (options) => {
+    const decide = (_state, { name, data: { job, path } }) =>
+      name === 'MoveJob'
+        ? accept(...path.split(' ').map((to) => ({ type: 'JobMoved', data: { job, state: to } })))
+        : null;
+    const commands = { MoveJob: { path: { type: 'text' } } };
+    const fields = { state: { ...state, initial: ['new'], moves } };
+    const own = { version: 1, commands, events: ['JobMoved'], decide, ...options };
+    return compileKinds([{ kind: 'job', about: 'Jobs', key: ['job'], fields, rules: own }]);
+  };
+
+  it.each([
+    [true, ['new', 'running done'], undefined, 'done'],
+    [true, ['new', 'done'], 'moves', 'new'],
+    [true, ['new', 'running new'], 'moves', 'new'],
+    [true, ['done'], 'moves', undefined],
+    [undefined, ['done', 'new'], undefined, 'new'],
+  ])('set to %s answers the moves %j with the rule %s', (enforceMoves, paths, rule, stored) => {
+    const log = new StateMachineHarness(compile({ enforceMoves }).registry);
+    const results = paths.map((path) => log.send('MoveJob', { job: 'j', path }));
+    expect(results.at(-1).outcome.rejection?.rule).toBe(rule);
+    expect(log.machine.lookup('job', 'prod', 'j')?.value.state).toBe(stored);
+  });
+
+  it('changes the fingerprint only if it is true', () => {
+    expect(compile({ enforceMoves: false }).fingerprint).toEqual(compile({}).fingerprint);
+    expect(compile({ enforceMoves: true }).fingerprint).not.toEqual(compile({}).fingerprint);
+  });
+});

@@ -103,8 +103,11 @@ export interface KindRules<
     command: Exclude<CommandOf<K, C>, FinalizeCommandOf<DeclarationOf<K>['commands']>>,
     context: DecideContext,
   ): Decision<DecidedEvent<K, EventOf<K, NoInfer<E>>>> | null;
-  /** Validates the record that any command would produce. Returns a rejection, or null if valid. */
-  check?(record: RecordOf<K>): Rejection | null;
+  /**
+   * Validates the record that any command would produce. Returns a rejection, or null if valid.
+   * metad always passes the command's time as `now`, so that a new rule can spare old commands.
+   */
+  check?(record: RecordOf<K>, now?: number): Rejection | null;
 }
 
 /**
@@ -127,6 +130,6 @@ export interface UntypedCustomKindRules {
   readonly events?: readonly string[];
   readonly enforceMoves?: boolean;
   decide(state: RecordState, command: RecordCommand, context: DecideContext): Decision | null;
-  check?(record: JsonRecordData): Rejection | null;
+  check?(record: JsonRecordData, now?: number): Rejection | null;
 }
 export type CustomKindWithRules = CustomKind & { readonly rules?: UntypedCustomKindRules };
