@@ -6,6 +6,7 @@ import type { PartitionStatus, RaftNode } from '@metad/raft';
 import { maxPartitionsPerDigestRequest } from '../consensus/comparison/replica-divergence-detector.js';
 import { RAFT_NODE } from '../consensus/raft-node-resources.js';
 import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
+import { DecisionJournal } from '../consensus/rules/decision-journal.js';
 import { MutatingAdminOperation, ReadOnlyAdminOperation } from './admin-operation.js';
 import { MemberAdministration } from './members/member-administration.js';
 import { PartitionTransfer } from './partition-transfer.js';
@@ -16,6 +17,7 @@ const pinBody = z.strictObject({ partition: partitionNumberSchema, voters: pinne
 const describeBody = z.strictObject({ partition: partitionNumberSchema.optional() });
 const marksBody = z.strictObject({
   partitions: z.array(partitionNumberSchema).max(maxPartitionsPerDigestRequest),
+  decidedAt: z.strictObject({ partition: partitionNumberSchema, index: z.int().min(1) }).optional(),
 });
 const transferBody = z.strictObject({
   partition: partitionNumberSchema,
@@ -31,6 +33,7 @@ export class PartitionOperations {
     private readonly machines: PartitionStateMachines,
     private readonly members: MemberAdministration,
     private readonly transfers: PartitionTransfer,
+    private readonly decisionJournal: DecisionJournal,
   ) {}
 
   @ReadOnlyAdminOperation('partition.replicas', replicasBody)
@@ -58,14 +61,17 @@ export class PartitionOperations {
 
   /**
    * Returns the latest state digests of this node's replicas, which a leader compares to detect
-   * divergence.
+   * divergence. `decidedAt` also requests one digest of the decision journal.
    */
   @ReadOnlyAdminOperation('partition.marks', marksBody)
-  marks({ partitions }: z.infer<typeof marksBody>): object {
+  marks({ partitions, decidedAt }: z.infer<typeof marksBody>): object {
     const { machines } = this;
     const isHere = (id: PartitionId): boolean => id === 0 || machines.has(id);
     const ids = partitions.map(asPartitionId);
-    return { marks: ids.map((id) => (isHere(id) ? machines.compared(id).mark : null)) };
+    const marks = ids.map((id) => (isHere(id) ? machines.compared(id).mark : null));
+    if (decidedAt === undefined) return { marks };
+    const recorded = this.decisionJournal.read(asPartitionId(decidedAt.partition));
+    return { marks, decision: recorded(decidedAt.index) };
   }
 
   @MutatingAdminOperation('partition.transfer', transferBody)

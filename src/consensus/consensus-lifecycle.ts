@@ -15,6 +15,7 @@ import { PartitionStateMachines } from './partition-state-machines.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
 import { PeerHandshake } from './membership/peer-handshake.js';
 import { RulesAgreement } from './membership/rules-agreement.js';
+import { RulesChangeGuard } from './rules/rules-change-guard.js';
 
 const pollMs = 50;
 const catchUpTimeoutMs = 1_000;
@@ -42,6 +43,7 @@ export class ConsensusLifecycle {
     private readonly replicas: LocalReplicas,
     private readonly handshake: PeerHandshake,
     private readonly rulesAgreement: RulesAgreement,
+    private readonly rulesChangeGuard: RulesChangeGuard,
     private readonly backgroundTasks: BackgroundTasks,
     private readonly natsConnectionMonitor: NatsConnectionMonitor,
     @Inject(CLOCK) private readonly clock: Clock,
@@ -78,7 +80,11 @@ export class ConsensusLifecycle {
     });
     if (this.isStopped) return;
     this.machines.recordMembers(list);
-    await raft.node.start();
+    const hasNewRules = await this.rulesChangeGuard.check();
+    if (this.isStopped) return;
+    // New rules must neither apply entries nor help to commit any before the cluster agrees on them.
+    // Otherwise the old rules could acknowledge entries that no node has checked.
+    await raft.node.start(hasNewRules ? [SYSTEM_PARTITION] : undefined);
     if (this.isStopped) return;
     directory.onChange(({ incarnation, former = [], forgotten = {}, ...state }) => {
       const asOf = this.machines.system.appliedIndex();
@@ -93,7 +99,8 @@ export class ConsensusLifecycle {
     // node that restarts earlier then finds no list, and repeats the join handshake as it must.
     if (raft.disk.members === null) await raft.disk.remember(list);
     rules.onAgreed(() => {
-      this.saving = this.saving.then(() => replicas.reconcile());
+      const activated = this.rulesChangeGuard.activate();
+      this.saving = Promise.all([this.saving, activated]).then(() => replicas.reconcile());
     });
     this.backgroundTasks.start();
   }

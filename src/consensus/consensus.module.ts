@@ -56,6 +56,8 @@ import { ReplicaLocator } from './placement/replica-locator.js';
 import { QuotaCache } from './quota-cache.js';
 import { HorizonSearch } from './retention/horizon-search.js';
 import { RetentionProposer } from './retention/retention-proposer.js';
+import { DecisionJournal } from './rules/decision-journal.js';
+import { RulesChangeGuard } from './rules/rules-change-guard.js';
 import { NodeTransactionPorts } from './transactions/node-transaction-ports.js';
 import { RemotePartLeaders } from './transactions/remote-part-leaders.js';
 import { TransactionMetrics } from './transactions/transaction-metrics.js';
@@ -124,6 +126,7 @@ const exported: Provider[] = [
   ReplicaLocator,
   QuotaCache,
   RulesAgreement,
+  DecisionJournal,
   ReplicaDivergenceDetector,
   RetentionProposer,
   HorizonSearch,
@@ -143,6 +146,7 @@ const exported: Provider[] = [
     ...exported,
     BackgroundTasks,
     ClusterBootstrapper,
+    RulesChangeGuard,
     SharedTablesGuard,
     StateMachineNotifier,
     RemotePartLeaders,

@@ -56,6 +56,8 @@ export class PartitionStateMachines {
   private readonly removalListeners: ((partition: PartitionId) => void)[] = [];
   /** Called after a user partition has applied a timestamped entry or restored a snapshot. */
   onTimestamp: (partition: PartitionId) => void = () => undefined;
+  /** Called after a user partition has applied any entry, before the entry is acknowledged. */
+  onApplied: (partition: PartitionId) => void = () => undefined;
 
   constructor(
     /** The kinds that are compiled into the application. */
@@ -108,9 +110,8 @@ export class PartitionStateMachines {
   create(partition: PartitionId): StateMachine {
     const listener = this.subscriber();
     if (partition === SYSTEM_PARTITION) return this.system;
-    const onTimestamp = (): void => this.onTimestamp(partition);
     const { registry } = this.program;
-    const machine = new NotifyingMachine(partition, listener, onTimestamp, registry, this.levels);
+    const machine = new NotifyingMachine(partition, listener, this, registry, this.levels);
     this.users.set(partition, machine);
     return machine;
   }
@@ -194,7 +195,7 @@ class NotifyingMachine extends PartitionStateMachine {
   constructor(
     private readonly id: PartitionId,
     private readonly listener: StateMachineListener,
-    private readonly onTimestamp: () => void,
+    private readonly hooks: Pick<PartitionStateMachines, 'onTimestamp' | 'onApplied'>,
     registry: KindRegistry,
     levels: FeatureLevels,
   ) {
@@ -214,14 +215,15 @@ class NotifyingMachine extends PartitionStateMachine {
     this.droppedBefore = this.records.dropped;
     const result = super.apply(entry, attachment);
     trace?.applied();
-    if (entry.kind === 'command') this.onTimestamp();
+    this.hooks.onApplied(this.id);
+    if (entry.kind === 'command') this.hooks.onTimestamp(this.id);
     if (this.kinds !== kinds) this.listener.kindsTakenUp(this.kinds);
     return result;
   }
 
   override async restore(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     await super.restore(meta, chunks);
-    this.onTimestamp();
+    this.hooks.onTimestamp(this.id);
     this.listener.kindsTakenUp(this.kinds);
     this.listener.restored(this.id, meta.index);
   }

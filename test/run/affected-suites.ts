@@ -28,7 +28,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'src/compat/': /first-release|migrat|flat-tools/,
   'src/config/': /node-start|broker-|database-url/,
   'src/consensus/':
-    /member|placed-|replica|placement|history|archive|replay|node-versions|largest|transactions/,
+    /member|placed-|replica|placement|history|archive|replay|node-versions|largest|transactions|rules-change/,
   'src/dashboard/': /browser\//,
   'src/events/': /event-|watch|readers-after-trim|application/,
   'src/files/': /files/,

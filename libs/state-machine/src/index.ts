@@ -61,6 +61,7 @@ export {
   UnreadableEntry,
 } from './feature-level.js';
 export type { FeatureLevels } from './feature-level.js';
+export type { DecodedStateMachineEntry } from './command-codec.js';
 export { DEFAULT_BUSINESS_RULES_FINGERPRINTS } from './system/active-rules.js';
 export type {
   ClusterBusinessRulesFingerprints,

@@ -52,6 +52,8 @@ export class RulesAgreement implements BackgroundTask {
    * node may apply commands.
    */
   mayDecide = false;
+  /** True once the cluster has replaced the rules with which this node was serving. */
+  isSuperseded = false;
   private state: SystemState | null = null;
   /** True once this node has caught up with the system partition since the process started. */
   private isCurrent = false;
@@ -151,7 +153,8 @@ export class RulesAgreement implements BackgroundTask {
     const { agreed, others } = rules ?? DEFAULT_BUSINESS_RULES_FINGERPRINTS;
     const agreeing = members.map(({ node }) => node).filter((node) => !Object.hasOwn(others, node));
     if (!hasSameJsonContent(agreed, own)) {
-      if (this.mayDecide)
+      this.isSuperseded = this.mayDecide;
+      if (this.isSuperseded)
         fatalErrors.report(new Error(describeRulesMismatch(self, own, agreed, agreeing)));
     } else if (!this.mayDecide) {
       this.mayDecide = true;

@@ -53,8 +53,8 @@ class RaftDriver implements RaftNode {
   }
 
   /** Opens the partitions found in the log, listens for peers and starts ticking. */
-  async start(): Promise<void> {
-    await this.replicas.start();
+  async start(only?: readonly PartitionId[]): Promise<void> {
+    await this.replicas.start(only);
     await this.engine.start();
   }
 

@@ -54,7 +54,8 @@ export class NoLeaderError extends Error {
  */
 export interface RaftNode {
   readonly self: NodeName;
-  start(): Promise<void>;
+  /** Opens the stored replicas, or `only` some of them. The others wait for `openPartition`. */
+  start(only?: readonly PartitionId[]): Promise<void>;
   /**
    * Creates or opens this node's replica of a partition. The call is idempotent. `bootstrap` is the
    * partition's initial configuration, and must be the same on every node. Set `isNewcomer` if this

@@ -54,15 +54,16 @@ export class ReplicaLifecycle {
   }
 
   /** Opens the replicas found in the log, and resumes interrupted deletions in the background. */
-  async start(): Promise<void> {
+  async start(only?: readonly PartitionId[]): Promise<void> {
     for (const { partition, stage } of this.options.log.tombstones()) {
       if (stage === 'finished') continue;
       this.enqueue(partition, () => this.resumeDeletion(partition)).catch((error: unknown) => {
         if (!this.engine.stopped) this.options.retention?.onError?.(partition, error);
       });
     }
-    this.backlogs.share(this.recovered.values());
-    for (const { partition, snapshot } of this.recovered.values()) {
+    const due = [...this.recovered.values()].filter((one) => only?.includes(one.partition) ?? true);
+    this.backlogs.share(due);
+    for (const { partition, snapshot } of due) {
       await this.enqueue(partition, async () => {
         if (this.recovered.has(partition)) await this.openOnce(partition, snapshot.conf, false);
       });

@@ -54,7 +54,7 @@ export function holdsEntries(
  * early at an entry that is missing or damaged.
  */
 export async function* readEntries(
-  { id, stored }: Partition,
+  { id, stored }: Pick<Partition, 'id' | 'stored'>,
   archive: LogEntryArchive | null,
   after: LogIndex,
   through: LogIndex,

@@ -1,0 +1,46 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { asLogIndex, type PartitionId } from '@metad/foundation';
+import {
+  readEntries,
+  replayLog,
+  ReplayGap,
+  SnapshotCorruption,
+  type Entry,
+  type StateMachine,
+} from '@metad/raft';
+import type { RaftNodeResources } from '../raft-node-resources.js';
+
+interface ReplayTarget extends Pick<StateMachine, 'apply' | 'appliedIndex' | 'restore'> {
+  afterEntry?(entry: Entry): Promise<void> | undefined;
+}
+
+/**
+ * Replays a replica that is not open, from the oldest state that its files lead on from. The replay
+ * includes entries above the stored commit index, which lags behind the acknowledgements. Returns
+ * null if damage prevents every replay; Raft refills such a replica from its peers.
+ */
+export async function replayRetainedLog<Target extends ReplayTarget>(
+  { log, snapshots, archive }: Pick<RaftNodeResources, 'log' | 'snapshots' | 'archive'>,
+  id: PartitionId,
+  createTarget: () => Target,
+): Promise<Target | null> {
+  const stored = log.partition(id);
+  for (const start of [asLogIndex(0), ...snapshots.indexes(id)]) {
+    const meta = snapshots.newestUpTo(id, start)?.meta;
+    const through = asLogIndex(Math.max(start, stored.lastIndex()));
+    const target = createTarget();
+    try {
+      await replayLog(target, {
+        snapshot: meta ? { meta, chunks: snapshots.read(id, meta.index) } : null,
+        read: (from) => readEntries({ id, stored }, archive, asLogIndex(from - 1), through),
+        through,
+        afterEntry: (entry) => target.afterEntry?.(entry),
+        afterBatch: () => nextTurn(),
+      });
+      return target;
+    } catch (error) {
+      if (!(error instanceof ReplayGap || error instanceof SnapshotCorruption)) throw error;
+    }
+  }
+  return null;
+}

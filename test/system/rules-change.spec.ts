@@ -1,0 +1,92 @@
+import { randomUUID } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, describe, expect, it } from '@jest/globals';
+import { TestCluster } from '../fixtures/cluster/test-cluster.js';
+import { SMALL_SEGMENTS } from '../fixtures/cluster/test-node.js';
+import { buildRelease, buildTimeoutMs, releaseNamed } from '../fixtures/releases.js';
+
+const program = join(import.meta.dirname, '../fixtures/rules-node.mjs');
+const options = { program, partitions: 1, env: { ...SMALL_SEGMENTS, RULES: 'first' } };
+let cluster: TestCluster;
+
+afterEach(() => cluster.close());
+
+const launch = (node, RULES, env = {}) => cluster.launch(node, { env: { RULES, ...env } });
+const send = (command, name, data = {}) =>
+  cluster.request(`cmd.prod.${command}`, {
+    commandId: randomUUID(),
+    data: { region: 'eu', name, ...data },
+  });
+const ruleOf = async (reply) => (await reply).error?.details.rule;
+
+/** Writes a record that `check` and `unique` would have rejected at first, but accept now. */
+async function writeHistory() {
+  await send('PutPool', 'a', { size: 8, used: 0 });
+  await send('PutPool', 'b', { size: 8, used: 9 });
+  await send('PatchPool', 'b', { size: 7, used: 1 });
+  await expectRecordKept();
+}
+
+/** The rejection shows that the record exists, and leaves a rejected command in the log. */
+async function expectRecordKept() {
+  expect(await ruleOf(send('DeletePool', 'b'))).toBe('unused');
+}
+
+async function refusalOf(name, rules) {
+  const node = launch(name, rules);
+  await node.says(/the new rules of kind pool.*new rules again/);
+  expect(await node.exited()).toBe(1);
+  return node.text;
+}
+
+describe('new TypeScript rules', () => {
+  it(
+    'are refused on data of release 0.4 until both remedies have been followed',
+    async () => {
+      const { root } = await buildRelease(releaseNamed('0.4').commit);
+      cluster = await TestCluster.open(options);
+      await launch('n1', 'first', { SERVER_LIBRARY: join(root, 'dist/src/index.js') }).ready();
+      await writeHistory();
+      await cluster.stop('n1');
+      expect(await refusalOf('n1', 'check')).toMatch(/pool eu\/b in namespace prod.*\(fits/);
+
+      await launch('n1', 'first').ready();
+      await expectRecordKept();
+      await cluster.kill('n1');
+      const refusal = await refusalOf('n1', 'unique');
+      expect(refusal).toMatch(/differently from the previous rules.*pool eu\/b.*\(unique/);
+
+      const previous = await launch('n1', 'first').ready();
+      expect(previous.text).not.toContain('checking the new rules');
+      const remedy = /metactl ([a-z -]+)/.exec(refusal)![1].split(' ');
+      expect(await cluster.metactl(remedy)).toMatchObject({ code: 0 });
+      await cluster.kill('n1');
+      await launch('n1', 'unique').ready();
+      await expectRecordKept();
+      expect(await ruleOf(send('PutPool', 'c', { size: 8, used: 0 }))).toBe('unique');
+    },
+    buildTimeoutMs,
+  );
+
+  it('become active on three nodes only if they spare what was written during the rollout', async () => {
+    cluster = await TestCluster.start({ ...options, nodes: 3 });
+    await cluster.stop('n3');
+    await launch('n3', 'check').says(/n3 has different rules/);
+    await writeHistory();
+    await cluster.settled(['n1', 'n2']);
+    await cluster.kill('n2', 'n3');
+    expect(await refusalOf('n2', 'check')).toMatch(
+      /previous rules: entry \d+, PutPool of pool eu\/b/,
+    );
+
+    // Without its journal, n2 must learn from n1 that the deletion was rejected before, too.
+    rmSync(join(cluster.disk('n2'), 'decisions'), { recursive: true });
+    const env = { SINCE: String(Date.now()) };
+    await Promise.all(['n2', 'n3'].map((node) => launch(node, 'later', env).ready()));
+    expect(await cluster.node('n1').exited()).toBe(1);
+    await launch('n1', 'later', env).ready();
+    await expectRecordKept();
+    expect(await ruleOf(send('PatchPool', 'b', { used: 9 }))).toBe('fits');
+  });
+});
