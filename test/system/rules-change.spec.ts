@@ -1,6 +1,8 @@
+import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { SMALL_SEGMENTS } from '../fixtures/cluster/test-node.js';
@@ -68,6 +70,21 @@ describe('new TypeScript rules', () => {
     },
     buildTimeoutMs,
   );
+
+  it('are checked against the history that a restore has copied', async () => {
+    cluster = await TestCluster.start(options);
+    await writeHistory();
+    const backup = join(cluster.folder, 'backup');
+    expect(await cluster.metactl(['backup', 'create', backup])).toMatchObject({ code: 0 });
+    await cluster.kill('n1');
+    rmSync(cluster.disk('n1'), { recursive: true });
+    const args = [program, 'restore', backup, '--node', 'n1', '--data-dir', cluster.disk('n1')];
+    await promisify(execFile)(process.execPath, args, { env: { RULES: 'first' } });
+
+    expect(await refusalOf('n1', 'check')).toMatch(/results differ.*PutPool of pool eu\/b/);
+    await launch('n1', 'later', { SINCE: String(Date.now()) }).ready();
+    await expectRecordKept();
+  });
 
   it('become active on three nodes only if they spare what was written during the rollout', async () => {
     cluster = await TestCluster.start({ ...options, nodes: 3 });
