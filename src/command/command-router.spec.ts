@@ -24,6 +24,27 @@ describe('SetRecord', () => {
     expect(routerAt(2).routeSetting(setting)).toMatchObject({ command: 'SetRecord', partition: 3 });
   });
 
+  const step = { command: 'SetRecord', data: setting.data };
+  const several = (...commands) => ({ ...setting, data: { commands } });
+
+  it('forms a transaction from level 5 on, which clients cannot send', () => {
+    const [request, router] = [several(step, step), routerAt(5)];
+    expect(() => routerAt(4).routeSetting(request)).toThrow(/requires feature level 5/);
+    expect(router.routeAgain(router.routeSetting(request))).toMatchObject({
+      command: 'Transaction',
+    });
+    expect(() => router.route('prod', 'Transaction', request)).toThrow(/no command SetRecord/);
+  });
+
+  it.each([
+    [{ command: 'EvictTenant', data: { tenantId: 'a' } }, /commands.1 must be a SetRecord/],
+    [{ ...step, data: { ...step.data, kind: '_lock' } }, /cannot be _lock/],
+    [{ ...step, data: { ...step.data, id: 'a/b' } }, /commands.1.data.id/],
+    [{ ...step, expect: { version: 'x' } }, /commands.1.expect/],
+  ])('rejects the step %j', (other, message) => {
+    expect(() => routerAt(5).routeSetting(several(step, other))).toThrow(message);
+  });
+
   it('is not accepted as an ordinary command', () => {
     expect(() => routerAt(2).route('prod', 'SetRecord', setting)).toThrow(/no command SetRecord/);
   });

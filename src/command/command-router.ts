@@ -2,7 +2,7 @@ import { Injectable } from '@nestjs/common';
 import { LEVEL_OF, invalidFieldError, MetadError, type CommandRequest } from '@metad/contract';
 import type { SetRecordRequest } from '@metad/contract/requests';
 import { claimRouting, type DrivenCommand, type PrepareEntryPayload } from '@metad/state-machine';
-import { asPartitionId, type PartitionId } from '@metad/foundation';
+import { asPartitionId, isObject, type PartitionId } from '@metad/foundation';
 import { isLockKind } from '@metad/kinds';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
@@ -17,7 +17,9 @@ import {
   usesLevel4Rules,
   validateCommand,
   validateSetRecordCommand,
+  validateSetRecordSteps,
   SET_RECORD_COMMAND_NAME,
+  TRANSACTION_COMMAND_NAME,
   type KindRegistry,
   type ValidatedCommand,
   type PartitionRouting,
@@ -75,10 +77,11 @@ export class CommandRouter {
   }
 
   /**
-   * Validates and routes a `SetRecord` command, which only the admin API accepts. Throws
-   * UNKNOWN_KIND, or RULE_VIOLATED if the cluster's feature level is too low.
+   * Validates and routes a `SetRecord` command or a transaction of them, which only the admin API
+   * accepts. Throws UNKNOWN_KIND, or RULE_VIOLATED if the cluster's feature level is too low.
    */
   routeSetting({ namespace, ...request }: SetRecordRequest): RoutedCommand {
+    if (!('kind' in request.data)) return this.routeSetRecordSteps(namespace, request);
     this.requireLevel(LEVEL_OF.setRecord, 'setting a record');
     const { registry } = this.kinds.now;
     const checked = validateSetRecordCommand(registry, namespace, request, this.partitionOf);
@@ -96,10 +99,7 @@ export class CommandRouter {
 
   /** Validates a command again, because the kinds may have changed while it waited. */
   routeAgain({ namespace, command, request, partition }: RoutedCommand): RoutedCommand {
-    const routed =
-      command === SET_RECORD_COMMAND_NAME && this.kinds.now.registry.command(command) === null
-        ? this.routeSetting({ ...request, namespace })
-        : this.route(namespace, command, request);
+    const routed = this.routeAdmitted(namespace, command, request);
     this.mustBelongTo(partition, routed);
     return routed;
   }
@@ -119,7 +119,7 @@ export class CommandRouter {
       owners = part.claims.map((claim) => this.partitionOf(claimRouting(claim)));
     } else {
       try {
-        ({ checked } = this.route(namespace, command, request));
+        ({ checked } = this.routeAdmitted(namespace, command, request));
       } catch (error) {
         throw error instanceof MetadError ? withStepPositions(error, part.positions) : error;
       }
@@ -141,6 +141,28 @@ export class CommandRouter {
   mustBelongTo(partition: PartitionId, { partition: owner }: RoutedCommand): void {
     if (owner === partition) return;
     throw partitionMovedError(owner, this.directory.map().generation);
+  }
+
+  private routeSetRecordSteps(namespace: string, request: CommandRequest): RoutedCommand {
+    this.requireLevel(LEVEL_OF.setRecordSteps, 'setting several records at once');
+    const checked = validateSetRecordSteps(this.registry, namespace, request, this.partitionOf);
+    const partition = asPartitionId(checked.partition);
+    return { namespace, command: TRANSACTION_COMMAND_NAME, request, partition, checked };
+  }
+
+  /** Routes a request that this node or a peer has admitted, which may thus be administrative. */
+  private routeAdmitted(
+    namespace: string,
+    command: string,
+    request: CommandRequest,
+  ): RoutedCommand {
+    const [first] = isTransaction(this.registry, command)
+      ? (request.data['commands'] as unknown[])
+      : [];
+    const name = isObject(first) ? first['command'] : command;
+    return name === SET_RECORD_COMMAND_NAME && this.registry.command(name) === null
+      ? this.routeSetting({ ...request, namespace })
+      : this.route(namespace, command, request);
   }
 
   /** A compiled-in kind exists at every feature level, even if its options need a higher one. */

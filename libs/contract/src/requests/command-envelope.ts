@@ -87,7 +87,8 @@ export function omitCommandZeroValues(
 
 /**
  * Schema of a request for `SetRecord`, the administrative command that overwrites or removes a
- * record. The request has the fields that all commands share.
+ * record. The request has the fields that all commands share. Instead of one record, `data` may have
+ * `commands`, the `SetRecord` steps of a transaction.
  */
 export const setRecordSchema = commandEnvelopeSchema.omit({ command: true, brief: true }).extend({
   namespace: z
@@ -97,7 +98,12 @@ export const setRecordSchema = commandEnvelopeSchema.omit({ command: true, brief
       (name) => name !== ALL_NAMESPACES,
       `must be the record's own namespace, not ${ALL_NAMESPACES}`,
     ),
-  data: z.looseObject({ kind: z.string() }),
+  data: z
+    .looseObject({ kind: z.string().optional() })
+    .refine((data) => 'kind' in data || 'commands' in data, {
+      path: ['kind'],
+      message: 'is required',
+    }),
 }) as unknown as z.ZodType<SetRecordRequest>;
 
 export interface SetRecordRequest extends CommandRequest {

@@ -18,6 +18,7 @@ import {
   GET_STEP_NAME,
   isReadOnlyStep,
 } from './check-step.js';
+import { SET_RECORD_COMMAND_NAME } from './declared/set-record.js';
 import type { PartitionRouting } from './kind.js';
 import type { KindRegistry, RegisteredCommand } from './kind-registry.js';
 import type { Fields } from './field-values.js';
@@ -99,7 +100,7 @@ export function validateCommand(
 ): ValidatedCommand {
   if (command === BATCH_COMMAND_NAME) return checkBatch(registry, namespace, request, partitionOf);
   if (isTransaction(registry, command))
-    return checkTransaction(registry, namespace, request, partitionOf);
+    return splitIntoParts(namespace, validateSteps(registry, request, 'transaction'), partitionOf);
   const registered = registry.command(command);
   if (registered === null) throw unknownNameError('UNKNOWN_COMMAND', command, namesIn(registry));
   return checkOne(registered, namespace, request, partitionOf);
@@ -115,14 +116,51 @@ export function validateSetRecordCommand(
   request: { readonly data: Data; readonly expect?: unknown },
   partitionOf: PartitionOf,
 ): ValidatedCommand {
-  if (isLockKind(request.data['kind'])) {
+  return checkOne(resolveSetRecord(registry, request.data), namespace, request, partitionOf);
+}
+
+/** Validates an administrative transaction, all of whose steps must be `SetRecord` commands. */
+export function validateSetRecordSteps(
+  registry: KindRegistry,
+  namespace: string,
+  request: { readonly data: Data; readonly expect?: unknown },
+  partitionOf: PartitionOf,
+): ValidatedCommand {
+  if (!isTransaction(registry, TRANSACTION_COMMAND_NAME)) {
+    const reason = `is not possible, because a kind has a command named ${TRANSACTION_COMMAND_NAME}`;
+    refuseIf([{ field: 'data.commands', reason }]);
+  }
+  const commands = stepsOf(request, 'transaction');
+  const steps = commands.map((one, at): ValidatedCommandStep => {
+    const field = `data.commands.${at}`;
+    if (!isObject(one) || one['command'] !== SET_RECORD_COMMAND_NAME || !isObject(one['data'])) {
+      throw invalidArgumentError([{ field, reason: 'must be a SetRecord command with data' }]);
+    }
+    refuseIf(unknownFieldErrors(one, field, STEP_FIELDS));
+    return { registered: resolveSetRecord(registry, one['data']), data: one['data'] };
+  });
+  checkBatchPatternWork(
+    steps.map(({ registered, data }) =>
+      patternWork(registered.kind.declaration.fields, data['data']),
+    ),
+  );
+  const all = { commands: commands as RequestStep[], steps };
+  for (const [at, { registered, data }] of steps.entries()) {
+    refuseIf(dataFaults(registered, data, `data.commands.${at}.data`));
+    refuseIf(expectationFaults(registered, all.commands[at]?.expect, `data.commands.${at}.expect`));
+  }
+  return splitIntoParts(namespace, all, partitionOf);
+}
+
+function resolveSetRecord(registry: KindRegistry, data: Data): RegisteredCommand {
+  if (isLockKind(data['kind'])) {
     const reason = 'cannot be _lock; change a lock with _AcquireLock or _ReleaseLock';
     throw invalidArgumentError([{ field: 'kind', reason }]);
   }
-  const registered = registry.setRecordCommand(request.data);
-  if (registered !== null) return checkOne(registered, namespace, request, partitionOf);
+  const registered = registry.setRecordCommand(data);
+  if (registered !== null) return registered;
   const known = registry.kinds.map(({ kind }) => kind);
-  throw unknownNameError('UNKNOWN_KIND', String(request.data['kind']), known);
+  throw unknownNameError('UNKNOWN_KIND', String(data['kind']), known);
 }
 
 function checkOne(
@@ -166,13 +204,11 @@ function checkBatch(
   return { partition, grows, steps: checked, warnings: [partitionKeysWarning(one, other)] };
 }
 
-function checkTransaction(
-  registry: KindRegistry,
+function splitIntoParts(
   namespace: string,
-  request: { readonly data: Data; readonly expect?: unknown },
+  all: Pick<ValidatedPart, 'commands' | 'steps'>,
   partitionOf: PartitionOf,
 ): ValidatedCommand {
-  const all = validateSteps(registry, request, 'transaction');
   const partitions = all.steps.map(({ registered, data }) =>
     partitionOf(registered.definition.routing(namespace, data)),
   );

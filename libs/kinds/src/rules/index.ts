@@ -23,7 +23,12 @@ export const BUILT_IN_KINDS = new KindRegistry([
   ROUTING_TABLE_KIND,
 ]);
 
-export { BATCH_COMMAND_NAME, validateCommand, validateSetRecordCommand } from './check-command.js';
+export {
+  BATCH_COMMAND_NAME,
+  validateCommand,
+  validateSetRecordCommand,
+  validateSetRecordSteps,
+} from './check-command.js';
 export { CHECK_STEP_NAME, findCheckStep } from './check-step.js';
 export { findGetStep, GET_STEP_NAME, isReadOnlyStep } from './check-step.js';
 export { hasSteps, isTransaction, TRANSACTION_COMMAND_NAME } from './check-command.js';
@@ -90,3 +95,4 @@ export {
 export type { ManagedRecordState } from './declared/managed-values.js';
 export { changesUniqueInNamespace, CLAIM_KIND } from './unique-in-namespace.js';
 export { keyPath } from './value-validator.js';
+export { fieldSchema } from './field-rules.js';

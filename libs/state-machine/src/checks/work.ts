@@ -1,5 +1,6 @@
 import { LEVEL_OF, MetadError } from '@metad/contract';
 import { hashContent } from '@metad/eventsourcing';
+import { keyFieldsOf } from '@metad/kinds';
 import {
   checkBatchPatternWork,
   hasPatterns,
@@ -124,7 +125,7 @@ function workOfBatch(
     const changesParent =
       !isReadOnlyStep(definition.name) && records.consumed.isConsumer(kind.kind);
     if (parent === undefined || !changesParent) continue;
-    const parentKey = parentKeyOf(kind.declaration, data);
+    const parentKey = parentKeyOf(kind.declaration, keyFieldsOf(kind.declaration, key) ?? data);
     const parentName = `${parent.kind}/${parentKey}`;
     const known = sizes.get(parentName);
     const parentSize = known ?? records.sizeOf(parent.kind, namespace, parentKey);
