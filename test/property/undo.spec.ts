@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
+import { MetadError } from '@metad/contract';
 import {
   rejectionToError,
   toApiRecordBody,
@@ -9,8 +10,9 @@ import { StateMachineHarness } from '@metad/state-machine/testing';
 import { formatIsoTime, hasSameJsonContent, type StoredRecord } from '@metad/eventsourcing';
 import { asPartitionId } from '@metad/foundation';
 import { validateSetRecordCommand, BUILT_IN_KINDS } from '@metad/kinds/rules';
-import { executeUndoPlan, type RevertRecordFunction } from '../../src/cli/undo/execute-plan.js';
+import { executeUndoPlan, type RevertSender } from '../../src/cli/undo/execute-plan.js';
 import { planUndo } from '../../src/cli/undo/plan.js';
+import { selectReverts } from '../../src/cli/undo/select-reverts.js';
 import { buildRevertRequest, type ChangedRecord } from '../../src/cli/undo/changed-record.js';
 import { dueRuns } from '../fixtures/share.js';
 import { COMMANDS, type RandomCommand } from './kind-commands.js';
@@ -78,9 +80,10 @@ function changedSince(
  * Reverts a record as an administrative undo does: validates a SetRecord command, then applies it.
  */
 const setting =
-  (log: StateMachineHarness): RevertRecordFunction =>
-  async (record) => {
-    const { data, expect: expected } = buildRevertRequest(record);
+  (log: StateMachineHarness): RevertSender =>
+  async (request) => {
+    if (request.steps.length > 1) return new MetadError('RULE_VIOLATED', 'a cycle needs level 5');
+    const { data, expect: expected } = buildRevertRequest(request) as any;
     validateSetRecordCommand(
       log.machine.kinds.registry,
       'prod',
@@ -106,7 +109,12 @@ describe('undo', () => {
 
       const { declarations } = log.machine.kinds;
       const kinds = new Map(declarations.map((one) => [one.kind, one]));
-      const plan = planUndo(changedSince(log, entries, then), kinds);
+      const checks = { readRemainder: async () => Infinity, dryRun: async () => null };
+      const plan = await planUndo(
+        selectReverts(changedSince(log, entries, then), kinds),
+        [],
+        checks,
+      );
       const conflicts = [...plan.conflicts, ...(await executeUndoPlan(plan, setting(log)))];
       const named = new Set(
         conflicts.map(({ record: { kind, id: key } }) => nameOf({ kind, key })),
@@ -117,8 +125,8 @@ describe('undo', () => {
         const [was, is] = [then.get(name)?.value, now.get(name)?.value];
         if (!hasSameJsonContent(was, is)) expect({ name, is }).toEqual({ name, is: was });
       }
-      const again = planUndo(changedSince(log, entries, then), kinds);
-      expect(again.rounds.flat().length).toBeLessThanOrEqual(conflicts.length);
+      const again = selectReverts(changedSince(log, entries, then), kinds);
+      expect(again.writes.length).toBeLessThanOrEqual(conflicts.length);
       expect(log.replay().digest()).toBe(log.machine.digest());
       settled += plan.rounds.flat().length;
       refused += conflicts.length;

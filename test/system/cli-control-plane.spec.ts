@@ -271,11 +271,11 @@ describe('delete', () => {
 describe('apply with unique values or --atomic', () => {
   const applyAtomically = (...documents) => metactl(`apply --atomic -f ${input(...documents)}`);
 
-  it('passes a value on in the order of the input, and swaps values only in a transaction', async () => {
+  it('passes a value on in any order of the input, and swaps values', async () => {
     await apply(pilot('a', 1), pilot('b', 2));
-    await apply(pilot('a', 3), pilot('b', 1));
+    await apply(pilot('b', 1), pilot('a', 3));
     const swap = [pilot('a', 1), pilot('b', 3)];
-    expect((await metactl(`apply -f ${input(...swap)}`)).err).toMatch(/input.yaml:1:.*same badge/);
+    expect((await metactl(`diff -f ${input(...swap)}`)).code).toBe(7);
     expect(await applyAtomically(...swap)).toEqual({
       code: 0,
       out: 'pilot a changed\npilot b changed\n',
@@ -285,10 +285,11 @@ describe('apply with unique values or --atomic', () => {
   });
 
   it.each(['', ' --dry-run'])('writes no record if one is rejected%s', async (flag) => {
-    const path = input(barge(1), pilot('a', 1), pilot('b', 1));
+    await apply(pilot('c', 1));
+    const path = input(barge(1), pilot('a', 2), pilot('b', 1));
     const { code, out, err } = await metactl(`apply --atomic -f ${path}${flag}`);
     expect([code, out]).toEqual([4, '']);
-    expect(err).toMatch(/no record was changed.*input.yaml:[35]:.*same badge/s);
+    expect(err).toMatch(/no record was changed.*input.yaml:5:.*same badge/s);
     expect((await metactl('get barge b')).err).toContain('NOT_FOUND');
   });
 
@@ -346,9 +347,21 @@ describe('undo', () => {
       { command: 'Transaction', reverted: [{ id: 'b/x' }], kept: [{ kind: 'pilot', id: 'a' }] },
     ]);
     await send('PatchCargo', { barge: 'b', name: 'z', tons: 2 });
-    expect((await undo()).err).toMatch(
+    expect(await undo()).toMatchObject({
+      code: 4,
+      out: expect.stringMatching(/b\/y .*only together with cargo b\/z/),
+      err: expect.stringMatching(/^since .* 2 changed back, 2 in conflict/m),
+    });
+    expect((await undo('--apply --yes --kind cargo --id b/y')).err).toMatch(
       /only part of batch [-0-9a-f]{36}; it does not revert cargo b\/z\n/,
     );
+  });
+
+  it('swaps unique values back', async () => {
+    await apply(pilot('a', 1), pilot('b', 2));
+    await succeed(`apply -f ${input(pilot('a', 2), pilot('b', 1))} --actor ann`);
+    expect((await undo()).err).toContain('2 changed back, 0 in conflict');
+    expect((await get('pilot a')).data.badge).toBe(1);
   });
 
   it('ignores the statuses and remainders that changed, whoever changed them', async () => {

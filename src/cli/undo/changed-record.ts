@@ -1,4 +1,6 @@
 import type { CommandPrecondition, RecordBody } from '@metad/contract';
+import type { Write } from '../planner/demands.js';
+import type { PlannedRequest } from '../planner/write-planner.js';
 
 /** A record that has changed since a given time, as returned by the `ChangedSince` query. */
 export interface ChangedRecord {
@@ -31,11 +33,29 @@ export interface Revert extends ChangedRecord {
   readonly finalizers?: readonly string[];
 }
 
-/** Builds the `SetRecord` request that reverts a record. */
-export const buildRevertRequest = ({ kind, id, before, expect }: Revert) => ({
-  data: { kind, id, data: before?.data ?? null },
-  expect,
-});
+export interface RevertWrite extends Write {
+  readonly record: Revert;
+}
+
+export const formatChangedRecord = ({
+  kind,
+  namespace,
+  id,
+}: Pick<ChangedRecord, 'kind' | 'namespace' | 'id'>): string => `${kind} ${namespace}/${id}`;
+
+/** Builds the body of the operation `record.set`, without a command id. */
+export function buildRevertRequest({ steps }: PlannedRequest<RevertWrite>): object {
+  const settings = steps.map(({ write: { kind, id, after, record }, interim, replaces }) => ({
+    data: { kind: kind.kind, id, data: interim ?? after },
+    ...(replaces === undefined && { expect: record.expect }),
+  }));
+  const namespace = steps[0]?.write.namespace;
+  if (settings.length === 1) return { namespace, ...settings[0] };
+  return {
+    namespace,
+    data: { commands: settings.map((one) => ({ command: 'SetRecord', ...one })) },
+  };
+}
 
 interface ChangeSummary {
   readonly type: string;

@@ -1,87 +1,74 @@
 import type { MetadError } from '@metad/contract';
-import type { Revert } from './changed-record.js';
-import type { UndoConflict, UndoPlan } from './plan.js';
+import {
+  causeOf,
+  writesOf,
+  type PlannedRequest,
+  type RejectedWrites,
+} from '../planner/write-planner.js';
+import { formatChangedRecord, type ChangedRecord, type RevertWrite } from './changed-record.js';
+import type { UndoConflict } from './select-reverts.js';
+
+export type RevertRequest = PlannedRequest<RevertWrite>;
 
 /**
- * Reverts one record to its earlier state. Returns null on success, or the error if the cluster
- * permanently rejects the revert. If this function throws, `metactl undo` stops reverting records.
+ * Sends one request. Returns null on success, or the error if the cluster permanently rejects the
+ * request. If this function throws, no further request is sent.
  */
-export type RevertRecordFunction = (record: Revert) => Promise<MetadError | null>;
+export type RevertSender = (request: RevertRequest) => Promise<MetadError | null>;
 
 /**
- * Maximum number of records that are reverted concurrently. Each revert writes an audit event, and
- * this limit lets the audit log keep up.
+ * Maximum number of concurrent requests. Each writes an audit event, and this limit lets the audit
+ * log keep up.
  */
 const atOnceMax = 8;
 
-interface Refused {
-  readonly record: Revert;
-  readonly error: MetadError;
-}
-
-/**
- * Reverts records to their earlier state for `metactl undo`, one group of records after another.
- * Returns the records that the cluster refused to revert, each with the reason. Calls `onSettled`
- * after the first attempt on each record, to report progress.
- */
+/** Sends one round after another. Returns the records that the cluster refused to revert. */
 export async function executeUndoPlan(
-  { rounds }: Pick<UndoPlan, 'rounds'>,
-  attempt: RevertRecordFunction,
-  onSettled: () => void = () => undefined,
+  { rounds }: { readonly rounds: readonly (readonly RevertRequest[])[] },
+  send: RevertSender,
 ): Promise<readonly UndoConflict[]> {
-  const refused: Refused[] = [];
-  for (const round of rounds) {
-    // A later round may take the spare capacity that the records of this round need for a moment.
-    const first = await oneRound(round, attempt, onSettled);
-    refused.push(...(await retry(first, attempt, ({ details }) => details['rule'] === 'capacity')));
-  }
-  // Retry the reverts that violated a constraint such as uniqueness, because reverting another
-  // record may have freed the conflicting value.
-  const left = await retry(refused, attempt, ({ code }) => code === 'RULE_VIOLATED');
-  return left.map(({ record, error }) => ({ record, reason: reasonOf(error) }));
+  const rejected: RejectedWrites<RevertWrite>[][] = [];
+  for (const round of rounds) rejected.push(await sendConcurrently(round, send));
+  return rejected.flat().flatMap(conflictsOf);
 }
 
-/** Repeats the reverts whose errors may pass, for as long as their number falls. */
-async function retry(
-  refused: readonly Refused[],
-  attempt: RevertRecordFunction,
-  mayPass: (error: MetadError) => boolean,
-): Promise<Refused[]> {
-  const final: Refused[] = [];
-  for (let left = refused, before = Infinity; ;) {
-    final.push(...left.filter(({ error }) => !mayPass(error)));
-    const waiting = left.filter(({ error }) => mayPass(error));
-    if (waiting.length === before) return [...final, ...waiting];
-    before = waiting.length;
-    left = await oneRound(
-      waiting.map(({ record }) => record),
-      attempt,
-    );
-  }
-}
-
-async function oneRound(
-  records: readonly Revert[],
-  attempt: RevertRecordFunction,
-  onSettled: () => void = () => undefined,
-): Promise<Refused[]> {
-  const refused: Refused[] = [];
+export async function sendConcurrently(
+  requests: readonly RevertRequest[],
+  send: RevertSender,
+): Promise<RejectedWrites<RevertWrite>[]> {
+  const rejected: RejectedWrites<RevertWrite>[] = [];
   let next = 0;
   const work = async (): Promise<void> => {
-    for (let record = records[next]; record !== undefined; record = records[next]) {
+    for (let request = requests[next]; request !== undefined; request = requests[next]) {
       next += 1;
-      const error = await attempt(record).catch((fault: unknown) => {
+      const error = await send(request).catch((fault: unknown) => {
         // After an error, keep the other concurrent workers from reverting more records.
-        next = records.length;
+        next = requests.length;
         throw fault;
       });
-      if (error !== null) refused.push({ record, error });
-      onSettled();
+      if (error !== null)
+        rejected.push({ writes: writesOf(request), cause: causeOf(request, error), error });
     }
   };
   await Promise.all(Array.from({ length: atOnceMax }, work));
-  return refused;
+  return rejected;
 }
+
+export const conflictsOf = ({
+  writes,
+  cause,
+  error,
+}: RejectedWrites<RevertWrite>): UndoConflict[] => [
+  { record: cause.record, reason: reasonOf(error) },
+  ...writes
+    .filter((write) => write !== cause)
+    .map(({ record }) => sharedConflict(record, cause.record)),
+];
+
+export const sharedConflict = (record: ChangedRecord, cause: ChangedRecord): UndoConflict => ({
+  record,
+  reason: `it can be reverted only together with ${formatChangedRecord(cause)}`,
+});
 
 const CHANGED: readonly string[] = ['VERSION_CONFLICT', 'PRECONDITION_FAILED'];
 

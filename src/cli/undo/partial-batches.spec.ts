@@ -17,7 +17,7 @@ function keptIds({
     command: 'Transaction',
     changes: [change('a'), changeOfB],
   };
-  const plan = { rounds: [written], conflicts: [], owners: [], keptStatuses: 0 };
+  const plan = { reverts: written, conflicts: [], owners: [], keptStatuses: 0 };
   return findPartialBatches([batch], { since, records, plan, refused }).flatMap(({ kept }) =>
     kept.map(({ id }) => id),
   );

@@ -1,5 +1,5 @@
-import type { ChangedRecord } from './changed-record.js';
-import type { UndoConflict, UndoPlan } from './plan.js';
+import { formatChangedRecord, type ChangedRecord } from './changed-record.js';
+import type { UndoConflict } from './select-reverts.js';
 
 type RecordName = Pick<ChangedRecord, 'kind' | 'id'>;
 
@@ -21,14 +21,44 @@ interface Undo {
   readonly since: string;
   /** The records that the undo has selected. */
   readonly records: readonly ChangedRecord[];
-  readonly plan: UndoPlan;
+  readonly plan: {
+    readonly reverts: readonly ChangedRecord[];
+    readonly conflicts: readonly UndoConflict[];
+  };
   /** The planned reverts that the cluster has rejected. */
   readonly refused: readonly UndoConflict[];
 }
 
-const keyOf = (namespace: string, { kind, id }: RecordName): string => `${kind} ${namespace}/${id}`;
+const keyOf = (namespace: string, { kind, id }: RecordName): string =>
+  formatChangedRecord({ kind, namespace, id });
 const indexRecords = (records: readonly ChangedRecord[]): Map<string, ChangedRecord> =>
   new Map(records.map((record) => [keyOf(record.namespace, record), record]));
+
+/**
+ * Returns the group of each record that a batch changed together with another of `records`. Batches
+ * that share a record form one group, because one write reverts all changes of that record.
+ */
+export function groupByBatch(
+  records: readonly ChangedRecord[],
+  batches: readonly PastBatch[],
+): ReadonlyMap<ChangedRecord, readonly ChangedRecord[]> {
+  const selected = indexRecords(records);
+  const groups = new Map<ChangedRecord, ChangedRecord[]>();
+  for (const { namespace, changes } of batches) {
+    const joined = changes.flatMap((change) => {
+      const record = selected.get(keyOf(namespace, change));
+      if (record === undefined || change.version <= (record.before?.version ?? 0)) return [];
+      return [groups.get(record) ?? [record]];
+    });
+    const [largest = [], ...others] = [...new Set(joined)].sort((a, b) => b.length - a.length);
+    if (others.length > 0) groups.set(largest[0] as ChangedRecord, largest);
+    for (const record of others.flat()) {
+      largest.push(record);
+      groups.set(record, largest);
+    }
+  }
+  return groups;
+}
 
 /**
  * Finds the batches that an undo splits. A change stays if its record is not selected or is in
@@ -39,7 +69,7 @@ export function findPartialBatches(
   { since, records, plan, refused }: Undo,
 ): PartialBatch[] {
   const selected = indexRecords(records);
-  const written = indexRecords(plan.rounds.flat());
+  const written = indexRecords(plan.reverts);
   const conflicting = indexRecords([...plan.conflicts, ...refused].map(({ record }) => record));
   return batches.flatMap(({ changes, ...batch }) => {
     const [reverted, kept]: [RecordName[], RecordName[]] = [[], []];

@@ -1,112 +1,135 @@
-import { isJsonEqual } from '@metad/eventsourcing';
-import { desiredStateOf, isBeingDeleted, type KindDeclaration } from '@metad/kinds';
-import { capacityDemands, capacityPhaseOf } from '../metactl/declarative/capacity-demands.js';
+import type { MetadError } from '@metad/contract';
+import { demandsOf, type RemainderReader } from '../planner/demands.js';
 import {
-  expectSameDesiredState,
-  requiredStatusOf,
-  writableData,
-} from '../metactl/declarative/desired-state.js';
-import type { ChangedRecord, Revert } from './changed-record.js';
+  causeOf,
+  isResolvedEarlier,
+  planWrites,
+  writesOf,
+  type RejectedWrites,
+} from '../planner/write-planner.js';
+import {
+  formatChangedRecord,
+  type ChangedRecord,
+  type Revert,
+  type RevertWrite,
+} from './changed-record.js';
+import {
+  conflictsOf,
+  sendConcurrently,
+  sharedConflict,
+  type RevertRequest,
+  type RevertSender,
+} from './execute-plan.js';
+import { groupByBatch, type PastBatch } from './partial-batches.js';
+import type { UndoConflict, UndoSelection } from './select-reverts.js';
 
-/** A record that cannot be reverted, and the reason. */
-export interface UndoConflict {
-  readonly record: ChangedRecord;
-  readonly reason: string;
+export interface UndoPlan extends Omit<UndoSelection, 'writes'> {
+  readonly rounds: readonly (readonly RevertRequest[])[];
+  /** The records in `rounds`, in the order of writing. */
+  readonly reverts: readonly Revert[];
+  /** The number of those records that belong together, but that no transaction can revert. */
+  readonly separateCount: number;
 }
 
-export interface UndoPlan {
-  /**
-   * Records to revert, grouped into rounds. The records of one round may be reverted concurrently.
-   */
-  readonly rounds: readonly (readonly Revert[])[];
-  readonly conflicts: readonly UndoConflict[];
-  /**
-   * Records whose owner has changed since the `--since` time. These records keep their current
-   * owner, because `metactl undo` never reverts ownership.
-   */
-  readonly owners: readonly Revert[];
-  /** The number of reconciled records that keep a status which differs from their earlier one. */
-  readonly keptStatuses: number;
+export interface UndoChecks {
+  readonly readRemainder: RemainderReader;
+  readonly dryRun: RevertSender;
 }
 
 /**
- * Determines which records `metactl undo` reverts, and in which order. Newly created records are
- * deleted first, children before parents. Then changed and deleted records are restored: first those that
- * release capacity, and otherwise parents before children. Records that are already in their earlier
- * state are skipped, so the command can safely be repeated.
+ * Plans the requests of an undo, and tries them as dry runs. The records of a past batch or transaction
+ * form a group, which one transaction reverts, and a conflict of one record excludes the whole group.
+ * Excluded records release nothing, so the rest is planned again until no conflict is left.
  */
-export function planUndo(
-  changed: readonly ChangedRecord[],
-  kinds: ReadonlyMap<string, KindDeclaration>,
-): UndoPlan {
-  const rounds = new Map<number, Revert[]>();
-  const conflicts: UndoConflict[] = [];
-  const owners: Revert[] = [];
-  let keptStatuses = 0;
-  for (const original of changed) {
-    const kind = kinds.get(original.kind);
-    if (kind === undefined) {
-      const reason = original.isUnknown
-        ? UNKNOWN_PAST
-        : `there is no kind ${original.kind} any more`;
-      if (original.isUnknown || !isBack(original)) conflicts.push({ record: original, reason });
-      continue;
-    }
-    const record = toRevert(original, kind);
-    const { before, now } = record;
-    const isDeleting = original.now !== null && now === null;
-    const reason = isDeleting && before !== null ? DELETION_BEGUN : reasonAgainst(record, kind);
-    if (reason !== null) conflicts.push({ record, reason });
-    else if (before !== null && before.owner !== now?.owner) owners.push(record);
-    if (kind.reconciled && before && now && !hasSameStatus(original)) keptStatuses += 1;
-    if (reason !== null || isBack(record)) continue;
-    const depth = depthOf(kind.kind, kinds);
-    const phase = before && capacityPhaseOf(capacityDemands(kind, now?.data, before.data));
-    const place = phase === null ? -1 - depth : phase * kinds.size + depth;
-    const round = rounds.get(place);
-    if (round === undefined) rounds.set(place, [record]);
-    else round.push(record);
-  }
-  const inOrder = [...rounds].sort(([one], [other]) => one - other);
-  return { rounds: inOrder.map(([, records]) => records), conflicts, owners, keptStatuses };
-}
-
-const UNKNOWN_PAST = 'what it was is not known: its history begins later';
-const DELETION_BEGUN = 'its deletion has begun, and can be undone only when it has finished';
-
-/** A record that is being deleted counts as absent, so that an undo never revives one. */
-function toRevert(record: ChangedRecord, kind: KindDeclaration): Revert {
-  const [before = null, now = null] = [record.before, record.now].map((state) =>
-    state !== null && isBeingDeleted(kind, state.data) ? null : state,
+export async function planUndo(
+  { writes, ...selection }: UndoSelection,
+  batches: readonly PastBatch[],
+  { readRemainder, dryRun }: UndoChecks,
+): Promise<UndoPlan> {
+  const groups = groupByBatch(
+    [...writes, ...selection.conflicts].map(({ record }) => record),
+    batches,
   );
-  const status = requiredStatusOf(kind, now);
-  return {
-    ...record,
-    before: before && { ...before, data: { ...writableData(kind, before.data, now), ...status } },
-    now: now && { ...now, data: { ...desiredStateOf(kind, now.data), ...status } },
-    expect: expectSameDesiredState(kind, now),
-    ...(before === null && kind.finalizers && { finalizers: kind.finalizers }),
+  const conflicts = new Map<ChangedRecord, UndoConflict>();
+  const exclude = (found: readonly UndoConflict[]): void => {
+    for (const conflict of found) conflicts.set(conflict.record, conflict);
+    const causes = new Map(found.toReversed().map(({ record }) => [groups.get(record), record]));
+    for (const [group = [], cause] of causes) {
+      for (const record of group)
+        if (!conflicts.has(record)) conflicts.set(record, sharedConflict(record, cause));
+    }
   };
-}
-
-const hasSameStatus = ({ before, now }: ChangedRecord): boolean =>
-  isJsonEqual(before?.data['status'], now?.data['status']);
-
-const isBack = ({ before, now }: ChangedRecord): boolean => isJsonEqual(before?.data, now?.data);
-
-function reasonAgainst(record: ChangedRecord, kind: KindDeclaration): string | null {
-  const { before, now, last, other } = record;
-  if (record.isUnknown) return UNKNOWN_PAST;
-  if (isBack(record)) return null;
-  if (now === null && kind.events[last.type] === 'expire') return 'its time to live is over';
-  if (other !== undefined) {
-    return `${other.actor ?? 'the cluster'} changed it at ${other.at} (${other.type})`;
+  exclude(selection.conflicts);
+  const separate = new Set<RevertWrite>();
+  const groupOf = (write: RevertWrite): unknown =>
+    (separate.has(write) ? undefined : groups.get(write.record)) ?? write;
+  const readOnce = memoize(readRemainder, ({ resource }) => resource);
+  const tryOnce = memoize(dryRun, ({ steps }) =>
+    steps.map(({ write }) => formatChangedRecord(write.record)).join('\n'),
+  );
+  for (;;) {
+    const left = writes.filter(({ record }) => !conflicts.has(record));
+    const { rounds, rejected } = await planWrites(left, readOnce, groupOf);
+    // A write that the cluster rejects may have taken what another write lacked in the simulation.
+    const refused = await findRejections(rounds.flat(), tryOnce);
+    const failures = refused.length > 0 ? refused : rejected;
+    if (failures.length === 0) {
+      return {
+        ...selection,
+        rounds,
+        reverts: rounds
+          .flat()
+          .flatMap(writesOf)
+          .map(({ record }) => record),
+        conflicts: [...conflicts.values()],
+        owners: selection.owners.filter((record) => !conflicts.has(record)),
+        separateCount: left.filter((write) => separate.has(write)).length,
+      };
+    }
+    const separable = failures
+      .flatMap((failure) => (rulesOutTransaction(failure.error) ? failure.writes : []))
+      .filter((write) => groupOf(write) !== write);
+    for (const write of separable) separate.add(write);
+    if (separable.length === 0) exclude(failures.flatMap(conflictsOf));
   }
-  return before === null && now?.owner !== undefined ? `${now.owner} owns it` : null;
 }
 
-/** Returns the number of ancestors of a kind. */
-function depthOf(kind: string, kinds: ReadonlyMap<string, KindDeclaration>): number {
-  const parent = kinds.get(kind)?.parent?.kind;
-  return parent === undefined ? 0 : 1 + depthOf(parent, kinds);
+/** Returns the rejections that no earlier request resolves. `tryOnce` must remember its results. */
+async function findRejections(
+  requests: readonly RevertRequest[],
+  tryOnce: RevertSender,
+): Promise<RejectedWrites<RevertWrite>[]> {
+  await sendConcurrently(requests, tryOnce);
+  const rejections: RejectedWrites<RevertWrite>[] = [];
+  /** What the rejected requests do not release. Tracking it rejects a whole chain in one pass. */
+  const kept = new Set<string>();
+  for (const request of requests) {
+    const error = await tryOnce(request);
+    if (error === null) continue;
+    const awaited = new Map([...request.awaited].filter(([resource]) => !kept.has(resource)));
+    if (isResolvedEarlier({ ...request, awaited }, error)) continue;
+    const writes = writesOf(request);
+    rejections.push({ writes, cause: causeOf(request, error), error });
+    for (const { type, resource, amount } of writes.flatMap(demandsOf)) {
+      if (amount < 0 && (type === 'unique' || type === 'uniqueInNamespace')) kept.add(resource);
+    }
+  }
+  return rejections;
+}
+
+/** A node of release 0.4 or earlier rejects a request with steps as an invalid argument. */
+const rulesOutTransaction = ({ code, details }: MetadError): boolean =>
+  code === 'TOO_LARGE' || code === 'INVALID_ARGUMENT' || details['rule'] === 'feature-level';
+
+function memoize<A, R>(
+  compute: (argument: A) => Promise<R>,
+  keyOf: (argument: A) => string,
+): typeof compute {
+  const results = new Map<string, Promise<R>>();
+  return (argument) => {
+    const key = keyOf(argument);
+    const result = results.get(key) ?? compute(argument);
+    results.set(key, result);
+    return result;
+  };
 }

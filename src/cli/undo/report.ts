@@ -1,6 +1,7 @@
 import { isJsonEqual } from '@metad/eventsourcing';
 import type { ChangedRecord } from './changed-record.js';
-import type { UndoConflict, UndoPlan } from './plan.js';
+import type { UndoPlan } from './plan.js';
+import type { UndoConflict } from './select-reverts.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
@@ -32,13 +33,13 @@ export interface UndoReportRow extends Data {
  * cluster rejected.
  */
 export function buildUndoReport(
-  { rounds, conflicts, owners }: UndoPlan,
+  { reverts, conflicts, owners }: UndoPlan,
   refused: readonly UndoConflict[] = [],
 ): readonly UndoReportRow[] {
   const [stay, owned] = [new Set(refused.map(({ record }) => record)), new Set(owners)];
-  // A record can be in both `rounds` and `owners`. The set removes duplicates and preserves the
+  // A record can be in both `reverts` and `owners`. The set removes duplicates and preserves the
   // order.
-  const all = new Set([...rounds.flat(), ...owners]);
+  const all = new Set([...reverts, ...owners]);
   const changing = [...all].filter((record) => !stay.has(record));
   return [
     ...changing.map((record) => ({

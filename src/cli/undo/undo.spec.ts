@@ -4,6 +4,7 @@ import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
 import { executeUndoPlan } from './execute-plan.js';
 import { planUndo } from './plan.js';
 import { buildUndoReport } from './report.js';
+import { selectReverts } from './select-reverts.js';
 import type { ChangedRecord } from './changed-record.js';
 
 const pool = {
@@ -45,12 +46,22 @@ function changed(
   return { kind, id, namespace: 'prod', before: was, now: is, last, ...more };
 }
 
+const planFor = (records, kinds, batches: any[] = []) =>
+  planUndo(selectReverts(records, kinds), batches, {
+    readRemainder: async () => Infinity,
+    dryRun: async () => null,
+  });
+
 describe('an undo plan', () => {
-  it('deletes children first and restores parents first', () => {
+  it('deletes children first and restores parents first', async () => {
     const came = ['tenant', 'resource', 'pool'].map((kind) => changed([kind, 'new'], null, {}));
     const left = ['pool', 'resource', 'tenant'].map((kind) => changed([kind, 'old'], {}, null));
-    const { rounds } = planUndo([...came, ...left], kinds);
-    expect(rounds.map((round) => round.map(({ kind, id }) => `${kind} ${id}`))).toEqual([
+    const { rounds } = await planFor([...came, ...left], kinds);
+    expect(
+      rounds.map((round) =>
+        round.flatMap(({ steps }) => steps.map(({ write }) => `${write.kind.kind} ${write.id}`)),
+      ),
+    ).toEqual([
       ['pool new'],
       ['resource new'],
       ['tenant new'],
@@ -86,68 +97,82 @@ describe('an undo plan', () => {
       changed(['tenant', 'a'], null, {}, { isUnknown: true }),
       'what it was is not known: its history begins later',
     ],
-  ])('skips a record that %s', (_what, record, reason) => {
-    const { rounds, conflicts } = planUndo([record], kinds);
+  ])('skips a record that %s', async (_what, record, reason) => {
+    const { rounds, conflicts } = await planFor([record], kinds);
     expect(rounds).toEqual([]);
     expect(conflicts.map((one) => one.reason)).toEqual(reason === null ? [] : [reason]);
   });
 
-  it('does not revive a record that was already being deleted', () => {
+  it('does not revive a record that was already being deleted', async () => {
     const job = { kind: 'job', fields: {}, events: {}, finalizers: ['cloud'] } as never;
-    const plan = planUndo(
+    const plan = await planFor(
       [changed(['job', 'a'], { deletingAt: at }, null)],
       new Map([['job', job]]),
     );
     expect(plan).toMatchObject({ rounds: [], conflicts: [] });
   });
 
-  it('reports the differing fields and the unchanged owner', () => {
+  it('reports the differing fields and the unchanged owner', async () => {
     const [was, is] = [
       { node: 'n1', labels: {} },
       { node: 'n2', labels: {}, type: 'db' },
     ];
     const now = bodyOf('resource', 'a/b', is, 'eve');
-    const plan = planUndo([changed(['resource', 'a/b'], was, is, { now })], kinds);
+    const plan = await planFor([changed(['resource', 'a/b'], was, is, { now })], kinds);
     const record = { kind: 'resource', namespace: 'prod', id: 'a/b' };
     const differs = { now: { node: 'n2', type: 'db' }, then: { node: 'n1' } };
     const owner = 'eve stays the owner, not nobody';
     expect(buildUndoReport(plan)).toEqual([{ ...record, ...differs, owner }]);
-    const refused = [{ record: plan.rounds[0]?.[0] as ChangedRecord, reason: 'so' }];
+    const refused = [{ record: plan.reverts[0] as ChangedRecord, reason: 'so' }];
     expect(buildUndoReport(plan, refused)).toEqual([{ ...record, ...differs, conflict: 'so' }]);
   });
 });
 
-describe('executing an undo', () => {
-  const records = ['a', 'b', 'c'].map((id) => ({
-    ...changed(['tenant', id], {}, { cell: id }),
-    expect: { version: 7 },
-  }));
+const tenants = (length) =>
+  Array.from({ length }, (_, n) => changed(['tenant', `t${n}`], {}, { cell: 'x' }));
+const batchOf = (records) => ({
+  namespace: 'prod',
+  changes: records.map(({ kind, id }) => ({ kind, id, version: 8 })),
+});
 
-  it('retries records that other records blocked, and reports the conflicts', async () => {
-    const done: string[] = [];
-    const refusal = new MetadError('RULE_VIOLATED', 'taken', { rule: 'unique' });
-    const conflicts = await executeUndoPlan({ rounds: [records] }, async ({ id }) => {
-      if (id === 'c') return new MetadError('VERSION_CONFLICT', 'not at version 7');
-      if (id === 'a' && !done.includes('b')) return refusal;
-      done.push(id);
-      return null;
-    });
-    expect(done).toEqual(['b', 'a']);
-    expect(conflicts).toEqual([{ record: records[2], reason: 'it changed meanwhile' }]);
+describe('the undo of batches', () => {
+  it('skips all batches that share records with one in conflict', async () => {
+    const [a, b, c, d] = tenants(4);
+    const plan = await planFor([{ ...a, other: expired }, b, c, d], kinds, [
+      batchOf([a, b]),
+      batchOf([b, c]),
+    ]);
+    expect(plan.reverts).toMatchObject([{ id: 't3' }]);
+    expect(plan.conflicts[2]?.reason).toBe('it can be reverted only together with tenant prod/t0');
   });
 
-  it('gives up on permanent rejections, and starts nothing after a fatal error', async () => {
-    const refusal = new MetadError('RULE_VIOLATED', 'taken', { rule: 'unique' });
-    const first = records[0]!;
-    const conflicts = await executeUndoPlan({ rounds: [[first]] }, async () => refusal);
-    expect(conflicts).toEqual([{ record: first, reason: 'taken' }]);
-    const many = Array.from({ length: 40 }, () => first);
+  it('reverts records separately if they exceed one transaction', async () => {
+    const all = tenants(129);
+    const plan = await planFor(all, kinds, [batchOf(all.slice(1)), batchOf(all.slice(0, 2))]);
+    expect(plan).toMatchObject({ separateCount: 129, conflicts: [] });
+    expect(plan.rounds.flat()).toHaveLength(129);
+  });
+});
+
+describe('executing an undo', () => {
+  it('reports every record of a rejected transaction', async () => {
+    const plan = await planFor(tenants(3), kinds, [batchOf(tenants(2))]);
+    const conflicts = await executeUndoPlan(plan, async ({ steps }) =>
+      steps.length === 1 ? null : new MetadError('VERSION_CONFLICT', 'not at version 7', { at: 1 }),
+    );
+    expect(conflicts.map(({ record, reason }) => [record.id, reason])).toEqual([
+      ['t1', 'it changed meanwhile'],
+      ['t0', 'it can be reverted only together with tenant prod/t1'],
+    ]);
+  });
+
+  it('starts nothing after a fatal error', async () => {
     let begun = 0;
-    const failing = executeUndoPlan({ rounds: [many, many] }, async () => {
+    const failing = executeUndoPlan(await planFor(tenants(40), kinds), async () => {
       begun += 1;
       throw new Error('nobody answers');
     });
     await expect(failing).rejects.toThrow('nobody answers');
-    expect(begun).toBeLessThan(many.length);
+    expect(begun).toBeLessThan(40);
   });
 });

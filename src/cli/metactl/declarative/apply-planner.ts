@@ -1,14 +1,19 @@
 import { MetadError, type KindOutcome } from '@metad/contract';
-import { isJsonEqual } from '@metad/eventsourcing';
-import { memoizeByObject } from '@metad/foundation';
-import { isBeingDeleted, valueAtPath, type KindDeclaration } from '@metad/kinds';
+import { desiredStateOf, isBeingDeleted, type KindDeclaration } from '@metad/kinds';
 import { hasManagedFields } from '@metad/kinds/rules';
 import { CliRejectedError } from '../../errors.js';
+import { isShortage, parentIdOf, type CapacityDemand } from '../../planner/demands.js';
+import { isResolvedEarlier, planWrites, writesOf } from '../../planner/write-planner.js';
 import { parseKindSource, planKinds, type KindSource } from '../kinds/apply.js';
 import { sortDeclarations } from '../kinds/declaration-order.js';
 import { sortKindsParentsFirst } from '../kinds/parents-first.js';
 import type { MetactlSession } from '../session/metactl-session.js';
-import { parentIdOf, type CapacityDemand } from './capacity-demands.js';
+import {
+  checkFitsTransaction,
+  writeAtomically,
+  type ApplyRequest,
+  type DocumentWrite,
+} from './atomic-write.js';
 import {
   describeDocumentError,
   resolveDesiredRecord,
@@ -21,7 +26,6 @@ import { ManifestKinds } from './manifest-kinds.js';
 import { predictChange } from './predict-change.js';
 import { StaleVersionError, type PlannedChange, type RecordWriter } from './record-writer.js';
 import { formatRecordName, readPastVersion, readStoredRecord } from './stored-record.js';
-import { orderWrites } from './write-order.js';
 
 /** Number of records whose dry runs are in flight at once. */
 const planConcurrency = 16;
@@ -29,6 +33,8 @@ const planConcurrency = 16;
 /** What `metactl apply` would do, in the order in which it must be done. */
 export interface ApplyPlan {
   readonly kinds: readonly { readonly source: KindSource; readonly planned: KindOutcome }[];
+  readonly requests: readonly ApplyRequest[];
+  /** The changes that the requests make. */
   readonly records: readonly PlannedChange[];
   /** The records that were being deleted when their documents were written. */
   readonly skipped: readonly DesiredRecord[];
@@ -39,6 +45,7 @@ interface PlanOptions {
   readonly namespace?: string;
   readonly ignoreVersions?: true;
   readonly atomic?: true;
+  readonly dryRun?: true;
   readonly manifestKind?: string;
 }
 
@@ -46,7 +53,7 @@ interface PlanOptions {
 export class ApplyPlanner {
   /** The declarations in the input that differ from those of the cluster, by name. */
   private readonly pendingKinds = new Map<string, { kind: KindDeclaration; isNew: boolean }>();
-  /** The records of the input by name, in the order of writing. */
+  /** The records of the input by name. */
   private readonly inputs = new Map<string, DesiredRecord>();
   private readonly problems: string[] = [];
   private hasStaleVersion = false;
@@ -76,13 +83,39 @@ export class ApplyPlanner {
       });
     }
     this.throwProblems();
-    const { ordered, rejected } = await orderWrites(records, (namespace, demand) =>
-      this.readRemainder(namespace, demand),
+    const requests = await this.planRequests(records);
+    const ordered = requests.flatMap(writesOf).map(({ change }) => change);
+    return { kinds, requests, records: ordered, skipped: resolved.filter(isSkipped) };
+  }
+
+  private async planRequests(changes: readonly PlannedChange[]): Promise<ApplyRequest[]> {
+    const { atomic, dryRun } = this.options;
+    if (atomic) checkFitsTransaction(changes);
+    const { rounds, rejected } = await planWrites(
+      changes.map(toWrite),
+      (demand) => this.readRemainder(demand),
+      (write) => atomic ?? write,
     );
-    for (const { change, error } of rejected)
-      this.addProblems(error, change.desired.document, change.desired);
+    const reject = ({ change: { desired } }: DocumentWrite, error: MetadError): void =>
+      this.addProblems(error, desired.document, desired);
+    for (const { cause, error } of rejected) reject(cause, error);
+    const requests = rounds.flat();
+    for (const request of requests.filter(({ steps }) => steps.length === 1)) {
+      const [write] = writesOf(request) as [DocumentWrite];
+      const { takenValue } = write.change;
+      if (takenValue !== undefined && !isResolvedEarlier(request, takenValue))
+        reject(write, takenValue);
+    }
     this.throwProblems();
-    return { kinds, records: ordered, skipped: resolved.filter(isSkipped) };
+    // The cluster can evaluate a transaction only under declarations that it already has.
+    const isPending = ({ kind: { kind, parent } }: DocumentWrite): boolean =>
+      this.pendingKinds.has(kind) || this.pendingKinds.has(parent?.kind ?? '');
+    for (const request of requests) {
+      const needsDryRun = request.steps.length > 1 || (atomic && dryRun);
+      if (needsDryRun && !writesOf(request).some(isPending))
+        await writeAtomically(this.writer, request, { dryRun: true });
+    }
+    return requests;
   }
 
   /** Returns the records that the documents name, parents first, without validating their data. */
@@ -92,8 +125,8 @@ export class ApplyPlanner {
     return sortParentsFirst(records);
   }
 
-  private async readRemainder(namespace: string, demand: CapacityDemand): Promise<number> {
-    const { kind: name, id, remainder } = demand;
+  private async readRemainder(demand: CapacityDemand): Promise<number> {
+    const { kind: name, namespace, id, remainder } = demand;
     if (this.pendingKinds.get(name)?.isNew === true) return 0;
     // A changed declaration of the parent or of a child may change the remainder.
     for (const { kind, isNew } of this.pendingKinds.values()) {
@@ -195,57 +228,24 @@ export class ApplyPlanner {
   private async planChange(record: DesiredRecord): Promise<PlannedChange> {
     const pending = this.pendingKinds.get(record.kind.kind);
     if (pending?.isNew === true) return predictChange(record, null);
-    let order: Pick<PlannedChange, 'follows'> = {};
+    let shortage: Pick<PlannedChange, 'takenValue'> = {};
     if (pending === undefined) {
       try {
         return await this.writer.plan(record);
       } catch (error) {
-        const follows = await this.findEarlierHolder(record, error);
-        if (follows !== null) order = { follows };
-        else if (!this.dependsOnOtherRecords(record, error)) throw error;
+        // Other documents may release what the record needs, which `planRequests` checks.
+        if (!isShortage(error) && !this.lacksParentInInput(record, error)) throw error;
+        if (isShortage(error) && error.details['rule'] === 'unique')
+          shortage = { takenValue: error };
       }
     }
-    return { ...predictChange(record, await readStoredRecord(this.session, record)), ...order };
+    return { ...predictChange(record, await readStoredRecord(this.session, record)), ...shortage };
   }
 
-  /**
-   * Returns true if other documents may remove the cause of a rejection, by creating a missing
-   * parent or releasing capacity, which `orderWrites` checks. A transaction checks its unique
-   * values itself.
-   */
-  private dependsOnOtherRecords({ kind, namespace, data }: DesiredRecord, error: unknown): boolean {
-    if (!(error instanceof MetadError)) return false;
-    const { rule, id } = error.details;
-    if (rule === 'parent-exists' && kind.parent !== undefined) {
-      return this.inputs.has(`${kind.parent.kind} ${namespace}/${parentIdOf(kind, data)}`);
-    }
-    return (
-      rule === 'capacity' || (rule === 'unique' && id === undefined && this.options.atomic === true)
-    );
+  private lacksParentInInput({ kind, namespace, data }: DesiredRecord, error: unknown): boolean {
+    if (!(error instanceof MetadError) || error.details['rule'] !== 'parent-exists') return false;
+    return this.inputs.has(`${kind.parent?.kind} ${namespace}/${parentIdOf(kind, data)}`);
   }
-
-  /** Returns the name of an earlier record that gives up the unique value which `record` needs. */
-  private async findEarlierHolder(record: DesiredRecord, error: unknown): Promise<string | null> {
-    if (!(error instanceof MetadError) || error.details['rule'] !== 'unique') return null;
-    const { id, fields } = error.details;
-    const hasValue = (data: object = {}): boolean =>
-      (fields as string[]).every((path) =>
-        isJsonEqual(valueAtPath(data, path), valueAtPath(record.data, path)),
-      );
-    for (const [name, other] of this.inputs) {
-      if (other.kind.kind !== record.kind.kind || other.namespace !== record.namespace) continue;
-      if (other.id === record.id) break;
-      // The rejection names the holder only if the constraint applies within a partition key.
-      const holds =
-        id === undefined ? hasValue((await this.readStored(other))?.data) : other.id === id;
-      if (holds) return hasValue(other.data) ? null : name;
-    }
-    return null;
-  }
-
-  private readonly readStored = memoizeByObject((record: DesiredRecord) =>
-    readStoredRecord(this.session, record),
-  );
 
   private addProblems(error: unknown, document: RecordDocument, record?: DesiredRecord): void {
     this.hasStaleVersion ||= error instanceof StaleVersionError;
@@ -259,6 +259,12 @@ export class ApplyPlanner {
       '\nHint: --ignore-versions overwrites the stored records; add --dry-run to see the differences';
     throw new CliRejectedError(this.hasStaleVersion ? message + hint : message);
   }
+}
+
+function toWrite(change: PlannedChange): DocumentWrite {
+  const { kind, namespace, id } = change.desired;
+  const before = change.before && desiredStateOf(kind, change.before.data);
+  return { kind, namespace, id, before, after: change.after, change };
 }
 
 /** Sorts records so that parents precede their children. Records of one kind keep their order. */

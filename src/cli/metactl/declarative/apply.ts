@@ -8,11 +8,11 @@ import { formatTableCell } from '../output/table.js';
 import { HISTORY_FLAGS } from '../sending/send.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { ApplyPlanner, type ApplyPlan } from './apply-planner.js';
-import { checkFitsTransaction, writeAtomically } from './atomic-write.js';
+import { writeAtomically } from './atomic-write.js';
 import { changeToOutput, changeWarnings, formatChange } from './change-text.js';
 import { describeDocumentError, type DesiredRecord } from './desired-record.js';
 import { formatProblems, readDocuments, type Documents } from './documents.js';
-import { RecordWriter, type RecordChange } from './record-writer.js';
+import { RecordWriter, type PlannedChange, type RecordChange } from './record-writer.js';
 import { formatRecordName } from './stored-record.js';
 
 export const FILE_FLAGS = {
@@ -53,22 +53,13 @@ export const applyDocuments = subcommandWithRequestTimeout(
     const documents = readInput(values, session.printer);
     const writer = await RecordWriter.open(session, values);
     const plan = await new ApplyPlanner(session, writer, values).plan(documents);
-    if (atomic) checkFitsTransaction(plan.records);
-    // The cluster can evaluate the records only under declarations that it already has.
-    if (atomic && dryRun && plan.kinds.every(({ planned }) => planned.outcome === 'unchanged')) {
-      await writeAtomically(writer, plan.records, { dryRun });
-    }
     const report = new ApplyReport(session.printer, dryRun === true);
     try {
       for (const record of plan.skipped) report.addSkipped(record);
       if (dryRun === true) {
         for (const { planned } of plan.kinds) report.addKind(planned);
         for (const change of plan.records) report.addRecord(change);
-      } else if (atomic) {
-        await execute(session, writer, { ...plan, records: [] }, report);
-        for (const change of await writeAtomically(writer, plan.records, {}))
-          report.addRecord(change);
-      } else await execute(session, writer, plan, report);
+      } else await execute(session, writer, plan, report, atomic === true);
     } finally {
       report.end();
     }
@@ -109,12 +100,13 @@ export function readInput(
   return documents;
 }
 
-/** Applies the declarations and then the records, one at a time. Stops at the first failure. */
+/** Applies the declarations and then the requests, one at a time. Stops at the first failure. */
 async function execute(
   session: MetactlSession,
   writer: RecordWriter,
-  { kinds, records }: ApplyPlan,
+  { kinds, requests, records }: ApplyPlan,
   report: ApplyReport,
+  isAtomic: boolean,
 ): Promise<void> {
   let done = 0;
   try {
@@ -122,20 +114,28 @@ async function execute(
       report.addKind(planned.outcome === 'unchanged' ? planned : await applyKind(session, source));
       done += 1;
     }
-    for (const planned of records) {
-      const { desired } = planned;
-      const change = await writer.write(desired, planned).catch((error: unknown) => {
-        const problems = describeDocumentError(error, desired.document, desired);
-        throw new CliRejectedError(formatProblems('a record was rejected', problems));
-      });
-      report.addRecord(change);
-      done += 1;
+    for (const request of requests) {
+      const [only, other] = request.steps;
+      const changes =
+        only && !other && !isAtomic
+          ? [await writeRecord(writer, only.write.change)]
+          : await writeAtomically(writer, request, {});
+      for (const change of changes) report.addRecord(change);
+      done += changes.length;
     }
   } catch (error) {
     const total = kinds.length + records.length;
     session.printer.note(`stopped after ${done} of ${total} documents; it is safe to apply again`);
     throw error;
   }
+}
+
+function writeRecord(writer: RecordWriter, planned: PlannedChange): Promise<RecordChange> {
+  const { desired } = planned;
+  return writer.write(desired, planned).catch((error: unknown) => {
+    const problems = describeDocumentError(error, desired.document, desired);
+    throw new CliRejectedError(formatProblems('a record was rejected', problems));
+  });
 }
 
 /** Prints each outcome at once as text, or all outcomes at the end as one JSON or YAML list. */

@@ -1,6 +1,9 @@
-// Writes the records of `metactl apply --atomic` as one transaction.
+// Writes the records of a cycle, or all records of `metactl apply --atomic`, as one transaction.
 import { DEFAULT_API_LIMITS, MetadError } from '@metad/contract';
 import { CliRejectedError } from '../../errors.js';
+import type { Write } from '../../planner/demands.js';
+import type { Step } from '../../planner/transaction-steps.js';
+import { isResolvedEarlier, writesOf, type PlannedRequest } from '../../planner/write-planner.js';
 import type { RecordCommand } from '../import/record-commands.js';
 import { describeDocumentError } from './desired-record.js';
 import { expectSameDesiredState } from './desired-state.js';
@@ -9,9 +12,16 @@ import {
   commandToWrite,
   needsWrite,
   retryOnConflict,
+  type PlannedChange,
   type RecordChange,
   type RecordWriter,
 } from './record-writer.js';
+
+export interface DocumentWrite extends Write {
+  readonly change: PlannedChange;
+}
+
+export type ApplyRequest = PlannedRequest<DocumentWrite>;
 
 /** A record that needs no write is checked, so that all documents hold at one instant. */
 function stepsOf(change: RecordChange): readonly RecordCommand[] {
@@ -22,6 +32,20 @@ function stepsOf(change: RecordChange): readonly RecordCommand[] {
   }
   const command = commandToWrite(desired, before);
   return command.command === 'Batch' ? (command.data['commands'] as RecordCommand[]) : [command];
+}
+
+function commandsOf(
+  { interim, replaces }: Step<DocumentWrite>,
+  change: RecordChange,
+): readonly RecordCommand[] {
+  const { desired, before } = change;
+  if (interim !== undefined) return [commandToWrite({ ...desired, data: interim }, before)];
+  if (replaces === undefined || before === null) return stepsOf(change);
+  const { command, data } = commandToWrite(desired, {
+    ...before,
+    data: { ...before.data, ...replaces },
+  });
+  return [{ command, data }];
 }
 
 /** Throws a `CliRejectedError` unless the changes fit into one transaction. */
@@ -39,24 +63,29 @@ export function checkFitsTransaction(changes: readonly RecordChange[]): void {
 /** Makes all changes or none. Compares the records again if one has changed since the plan. */
 export async function writeAtomically(
   writer: RecordWriter,
-  planned: readonly RecordChange[],
+  request: ApplyRequest,
   options: { readonly dryRun?: true },
 ): Promise<readonly RecordChange[]> {
-  const changes = [...planned];
+  const changes = new Map(writesOf(request).map((write) => [write, write.change]));
   /** The change that caused the latest error, if a single one did. */
   let cause: RecordChange | undefined;
   const attempt = async (count: number): Promise<void> => {
-    for (const [at, change] of count === 1 ? [] : planned.entries()) {
-      cause = change;
-      changes[at] = await writer.compareAgain(change);
+    for (const write of count === 1 ? [] : changes.keys()) {
+      cause = write.change;
+      changes.set(write, await writer.compareAgain(write.change));
     }
-    const steps = changes.flatMap((change) => stepsOf(change).map((step) => ({ change, step })));
+    const steps = request.steps.flatMap((planned) => {
+      const change = changes.get(planned.write) as RecordChange;
+      return commandsOf(planned, change).map((step) => ({ change, step }));
+    });
     if (steps[0] === undefined) return;
     const transaction = {
       command: 'Transaction',
       data: { commands: steps.map(({ step }) => step) },
     };
     await writer.send(steps[0].change.desired, transaction, options).catch((error: unknown) => {
+      if (options.dryRun && error instanceof MetadError && isResolvedEarlier(request, error))
+        return;
       cause = error instanceof MetadError ? steps[Number(error.details.at)]?.change : undefined;
       throw error;
     });
@@ -65,8 +94,8 @@ export async function writeAtomically(
     if (cause === undefined) throw error;
     const problems = describeDocumentError(error, cause.desired.document, cause.desired);
     throw new CliRejectedError(
-      formatProblems('the transaction was rejected; no record was changed', problems),
+      formatProblems('the transaction was rejected; no record was changed by it', problems),
     );
   });
-  return changes;
+  return [...changes.values()];
 }

@@ -7,7 +7,7 @@ import { isAliasOfPart } from '../session/kind-declaration-resolver.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { ApplyPlanner } from './apply-planner.js';
 import { FILE_FLAGS, readInput } from './apply.js';
-import { parentIdOf } from './capacity-demands.js';
+import { parentIdOf } from '../../planner/demands.js';
 import { describeDocumentError } from './desired-record.js';
 import { formatProblems, type Documents } from './documents.js';
 import type { DeletionBlockers } from './pending-deletion.js';

@@ -36,8 +36,8 @@ export interface RecordChange {
 /** A change together with the command that makes it. The command is absent in a local prediction. */
 export interface PlannedChange extends RecordChange {
   readonly command?: RecordCommand;
-  /** The name of a record that must be written first, because it gives up a unique value. */
-  readonly follows?: string;
+  /** The rejection of the dry run, if the record needs a unique value that another record has. */
+  readonly takenValue?: MetadError;
 }
 
 interface DryRunReply extends CommandReply {

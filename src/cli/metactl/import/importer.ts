@@ -1,6 +1,8 @@
 import { MetadError } from '@metad/contract';
 import { isBeingDeleted, recordKeyOf } from '@metad/kinds';
 import { isPermanentRejection, isTransientError, UsageError } from '../../errors.js';
+import { isShortage } from '../../planner/demands.js';
+import { resolvePaths, StreamOrder, type Paths } from '../../planner/stream-order.js';
 import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
 import {
   addLineToImportInputHash,
@@ -10,7 +12,6 @@ import {
 import { ConcurrencyWindow } from './concurrency-window.js';
 import type { ImportCounts, ImportState } from './import-state.js';
 import type { ImportCommand, ImportLine, ImportRecord } from './import-line.js';
-import { LineOrder, resolveCommandRecordPath } from './line-order.js';
 import type { LineSender } from './line-sender.js';
 
 interface ImportOptions {
@@ -49,6 +50,14 @@ interface Pending extends InputHashes {
   next: Pending | null;
 }
 
+interface SentLine {
+  readonly line: ImportLine;
+  readonly pending: Pending;
+  readonly content: ImportCommand | ImportRecord;
+  readonly paths: Paths;
+  readonly startedAt: number;
+}
+
 /**
  * Thrown before anything is sent if the lines of the saved progress are unchanged but now give other
  * commands, for example because the namespace or the CSV columns differ.
@@ -58,16 +67,20 @@ export class ImportCommandsChanged extends Error {}
 const saveIntervalMs = 1_000;
 
 /**
- * Imports many lines concurrently. Lines for the same record keep their order; others may be
- * reordered.
+ * Imports many lines concurrently. Lines for the same record or unique value keep their order; others
+ * may be reordered. A line that lacks a value or capacity may have overtaken the line that releases
+ * it, so it gets a second attempt when the other lines in flight have ended.
  */
 export class Importer {
   /** The outcomes of this run, without those of the lines that an earlier run finished. */
   readonly counts = emptyImportCounts();
   /** The number of rows without data that this run has read. They have no outcome. */
   emptyRows = 0;
-  private readonly order = new LineOrder();
+  private readonly order = new StreamOrder();
   private inFlight = 0;
+  /** The lines in flight that wait for their second attempt or are making it. */
+  private readonly deferred = new Set<SentLine>();
+  private isRetrying = false;
   private readonly window: ConcurrencyWindow;
   /** Resumes the reading of lines if the condition for which it waits now holds. */
   private onLineEnded: () => void = () => undefined;
@@ -185,15 +198,17 @@ export class Importer {
       this.settle(pending, 'unsent');
       return;
     }
-    const path = await resolveCommandRecordPath(command, this.kinds);
-    while (this.inFlight >= this.window.size || !this.order.admits(path)) {
-      await (this.order.admits(path)
+    const paths = await resolvePaths(command, this.kinds);
+    while (this.inFlight >= this.window.size || !this.admits(paths)) {
+      await (this.admits(paths)
         ? this.until(() => this.inFlight < this.window.refillBelow)
-        : this.until(() => this.order.admits(path)));
+        : this.until(() => this.admits(paths)));
       if (this.mustStop()) return;
     }
     const now = performance.now();
-    void this.send(line, pending, command, path, now);
+    for (const path of paths) this.order.begin(path);
+    this.inFlight += 1;
+    void this.send({ line, pending, content: command, paths, startedAt: now }, 'first');
     if (now - this.savedAt > saveIntervalMs) {
       this.savedAt = now;
       await this.events.onState(this.state(false));
@@ -212,27 +227,60 @@ export class Importer {
   }
 
   /** Sends one line. Never throws: an error either counts as a rejection or stops the import. */
-  private async send(
-    line: ImportLine,
-    pending: Pending,
-    content: ImportCommand | ImportRecord,
-    path: readonly string[],
-    startedAt: number,
-  ): Promise<void> {
-    this.order.begin(path);
-    this.inFlight += 1;
+  private async send(sent: SentLine, attempt: 'first' | 'second'): Promise<void> {
+    const { line, pending, content, paths } = sent;
     try {
-      this.settle(pending, await this.sender.send(line, content, path));
+      this.settle(pending, await this.sender.send(line, content, paths[0], attempt));
     } catch (error) {
+      if (attempt === 'first' && isShortage(error)) {
+        this.deferred.add(sent);
+        void this.retryDeferred();
+        return;
+      }
       // A line that was only rate limited is valid. It stays unfinished, so a later run sends it.
       if (isPermanentRejection(error) && !isTransientError(error))
         this.reject(line, pending, error);
       else this.fail(line, error);
     }
-    this.order.end(path);
+    this.end(sent);
+  }
+
+  private admits(paths: Paths): boolean {
+    return this.deferred.size === 0 && paths.every((path) => this.order.admits(path));
+  }
+
+  private end(sent: SentLine): void {
+    for (const path of sent.paths) this.order.end(path);
     this.inFlight -= 1;
-    this.window.lineEnded(performance.now() - startedAt);
+    if (!this.deferred.delete(sent)) this.window.lineEnded(performance.now() - sent.startedAt);
+    if (this.deferred.size > 0) void this.retryDeferred();
+    else this.isRetrying = false;
     this.onLineEnded();
+  }
+
+  /** Sends the deferred lines again, in their order, as soon as no other line is in flight. */
+  private async retryDeferred(): Promise<void> {
+    if (this.isRetrying || this.deferred.size < this.inFlight) return;
+    this.isRetrying = true;
+    let lines = [...this.deferred].sort((one, other) => one.line.number - other.line.number);
+    const fits = ({ line, content, paths }: SentLine): Promise<boolean> =>
+      this.sender.send(line, content, paths[0], 'probe').then(
+        () => true,
+        (error: unknown) => !isShortage(error),
+      );
+    // After a failure, the releasing line may be unfinished, so these lines stay unfinished too.
+    const retry = async (sent: SentLine): Promise<void> =>
+      this.failure === null ? this.send(sent, 'second') : this.end(sent);
+    for (;;) {
+      const first = (await Promise.all(lines.map(fits))).indexOf(true);
+      if (first < 0) break;
+      for (const [at, sent] of lines.slice(first).entries()) {
+        if (at === 0 || this.failure !== null || (await fits(sent))) await retry(sent);
+      }
+      lines = lines.filter((sent) => this.deferred.has(sent));
+    }
+    // The lines that do not fit are sent too, so that a repeated import gets the same rejections.
+    await Promise.all(lines.map(retry));
   }
 
   private reject(line: ImportLine, pending: Pending, error: LineRejection): void {

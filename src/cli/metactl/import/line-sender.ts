@@ -25,6 +25,7 @@ interface CommandOrigin {
   readonly seed: string;
   /** Identifies the record that the command changes. */
   readonly path: readonly string[];
+  readonly dryRun: boolean;
 }
 
 /**
@@ -48,17 +49,23 @@ export class LineSender {
 
   /**
    * Returns the line's outcome, or throws the error of the first command that fails. `path`
-   * identifies the line's record.
+   * identifies the line's record. The cluster remembers rejections, so the second attempt has its own
+   * command ids. A probe is a dry run of the second attempt.
    */
   send(
     line: ImportLine,
     content: ImportCommand | ImportRecord,
     path: readonly string[],
+    attempt: 'first' | 'second' | 'probe',
   ): Promise<Outcome> {
     // Earlier releases derive ids from the same string. Changing it would apply lines twice when
     // an import that they began is resumed.
     const seed = `${this.options.label}\n${line.number}\n${line.text}`;
-    const origin = { seed, path };
+    const origin = {
+      seed: attempt === 'first' ? seed : `${seed}\0again`,
+      path,
+      dryRun: this.options.dryRun || attempt === 'probe',
+    };
     return 'command' in content
       ? this.sendCommand(origin, content)
       : this.sendRecord(origin, content);
@@ -105,20 +112,20 @@ export class LineSender {
         throw error;
       }
       // A dry run stores nothing, so it cannot check commands that depend on an earlier one.
-      if (this.options.dryRun) break;
+      if (origin.dryRun) break;
     }
     if (outcomes.has('applied')) return 'applied';
     return outcomes.has('duplicate') ? 'duplicate' : 'noop';
   }
 
   private async sendCommand(
-    { seed, path }: CommandOrigin,
+    { seed, path, dryRun }: CommandOrigin,
     content: ImportCommand,
     isOverwrite = false,
   ): Promise<Outcome> {
     if (this.rewritten.size === 0 || !this.rewritten.has(path.join('\0'))) {
       try {
-        return (await this.sendRequest(seed, content, isOverwrite)).outcome;
+        return (await this.sendRequest(seed, content, isOverwrite, dryRun)).outcome;
       } catch (error) {
         if (!hasCode(error, 'COMMAND_ID_REUSED')) throw error;
         this.rewritten.add(path.join('\0'));
@@ -126,20 +133,21 @@ export class LineSender {
     }
     const { namespace, command, data, expect } = content;
     const text = JSON.stringify([namespace, command, data, expect]);
-    return (await this.sendRequest(`${seed}\n${text}`, content, isOverwrite)).outcome;
+    return (await this.sendRequest(`${seed}\n${text}`, content, isOverwrite, dryRun)).outcome;
   }
 
   private sendRequest(
     seed: string,
     { namespace, command, data, expect, meta }: ImportCommand,
     isOverwrite: boolean,
+    dryRun: boolean,
   ): Promise<CommandReply> {
     const request: ImportRequest = {
       commandId: deriveCommandId(seed),
       data,
       ...(expect !== undefined && { expect }),
       ...(meta !== undefined && { meta }),
-      ...(this.options.dryRun && { dryRun: true }),
+      ...(dryRun && { dryRun: true }),
     };
     return isOverwrite
       ? this.target.setRecord(namespace, request)

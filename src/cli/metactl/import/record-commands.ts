@@ -113,7 +113,7 @@ const isImmutable = (kind: KindDeclaration, path: string): boolean =>
   );
 
 /** Returns a copy of the data in which an existing nested field has another value. */
-const withValueAt = (
+export const withValueAt = (
   data: Data,
   [name = '', ...rest]: readonly string[],
   value: unknown,

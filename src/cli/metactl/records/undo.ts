@@ -1,9 +1,10 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { uuidV7 } from '@metad/client';
-import { MetadError } from '@metad/contract';
-import { executeUndoPlan, type RevertRecordFunction } from '../../undo/execute-plan.js';
+import { LEVEL_OF, MetadError } from '@metad/contract';
+import type { KindDeclaration } from '@metad/kinds';
+import { writesOf } from '../../planner/write-planner.js';
+import { createRevertSender, createUndoChecks } from '../../undo/cluster-requests.js';
+import { executeUndoPlan } from '../../undo/execute-plan.js';
 import { conflictToReportRow, buildUndoReport, type UndoReportRow } from '../../undo/report.js';
-import { fetchKindDeclarationsWithAncestors } from '../../undo/declarations.js';
+import { selectReverts } from '../../undo/select-reverts.js';
 import {
   findPartialBatches,
   formatPartialBatch,
@@ -11,9 +12,8 @@ import {
   type PartialBatch,
 } from '../../undo/partial-batches.js';
 import { planUndo, type UndoPlan } from '../../undo/plan.js';
-import { buildRevertRequest, type ChangedRecord } from '../../undo/changed-record.js';
-import { EXIT_CODES, isPermanentRejection, isTransientError, UsageError } from '../../errors.js';
-import { currentUserAtHost } from '../../service-requester.js';
+import type { ChangedRecord } from '../../undo/changed-record.js';
+import { EXIT_CODES, UsageError } from '../../errors.js';
 import { NAMESPACE_OR_ALL_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { stringFlag, booleanFlag, type FlagValues } from '../flags.js';
 import { confirm } from '../input/confirm.js';
@@ -33,9 +33,6 @@ import { fetchQueryPages } from './query-request.js';
 import { formatFieldsAsKeyValuePairs } from '../output/record-text.js';
 
 const recordsMax = 100_000;
-/** How long to retry reverting one record. This is longer than a leader election takes. */
-const patienceMs = 30_000;
-const pauseMs = 200;
 
 const FLAGS = {
   since: {
@@ -76,20 +73,22 @@ export const undoChanges = subcommandWithRequestTimeout(
     const { printer } = session;
     const { since, records, request } = await fetchChangedRecords(session, which);
     if (which.kind === undefined) await warnAboutKindsWithoutHistory(session);
-    const names = records.map(({ kind }) => kind);
-    const plan = planUndo(
-      records,
-      await fetchKindDeclarationsWithAncestors(names, (kind) => session.kinds.find(kind)),
-    );
-    const planned = plan.rounds.flat().length;
+    const selection = selectReverts(records, await fetchKinds(session, records));
+    const batches = selection.writes.length === 0 ? [] : await fetchBatches(session, request);
+    const by = which.actor === undefined ? '' : ` by ${which.actor}`;
+    const reason = `undo of changes${by} since ${since}`;
+    const plan = await planUndo(selection, batches, createUndoChecks(session, reason, !apply));
+    const planned = plan.reverts.length;
     const isTable = printer.format === 'table';
     if (isTable) show(session, buildUndoReport(plan));
-    const batches = planned === 0 ? [] : await fetchBatches(session, request);
+    if (plan.separateCount > 0) {
+      printer.note(
+        `warning: ${plan.separateCount} records that changed together are reverted one at a time, because they exceed the limits of a transaction or the feature level is below ${LEVEL_OF.setRecordSteps}`,
+      );
+    }
     const expected = findPartialBatches(batches, { since, records, plan, refused: [] });
     warnAboutPartialBatches(session, expected);
     if (apply && planned > 0 && !yes) await confirm(`Revert ${planned} records?`);
-    const by = which.actor === undefined ? '' : ` by ${which.actor}`;
-    const reason = `undo of changes${by} since ${since}`;
     const refused = apply ? await executeWithProgress(session, plan, reason) : [];
     const partialBatches = findPartialBatches(batches, { since, records, plan, refused });
     const warned = new Set(expected.map(({ commandId }) => commandId));
@@ -121,7 +120,10 @@ export const undoChanges = subcommandWithRequestTimeout(
         `the status of a reconciled record is not reverted; it differs in ${plan.keptStatuses} of the records`,
       );
     }
-    if (refused.length > 0 && plan.rounds.flat().some(({ finalizers }) => finalizers)) {
+    if (
+      conflicts > selection.conflicts.length &&
+      plan.reverts.some(({ finalizers }) => finalizers)
+    ) {
       printer.note(
         'a record holds its parent and its capacity until it is cleaned up; repeat the undo then',
       );
@@ -173,12 +175,14 @@ async function fetchBatches(
 
 async function executeWithProgress(session: MetactlSession, plan: UndoPlan, reason: string) {
   const progress = new ProgressBar('undo', 'records');
-  const count = plan.rounds.flat().length;
+  const count = plan.reverts.length;
   let settled = 0;
-  const onSettled = (): void => progress.update((settled += 1), count);
-  return executeUndoPlan(plan, createReverter(session, reason), onSettled).finally(() =>
-    progress.end(),
-  );
+  const send = createRevertSender(session, reason);
+  return executeUndoPlan(plan, async (request) => {
+    const error = await send(request);
+    progress.update((settled += writesOf(request).length), count);
+    return error;
+  }).finally(() => progress.end());
 }
 
 /**
@@ -206,27 +210,15 @@ async function fetchChangedRecords(
   throw new UsageError(`cannot undo more than ${recordsMax} records at once: ${narrower}`);
 }
 
-/**
- * Returns the function that reverts one record. It retries transient errors with the same command
- * id until the timeout.
- */
-const createReverter =
-  (session: MetactlSession, reason: string): RevertRecordFunction =>
-  async (record) => {
-    const { namespace } = record;
-    const meta = { actor: currentUserAtHost(), reason };
-    const body = { namespace, commandId: uuidV7(Date.now()), ...buildRevertRequest(record), meta };
-    const until = performance.now() + patienceMs;
-    for (;;) {
-      try {
-        await session.admin('_any', 'record', 'set', body);
-        return null;
-      } catch (error) {
-        if (!isTransientError(error) || performance.now() > until) {
-          if (isPermanentRejection(error)) return error;
-          throw error;
-        }
-        await sleep(pauseMs);
-      }
-    }
-  };
+/** Fetches the declarations of the records' kinds, except those that no longer exist. */
+async function fetchKinds(
+  session: MetactlSession,
+  records: readonly ChangedRecord[],
+): Promise<Map<string, KindDeclaration>> {
+  const kinds = new Map<string, KindDeclaration>();
+  for (const name of new Set(records.map(({ kind }) => kind))) {
+    const kind = await session.kinds.find(name);
+    if (kind !== null) kinds.set(name, kind);
+  }
+  return kinds;
+}

@@ -1,8 +1,13 @@
+// Orders the writes of an import, which reads no stored record and holds only the lines in flight.
+// It therefore knows the values that a line takes, but not what the line releases.
 import type { KindDeclaration } from '@metad/kinds';
-import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
-import type { ImportCommand, ImportRecord } from './import-line.js';
+import type { KindDeclarationResolver } from '../metactl/session/kind-declaration-resolver.js';
+import type { ImportCommand, ImportRecord } from '../metactl/import/import-line.js';
+import { valueDemands } from './demands.js';
 
 type Data = ImportCommand['data'];
+
+export type Paths = readonly [record: readonly string[], ...values: (readonly string[])[]];
 
 interface PathNode {
   /** The number of commands in flight on this path and its descendants. */
@@ -23,7 +28,7 @@ const emptyNode = (): PathNode => ({ commands: 0, children: null });
  * tenant acme. A command whose target record cannot be determined waits for all commands in its
  * namespace.
  */
-export class LineOrder {
+export class StreamOrder {
   /** The tree of the paths that have commands in flight. */
   private readonly root = emptyNode();
 
@@ -64,17 +69,17 @@ export class LineOrder {
 
 /**
  * Returns the path of a command's record: its namespace, kind and key. The path of a child record
- * begins with that of its parent.
+ * begins with that of its parent. A path for each unique value that the command gives follows.
  */
-export async function resolveCommandRecordPath(
+export async function resolvePaths(
   content: ImportCommand | ImportRecord,
   kinds: KindDeclarationResolver,
-): Promise<readonly string[]> {
+): Promise<Paths> {
   const { namespace, data } = content;
   const kind = await ('command' in content
     ? kinds.ofCommand(content.command)
     : kinds.find(content.kind));
-  if (kind === null) return [namespace];
+  if (kind === null) return [[namespace]];
   const place =
     kind.parent === undefined ? rootPlaceOf(kind, data) : await placeOf(kind, data, kinds);
   const path = [namespace];
@@ -82,7 +87,8 @@ export async function resolveCommandRecordPath(
     if (typeof part !== 'string') break;
     path.push(part);
   }
-  return path;
+  const values = valueDemands({ kind, namespace, before: null, after: data });
+  return [path, ...values.map(({ resource }) => [namespace, resource])];
 }
 
 function rootPlaceOf({ kind, key }: KindDeclaration, data: Data): readonly unknown[] {

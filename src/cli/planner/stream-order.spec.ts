@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
-import { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
-import { LineOrder, resolveCommandRecordPath } from './line-order.js';
+import { KindDeclarationResolver } from '../metactl/session/kind-declaration-resolver.js';
+import { StreamOrder, resolvePaths } from './stream-order.js';
 
 /** Dynamic kinds for the test: slots belong to pools, which belong to tenants. */
 const APPLIED: Readonly<Record<string, object>> = {
@@ -20,7 +20,7 @@ const kinds = new KindDeclarationResolver(async (_verb, { kind }: { readonly kin
   return { declaration };
 });
 const path = (command: string, data: Record<string, unknown>): Promise<readonly string[]> =>
-  resolveCommandRecordPath({ namespace: 'prod', command, data }, kinds);
+  resolvePaths({ namespace: 'prod', command, data }, kinds).then(([record]) => record);
 const db1 = await path('AssignResource', { tenantId: 'acme', resourceId: 'db-1' });
 const db2 = await path('AssignResource', { tenantId: 'acme', resourceId: 'db-2' });
 const acme = await path('EvictTenant', { tenantId: 'acme' });
@@ -29,7 +29,7 @@ const anything = await path('SomethingNew', { name: 'x' });
 
 describe('the ordering of import lines', () => {
   it('reorders commands for different records, but never for the same record', () => {
-    const order = new LineOrder();
+    const order = new StreamOrder();
     order.begin(db1);
     expect([db1, db2, other].map((each) => order.admits(each))).toEqual([false, true, true]);
     order.end(db1);
@@ -37,7 +37,7 @@ describe('the ordering of import lines', () => {
   });
 
   it('orders the commands of a tenant with those of its resources', () => {
-    const order = new LineOrder();
+    const order = new StreamOrder();
     order.begin(db1);
     expect(order.admits(acme)).toBe(false);
     order.end(db1);
@@ -46,7 +46,7 @@ describe('the ordering of import lines', () => {
   });
 
   it('makes an unknown command wait for its whole namespace', () => {
-    const order = new LineOrder();
+    const order = new StreamOrder();
     order.begin(db1);
     expect(order.admits(anything)).toBe(false);
     order.end(db1);

@@ -1,0 +1,118 @@
+import { describe, expect, it } from '@jest/globals';
+import { parseKindDeclaration } from '@metad/kinds/rules';
+import { planWrites, writesOf } from './write-planner.js';
+
+const amount = { type: 'integer', min: 0 };
+const host = parseKindDeclaration(
+  {
+    kind: 'host',
+    about: 'A host',
+    key: ['host'],
+    fields: {
+      cpu: amount,
+      ram: amount,
+      freeCpu: { type: 'integer', remainderOf: 'cpu' },
+      freeRam: { type: 'integer', remainderOf: 'ram' },
+    },
+  },
+  [],
+);
+const guest = parseKindDeclaration(
+  {
+    kind: 'guest',
+    about: 'A guest',
+    key: ['host', 'name'],
+    parent: { kind: 'host', by: ['host'], required: true },
+    fields: { cpu: { ...amount, consumes: 'freeCpu' }, ram: { ...amount, consumes: 'freeRam' } },
+  },
+  [host],
+);
+
+/** A guest whose CPU and memory grow by the given amounts. */
+function growth(name, cpu, ram) {
+  const before = { host: 'h', name, cpu: 5, ram: 5 };
+  return {
+    kind: guest,
+    namespace: 'prod',
+    id: name,
+    before,
+    after: { ...before, cpu: 5 + cpu, ram: 5 + ram },
+  };
+}
+/** Returns writes that give records new values, as in `a: [{ x: 1 }, { x: 2 }]`. */
+function changes(declaration, states) {
+  const kind = parseKindDeclaration(
+    { kind: 'item', about: 'An item', key: ['group', 'name'], ...declaration },
+    [],
+  );
+  return Object.entries<any>(states).map(([id, [before, after]]) => ({
+    kind,
+    namespace: 'prod',
+    id,
+    before: { group: 'g', ...before },
+    after: { group: 'g', ...after },
+  }));
+}
+async function order(free, writes) {
+  const { rounds, rejected } = await planWrites(
+    writes,
+    async ({ remainder }) => free[remainder] ?? 0,
+  );
+  return [
+    ...rounds.flat().map((request) =>
+      writesOf(request)
+        .map(({ id }) => id)
+        .sort()
+        .join('+'),
+    ),
+    ...rejected.map(({ error }) => error.message),
+  ];
+}
+
+/** With one free CPU and no free memory, these fit only in reverse order. */
+const tight = [growth('a', 1, 0), growth('b', -1, 1), growth('c', 1, -1)];
+
+describe('the order of writes', () => {
+  it('exchanges resources before the spare capacity is taken', async () => {
+    expect(await order({ freeCpu: 1 }, tight)).toEqual(['c', 'b', 'a']);
+  });
+
+  it('rejects changes that fit only separately', async () => {
+    expect(await order({ freeCpu: 3 }, [growth('a', 2, 0), growth('b', 2, 0)])).toEqual([
+      'a',
+      'the change of cpu needs 2 of freeCpu, but host h would have only 1',
+    ]);
+  });
+
+  const twoValues = { fields: { x: amount, y: amount }, uniqueInNamespace: ['x', 'y'] };
+
+  it('needs no transaction for a long chain', async () => {
+    const chain = Array.from({ length: 1_000 }, (_, x) => [{ x }, { x: x + 1 }]);
+    expect(await order({}, changes(twoValues, chain))).toEqual(Object.keys(chain).reverse());
+  });
+
+  it('puts only the cycle into a transaction', async () => {
+    const states = {
+      tail: [{ y: 1 }, { y: 2 }],
+      a: [
+        { x: 1, y: 2 },
+        { x: 2, y: 3 },
+      ],
+      b: [{ x: 2 }, { x: 1 }],
+    };
+    expect(await order({}, changes(twoValues, states))).toEqual(['a+b', 'tail']);
+  });
+
+  it.each([
+    [{ type: 'text' }, /^a\+b$/],
+    [{ type: 'text', pattern: '^[a-z]$' }, /^a\+b$/],
+    [{ type: 'enum', values: ['r', 'p', 'q'] }, /^a\+b$/],
+    [{ type: 'enum', values: ['p', 'q'], optional: true }, /^a\+b$/],
+    [{ type: 'enum', values: ['p', 'q'] }, /no spare unique value/],
+  ])('swaps values of %j under `unique` if there is a spare one', async (x, result) => {
+    const states = { a: [{ x: 'p' }, { x: 'q' }], b: [{ x: 'q' }, { x: 'p' }] };
+    expect(await order({}, changes({ fields: { x }, unique: [['x']] }, states))).toEqual([
+      expect.stringMatching(result),
+    ]);
+  });
+});

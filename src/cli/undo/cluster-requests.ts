@@ -1,0 +1,94 @@
+// The requests with which `metactl undo` checks and executes its plan.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { uuidV7 } from '@metad/client';
+import { MetadError } from '@metad/contract';
+import { CliError, isPermanentRejection, isTransientError } from '../errors.js';
+import { readStoredRecord } from '../metactl/declarative/stored-record.js';
+import { isPermissionDeniedError } from '../metactl/session/kind-declaration-resolver.js';
+import type { MetactlSession } from '../metactl/session/metactl-session.js';
+import { currentUserAtHost } from '../service-requester.js';
+import { buildRevertRequest } from './changed-record.js';
+import type { RevertSender } from './execute-plan.js';
+import type { UndoChecks } from './plan.js';
+
+/** How long to retry one request. This is longer than a leader election takes. */
+const patienceMs = 30_000;
+const pauseMs = 200;
+
+/** The sender retries transient errors with the same command id until the timeout. */
+export const createRevertSender =
+  (
+    session: MetactlSession,
+    reason: string,
+    options: { readonly dryRun?: true } = {},
+  ): RevertSender =>
+  async (request) => {
+    const meta = { actor: currentUserAtHost(), reason };
+    const body = {
+      commandId: uuidV7(Date.now()),
+      ...buildRevertRequest(request),
+      meta,
+      ...options,
+    };
+    const until = performance.now() + patienceMs;
+    for (;;) {
+      try {
+        await session.admin('_any', 'record', 'set', body);
+        return null;
+      } catch (error) {
+        // Earlier requests of the plan may make room, so only the write can tell.
+        if (options.dryRun && isQuotaError(error)) return null;
+        if (!isTransientError(error) || performance.now() > until) {
+          if (isPermanentRejection(error)) return error;
+          throw error;
+        }
+        await sleep(pauseMs);
+      }
+    }
+  };
+
+const isQuotaError = (error: unknown): boolean =>
+  error instanceof MetadError && error.code === 'QUOTA_EXCEEDED';
+
+/** A preview needs only the history, so it skips the checks that fail, with a warning. */
+export function createUndoChecks(
+  session: MetactlSession,
+  reason: string,
+  isPreview: boolean,
+): UndoChecks {
+  function optional<A, R>(
+    name: string,
+    fallback: R,
+    check: (argument: A) => Promise<R>,
+  ): typeof check {
+    let isSkipped = false;
+    return async (argument) => {
+      try {
+        return isSkipped ? fallback : await check(argument);
+      } catch (error) {
+        if (!(error instanceof MetadError || error instanceof CliError)) throw error;
+        if (!isPreview && !isPermissionDeniedError(error)) throw error;
+        if (!isSkipped)
+          session.printer.note(
+            `warning: the plan may miss conflicts, because ${name} failed: ${error.message}`,
+          );
+        isSkipped = true;
+        return fallback;
+      }
+    };
+  }
+  const readRemainder: UndoChecks['readRemainder'] = async ({
+    kind: name,
+    namespace,
+    id,
+    remainder,
+  }) => {
+    const kind = await session.kinds.find(name);
+    const stored = kind && (await readStoredRecord(session, { kind, namespace, id }));
+    return stored === null ? 0 : Number(stored.data[remainder] ?? Infinity);
+  };
+  return {
+    readRemainder: optional('reading a capacity', Infinity, readRemainder),
+    dryRun: optional('a dry run', null, createRevertSender(session, reason, { dryRun: true })),
+  };
+}

@@ -1,0 +1,104 @@
+import { isJsonEqual } from '@metad/eventsourcing';
+import { desiredStateOf, isBeingDeleted, type KindDeclaration } from '@metad/kinds';
+import {
+  expectSameDesiredState,
+  requiredStatusOf,
+  writableData,
+} from '../metactl/declarative/desired-state.js';
+import type { ChangedRecord, Revert, RevertWrite } from './changed-record.js';
+
+/** A record that cannot be reverted, and the reason. */
+export interface UndoConflict {
+  readonly record: ChangedRecord;
+  readonly reason: string;
+}
+
+export interface UndoSelection {
+  readonly writes: readonly RevertWrite[];
+  readonly conflicts: readonly UndoConflict[];
+  /**
+   * Records whose owner has changed since the `--since` time. These records keep their current
+   * owner, because `metactl undo` never reverts ownership.
+   */
+  readonly owners: readonly Revert[];
+  /** The number of reconciled records that keep a status which differs from their earlier one. */
+  readonly keptStatuses: number;
+}
+
+/**
+ * Determines which records `metactl undo` reverts. Records that are already in their earlier
+ * state are skipped, so the command can safely be repeated.
+ */
+export function selectReverts(
+  changed: readonly ChangedRecord[],
+  kinds: ReadonlyMap<string, KindDeclaration>,
+): UndoSelection {
+  const writes: RevertWrite[] = [];
+  const conflicts: UndoConflict[] = [];
+  const owners: Revert[] = [];
+  let keptStatuses = 0;
+  for (const original of changed) {
+    const kind = kinds.get(original.kind);
+    if (kind === undefined) {
+      const reason = original.isUnknown
+        ? UNKNOWN_PAST
+        : `there is no kind ${original.kind} any more`;
+      if (original.isUnknown || !isBack(original)) conflicts.push({ record: original, reason });
+      continue;
+    }
+    const record = toRevert(original, kind);
+    const { before, now } = record;
+    const isDeleting = original.now !== null && now === null;
+    const reason = isDeleting && before !== null ? DELETION_BEGUN : reasonAgainst(record, kind);
+    if (reason !== null) conflicts.push({ record, reason });
+    else if (before !== null && before.owner !== now?.owner) owners.push(record);
+    if (kind.reconciled && before && now && !hasSameStatus(original)) keptStatuses += 1;
+    if (reason !== null || isBack(record)) continue;
+    // A deletion also releases the unique values in the status.
+    const stored = before === null ? original.now : now;
+    const { namespace, id } = record;
+    writes.push({
+      kind,
+      namespace,
+      id,
+      before: stored?.data ?? null,
+      after: before?.data ?? null,
+      record,
+    });
+  }
+  return { writes, conflicts, owners, keptStatuses };
+}
+
+const UNKNOWN_PAST = 'what it was is not known: its history begins later';
+const DELETION_BEGUN = 'its deletion has begun, and can be undone only when it has finished';
+
+/** A record that is being deleted counts as absent, so that an undo never revives one. */
+function toRevert(record: ChangedRecord, kind: KindDeclaration): Revert {
+  const [before = null, now = null] = [record.before, record.now].map((state) =>
+    state !== null && isBeingDeleted(kind, state.data) ? null : state,
+  );
+  const status = requiredStatusOf(kind, now);
+  return {
+    ...record,
+    before: before && { ...before, data: { ...writableData(kind, before.data, now), ...status } },
+    now: now && { ...now, data: { ...desiredStateOf(kind, now.data), ...status } },
+    expect: expectSameDesiredState(kind, now),
+    ...(before === null && kind.finalizers && { finalizers: kind.finalizers }),
+  };
+}
+
+const hasSameStatus = ({ before, now }: ChangedRecord): boolean =>
+  isJsonEqual(before?.data['status'], now?.data['status']);
+
+const isBack = ({ before, now }: ChangedRecord): boolean => isJsonEqual(before?.data, now?.data);
+
+function reasonAgainst(record: ChangedRecord, kind: KindDeclaration): string | null {
+  const { before, now, last, other } = record;
+  if (record.isUnknown) return UNKNOWN_PAST;
+  if (isBack(record)) return null;
+  if (now === null && kind.events[last.type] === 'expire') return 'its time to live is over';
+  if (other !== undefined) {
+    return `${other.actor ?? 'the cluster'} changed it at ${other.at} (${other.type})`;
+  }
+  return before === null && now?.owner !== undefined ? `${now.owner} owns it` : null;
+}

@@ -1,0 +1,360 @@
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import fc from 'fast-check';
+import { MetadError } from '@metad/contract';
+import { setRecordSchema } from '@metad/contract/requests';
+import { desiredStateOf, recordKeyOf } from '@metad/kinds';
+import { toApiRecordBody } from '@metad/state-machine';
+import { partitionWith } from '@metad/state-machine/testing';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { NotPermitted } from '../../src/cli/errors.js';
+import { applyDocuments, diffDocuments } from '../../src/cli/metactl/declarative/apply.js';
+import { parseImportLine } from '../../src/cli/metactl/import/import-line.js';
+import { Importer } from '../../src/cli/metactl/import/importer.js';
+import { LineSender } from '../../src/cli/metactl/import/line-sender.js';
+import { undoChanges } from '../../src/cli/metactl/records/undo.js';
+import { KindDeclarationResolver } from '../../src/cli/metactl/session/kind-declaration-resolver.js';
+import { MetactlSession } from '../../src/cli/metactl/session/metactl-session.js';
+import { dueRuns } from '../fixtures/share.js';
+import { createTransactingNodes } from '../fixtures/transacting-nodes.js';
+
+// Runs the subcommands against three nodes in memory.
+
+const runs = dueRuns(Number(process.env['METAD_PROPERTY_RUNS'] ?? 4_000) / 100);
+const amount = { type: 'integer', min: 0 } as const;
+const { kinds } = partitionWith(
+  {
+    kind: 'host',
+    about: 'A host',
+    key: ['host'],
+    fields: {
+      cpu: amount,
+      ram: amount,
+      freeCpu: { type: 'integer', remainderOf: 'cpu' },
+      freeRam: { type: 'integer', remainderOf: 'ram' },
+    },
+  },
+  {
+    kind: 'guest',
+    about: 'A guest',
+    key: ['host', 'name'],
+    parent: { kind: 'host', by: ['host'], required: true },
+    fields: {
+      cpu: { ...amount, consumes: 'freeCpu' },
+      ram: { ...amount, consumes: 'freeRam' },
+      port: amount,
+      address: amount,
+    },
+    unique: [['port']],
+    uniqueInNamespace: ['address'],
+  },
+).machine;
+const declarationOf = (kind) => kinds.registry.kind(kind)!.declaration;
+const host = (host, cpu = 0, ram = 0) => ({ kind: 'host', data: { host, cpu, ram } });
+const guest = (host, name, address, more = {}) => ({
+  kind: 'guest',
+  data: { host, name, address, port: address, cpu: 0, ram: 0, ...more },
+});
+const put = ({ data }) => ({ command: 'PutGuest', data });
+const byId = (documents) =>
+  Object.fromEntries(
+    documents.map(({ kind, data }) => [recordKeyOf(declarationOf(kind), data), data]),
+  );
+
+function createCluster(featureLevel = 5) {
+  const nodes = createTransactingNodes();
+  Object.assign(nodes.shared, { kinds, featureLevel });
+  const stored = () =>
+    new Map(
+      [1, 2, 3]
+        .flatMap((at) => [...nodes.node(at).machine.records.records()])
+        .filter(({ kind }) => !kind.startsWith('_'))
+        .map((record) => [record.key, toApiRecordBody(record)]),
+    );
+  const state = {
+    isOperator: true,
+    then: stored(),
+    batches: [] as object[],
+    notes: [] as string[],
+    ignored: [] as string[],
+  };
+  // Concurrent requests arrive in the reverse of the order in which they were sent.
+  const arrivals: (() => Promise<void>)[] = [];
+  let queue = Promise.resolve();
+  async function command(command, data, { timeoutMs: _, ...envelope }: any = {}): Promise<any> {
+    const reply: any = await new Promise((resolve, reject) => {
+      arrivals.push(() => nodes.send({ command, data }, envelope).then(resolve, reject));
+      setImmediate(() => void (queue = queue.then(() => arrivals.pop()!())));
+    });
+    if (reply.code !== undefined) throw new MetadError(reply.code, reply.message, reply.details);
+    if (command === 'Transaction' && !envelope.dryRun) {
+      const changes = data.commands.map(({ data: { host, name } }) => ({
+        ...(name ? { kind: 'guest', id: `${host}/${name}` } : { kind: 'host', id: host }),
+        version: Infinity,
+        at: '9999',
+      }));
+      state.batches.push({ namespace: 'prod', command, changes });
+    }
+    return reply;
+  }
+  let output;
+  const session = {
+    namespace: 'prod',
+    printer: {
+      format: 'json',
+      note: (text) => state.notes.push(text),
+      value: (value) => (output = value),
+    },
+    kinds: new KindDeclarationResolver(async (_, { kind }: any) =>
+      kind ? { declaration: declarationOf(kind) } : { items: [] },
+    ),
+    client: async () => ({ in: () => ({ command }) }),
+    async admin(_node, _noun, _verb, body) {
+      if (!state.isOperator) throw new NotPermitted('not permitted');
+      return command('SetRecord', body.data, setRecordSchema.parse(body));
+    },
+    async query(name, { params }) {
+      const now = stored();
+      if (name === 'BatchesSince') return { items: state.batches };
+      if (name === 'ChangedSince') {
+        const all = [...new Map([...state.then, ...now]).values()].filter(
+          ({ id }) => !state.ignored.includes(id),
+        );
+        return {
+          items: all.map(({ kind, namespace, id }) => ({
+            kind,
+            namespace,
+            id,
+            before: state.then.get(id) ?? null,
+            now: now.get(id) ?? null,
+            last: {},
+          })),
+        };
+      }
+      const item = now.get(Object.values(params).join('/'));
+      if (item === undefined) throw new MetadError('NOT_FOUND', 'no record');
+      return { item };
+    },
+  };
+  async function run(subcommand, flags) {
+    jest.spyOn(MetactlSession, 'run').mockImplementation((_, body) => body(session as never));
+    await subcommand.run([], flags);
+    return output;
+  }
+  const withFile =
+    (subcommand) =>
+    (documents, flags = {}) => {
+      const folder = mkdtempSync(join(tmpdir(), 'planner-'));
+      const path = join(folder, 'input.yaml');
+      writeFileSync(path, documents.map((one) => JSON.stringify(one)).join('\n---\n'));
+      return run(subcommand, { file: [path], ...flags }).finally(() =>
+        rmSync(folder, { recursive: true }),
+      );
+    };
+  return {
+    state,
+    command,
+    apply: withFile(applyDocuments),
+    diff: withFile(diffDocuments),
+    /** Sets the moment to which `undo` returns. */
+    mark: () => Object.assign(state, { then: stored(), batches: [] }),
+    undo: (flags: object = { apply: true, yes: true }) =>
+      run(undoChanges, { since: '1h', ...flags }),
+    contents: () =>
+      Object.fromEntries(
+        [...stored()].map(([id, { kind, data }]) => [
+          id,
+          desiredStateOf(declarationOf(kind), data),
+        ]),
+      ),
+    async import(lines) {
+      async function* read() {
+        for (const [at, line] of lines.entries())
+          yield parseImportLine(at + 1, JSON.stringify(line), 'prod');
+      }
+      const target = { command: (_, name, request) => command(name, request.data, request) };
+      const sender = new LineSender(target as never, session.kinds, { label: '', dryRun: false });
+      const events = {
+        onRejected() {},
+        onSkipped() {},
+        onFailed() {},
+        onProgress() {},
+        async onState() {},
+      };
+      const options = { concurrency: 16, failFast: false };
+      return (await new Importer(sender, session.kinds, options, events, null).run(read())).counts;
+    },
+  };
+}
+
+afterEach(() => {
+  jest.restoreAllMocks();
+  process.exitCode = undefined;
+});
+
+const range = (length) => Array.from({ length }, (_, at) => at);
+const shuffled = <T>(items: T[]) => fc.shuffledSubarray(items, { minLength: items.length });
+const size = fc.record({ cpu: fc.nat(2), ram: fc.nat(2) });
+const load = fc.record({
+  sizes: fc.tuple(size, size, size),
+  ports: shuffled(range(3)),
+  spare: fc.nat(1),
+});
+/** Two nearly full hosts in different partitions with three guests each, in any order. */
+const validState = fc.tuple(fc.tuple(load, load), shuffled(range(7))).chain(([loads, addresses]) =>
+  shuffled(
+    loads.flatMap(({ sizes, ports, spare }, at) => {
+      const name = `h-${at + 2}`;
+      const total = (field) => sizes.reduce((sum, one) => sum + one[field], spare);
+      return [
+        host(name, total('cpu'), total('ram')),
+        ...sizes.map((one, n) =>
+          guest(name, `g${n}`, addresses[at * 3 + n], { ...one, port: ports[n] }),
+        ),
+      ];
+    }),
+  ),
+);
+
+describe('for any two valid states', () => {
+  it('apply reaches the second, diff predicts it, and undo returns', async () => {
+    const property = fc.asyncProperty(
+      validState,
+      validState,
+      fc.boolean(),
+      fc.nat(3),
+      async (all, second, atomic, variant) => {
+        const first = all.filter(({ data }) => variant !== 0 || data.host === 'h-2');
+        const { apply, diff, undo, mark, contents, command } = createCluster();
+        await apply(first);
+        mark();
+        const differences = await diff(second);
+        expect(contents()).toEqual(byId(first));
+        expect({
+          ...contents(),
+          ...Object.fromEntries(differences.map(({ id, after }) => [id, after])),
+        }).toEqual(byId(second));
+        await apply(second, atomic ? { atomic } : {});
+        expect(contents()).toEqual(byId(second));
+        expect(await diff(second)).toEqual([]);
+        expect(await undo({})).toMatchObject({ count: differences.length, conflicts: 0 });
+        if (variant === 1) {
+          for (const n of range(3)) await command('DeleteGuest', { host: 'h-2', name: `g${n}` });
+          await command('DeleteHost', { host: 'h-2' });
+        }
+        expect(await undo()).toMatchObject({ conflicts: 0 });
+        expect(contents()).toEqual(byId(first));
+      },
+    );
+    await fc.assert(property, { ...runs, endOnFailure: true });
+  });
+});
+
+describe('a cycle', () => {
+  const ring = (count, shift) =>
+    range(count).map((n) => guest('h-2', `g${n}`, (n + shift) % count, { port: n }));
+
+  it('beyond the limit of a transaction is refused before anything is written', async () => {
+    const count = 129;
+    const { apply, contents, command } = createCluster();
+    await apply([host('h-2'), ...ring(count, 0).slice(0, 1)]);
+    await command('Batch', { commands: ring(count, 0).slice(1).map(put) });
+    const before = contents();
+    await expect(apply([host('h-3'), ...ring(count, 1)])).rejects.toThrow(
+      /129 records must change together/,
+    );
+    expect(contents()).toEqual(before);
+  });
+
+  it('is refused before anything is written if another record has one of its values', async () => {
+    const { apply, contents } = createCluster();
+    const before = [host('h-2'), ...ring(3, 0)];
+    await apply(before);
+    const swap = [guest('h-2', 'g0', 1, { port: 2 }), guest('h-2', 'g1', 0, { port: 1 })];
+    await expect(apply([host('h-3'), ...swap])).rejects.toThrow(/same port/);
+    await expect(apply([host('h-3'), guest('h-2', 'g0', 2)])).rejects.toThrow(/same port/);
+    expect(contents()).toEqual(byId(before));
+  });
+});
+
+describe.each([4, 5])('the undo of a move at feature level %d', (level) => {
+  const before = [host('h-2', 4), host('h-3', 4), guest('h-2', 'g', 1, { cpu: 4 })];
+  async function moved() {
+    const cluster = createCluster(level);
+    await cluster.apply(before);
+    cluster.mark();
+    const commands = [
+      { command: 'DeleteGuest', data: { host: 'h-2', name: 'g' } },
+      put(guest('h-3', 'g', 2, { cpu: 4 })),
+    ];
+    await cluster.command('Transaction', { commands });
+    cluster.state.ignored.push('h-2/other');
+    return cluster;
+  }
+
+  it('returns, and warns if it cannot use a transaction', async () => {
+    const { undo, contents, state } = await moved();
+    expect(await undo()).toMatchObject({ count: 2, conflicts: 0 });
+    expect(contents()).toEqual(byId(before));
+    expect(state.notes).toEqual(level === 5 ? [] : [expect.stringContaining('one at a time')]);
+  });
+
+  it.each([{ cpu: 1 }, { port: 1 }, { address: 1 }])(
+    'changes nothing if another record has taken %j',
+    async (taken) => {
+      const { apply, undo, contents } = await moved();
+      await apply([guest('h-2', 'other', 9, taken)]);
+      const filled = contents();
+      expect(await undo({})).toMatchObject({ count: 0, conflicts: 2 });
+      expect(await undo()).toMatchObject({ count: 0, conflicts: 2 });
+      expect(contents()).toEqual(filled);
+    },
+  );
+
+  it('can be previewed without the permission to apply it', async () => {
+    const { undo, state } = await moved();
+    state.isOperator = false;
+    expect(await undo({})).toMatchObject({ count: 2 });
+    expect(state.notes).toEqual([expect.stringContaining('may miss conflicts')]);
+  });
+});
+
+describe('an import', () => {
+  it.each([
+    ['unique values', (n, value) => guest('h-2', `g${n}`, value)],
+    ['capacity', (n, value) => guest('h-2', `g${n}`, n, { cpu: value % 3 })],
+  ])('applies lines that pass on %s, once', async (_, lineOf) => {
+    const line = fc.tuple(fc.nat(4), fc.nat(6)).map(([n, value]) => lineOf(n, value));
+    const property = fc.asyncProperty(
+      fc.array(line, { minLength: 20, maxLength: 30 }),
+      async (lines) => {
+        const hosts = [host('h-2', 4, 4)];
+        let expected = {};
+        const valid = lines.filter((line) => {
+          const next = { ...expected, ...byId([line]) };
+          const values = (field) => Object.values<any>(next).map((data) => data[field]);
+          const fits = values('cpu').reduce((a, b) => a + b) <= 4;
+          if (fits && new Set(values('address')).size === values('address').length) expected = next;
+          return expected === next;
+        });
+        const cluster = createCluster();
+        await cluster.apply(hosts);
+        expect(await cluster.import(valid)).toMatchObject({ rejected: 0 });
+        expect(await cluster.import(valid)).toMatchObject({ duplicate: valid.length });
+        expect(cluster.contents()).toEqual({ ...byId(hosts), ...expected });
+      },
+    );
+    await fc.assert(property, { ...runs, endOnFailure: true });
+  });
+
+  it('gives a value to the first line that takes it, and repeats its rejections', async () => {
+    const cluster = createCluster();
+    await cluster.apply([host('h-2'), guest('h-2', 'a', 1)]);
+    const lines = ['a2', 'b1', 'c1', 'c3', 'b4'].map(([name, value]) =>
+      put(guest('h-2', name, Number(value))),
+    );
+    expect(await cluster.import(lines)).toMatchObject({ applied: 4, rejected: 1 });
+    expect(await cluster.import(lines)).toMatchObject({ duplicate: 4, rejected: 1 });
+  });
+});
