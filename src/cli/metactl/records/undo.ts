@@ -122,10 +122,10 @@ export const undoChanges = subcommandWithRequestTimeout(
     }
     if (
       conflicts > selection.conflicts.length &&
-      plan.reverts.some(({ finalizers }) => finalizers)
+      selection.writes.some(({ record }) => record.finalizers)
     ) {
       printer.note(
-        'a record holds its parent and its capacity until it is cleaned up; repeat the undo then',
+        'a record holds its parent and its capacity until it is cleaned up; repeat the undo then, and use --kind and --id to begin a deletion that was skipped',
       );
     }
     if (apply && conflicts > 0) process.exitCode = EXIT_CODES.rejected;
