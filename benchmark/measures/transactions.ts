@@ -11,6 +11,7 @@ import { assertInstalled, CannotStart } from '../peers/packages.js';
 import type { PeerServers } from '../peers/peer.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
+import { hotKeyContention } from './hot-key.js';
 import type { VersusOptions } from './versus.js';
 
 const FULL = { rounds: 5, seconds: 1, warmupSeconds: 0.2, compileSeconds: 4 };
@@ -23,10 +24,12 @@ type Loads = Record<LoadName, Load['plan']>;
 type Round = Record<LoadName, LoadResult>;
 
 /** Compares transactions over two records with plain writes, on metad and on etcd. */
-export async function transactions(options: VersusOptions): Promise<FigureReport> {
+export async function transactions(options: VersusOptions, variant = ''): Promise<FigureReport> {
   if (options.partitions < 2) throw new CannotStart('transactions needs at least 2 partitions');
-  await assertInstalled(['metad', 'etcd']);
   await loadKeyHashFunction();
+  if (variant === 'hot-key') return hotKeyContention(options, planLoads(options.partitions).hotKey);
+  if (variant !== '') throw new CannotStart(`transactions has no variant ${variant}; use hot-key`);
+  await assertInstalled(['metad', 'etcd']);
   const timing = options.quick ? QUICK : FULL;
   const rounds = options.rounds ?? timing.rounds;
   const loads = planLoads(options.partitions);
