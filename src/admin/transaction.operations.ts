@@ -49,6 +49,7 @@ const claims = z.strictObject({
   ...envelope,
   command: name,
   claims: z.array(claim).min(1).max(TRANSACTION_LIMITS.uniqueValuesMax),
+  replacements: z.int().min(1).max(TRANSACTION_LIMITS.uniqueValuesMax).optional(),
 });
 
 const prepareBody = z.strictObject({

@@ -3,6 +3,7 @@ import {
   checkNamespaceRecordQuota,
   checkRecordBytesPerCommand,
   NamespaceMemoryLimiter,
+  netClaimCount,
 } from '@metad/state-machine';
 import type { Clock } from '@metad/foundation';
 import { MemoryPressureDetector } from '../limits/memory/memory-pressure-detector.js';
@@ -44,9 +45,12 @@ export class AdmissionControl {
     if (this.memory.isFull(bytes) && grownBytes() > 0) throw this.memory.fullError();
     const fullNode = this.peerMemory.fullReplicaOf(partition);
     if (fullNode !== null && grownBytes() > 0) throw replicaMemoryFullError(fullNode, partition);
+    const claims = addedClaims(routed);
+    // Claims that only replace others do not make the namespace larger.
+    if (claims !== null && claims <= 0) return work;
     if (!this.quotas.isOwn(namespace)) this.room.check(namespace, this.memory, grownBytes);
     const quota = this.quotas.of(namespace);
-    checkNamespaceRecordQuota(records, namespace, checked, quota, grownBytes, addedClaims(routed));
+    checkNamespaceRecordQuota(records, namespace, checked, quota, grownBytes, claims ?? 0);
     return work;
   }
 
@@ -81,10 +85,8 @@ export class AdmissionControl {
   );
 }
 
-const addedClaims = ({ part }: RoutedCommand): number =>
+/** Returns null unless the command is a part of claims. */
+const addedClaims = ({ part }: RoutedCommand): number | null =>
   part !== undefined && 'claims' in part
-    ? Math.max(
-        0,
-        part.claims.reduce((sum, { delta }) => sum + delta, 0),
-      )
-    : 0;
+    ? netClaimCount(part.claims) - (part.replacements ?? 0)
+    : null;

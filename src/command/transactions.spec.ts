@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
 import { TRANSACTION_LIMITS } from '@metad/state-machine';
 import { machine as machineKind, partitionWith } from '@metad/state-machine/testing';
@@ -11,7 +11,8 @@ import {
   transaction,
 } from '../../test/fixtures/transacting-nodes.js';
 
-const { lockWaitMs, decisionWaitMs, openPartsMax } = TRANSACTION_LIMITS;
+const { lockWaitMs, decisionWaitMs, openPartsMax, namespaceShare, runningPerKeyMax } =
+  TRANSACTION_LIMITS;
 
 const get = (id: string) => ({ command: 'get', data: { kind: 'machine', id } });
 const failing = (machine: string) => ({ ...put(machine), expect: { version: 999 } });
@@ -270,7 +271,115 @@ describe('a locked key', () => {
   });
 });
 
+describe('a partition without a leader', () => {
+  it.each([
+    ['a put', putUser('ann-2', 'b')],
+    ['a transaction', transaction(get('x-2'), putUser('ann-2', 'a'), putUser('bob-3', 'b'))],
+  ])('makes %s with a unique value there wait without locks', async (_, request) => {
+    const { send, start, finish, clock, node, openParts } = createTransactingNodes();
+    await send(putUser('ann-2', 'a'));
+    node(1).state.isLeader = false;
+    expect(await send(request, once)).toMatchObject({
+      details: { limit: 'transactionWait', max: decisionWaitMs, partition: 1 },
+    });
+    const pending = start(request, once);
+    await clock.advance(3 * commitMs);
+    const { length } = node(2).log;
+    await clock.advance(1_000);
+    expect([openParts(), node(2).log.length]).toEqual([NONE, length]);
+    expect(await send(putUser('ann-2', 'a'))).toMatchObject({ ms: commitMs });
+    node(1).state.isLeader = true;
+    expect(await finish(pending)).toMatchObject(applied);
+  });
+
+  it('blocks no other key while the coordinator still calls its former leader', async () => {
+    const { start, finish, clock, lost, node } = createTransactingNodes();
+    lost.requests.add('prepare@2').add('status@2');
+    const pending = start(both);
+    await clock.advance(1_000);
+    expect(node(1).log).toEqual(['kinds', 'prepare', 'resolve']);
+    lost.requests.clear();
+    expect(await finish(pending)).toMatchObject(applied);
+  });
+
+  it('blocks no other key if its leader was lost during a call', async () => {
+    const { start, finish, clock, node, openParts } = createTransactingNodes();
+    jest
+      .spyOn(node(2).driver.partLeader, 'prepare')
+      .mockReturnValueOnce(new Promise(() => undefined));
+    const pending = start(both);
+    await clock.advance(200);
+    expect(openParts()).toEqual([1, 0, 0]);
+    node(2).state.isLeader = false;
+    await clock.advance(200);
+    expect(openParts()).toEqual(NONE);
+    node(2).state.isLeader = true;
+    expect(await finish(pending)).toMatchObject(applied);
+  });
+
+  it('does not let a waiting command evade admission', async () => {
+    const { start, finish, clock, node } = createTransactingNodes();
+    node(1).state.isLeader = false;
+    const pending = start(putUser('ann-2', 'a'));
+    await clock.advance(200);
+    node(2).state.quota.records = 0;
+    node(1).state.isLeader = true;
+    expect(await finish(pending)).toMatchObject(limited('QUOTA_EXCEEDED', 'records'));
+  });
+});
+
+describe('a hot key', () => {
+  it('costs no entries for callers that wait, and delays no other key or namespace', async () => {
+    const { send, start, finish, node, openParts } = createTransactingNodes();
+    await send(both);
+    const pending = times(1_400, (at) => start(transaction(put(`m${at}-1`), get('hot-2'))));
+    const prompt = { ...applied, ms: 4 * commitMs };
+    expect(
+      await send({ ...transaction(put('a-1'), get('hot-2')), namespace: 'test' }),
+    ).toMatchObject(prompt);
+    expect(await send(transaction(put('m999-1'), get('b-2')))).toMatchObject(prompt);
+    expect(openParts()[0]).toBeLessThanOrEqual(runningPerKeyMax);
+    const replies = await finish(Promise.all(pending));
+    const commits = replies.findIndex(({ outcome }) => outcome !== 'applied');
+    expect(commits).toBeGreaterThanOrEqual(lockWaitMs / (2 * commitMs));
+    expect(replies.slice(commits)).toMatchObject(
+      times(1_400 - commits, () => ({ details: { limit: 'transactionWait', partition: 2 } })),
+    );
+    expect(node(1).log.filter((type) => type === 'prepare')).toHaveLength(commits + 3);
+    expect(await send(transaction(put('last-1'), get('hot-2')))).toMatchObject(prompt);
+  });
+
+  it('serves a transaction that needs a second hot key', async () => {
+    const { send, start, finish } = createTransactingNodes();
+    await send(transaction(put('a-1'), put('b-2'), put('c-3')));
+    let isDone = false;
+    const callers = times(4 * runningPerKeyMax, async (at) => {
+      while (!isDone) await start(transaction(get(`m${at}-1`), get(`hot-${2 + (at % 2)}`)));
+    });
+    const reply = await send(transaction(put('x-1'), get('hot-2'), get('hot-3')));
+    isDone = true;
+    await finish(Promise.all(callers));
+    expect(reply).toMatchObject(applied);
+  });
+});
+
 describe('the limits of a transaction', () => {
+  it.each([
+    [4, 0],
+    [5, openPartsMax * namespaceShare],
+  ])('at level %d leave a namespace %d parts in a full partition', async (level, share) => {
+    const { start, clock, shared, node } = createTransactingNodes();
+    shared.featureLevel = level;
+    for (const [namespace, count] of Object.entries({ prod: openPartsMax + 1, test: share + 1 })) {
+      times(count, (at) => void start({ ...putUser(`u${at}-2`, `${at}`), namespace }));
+    }
+    await clock.advance(commitMs);
+    const owners = node(2)
+      .machine.transactions.openParts()
+      .map(({ namespace }) => namespace);
+    expect(owners).toEqual([...times(openPartsMax, () => 'prod'), ...times(share, () => 'test')]);
+  });
+
   it("include the quota and the disk reserve of each part's leader", async () => {
     const { send, node, openParts } = createTransactingNodes();
     await send(both);
@@ -331,6 +440,30 @@ describe('a change of a unique value', () => {
     const race = [start(putUser('ann-2', 'a')), start(putUser('bob-3', 'a'))];
     expect(await finish(Promise.all(race))).toMatchObject([{ position: 'm1.aa.2.3' }, taken]);
     expect(await send(putUser('bob-3', 'a'), { dryRun: true })).toMatchObject(taken);
+  });
+
+  it.each(['records', 'recordBytes'] as const)('is accepted at the quota of %s', async (limit) => {
+    const { send, shared, node, records } = createTransactingNodes((id) => (id < '8' ? 1 : 3));
+    shared.featureLevel = 5;
+    await send(transaction(put('a-1'), putUser('ann-2', 'first'), put('c-3')));
+    for (const partition of [1, 3]) node(partition).state.quota[limit] = 1;
+    node(2).state.quota.records = 1;
+    const layouts = new Set<string>();
+    for (const email of 'abcdef') {
+      expect(await send(putUser('ann-2', email))).toMatchObject(applied);
+      layouts.add(records().join());
+      expect(await send(putUser('ann-2', 'z', { phone: email }))).toMatchObject(
+        limited('QUOTA_EXCEEDED', limit),
+      );
+    }
+    expect(layouts).toEqual(new Set(['2,1,1', '1,1,2']));
+  });
+
+  it('sends no field that a node at level 4 would reject', async () => {
+    const { send, peerCalls } = createTransactingNodes((id) => (id < '8' ? 1 : 3));
+    for (const email of 'abcdef')
+      expect(await send(putUser('ann-2', email))).toMatchObject(applied);
+    expect(JSON.stringify(peerCalls)).not.toContain('replacements');
   });
 
   it('needs no claim for a swap', async () => {

@@ -62,4 +62,9 @@ export const LEVEL_OF = {
   rememberedErasures: 4,
   /** Every node that may resume a rebuild creates the indexes that the rebuild has deferred. */
   deferredIndexes: 4,
+
+  /** A namespace can open its share of parts in a partition that other namespaces have filled. */
+  transactionShares: 5,
+  /** A `prepare` of claims may have the field `replacements`. */
+  claimReplacements: 5,
 } as const;

@@ -177,3 +177,4 @@ export type {
   StatusRequest,
   TransactionPorts,
 } from './transactions/driver/transaction-ports.js';
+export { netClaimCount } from './transactions/claims.js';

@@ -31,6 +31,10 @@ export const claimRouting = ({ id }: Pick<ClaimChange, 'id'>): PartitionRouting 
   prefix: true,
 });
 
+/** Returns the number of claims that the changes add, less the number that they remove. */
+export const netClaimCount = (changes: readonly ClaimChange[]): number =>
+  changes.reduce((sum, { delta }) => sum + delta, 0);
+
 /** Adds up the changes of each claim, and omits the claims whose changes cancel out. */
 export function sumClaimChanges(changes: readonly ClaimChange[]): ClaimChange[] {
   const sums = new Map<string, ClaimChange>();

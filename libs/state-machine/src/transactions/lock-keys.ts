@@ -47,7 +47,7 @@ export const lockKeysOfPrepare = (
     : lockKeysOfSteps(registry, payload.namespace, payload.commands);
 
 /** A step whose kind has been removed has no key. It is rejected without reading a record. */
-function lockKeysOfSteps(
+export function lockKeysOfSteps(
   registry: KindRegistry,
   namespace: string,
   steps: readonly RequestStep[],

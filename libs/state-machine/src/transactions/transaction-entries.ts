@@ -44,6 +44,8 @@ export interface StepsPrepare extends PartEnvelope, PartSteps {
 export interface ClaimsPrepare extends PartEnvelope {
   readonly home: EntryReference;
   readonly claims: readonly ClaimChange[];
+  /** The number of added claims that replace claims in other partitions, and so need no quota. */
+  readonly replacements?: number;
 }
 
 export type PrepareEntryPayload = HomePrepare | StepsPrepare | ClaimsPrepare;

@@ -3,6 +3,10 @@ export const TRANSACTION_LIMITS = {
   openPartsMax: 1_024,
   /** Maximum total size of a partition's open parts. This is a replicated rule. */
   openPartBytesMax: 16 * 1024 * 1024,
+  /** The fraction of both limits that a namespace may use in a full partition. This is a replicated rule. */
+  namespaceShare: 1 / 16,
+  /** Number of transactions with a common key that a node runs at once. Further ones wait. */
+  runningPerKeyMax: 8,
   /** Maximum number of unique values that one request may change. */
   uniqueValuesMax: 256,
   /** Time for which a command or a part waits for a locked key. */

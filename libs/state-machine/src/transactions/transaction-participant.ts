@@ -82,7 +82,9 @@ export class TransactionParticipant {
       effects: JSON.stringify(effects),
       effectsHash: hashContent(effects),
     };
-    if (!transactions.hasRoomFor(part, request.claims !== undefined)) return { status: 'full' };
+    const hasClaims = request.claims !== undefined;
+    if (!transactions.hasRoomFor(part, hasClaims, execution.context.level))
+      return { status: 'full' };
     transactions.add(part);
     this.state.version = execution.version;
     return this.resultOf(part, effects);

@@ -1,3 +1,4 @@
+import { LEVEL_OF } from '@metad/contract';
 import {
   hashContent,
   RecordSetDigest,
@@ -28,6 +29,15 @@ export interface TransactionTableHeader {
   readonly partsDigest: string;
 }
 
+interface Usage {
+  readonly parts: number;
+  readonly bytes: number;
+}
+
+const NO_USAGE: Usage = { parts: 0, bytes: 0 };
+/** The room beyond the limits for the shares of all namespaces, as a multiple of those limits. */
+const sharesFactor = 2;
+
 /** The replicated state of a partition's transactions, and the locks that follow from it. */
 export class TransactionTable {
   readonly commitRecords = new Map<LogIndex, CommitRecord>();
@@ -37,19 +47,26 @@ export class TransactionTable {
   /** Only the home's part locks its command id, because only the home deduplicates. */
   private readonly byCommandId = new Map<string, StoredPart>();
   private bytes = 0;
+  private readonly usageByNamespace = new Map<string, Usage>();
 
   /** The open parts, oldest first. */
   get parts(): ReadonlyMap<LogIndex, StoredPart> {
     return this.byIndex;
   }
 
-  /** Claims get twice the room, because the parts that fill the partition may be waiting for them. */
-  hasRoomFor({ effects }: StoredPart, hasClaims: boolean): boolean {
+  /**
+   * Claims get twice the room, because the parts that fill the partition may be waiting for them. A
+   * namespace that uses less than its share gets further room, which a busy one cannot take.
+   */
+  hasRoomFor({ namespace, effects }: StoredPart, hasClaims: boolean, level: number): boolean {
     const factor = hasClaims ? 2 : 1;
-    const { openPartsMax, openPartBytesMax } = TRANSACTION_LIMITS;
+    const total = { parts: this.byIndex.size, bytes: this.bytes + Buffer.byteLength(effects) };
+    if (leavesRoom(total, factor)) return true;
+    const own = this.usageByNamespace.get(namespace) ?? NO_USAGE;
     return (
-      this.byIndex.size < openPartsMax * factor &&
-      this.bytes + Buffer.byteLength(effects) <= openPartBytesMax * factor
+      level >= LEVEL_OF.transactionShares &&
+      leavesRoom(own, factor * TRANSACTION_LIMITS.namespaceShare) &&
+      leavesRoom(total, factor + sharesFactor)
     );
   }
 
@@ -62,7 +79,7 @@ export class TransactionTable {
     this.byIndex.set(part.index, part);
     for (const key of keys) this.byKey.set(scoped(namespace, key), part);
     if (part.home === null) this.byCommandId.set(scopedId(namespace, commandId), part);
-    this.bytes += Buffer.byteLength(part.effects);
+    this.countUsage(part, 1);
   }
 
   /** Removes a part and its locks. Returns null if the part is not open. */
@@ -72,7 +89,7 @@ export class TransactionTable {
     this.byIndex.delete(index);
     for (const key of part.keys) this.byKey.delete(scoped(part.namespace, key));
     if (part.home === null) this.byCommandId.delete(scopedId(part.namespace, part.commandId));
-    this.bytes -= Buffer.byteLength(part.effects);
+    this.countUsage(part, -1);
     return part;
   }
 
@@ -108,7 +125,19 @@ export class TransactionTable {
     this.needs = needs;
     for (const record of commitRecords) this.commitRecords.set(record.part, record);
   }
+
+  private countUsage({ namespace, effects }: StoredPart, sign: 1 | -1): void {
+    const added = sign * Buffer.byteLength(effects);
+    const { parts, bytes } = this.usageByNamespace.get(namespace) ?? NO_USAGE;
+    this.bytes += added;
+    if (parts + sign === 0) this.usageByNamespace.delete(namespace);
+    else this.usageByNamespace.set(namespace, { parts: parts + sign, bytes: bytes + added });
+  }
 }
+
+const leavesRoom = ({ parts, bytes }: Usage, factor: number): boolean =>
+  parts < TRANSACTION_LIMITS.openPartsMax * factor &&
+  bytes <= TRANSACTION_LIMITS.openPartBytesMax * factor;
 
 /** The result is unambiguous, because namespaces contain no slash. */
 const scoped = (namespace: string, name: string): string => `${namespace}/${name}`;

@@ -32,6 +32,13 @@ interface RejectedPart extends PlannedPart {
   readonly outcome: RejectedCommandOutcome;
 }
 
+/** The attempt was aborted and is not remembered, because no leader of a partition answered. */
+export interface Interruption {
+  readonly leaderless: PartitionId;
+  /** The monotonic time by which a further attempt must be decided. */
+  readonly dueAt: number;
+}
+
 type Commit = Pick<CommitRecord, 'decision' | 'others'>;
 
 export const partName = (partition: PartitionId, index: LogIndex): string =>
@@ -44,6 +51,7 @@ export const partName = (partition: PartitionId, index: LogIndex): string =>
  * - Only the call that prepared the home's part proposes its commit, and only once. The other parts
  *   may therefore be aborted as soon as that proposal is known not to take effect.
  * - A rejection is reported only after the home remembers it, so it is final for the command id.
+ * - An undecided transaction never waits for a leader while it holds locks.
  * - Once the transaction may have committed, the only error is OUTCOME_UNKNOWN.
  */
 export class TransactionCoordinator {
@@ -63,13 +71,20 @@ export class TransactionCoordinator {
     return this.awaited.get(partName(home, part)) ?? null;
   }
 
-  async drive(driven: DrivenCommand, home: PreparedResult): Promise<ApplyResult> {
+  async drive(
+    driven: DrivenCommand,
+    home: PreparedResult,
+    dueAt: number = this.ports.clock.monotonic() + TRANSACTION_LIMITS.decisionWaitMs,
+  ): Promise<ApplyResult | Interruption> {
     const name = partName(driven.partition, home.part.index);
     const parts: PreparedParts = [home];
     try {
-      const rejected = await this.prepareOthers(driven, name, parts);
+      const failure = await this.prepareOthers(driven, name, parts, dueAt);
       this.awaited.set(name, driven.partition);
-      return await (rejected === null ? this.commit(driven, parts) : this.reject(parts, rejected));
+      if (failure === null) return await this.commit(driven, parts);
+      if ('outcome' in failure) return await this.reject(parts, failure);
+      await this.abort(parts);
+      return failure;
     } finally {
       this.awaited.delete(name);
     }
@@ -125,13 +140,13 @@ export class TransactionCoordinator {
     return entries.length === others.length ? entries : null;
   }
 
-  /** Appends to `parts` until one is rejected. Aborts all of them before it throws. */
+  /** Appends to `parts` until one is rejected or unanswered. Aborts all of them before it throws. */
   private async prepareOthers(
     driven: DrivenCommand,
     name: string,
     parts: PreparedParts,
-  ): Promise<RejectedPart | null> {
-    const dueAt = this.ports.clock.monotonic() + TRANSACTION_LIMITS.decisionWaitMs;
+    dueAt: number,
+  ): Promise<RejectedPart | Interruption | null> {
     try {
       driven.onWait?.();
       for (const { partition, payload } of planOtherParts(
@@ -141,9 +156,10 @@ export class TransactionCoordinator {
         this.ports,
       )) {
         this.awaited.set(name, partition);
-        const result = await this.leaderCaller.call(partition, dueAt, (leader) =>
+        const result = await this.leaderCaller.callOnce(partition, dueAt, (leader) =>
           leader.prepare(partition, payload),
         );
+        if (result === null) return { leaderless: partition, dueAt };
         if (result.status === undefined) {
           invariant(!result.outcome.accepted, 'a part must be either prepared or rejected');
           return { partition, payload, outcome: result.outcome };

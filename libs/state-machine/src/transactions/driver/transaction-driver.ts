@@ -2,21 +2,23 @@ import { asPartitionId, type LogIndex, type PartitionId } from '@metad/foundatio
 import type { ValidatedPart } from '@metad/kinds/rules';
 import { encodeCommandLogEntry } from '../../command-codec.js';
 import type { ApplyResult, DryRunResult } from '../../outcome.js';
-import { lockKeysOfCommand } from '../lock-keys.js';
+import { lockKeysOfCommand, lockKeysOfSteps } from '../lock-keys.js';
 import { TRANSACTION_LIMITS } from '../transaction-limits.js';
 import type { CommandResult, LockedResult } from '../transaction-results.js';
+import { ContentionGate, type GatedKey } from './contention-gate.js';
 import { dryRunOtherParts } from './dry-run-parts.js';
 import type { QueuedEntry } from './key-queue.js';
 import { LeaderCaller } from './leader-caller.js';
 import { PartLeader } from './part-leader.js';
-import { TransactionCoordinator } from './transaction-coordinator.js';
-import { notLeaderError, partitionFullError } from './transaction-errors.js';
+import { TransactionCoordinator, type Interruption } from './transaction-coordinator.js';
+import { partitionFullError } from './transaction-errors.js';
 import { homePrepareOf, type DrivenCommand } from './transaction-plan.js';
 import type { TransactionPorts } from './transaction-ports.js';
 import { TransactionSweeper } from './transaction-sweeper.js';
 
 type UnlockedResult = Exclude<CommandResult, LockedResult>;
 type ProposeCommand = QueuedEntry<UnlockedResult>['propose'];
+type AttemptResult = ApplyResult | Interruption;
 
 /**
  * One node's side of two-phase commit. Every command must be proposed through the driver, because
@@ -28,11 +30,13 @@ export class TransactionDriver {
   readonly partLeader: PartLeader;
   private readonly leaderCaller: LeaderCaller;
   private readonly coordinator: TransactionCoordinator;
+  private readonly contentionGate: ContentionGate;
   private readonly sweeper: TransactionSweeper;
 
   constructor(private readonly ports: TransactionPorts) {
     this.partLeader = new PartLeader(ports);
-    this.leaderCaller = new LeaderCaller(this.partLeader, ports.clock);
+    this.leaderCaller = new LeaderCaller(this.partLeader, ports);
+    this.contentionGate = new ContentionGate(ports.clock);
     this.coordinator = new TransactionCoordinator(ports, this.partLeader, this.leaderCaller);
     this.sweeper = new TransactionSweeper(ports, this.partLeader, this.coordinator);
   }
@@ -53,8 +57,12 @@ export class TransactionDriver {
       result = await queue.run(this.queuedEntryOf(driven, propose), ticket, result?.by);
     }
     if (result.status === undefined) return result;
-    if (result.status === 'full') throw partitionFullError(driven.partition);
-    return this.coordinator.drive(driven, result);
+    const first = await this.finishAttempt(driven, result);
+    if (!('leaderless' in first)) return first;
+    const entry = this.queuedEntryOf(driven, () => propose(true));
+    return this.repeatWithLeaders(first, async (dueAt) =>
+      this.finishAttempt(driven, await this.proposeInTurn(driven.partition, entry), dueAt),
+    );
   }
 
   /** Evaluates a command, all its parts and its claims on current state, and logs nothing. */
@@ -96,30 +104,64 @@ export class TransactionDriver {
     driven: DrivenCommand,
     parts: readonly ValidatedPart[],
   ): Promise<ApplyResult> {
-    const leaderless = parts.map((part) => asPartitionId(part.partition)).filter(this.lacksLeader);
-    if (leaderless.length > 0) await this.awaitLeaders(driven, leaderless);
+    const { partition, onWait } = driven;
     const home = homePrepareOf(driven, parts[0] as ValidatedPart);
-    const result = await this.partLeader.prepare(driven.partition, home, driven.onWait);
-    if (result.status === undefined) return this.coordinator.answerRetry(driven, result);
-    return this.coordinator.drive(driven, result);
+    const isRemembered = this.isRemembered(driven);
+    const keys = isRemembered ? [] : this.gatedKeysOf(driven, parts);
+    const attempt = (dueAt?: number): Promise<AttemptResult> =>
+      this.contentionGate.run(
+        keys,
+        async () =>
+          this.finishAttempt(driven, await this.partLeader.prepare(partition, home, onWait), dueAt),
+        onWait,
+      );
+    const leaderless = parts.map((part) => asPartitionId(part.partition)).filter(this.lacksLeader);
+    if (leaderless.length > 0 && !isRemembered) {
+      onWait?.();
+      const dueAt = this.ports.clock.monotonic() + TRANSACTION_LIMITS.decisionWaitMs;
+      for (const one of leaderless) await this.leaderCaller.awaitLeader(one, dueAt);
+    }
+    return this.repeatWithLeaders(await attempt(), attempt);
+  }
+
+  /** Continues from the result of the home's entry. */
+  private finishAttempt(
+    driven: DrivenCommand,
+    home: UnlockedResult,
+    dueAt?: number,
+  ): Promise<AttemptResult> {
+    if (home.status === undefined) return this.coordinator.answerRetry(driven, home);
+    if (home.status === 'full') throw partitionFullError(driven.partition);
+    return this.coordinator.drive(driven, home, dueAt);
+  }
+
+  /** Waits without locks, so that an unavailable partition does not block keys of the others. */
+  private async repeatWithLeaders(
+    first: AttemptResult,
+    attempt: (dueAt: number) => Promise<AttemptResult>,
+  ): Promise<ApplyResult> {
+    let result = first;
+    while ('leaderless' in result) {
+      await this.leaderCaller.awaitLeader(result.leaderless, result.dueAt);
+      result = await attempt(result.dueAt);
+    }
+    return result;
   }
 
   private readonly lacksLeader = (partition: PartitionId): boolean =>
     this.ports.lacksLeader?.(partition) === true;
 
-  /** Waits without locks, so that an unavailable partition does not block keys of the others. */
-  private async awaitLeaders(
-    driven: DrivenCommand,
-    partitions: readonly PartitionId[],
-  ): Promise<void> {
-    if (this.isRemembered(driven)) return;
-    driven.onWait?.();
-    const dueAt = this.ports.clock.monotonic() + TRANSACTION_LIMITS.decisionWaitMs;
-    for (const partition of partitions) {
-      await this.leaderCaller.call(partition, dueAt, () =>
-        this.lacksLeader(partition) ? Promise.reject(notLeaderError(partition)) : Promise.resolve(),
-      );
-    }
+  private gatedKeysOf(
+    { partition, namespace }: DrivenCommand,
+    parts: readonly ValidatedPart[],
+  ): GatedKey[] {
+    const { registry } = this.ports.machine(partition).kinds;
+    return parts.flatMap((part) =>
+      lockKeysOfSteps(registry, namespace, part.commands).map((key) => ({
+        partition: asPartitionId(part.partition),
+        name: `${namespace}/${key}`,
+      })),
+    );
   }
 
   private isRemembered({ partition, namespace, request }: DrivenCommand): boolean {

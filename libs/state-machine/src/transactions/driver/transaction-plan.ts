@@ -1,5 +1,5 @@
 // Turns a request into the `prepare` entries of its parts, for a transaction and its dry run alike.
-import { MetadError } from '@metad/contract';
+import { LEVEL_OF, MetadError } from '@metad/contract';
 import { recordHash } from '@metad/eventsourcing';
 import { asPartitionId, type PartitionId } from '@metad/foundation';
 import type { ValidatedPart } from '@metad/kinds/rules';
@@ -9,7 +9,7 @@ import {
   type NamespacedCommandRequest,
 } from '../../deduplication/repeated-command.js';
 import type { CommandOutcome } from '../../outcome.js';
-import { claimRouting, sumClaimChanges, type ClaimChange } from '../claims.js';
+import { claimRouting, netClaimCount, sumClaimChanges, type ClaimChange } from '../claims.js';
 import type {
   ClaimsPrepare,
   EntryReference,
@@ -54,7 +54,7 @@ export function* planOtherParts(
   driven: DrivenCommand,
   home: EntryReference,
   evaluated: readonly EvaluatedPart[],
-  ports: Pick<TransactionPorts, 'partitionOf'>,
+  ports: Pick<TransactionPorts, 'partitionOf' | 'stamp'>,
 ): Generator<PlannedPart> {
   for (const part of driven.parts?.slice(1) ?? []) {
     yield { partition: asPartitionId(part.partition), payload: { ...stepsOf(driven, part), home } };
@@ -64,12 +64,19 @@ export function* planOtherParts(
   checkClaimCount(all.length);
   const { namespace, command, request } = driven;
   const partitions = all.map((claim) => ports.partitionOf(claimRouting(claim)));
-  for (const partition of [...new Set(partitions)].sort((a, b) => a - b)) {
-    const claims = all.filter((_, at) => partitions[at] === partition);
-    yield {
-      partition,
-      payload: { namespace, command, commandId: request.commandId, home, claims },
-    };
+  const groups = [...new Set(partitions)]
+    .sort((a, b) => a - b)
+    .map((partition) => {
+      const claims = all.filter((_, at) => partitions[at] === partition);
+      return { partition, claims, added: netClaimCount(claims) };
+    });
+  let released = groups.reduce((sum, { added }) => sum + Math.max(0, -added), 0);
+  for (const { partition, claims, added } of groups) {
+    const payload = { namespace, command, commandId: request.commandId, home, claims };
+    const replacements = Math.min(released, Math.max(0, added));
+    released -= replacements;
+    const replaces = replacements > 0 && ports.stamp().level >= LEVEL_OF.claimReplacements;
+    yield { partition, payload: replaces ? { ...payload, replacements } : payload };
   }
 }
 
