@@ -31,7 +31,9 @@ export async function hotKeyContention(
   );
   try {
     await system.fill(plan.records);
-    await system.run({ ...plan, seconds: 2 * seconds, warmupSeconds: 0 });
+    // The warm-up has many callers, so that the code for waiting and for timeouts is compiled too.
+    const arrival = { kind: 'closed', outstanding: CALLERS.many } as const;
+    await system.run({ ...plan, arrival, seconds: 2 * seconds, warmupSeconds: 0 });
     const rounds: Round[] = [];
     const run = (callers: number): Promise<Sample> => measure(system, plan, callers);
     while (rounds.length < (options.rounds ?? (options.quick ? 1 : 3))) {
