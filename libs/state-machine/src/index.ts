@@ -178,3 +178,4 @@ export type {
   StatusRequest,
   TransactionPorts,
 } from './transactions/driver/transaction-ports.js';
+export { netClaimCount } from './transactions/claims.js';
