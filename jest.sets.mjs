@@ -51,6 +51,7 @@ export const SHARED = [
   'test/property/kinds.spec.ts',
   'test/property/restored.spec.ts',
   'test/property/undo.spec.ts',
+  'test/property/write-planner.spec.ts',
   'test/simulation/seeds.spec.ts',
 ];
 

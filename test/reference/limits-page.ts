@@ -238,6 +238,16 @@ function requestRows(): Row[] {
       error('OVERLOADED', 'transactionWait'),
     ],
     [
+      'Share of a namespace in a full partition, from feature level 5',
+      `${count(TRANSACTION_LIMITS.openPartsMax * TRANSACTION_LIMITS.namespaceShare)} open transactions or ${bytes(TRANSACTION_LIMITS.openPartBytesMax * TRANSACTION_LIMITS.namespaceShare)}, until the partition holds three times its limit`,
+      error('OVERLOADED', 'transactionsMax'),
+    ],
+    [
+      'Transactions of one key that a node runs at once',
+      `${count(TRANSACTION_LIMITS.runningPerKeyMax)}; further ones wait for up to ${seconds(TRANSACTION_LIMITS.lockWaitMs)}`,
+      error('OVERLOADED', 'transactionWait'),
+    ],
+    [
       'Open transactions in a partition',
       `${count(TRANSACTION_LIMITS.openPartsMax)}, with ${bytes(TRANSACTION_LIMITS.openPartBytesMax)} of changes`,
       error('OVERLOADED', 'transactionsMax'),
