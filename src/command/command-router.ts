@@ -179,11 +179,14 @@ export class CommandRouter {
     { steps }: ValidatedCommand,
   ): void {
     const isBatch = hasSteps(this.kinds.now.registry, command);
-    if (!isBatch && request.expect === undefined) return;
+    if (!isBatch && request.expect === undefined && request.knownFields === undefined) return;
     if (steps.some(({ registered }) => registered.definition.name === CHECK_STEP_NAME)) {
       this.requireLevel(LEVEL_OF.checkSteps, 'a check step');
     }
     const commands = isBatch ? (request.data['commands'] as CommandRequest[]) : [request];
+    if (commands.some(({ knownFields }) => knownFields !== undefined)) {
+      this.requireLevel(LEVEL_OF.computedFields, 'the field knownFields');
+    }
     const namesTtl = steps.some(
       ({ registered }, at) =>
         'ttlMs' in (commands[at]?.expect ?? {}) && expectsOwnershipTtl(registered.kind.declaration),

@@ -27,6 +27,8 @@ export interface CommandRequest<Data = Record<string, unknown>> {
   readonly commandId: string;
   readonly data: Data;
   readonly expect?: CommandPrecondition;
+  /** Only for a put: the top-level fields that the writer knows. The others keep their values. */
+  readonly knownFields?: readonly string[] | undefined;
   /** An ISO 8601 time. The command is rejected if its log entry has a later time. */
   readonly deadline?: string;
   readonly meta?: CommandMeta;

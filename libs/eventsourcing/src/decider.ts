@@ -49,6 +49,8 @@ export interface RecordCommand<Name extends string = string, Data = unknown> {
    * them, but the command logic may also read them.
    */
   readonly expect: JsonRecordData | null;
+  /** Only for a put: the top-level fields that the writer knows. The others keep their values. */
+  readonly knownFields?: readonly string[] | undefined;
 }
 
 export interface DomainEvent<

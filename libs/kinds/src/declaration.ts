@@ -23,6 +23,8 @@ interface FieldOptions {
   readonly default?: unknown;
   /** True if the field cannot be changed or removed once it has a value. */
   readonly immutable?: true;
+  /** A CEL expression that computes this top-level field from others. */
+  readonly from?: string;
   /** True if metad writes the field. This follows from other options, and is never submitted. */
   readonly managed?: true;
 }
@@ -201,6 +203,8 @@ export interface KindDeclaration {
   readonly reconciled?: true;
   /** The cleanups that must finish before a deleted record disappears. Never empty. */
   readonly finalizers?: readonly string[];
+  /** Former fields whose values are removed from the records. Never empty. */
+  readonly dropped?: readonly string[];
   /** Names of single-record lookup queries that are implemented in code, such as `ResolveShard`. */
   readonly lookUps?: readonly string[];
 }
@@ -215,10 +219,14 @@ export const defineKind = <const K extends KindDeclaration>(kind: K): K => kind;
  * Returns the value of a field in a record that does not give one, or null if there is no such
  * value. The result is the declared `default`, or else the empty value of a labels or list field.
  * The defaults of nested fields are not filled in. The caller must not modify the result.
+ *
+ * A computed field has no such value. A record that lacks the field has yet to be converted, and a
+ * reader that saw the default instead would write it back as a change.
  */
 export function fieldDefaultValue(
   field: FieldDeclaration,
 ): object | string | number | boolean | null {
+  if (field.from !== undefined) return null;
   if (field.default !== undefined) return field.default;
   if (field.optional === true) return null;
   if (field.type === 'labels') return {};

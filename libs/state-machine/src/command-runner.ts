@@ -25,6 +25,7 @@ import {
   normalizePreconditions,
   SET_RECORD_COMMAND_NAME,
   withFieldDefaults,
+  withUnknownFieldsKept,
   type ActiveKinds,
   type KindDefinition,
   type KindRegistry,
@@ -39,6 +40,7 @@ import { recordAfterEvent, renewedLease, type RecordAddress } from './next-recor
 import type { AcceptedCommandOutcome, CommandOutcome, RejectedCommandOutcome } from './outcome.js';
 import type { StateMachineSettings } from './machine-settings.js';
 import type { EntryExecution } from './state/entry-execution.js';
+import { checkConvertedSize } from './records/converted-size.js';
 import { parentKeyOf } from './records/parent-key.js';
 import type { RecordStore } from './records/record-store.js';
 
@@ -48,6 +50,7 @@ interface RunnableCommand {
   readonly command: string;
   readonly data: JsonRecordData;
   readonly expect: JsonRecordData | null;
+  readonly knownFields?: readonly string[] | undefined;
 }
 
 /**
@@ -239,10 +242,10 @@ export class CommandRunner {
     const reads: (StoredRecord | null)[] = [];
     const [changePositions, readPositions]: [number[], number[]] = [[], []];
     let last = { at: -1, outcome: accepted(execution, false, [], null) };
-    for (const [step, { command: name, data, expect = null }] of commands.entries()) {
+    for (const [step, { command: name, data, expect = null, knownFields }] of commands.entries()) {
       invariant(name !== BATCH_COMMAND_NAME, 'a validated batch must not contain another batch');
       const at = positions[step] as number;
-      const outcome = this.run({ namespace, command: name, data, expect }, execution);
+      const outcome = this.run({ namespace, command: name, data, expect, knownFields }, execution);
       if (!outcome.accepted) {
         this.undo(execution);
         const { rejection: cause } = outcome;
@@ -299,9 +302,12 @@ export class CommandRunner {
       dependents: this.store.dependentsOf(kind.kind, namespace, key),
       hasParent: this.hasParent(kind.declaration, namespace, key),
     };
-    const { command: name, data, expect } = command;
+    const { command: name, data, expect, knownFields } = command;
     const completeState = this.managedFieldRules.stateOf(address, state, version + 1);
-    return kind.decide(completeState, { name, data, expect }, context);
+    if (knownFields === undefined)
+      return kind.decide(completeState, { name, data, expect }, context);
+    const whole = withUnknownFieldsKept(kind.declaration, state.value ?? {}, data, knownFields);
+    return kind.decide(completeState, { name, data: whole, expect, knownFields }, context);
   }
 
   private hasParent(kind: KindDeclaration, namespace: string, key: string): boolean {
@@ -406,7 +412,8 @@ export class CommandRunner {
     if (!needsConstraintCheck(before, after)) return null;
     return (
       (isManaged ? this.managedFieldRules.checkWrite(kind, before, after) : null) ??
-      this.store.checkConstraints(after, before === null)
+      this.store.checkConstraints(after, before === null) ??
+      (kind.next ? checkConvertedSize(kind, after, bytesMax) : null)
     );
   }
 

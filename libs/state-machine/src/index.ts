@@ -76,6 +76,7 @@ export {
   findConstraintViolations,
   findOutdatedRecords,
   findRecordsLackingDefaults,
+  findUnconvertedRecords,
   managedFieldViolation,
   parentWithRemainders,
 } from './records/constraint-violations.js';

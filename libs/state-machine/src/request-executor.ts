@@ -154,7 +154,8 @@ export class RequestExecutor {
     const late = this.checkDeadline(request.deadline, execution);
     if (late !== null) return refused(late, null, execution);
     const expect = (request.expect as JsonRecordData | undefined) ?? null;
-    return this.commandRunner.run({ namespace, command, data: request.data, expect }, execution);
+    const { data, knownFields } = request;
+    return this.commandRunner.run({ namespace, command, data, expect, knownFields }, execution);
   }
 
   private runPart(payload: PrepareEntryPayload, execution: EntryExecution): CommandOutcome {

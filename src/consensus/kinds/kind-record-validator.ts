@@ -8,6 +8,7 @@ import {
   findConstraintViolations,
   findOutdatedRecords,
   findRecordsLackingDefaults,
+  findUnconvertedRecords,
   parentWithRemainders,
   partsDelayingKindCheck,
   TransactionDriver,
@@ -180,6 +181,7 @@ export class KindRecordValidator {
       yield this.storeDefaults(replica, kind);
     }
     const reason = `the kind ${kind.kind} was changed`;
+    yield this.rewrite(replica, kind, findUnconvertedRecords(records, kind), reason);
     for (const one of [kind, parentWithRemainders(kinds.registry, kind)]) {
       if (one !== null) yield this.rewrite(replica, one, findOutdatedRecords(records, one), reason);
     }

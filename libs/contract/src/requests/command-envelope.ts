@@ -24,6 +24,13 @@ const claimedActor = plainText(256).refine(
   RESERVED_IDENTITY_PREFIX_MESSAGE,
 );
 
+export const knownFieldsSchema = z
+  .array(z.string().max(64))
+  .max(256)
+  .describe(
+    'Only for a put: the top-level fields that the writer knows. The others keep their values.',
+  );
+
 /**
  * Schema of the request fields that all commands have. The contents of `data` and `expect` are
  * validated later, against the record kind that the command targets.
@@ -37,6 +44,7 @@ export const commandEnvelopeSchema = z.strictObject({
       'Precondition: {version}, {absent}, {exists}, or field values that the record must have.',
     )
     .optional(),
+  knownFields: knownFieldsSchema.optional(),
   deadline: z.iso.datetime({ offset: true }).optional(),
   meta: z
     .strictObject({
@@ -67,7 +75,9 @@ export const lockWaitSchema = z
 const claimEnvelopeSchema = commandEnvelopeSchema.extend({ wait: lockWaitSchema.optional() });
 
 const stepsEnvelopeSchema = claimEnvelopeSchema.extend({
-  data: z.object({ commands: z.array(commandEnvelopeSchema.pick({ expect: true })) }),
+  data: z.object({
+    commands: z.array(commandEnvelopeSchema.pick({ expect: true, knownFields: true })),
+  }),
 });
 
 /** Removes the zero values from the envelope of a command, and from those of its steps. */
@@ -90,21 +100,23 @@ export function omitCommandZeroValues(
  * record. The request has the fields that all commands share. Instead of one record, `data` may have
  * `commands`, the `SetRecord` steps of a transaction.
  */
-export const setRecordSchema = commandEnvelopeSchema.omit({ command: true, brief: true }).extend({
-  namespace: z
-    .string()
-    .regex(NAME_PATTERN, INVALID_NAME_MESSAGE)
-    .refine(
-      (name) => name !== ALL_NAMESPACES,
-      `must be the record's own namespace, not ${ALL_NAMESPACES}`,
-    ),
-  data: z
-    .looseObject({ kind: z.string().optional() })
-    .refine((data) => 'kind' in data || 'commands' in data, {
-      path: ['kind'],
-      message: 'is required',
-    }),
-}) as unknown as z.ZodType<SetRecordRequest>;
+export const setRecordSchema = commandEnvelopeSchema
+  .omit({ command: true, brief: true, knownFields: true })
+  .extend({
+    namespace: z
+      .string()
+      .regex(NAME_PATTERN, INVALID_NAME_MESSAGE)
+      .refine(
+        (name) => name !== ALL_NAMESPACES,
+        `must be the record's own namespace, not ${ALL_NAMESPACES}`,
+      ),
+    data: z
+      .looseObject({ kind: z.string().optional() })
+      .refine((data) => 'kind' in data || 'commands' in data, {
+        path: ['kind'],
+        message: 'is required',
+      }),
+  }) as unknown as z.ZodType<SetRecordRequest>;
 
 export interface SetRecordRequest extends CommandRequest {
   readonly namespace: string;

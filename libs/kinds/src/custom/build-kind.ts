@@ -1,4 +1,4 @@
-import { LEVEL_OF, invalidArgumentError, MetadError } from '@metad/contract';
+import { LEVEL_OF, invalidArgumentError, invalidFieldError, MetadError } from '@metad/contract';
 import {
   reject,
   rejection,
@@ -29,6 +29,7 @@ import {
   withDefaults,
   type Fields,
 } from '../rules/field-values.js';
+import { declarationLevel } from '../rules/dynamic/declaration-level.js';
 import { withRecordValidation } from '../rules/dynamic/record-validation.js';
 import { issuePath } from '../rules/field-rules.js';
 import { isTraversedField } from '../rules/value-validator.js';
@@ -56,6 +57,13 @@ export function buildCustomKind(
   onFailure: CommandLogicErrorHandler = () => undefined,
 ): KindDefinition {
   const declared = parseNewKindDeclaration(written, others);
+  const { level, path } = declarationLevel(written);
+  // The options from this level on describe changes, and only the log can say when those took place.
+  if (level >= LEVEL_OF.computedFields)
+    throw invalidFieldError(
+      path,
+      'is possible only in a kind that is applied with metactl kind apply',
+    );
   const plain = buildKindDefinition(declared);
   if (rules === undefined) return withMergeValidation(plain);
   const { commands = {}, events = [] } = rules;

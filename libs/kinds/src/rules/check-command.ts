@@ -22,6 +22,7 @@ import { SET_RECORD_COMMAND_NAME } from './declared/set-record.js';
 import type { PartitionRouting } from './kind.js';
 import type { KindRegistry, RegisteredCommand } from './kind-registry.js';
 import type { Fields } from './field-values.js';
+import { knownFieldsErrors } from './known-fields.js';
 import { checkBatchPatternWork, patternWork } from './patterns.js';
 
 /**
@@ -46,6 +47,7 @@ export interface RequestStep {
   readonly command: string;
   readonly data: Data;
   readonly expect?: Data;
+  readonly knownFields?: readonly string[];
 }
 
 /** The steps of a transaction that belong to one partition. */
@@ -83,6 +85,11 @@ export interface ValidatedCommandStep {
 }
 
 type Data = Readonly<Record<string, unknown>>;
+interface UncheckedRequest {
+  readonly data: Data;
+  readonly expect?: unknown;
+  readonly knownFields?: unknown;
+}
 type PartitionOf = (routing: PartitionRouting) => number;
 
 /**
@@ -95,7 +102,7 @@ export function validateCommand(
   registry: KindRegistry,
   namespace: string,
   command: string,
-  request: { readonly data: Data; readonly expect?: unknown },
+  request: UncheckedRequest,
   partitionOf: PartitionOf,
 ): ValidatedCommand {
   if (command === BATCH_COMMAND_NAME) return checkBatch(registry, namespace, request, partitionOf);
@@ -113,7 +120,7 @@ export function validateCommand(
 export function validateSetRecordCommand(
   registry: KindRegistry,
   namespace: string,
-  request: { readonly data: Data; readonly expect?: unknown },
+  request: UncheckedRequest,
   partitionOf: PartitionOf,
 ): ValidatedCommand {
   return checkOne(resolveSetRecord(registry, request.data), namespace, request, partitionOf);
@@ -123,7 +130,7 @@ export function validateSetRecordCommand(
 export function validateSetRecordSteps(
   registry: KindRegistry,
   namespace: string,
-  request: { readonly data: Data; readonly expect?: unknown },
+  request: UncheckedRequest,
   partitionOf: PartitionOf,
 ): ValidatedCommand {
   if (!isTransaction(registry, TRANSACTION_COMMAND_NAME)) {
@@ -145,8 +152,8 @@ export function validateSetRecordSteps(
     ),
   );
   const all = { commands: commands as RequestStep[], steps };
-  for (const [at, { registered, data }] of steps.entries()) {
-    refuseIf(dataFaults(registered, data, `data.commands.${at}.data`));
+  for (const [at, { registered }] of steps.entries()) {
+    refuseIf(dataFaults(registered, all.commands[at] ?? {}, `data.commands.${at}.`));
     refuseIf(expectationFaults(registered, all.commands[at]?.expect, `data.commands.${at}.expect`));
   }
   return splitIntoParts(namespace, all, partitionOf);
@@ -166,11 +173,12 @@ function resolveSetRecord(registry: KindRegistry, data: Data): RegisteredCommand
 function checkOne(
   registered: RegisteredCommand,
   namespace: string,
-  { data, expect }: { readonly data: Data; readonly expect?: unknown },
+  request: UncheckedRequest,
   partitionOf: PartitionOf,
 ): ValidatedCommand {
   const { definition } = registered;
-  const faults = dataFaults(registered, data, 'data');
+  const { data, expect } = request;
+  const faults = dataFaults(registered, request, '');
   if (definition.report === undefined) {
     faults.push(...expectationFaults(registered, expect, 'expect'));
   } else if (expect !== undefined) {
@@ -184,7 +192,7 @@ function checkOne(
 function checkBatch(
   registry: KindRegistry,
   namespace: string,
-  request: { readonly data: Data; readonly expect?: unknown },
+  request: UncheckedRequest,
   partitionOf: PartitionOf,
 ): ValidatedCommand {
   const { commands, steps: checked } = validateSteps(registry, request, 'batch');
@@ -233,7 +241,7 @@ type RequestType = 'batch' | 'transaction';
 
 function validateSteps(
   registry: KindRegistry,
-  request: { readonly data: Data; readonly expect?: unknown },
+  request: UncheckedRequest,
   type: RequestType,
 ): Pick<ValidatedPart, 'commands' | 'steps'> {
   const commands = stepsOf(request, type);
@@ -258,15 +266,13 @@ const partitionKeysWarning = (one: string, other: string): CommandWarning => ({
     'fails with CROSS_PARTITION; send a Transaction instead, which needs feature level 4',
 });
 
-function stepsOf(
-  request: { readonly data: Data; readonly expect?: unknown },
-  type: RequestType,
-): unknown[] {
+function stepsOf(request: UncheckedRequest, type: RequestType): unknown[] {
   const { commands } = request.data;
   const faults = unknownFieldErrors(request.data, 'data', ['commands']);
-  if (request.expect !== undefined) {
+  for (const field of ['expect', 'knownFields'] as const) {
+    if (request[field] === undefined) continue;
     faults.push({
-      field: 'expect',
+      field,
       reason: `must be set on the individual commands, not on the ${type}`,
     });
   }
@@ -328,7 +334,7 @@ function validateStep(
     faults.push({ field: `${path}.expect`, reason: 'is required in a check step' });
   }
   faults.push(...expectationFaults(registered, expect, `${path}.expect`));
-  faults.push(...dataFaults(registered, data, `${path}.data`));
+  faults.push(...dataFaults(registered, one, `${path}.`));
   return { registered, data: data as Data };
 }
 
@@ -356,8 +362,20 @@ const unknownFieldErrors = (given: Data, path: string, known: readonly string[])
     .map((name) => unknownFieldError(`${path}.${name}`, known));
 
 /** Returns the first validation errors in a command's data, with paths from the request's root. */
-function dataFaults({ definition }: RegisteredCommand, data: unknown, path: string): FieldError[] {
-  return definition.plain?.(data) === true ? [] : collectFieldErrors(definition.schema, data, path);
+function dataFaults(
+  registered: RegisteredCommand,
+  request: { readonly data?: unknown; readonly knownFields?: unknown },
+  prefix: string,
+): FieldError[] {
+  const { definition } = registered;
+  const { data, knownFields } = request;
+  const faults =
+    definition.plain?.(data) === true
+      ? []
+      : collectFieldErrors(definition.schema, data, `${prefix}data`);
+  return knownFields === undefined
+    ? faults
+    : knownFieldsErrors(registered, request, faults, prefix);
 }
 
 function expectationFaults({ kind }: RegisteredCommand, expect: unknown, path: string) {
@@ -368,7 +386,7 @@ function refuseIf(faults: readonly FieldError[]): void {
   if (faults.length > 0) throw invalidArgumentError(faults);
 }
 
-const STEP_FIELDS = ['command', 'data', 'expect'];
+const STEP_FIELDS = ['command', 'data', 'expect', 'knownFields'];
 
 const namesIn = (registry: KindRegistry): string[] => [
   ...new Set([...registry.commandNames(), BATCH_COMMAND_NAME, TRANSACTION_COMMAND_NAME]),

@@ -48,6 +48,14 @@ const notPatchable: FieldValidator = {
   isOptional: true,
 };
 
+/** Only the decider can tell whether a write merely carries the stored value of a dropped field. */
+const droppedField: FieldValidator = {
+  schema: () =>
+    fieldSchema({ type: 'json' }, 'schema').nullable().describe('This field has been dropped.'),
+  plain: () => false,
+  isOptional: true,
+};
+
 const isObservedGeneration = ({ reconciled }: KindDeclaration, field: string): boolean =>
   reconciled === true && field === 'observedGeneration';
 
@@ -79,7 +87,8 @@ function takenBy(
           return [field, notPatchable] as const;
         }
         const { plain } = validationRulesForField(declared);
-        const may = isManaged || isOptionalField(declared);
+        const isComputed = declared.from !== undefined && whole === 'schema';
+        const may = isManaged || isComputed || isOptionalField(declared);
         const schema = (): z.ZodType => {
           if (verb === 'put') return fieldSchema(declared, whole);
           const patch = fieldSchema(declared, 'patch');
@@ -89,7 +98,12 @@ function takenBy(
         const isKept = kind.reconciled === true && field === 'status' && whole === 'schema';
         return [field, { schema, plain, isOptional: may || isKept || verb === 'patch' }] as const;
       });
-      return { ...Object.fromEntries(fields), ...ttlTaken(kind, verb) };
+      const dropped = whole === 'schema' ? (kind.dropped ?? []) : [];
+      return {
+        ...Object.fromEntries(fields),
+        ...Object.fromEntries(dropped.map((field) => [field, droppedField])),
+        ...ttlTaken(kind, verb),
+      };
     }
     case 'delete':
       return {};

@@ -96,3 +96,6 @@ export type { ManagedRecordState } from './declared/managed-values.js';
 export { changesUniqueInNamespace, CLAIM_KIND } from './unique-in-namespace.js';
 export { keyPath } from './value-validator.js';
 export { fieldSchema } from './field-rules.js';
+export { ComputationRejected, computedFieldsOf } from './computed/computed-field.js';
+export { convertRecord, convertsRecords } from './computed/convert-record.js';
+export { withUnknownFieldsKept } from './known-fields.js';

@@ -3,6 +3,8 @@ import { isBeingDeleted, type KindDeclaration } from '@metad/kinds';
 import {
   changesCapacity,
   changesUniqueInNamespace,
+  convertRecord,
+  convertsRecords,
   createFieldDefaultsApplier,
   hasManagedFields,
   needsFinalRewrite,
@@ -16,6 +18,7 @@ import {
 import { findNegativeRemainder } from '../managed/capacity.js';
 import { hasOutdatedManagedFields, unmanagedBytesOf } from '../managed/managed-field-rules.js';
 import type { PartitionStateMachine } from '../partition-state-machine.js';
+import { checkConvertedSize } from './converted-size.js';
 import type { RecordStore } from './record-store.js';
 
 /** Yields an entry for each record that it finds, and null for every other record that it reads. */
@@ -86,6 +89,14 @@ export function findRecordsLackingDefaults(store: RecordStore, kind: KindDefinit
   return scan(store, kind, ({ value }) => (withDefaults(value) === value ? null : reason));
 }
 
+/** Finds the records that lack a computed field or have a dropped one. No write produces such a record. */
+export function* findUnconvertedRecords(store: RecordStore, kind: KindDefinition): Scan {
+  if (!convertsRecords(kind.declaration)) return;
+  yield* scan(store, kind, ({ value }) =>
+    convertRecord(kind.declaration, value) === value ? null : 'is not converted',
+  );
+}
+
 /**
  * Finds the records that lack a managed field or have an outdated remainder. The caller may pause the
  * scan safely, because every write of a record's data computes all managed fields.
@@ -130,6 +141,8 @@ function sizeViolation(
   record: StoredRecord,
   bytesMax: number,
 ): string | null {
+  const tooLarge = checkConvertedSize(kind, record, bytesMax);
+  if (tooLarge !== null) return tooLarge.message;
   const after = (kind.next ?? kind).declaration;
   const kept = withoutRemovedDefaults(record.value, kind.declaration, after);
   const value = createFieldDefaultsApplier(after)(kept);

@@ -18,6 +18,14 @@ import {
   type KindDeclaration,
 } from '../../index.js';
 import { hasDeclaredDefaults, normalizeFieldValues, withDefaults } from '../field-values.js';
+import { ComputationRejected } from '../computed/computed-field.js';
+import { resolveComputedWrite } from '../computed/computed-write.js';
+import {
+  convertForeignRecord,
+  convertRecord,
+  convertsRecords,
+} from '../computed/convert-record.js';
+import { WorkBudget } from '../expressions/work-budget.js';
 import {
   checkFinalizer,
   owedFinalizers,
@@ -31,7 +39,7 @@ import { countLabels, applyMergePatch } from './merge.js';
 import { withoutUndeclaredNestedFields } from '../removed-fields.js';
 import type { SetRecordHandler } from '../kind.js';
 import type { SetRecordCommandData } from './set-record.js';
-import { checkWrite } from './write-checks.js';
+import { checkWrite, type Writer } from './write-checks.js';
 
 type Command = RecordCommand<string, JsonRecordData>;
 
@@ -45,6 +53,7 @@ export class StandardCommandDecider {
   private readonly labels: readonly string[];
   private readonly names: ReadonlySet<string>;
   private readonly hasManagedFields: boolean;
+  private readonly convertsRecords: boolean;
 
   constructor(private readonly kind: KindDeclaration) {
     const fields = Object.entries(kind.fields);
@@ -54,10 +63,10 @@ export class StandardCommandDecider {
     );
     this.labels = fields.flatMap(([name, { type }]) => (type === 'labels' ? [name] : []));
     this.hasManagedFields = hasManagedFields(kind);
+    this.convertsRecords = convertsRecords(kind);
   }
 
   decide(state: ManagedRecordState, command: Command, context: DecideContext): Decision {
-    const { level } = context;
     const { data } = command;
     const verb = this.kind.commands[command.name];
     if (state.value === null && verb !== 'merge' && verb !== 'put') {
@@ -65,16 +74,9 @@ export class StandardCommandDecider {
     }
     switch (verb) {
       case 'put':
-        return this.write(state, withOmittedStatus(this.kind, state.value, data), level);
       case 'merge':
-      case 'patch': {
-        // A patch applies to the record as clients see it, so that it merges into default objects.
-        const stored = withoutUndeclaredNestedFields(this.declared(state.value ?? {}), this.kind);
-        const shown = hasDeclaredDefaults(this.kind.fields)
-          ? withDefaults(this.kind.fields, stored)
-          : stored;
-        return this.write(state, applyMergePatch(shown, data), level, data);
-      }
+      case 'patch':
+        return this.write(state, command, context);
       case 'delete':
         return this.remove(state, command, context);
       case 'finalize':
@@ -109,11 +111,7 @@ export class StandardCommandDecider {
     const decision =
       record === null
         ? this.remove(state, { name, data: key, expect }, context)
-        : (checkWrite('setRecord', this.kind, state, record) ??
-          this.put(
-            state,
-            withDefaults(this.kind.fields, withStoredStatus(this.kind, value, record)),
-          ));
+        : this.overwrite(state, record, context);
     return restate !== undefined && decision.accepted ? restate(value, record) : decision;
   }
 
@@ -146,23 +144,86 @@ export class StandardCommandDecider {
   }
 
   /** Replaces a record's data, unless the declaration forbids the change. */
-  private write(
-    state: ManagedRecordState,
-    data: JsonRecordData,
-    level: number,
-    patch?: JsonRecordData,
-  ): Decision {
+  private write(state: ManagedRecordState, command: Command, context: DecideContext): Decision {
     const { kind } = this;
-    const record =
+    const { level } = context;
+    const current = this.convert(state, context);
+    if (current instanceof ComputationRejected) return rejectWith(current);
+    const patch = kind.commands[command.name] === 'put' ? undefined : command.data;
+    const data = patch
+      ? applyMergePatch(this.patchBaseOf(current.value), patch)
+      : withOmittedStatus(kind, current.value, command.data);
+    const given =
       level >= LEVEL_OF.richValues
         ? normalizeFieldValues(kind.fields, data)
         : withDefaults(kind.fields, data);
-    return checkWrite('standard', kind, state, record) ?? this.put(state, record, patch);
+    const record = this.convertsRecords
+      ? resolveComputedWrite(kind, {
+          stored: state.value ?? {},
+          before:
+            current.value === null
+              ? {}
+              : withDefaults(kind.fields, this.patchBaseOf(current.value)),
+          given,
+          isPatch: patch !== undefined,
+          knownFields: command.knownFields,
+          isCurrent: expectsCurrentValues(kind, command),
+          budget: WorkBudget.within(context),
+        })
+      : given;
+    if (record instanceof ComputationRejected) return rejectWith(record);
+    return (
+      checkWrite(writerOf(command, level), kind, current, record) ??
+      this.put(state, current, record, patch)
+    );
   }
 
-  private put(state: ManagedRecordState, data: JsonRecordData, patch?: JsonRecordData): Decision {
-    const { value } = state;
-    const record = this.hasManagedFields ? withManagedValues(this.kind, state, data, patch) : data;
+  private overwrite(
+    state: ManagedRecordState,
+    data: JsonRecordData,
+    context: DecideContext,
+  ): Decision {
+    const { kind } = this;
+    const current = this.convert(state, context);
+    const record = convertForeignRecord(
+      kind,
+      withDefaults(kind.fields, withStoredStatus(kind, state.value, data)),
+    );
+    if (record instanceof ComputationRejected) return rejectWith(record);
+    // `SetRecord` can also replace a record that cannot be converted.
+    const before = current instanceof ComputationRejected ? state : current;
+    return checkWrite('setRecord', kind, before, record) ?? this.put(state, before, record);
+  }
+
+  /**
+   * Returns the state with its record converted. Writes are compared with that record, so that the
+   * conversion itself keeps the generation and passes `immutable`.
+   */
+  private convert(
+    state: ManagedRecordState,
+    context: DecideContext,
+  ): ManagedRecordState | ComputationRejected {
+    if (!this.convertsRecords || state.value === null) return state;
+    const value = convertRecord(this.kind, state.value, WorkBudget.within(context));
+    return value instanceof ComputationRejected ? value : { ...state, value };
+  }
+
+  /** A patch applies to the record as clients see it, so that it merges into default objects. */
+  private patchBaseOf(value: JsonRecordData | null): JsonRecordData {
+    const { kind } = this;
+    const stored = withoutUndeclaredNestedFields(this.declared(value ?? {}), kind);
+    return hasDeclaredDefaults(kind.fields) ? withDefaults(kind.fields, stored) : stored;
+  }
+
+  private put(
+    { value }: RecordState,
+    converted: ManagedRecordState,
+    data: JsonRecordData,
+    patch?: JsonRecordData,
+  ): Decision {
+    const record = this.hasManagedFields
+      ? withManagedValues(this.kind, converted, data, patch)
+      : data;
     for (const name of this.labels) {
       const count = countLabels(record[name] ?? {});
       if (count > DEFAULT_API_LIMITS.labelsMax) return tooManyLabels(name, count);
@@ -258,6 +319,21 @@ export class StandardCommandDecider {
     return `${this.kind.kind} ${recordKeyOf(this.kind, data)}`;
   }
 }
+
+const rejectWith = ({ rejection }: ComputationRejected): Decision => ({
+  accepted: false,
+  rejection,
+});
+
+/** A writer that expects `deletingAt` knows of the deletion, so it does not undo it by mistake. */
+const writerOf = ({ expect }: Command, level: number): Writer =>
+  typeof expect?.['deletingAt'] === 'string' && level >= LEVEL_OF.correctionsDuringDeletion
+    ? 'correction'
+    : 'standard';
+
+const expectsCurrentValues = ({ reconciled }: KindDeclaration, { expect }: Command): boolean =>
+  expect?.['version'] !== undefined ||
+  (reconciled === true && typeof expect?.['generation'] === 'number');
 
 /** Resolves `ttlMs` in an ownership command: if omitted, the old TTL is kept; null removes it. */
 function withResolvedTtl(data: JsonRecordData, before: number | null): JsonRecordData {

@@ -4,10 +4,10 @@ import { checkEnumTransitions, checkImmutableFields } from './field-changes.js';
 import { checkChangeDuringDeletion } from './lifecycle.js';
 
 /**
- * What produces a record's new data: a put, merge or patch; the administrative `SetRecord`; or the
- * rules of a TypeScript kind, with or without `enforceMoves`.
+ * What produces a record's new data: a put, merge or patch; one of those that expects the record's
+ * `deletingAt`; the administrative `SetRecord`; or the rules of a TypeScript kind, with or without `enforceMoves`.
  */
-export type Writer = 'standard' | 'setRecord' | 'rules' | 'rulesWithMoves';
+export type Writer = 'standard' | 'correction' | 'setRecord' | 'rules' | 'rulesWithMoves';
 
 interface WriteCheck {
   readonly check: (
@@ -35,20 +35,44 @@ const checkParentExists: WriteCheck['check'] = ({ parent }, before, after, hasPa
 const WRITE_CHECKS: readonly WriteCheck[] = [
   {
     check: checkParentExists,
-    binds: { standard: true, setRecord: true, rules: false, rulesWithMoves: false },
+    binds: {
+      standard: true,
+      correction: true,
+      setRecord: true,
+      rules: false,
+      rulesWithMoves: false,
+    },
   },
   // `SetRecord` is rejected during a deletion in any case, and `withManagedEvents` checks the rules.
   {
     check: checkChangeDuringDeletion,
-    binds: { standard: true, setRecord: false, rules: false, rulesWithMoves: false },
+    binds: {
+      standard: true,
+      correction: false,
+      setRecord: false,
+      rules: false,
+      rulesWithMoves: false,
+    },
   },
   {
     check: checkImmutableFields,
-    binds: { standard: true, setRecord: false, rules: true, rulesWithMoves: true },
+    binds: {
+      standard: true,
+      correction: true,
+      setRecord: false,
+      rules: true,
+      rulesWithMoves: true,
+    },
   },
   {
     check: checkEnumTransitions,
-    binds: { standard: true, setRecord: false, rules: false, rulesWithMoves: true },
+    binds: {
+      standard: true,
+      correction: true,
+      setRecord: false,
+      rules: false,
+      rulesWithMoves: true,
+    },
   },
 ];
 

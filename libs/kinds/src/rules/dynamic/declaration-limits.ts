@@ -1,5 +1,6 @@
 /** The limits on a kind declaration. A declaration that exceeds one is rejected. */
 export const DECLARATION_LIMITS = {
+  expressionCharsMax: 4_096,
   /** Top-level fields of a kind. */
   fieldsMax: 64,
   /** Constraints in `uniqueInNamespace`. */

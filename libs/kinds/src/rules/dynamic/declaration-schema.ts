@@ -8,7 +8,7 @@ import { DECLARATION_LIMITS } from './declaration-limits.js';
 const { fieldsMax, objectFieldsMax, indexesMax, valuesMax } = DECLARATION_LIMITS;
 const { aboutCharsMax, listMax, textLengthMax, patternCharsMax } = DECLARATION_LIMITS;
 const defaultListMax = 64;
-const { namespaceConstraintsMax } = DECLARATION_LIMITS;
+const { namespaceConstraintsMax, expressionCharsMax } = DECLARATION_LIMITS;
 const finalizersMax = DELETION_FIELDS.finalizers.max;
 
 const NAME = '[a-z][a-zA-Z0-9_]{0,29}';
@@ -42,6 +42,10 @@ const options = {
   optional: z.boolean().optional(),
   default: z.unknown().optional(),
   immutable: z.boolean().optional(),
+  from: z
+    .string()
+    .max(expressionCharsMax, `must not exceed ${expressionCharsMax} characters`)
+    .optional(),
 };
 const number = z.number().optional();
 const whole = z.int('must be a whole number').optional();
@@ -199,6 +203,10 @@ export const kindDeclarationSchema = z.strictObject({
     .array(kindName)
     .min(1, 'must name a finalizer')
     .max(finalizersMax, `must have at most ${finalizersMax} entries`)
+    .optional(),
+  dropped: z
+    .array(fieldNameSchema)
+    .max(fieldsMax, `must have at most ${fieldsMax} entries`)
     .optional(),
   history: z.boolean().optional(),
   parent: z

@@ -133,6 +133,9 @@ function* optionErrors(
   if (field.type === 'id' && field.pattern !== undefined && role !== 'key') {
     yield ['pattern', 'is allowed for an id only in the key of a kind; use the type text'];
   }
+  if (field.from !== undefined && role !== 'data') {
+    yield ['from', 'is allowed only for a top-level field of a kind that is not in the key'];
+  }
   if (field.type === 'integer') yield* capacityOptionErrors(field, role);
   if (field.type !== 'enum') return;
   if (isRepeated && field.initial) yield ['initial', repeated];
@@ -157,7 +160,15 @@ function* capacityOptionErrors(
       yield [option, 'is allowed only for a top-level field of a kind that is not in the key'];
     }
   } else if (field.remainderOf !== undefined) {
-    for (const option of given('min', 'max', 'default', 'immutable', 'optional', 'consumes')) {
+    for (const option of given(
+      'min',
+      'max',
+      'default',
+      'immutable',
+      'optional',
+      'consumes',
+      'from',
+    )) {
       yield [option, 'is not allowed with remainderOf, because metad computes the field'];
     }
   } else if (field.consumes !== undefined) {

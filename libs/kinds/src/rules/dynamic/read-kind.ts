@@ -12,6 +12,7 @@ import {
 import { fieldAtPath } from '../../field-paths.js';
 import { DELETION_FIELDS, GENERATION_FIELDS } from '../../managed-fields.js';
 import { filterNameOf, toPascalCase, queryNames } from '../../names.js';
+import { computedFieldErrors } from '../computed/declaration-errors.js';
 import { fieldsWithKeyPatterns } from '../patterns.js';
 import { columnNameErrors } from './column-names.js';
 import { kindDeclarationSchema, type ValidatedKindProperties } from './declaration-schema.js';
@@ -127,6 +128,7 @@ export function parseNewKindDeclaration(
   const faults = [
     ...patternAndDefaultErrors(fieldsWithKeyPatterns(kind), 'fields'),
     ...columnNameErrors(kind),
+    ...computedFieldErrors(kind),
   ];
   if (hasReservedPgPrefix(kind.kind)) {
     faults.push({
@@ -206,7 +208,7 @@ function completed(
   form: ParsedKindDeclaration,
   parent: KindDeclaration | undefined,
 ): KindDeclaration {
-  const { kind, about, key, unique, uniqueInNamespace, owner, ttl, indexes } = form;
+  const { kind, about, key, unique, uniqueInNamespace, owner, ttl, indexes, dropped = [] } = form;
   const alone = new Set(indexes.filter((index) => typeof index === 'string'));
   const together = indexes.filter((index) => typeof index !== 'string');
   return {
@@ -227,6 +229,7 @@ function completed(
     ...(form.history === false && { history: false }),
     ...(form.reconciled && { reconciled: true }),
     ...(form.finalizers && { finalizers: form.finalizers }),
+    ...(dropped.length > 0 && { dropped }),
   };
 }
 
@@ -318,13 +321,18 @@ function nameErrors(form: ParsedKindDeclaration, others: readonly KindDeclaratio
   });
 }
 
-function fieldErrors({ key, fields }: ParsedKindDeclaration): FieldError[] {
+function fieldErrors({ key, fields, dropped = [] }: ParsedKindDeclaration): FieldError[] {
   const faults: FieldError[] = [];
   const add = (field: string, reason: string): void => void faults.push({ field, reason });
   const filters = new Map(key.map((name) => [name, name]));
   key.forEach((name, at) => {
     if (isReserved(name)) add(`key.${at}`, `${name} is a reserved field name`);
     if (key.indexOf(name) !== at) add(`key.${at}`, `names ${name} twice`);
+  });
+  dropped.forEach((name, at) => {
+    if (isReserved(name)) add(`dropped.${at}`, `${name} is a reserved field name`);
+    else if (key.includes(name) || name in fields)
+      add(`dropped.${at}`, `${name} is still declared`);
   });
   for (const name of Object.keys(fields)) {
     const path = `fields.${name}`;

@@ -1,5 +1,12 @@
 import { rejection, type Rejection, type StoredRecord } from '@metad/eventsourcing';
 import { withoutManagedFields } from '../../managed-fields.js';
+import { ComputationRejected } from '../computed/computed-field.js';
+import {
+  convertForeignRecord,
+  convertRecord,
+  convertsRecords,
+} from '../computed/convert-record.js';
+import { constrainedFieldNames } from '../computed/declaration-errors.js';
 import { issuePath } from '../field-rules.js';
 import type { KindDefinition } from '../kind.js';
 import { withoutRemovedDefaults } from '../removed-fields.js';
@@ -23,14 +30,14 @@ export function withRecordValidation(
   next?: KindDefinition | null,
   ignoresRemovedDefaults = false,
 ): KindDefinition {
-  const own = misfitOf(kind);
+  const own = afterConversion(kind, convertRecord);
   if (next === undefined) return Object.assign(kind, { misfitOf: own });
   const following =
     next === null
       ? refuseNew
       : changesUniqueInNamespace(kind.declaration, next.declaration)
         ? refuseUnclaimed
-        : misfitOf(next);
+        : afterConversion(next, convertForeignRecord);
   const asChanged = (record: StoredRecord): StoredRecord => {
     if (next === null) return record;
     // Managed fields never block a change, because its last step adds, drops or computes them.
@@ -46,6 +53,34 @@ export function withRecordValidation(
 }
 
 type RecordCheck = NonNullable<KindDefinition['misfitOf']>;
+
+/** Returns a function that checks a record as the last step of a change would rewrite it. */
+function afterConversion(
+  definition: KindDefinition,
+  convert: typeof convertForeignRecord,
+): RecordCheck {
+  const { declaration } = definition;
+  const check = misfitOf(definition);
+  if (!convertsRecords(declaration)) return check;
+  const constrained = constrainedFieldNames(declaration).filter(
+    (name) => declaration.fields[name]?.from !== undefined,
+  );
+  return (record, isNew) => {
+    const { kind, key } = record;
+    const value = convert(declaration, record.value);
+    if (value instanceof ComputationRejected) {
+      return { ...value.rejection, message: `${kind} ${key}: ${value.message}` };
+    }
+    // Nothing would check that such a value is free, and the last step must not be rejected.
+    const filled = constrained.find((name) => name in value && !(name in record.value));
+    if (filled === undefined) return check({ ...record, value }, isNew);
+    return misfit(
+      kind,
+      key,
+      `${filled} would be computed, although it is unique or counts for capacity`,
+    );
+  };
+}
 
 /**
  * Returns a function that checks a stored record against its kind's declaration, using the same

@@ -135,6 +135,12 @@ export const FIELD_OPTIONS: Readonly<Record<KeysOf<SubmittedField>, FieldOption>
     permanent: none,
   },
   immutable: { level: richDeclarations, ...CHANGES_FREELY },
+  from: {
+    level: LEVEL_OF.computedFields,
+    isStricter: (was, is) => was.from !== is.from,
+    rewrites: (was, is) => was.from !== is.from,
+    permanent: none,
+  },
   // Remainders depend on several fields, so the row `fields` of `KIND_OPTIONS` compares them.
   remainderOf: { level: managedFields, ...CHANGES_FREELY },
   consumes: { level: managedFields, ...CHANGES_FREELY },

@@ -3,6 +3,7 @@ import { LEVEL_OF, type FieldError } from '@metad/contract';
 import { isOptionalField, type KindDeclaration } from '../../declaration.js';
 import { GENERATION_FIELDS } from '../../managed-fields.js';
 import { changesCapacity } from '../capacity-fields.js';
+import { computedFieldChangeErrors } from '../computed/declaration-errors.js';
 import { DECLARATION_LIMITS } from '../dynamic/declaration-limits.js';
 import type { SubmittedField, ValidatedKindProperties } from '../dynamic/declaration-schema.js';
 import { walkFields, type DeclaredFields } from '../dynamic/read-fields.js';
@@ -31,14 +32,15 @@ export const hasStricterFields = (before: KindDeclaration, after: KindDeclaratio
   someFieldPair(before, after, ({ was, is, isRepeated }) => {
     if (is === undefined) return true;
     // A new default in every item of a list or a map can exceed the size limit on omitted defaults.
-    if (was === undefined) return !isOptionalField(is) || (isRepeated && hasDefault(is));
+    if (was === undefined)
+      return !isOptionalField(is) || is.from !== undefined || (isRepeated && hasDefault(is));
     return OPTIONS.some(([, { isStricter }]) => isStricter(was, is));
   });
 
 export const rewritesFields = (before: KindDeclaration, after: KindDeclaration): boolean =>
   changesCapacity(before, after) ||
   someFieldPair(before, after, ({ was, is }) => {
-    if (was === undefined) return false;
+    if (was === undefined) return is?.from !== undefined;
     // Records store the default of a removed field, which must be dropped.
     if (is === undefined) return hasDefault(was);
     return OPTIONS.some(([, { rewrites }]) => rewrites(was, is));
@@ -48,7 +50,7 @@ export function permanentFieldErrors(
   before: KindDeclaration,
   after: KindDeclaration,
 ): FieldError[] {
-  const errors = managedNameErrors(before, after);
+  const errors = [...managedNameErrors(before, after), ...computedFieldChangeErrors(before, after)];
   for (const { path, was, is } of pairFields(before.fields, after.fields)) {
     if (!was || !is || was.managed !== is.managed) continue;
     for (const { field, reason } of OPTIONS.flatMap(([, { permanent }]) => permanent(was, is))) {

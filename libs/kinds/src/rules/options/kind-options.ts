@@ -59,6 +59,9 @@ function togetherErrors(was: KindDeclaration, is: KindDeclaration): FieldError[]
 const changesReconciled = (was: KindDeclaration, is: KindDeclaration): boolean =>
   was.reconciled !== is.reconciled;
 
+const dropsField = (was: KindDeclaration, { dropped = [] }: KindDeclaration): boolean =>
+  dropped.some((name) => name in was.fields);
+
 /** Every top-level option of a declaration, in the order in which errors are reported. */
 export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOption>> = {
   kind: { level: 1, ...CHANGES_FREELY, permanentInTypeScript: none },
@@ -150,6 +153,13 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     permanent: none,
     permanentInTypeScript: ({ finalizers }) =>
       finalizers ? [`finalizers ${finalizers.join(' ')}`] : [],
+  },
+  dropped: {
+    level: LEVEL_OF.computedFields,
+    isStricter: dropsField,
+    rewrites: dropsField,
+    permanent: none,
+    permanentInTypeScript: none,
   },
   uniqueInNamespace: {
     level: LEVEL_OF.transactions,

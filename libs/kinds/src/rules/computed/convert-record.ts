@@ -1,0 +1,82 @@
+import type { JsonRecordData } from '@metad/eventsourcing';
+import { memoizeByObject } from '@metad/foundation';
+import type { KindDeclaration } from '../../declaration.js';
+import { WorkBudget } from '../expressions/work-budget.js';
+import { withDefaults } from '../field-values.js';
+import {
+  catchRejection,
+  ComputationRejected,
+  computedFieldsOf,
+  requireAgreement,
+  type ComputedPair,
+} from './computed-field.js';
+
+export type MutableData = Record<string, unknown>;
+
+const optionsOf = memoizeByObject(({ fields, dropped = [] }: KindDeclaration) => ({
+  computed: Object.keys(fields).filter((name) => fields[name]?.from !== undefined),
+  dropped,
+}));
+
+/** Returns true if a kind has computed or dropped fields. */
+export const convertsRecords = (kind: KindDeclaration): boolean =>
+  kind.dropped !== undefined || optionsOf(kind).computed.length > 0;
+
+/**
+ * Converts the data of a record that may predate its kind's declaration: computes the missing fields,
+ * and removes the dropped ones. Returns `data` itself if neither changes it.
+ */
+export function convertRecord(
+  kind: KindDeclaration,
+  data: JsonRecordData,
+  budget?: WorkBudget,
+): JsonRecordData | ComputationRejected {
+  const { computed, dropped } = optionsOf(kind);
+  const hasDropped = dropped.some((name) => name in data);
+  if (!hasDropped && computed.every((name) => name in data)) return data;
+  return catchRejection(() => {
+    const converted: MutableData = { ...withDefaults(kind.fields, data) };
+    for (const name of dropped) delete converted[name];
+    const { pairs, unpaired } = computedFieldsOf(kind);
+    const work = budget ?? new WorkBudget();
+    for (const pair of pairs) completePair(pair, converted, work);
+    for (const field of unpaired) {
+      if (!(field.name in converted))
+        setField(converted, field.name, field.compute(converted, work));
+    }
+    return hasDropped || computed.some((name) => converted[name] !== data[name]) ? converted : data;
+  });
+}
+
+/** Like `convertRecord`, for data that no write under this declaration produced: pairs must agree. */
+export function convertForeignRecord(
+  kind: KindDeclaration,
+  data: JsonRecordData,
+): JsonRecordData | ComputationRejected {
+  const converted = convertRecord(kind, data);
+  if (converted instanceof ComputationRejected) return converted;
+  return catchRejection(() => {
+    for (const pair of computedFieldsOf(kind).pairs) {
+      if (pair.older.name in data && pair.newer.name in data)
+        requireAgreement(pair, converted, new WorkBudget());
+    }
+    return converted;
+  });
+}
+
+/** Computes the missing fields of a pair. If both are missing, the older field's default leads. */
+export function completePair(
+  { older, newer }: ComputedPair,
+  data: MutableData,
+  budget: WorkBudget,
+): void {
+  if (!(older.name in data)) setField(data, older.name, older.compute(data, budget));
+  if (newer.name in data) return;
+  setField(data, newer.name, newer.compute(data, budget));
+  if (!(older.name in data)) setField(data, older.name, older.compute(data, budget));
+}
+
+export function setField(data: MutableData, name: string, value: unknown): void {
+  if (value === undefined) delete data[name];
+  else data[name] = value;
+}

@@ -1,0 +1,87 @@
+import type { FieldError } from '@metad/contract';
+import type { KindDeclaration } from '../../declaration.js';
+import { consumingFields, remainderFields } from '../capacity-fields.js';
+import { ExpressionError } from '../expressions/expression.js';
+import { ComputedField, computedFieldsOf } from './computed-field.js';
+
+const errorOf = (name: string, reason: string): FieldError => ({
+  field: `fields.${name}.from`,
+  reason,
+});
+
+/** Validates the expressions of a declaration, and the dependencies among its computed fields. */
+export function computedFieldErrors(kind: KindDeclaration): FieldError[] {
+  const invalid = Object.entries(kind.fields).flatMap(([name, field]) => {
+    try {
+      if (field.from !== undefined) new ComputedField(kind, name, field);
+      return [];
+    } catch (error) {
+      if (!(error instanceof ExpressionError)) throw error;
+      return [errorOf(name, error.message)];
+    }
+  });
+  if (invalid.length > 0) return invalid;
+  return computedFieldsOf(kind).all.flatMap((field) => {
+    const reason = dependencyError(kind, field);
+    return reason === null ? [] : [errorOf(field.name, reason)];
+  });
+}
+
+function dependencyError(
+  kind: KindDeclaration,
+  { name, inputs, partner }: ComputedField,
+): string | null {
+  if (kind.reconciled === true && [name, ...inputs].includes('status')) {
+    return 'must neither compute nor read the status of a reconciled kind';
+  }
+  for (const input of inputs) {
+    if (input === partner?.name || kind.key.includes(input)) continue;
+    if (input === name) return 'must not read the field itself';
+    if (partner !== null)
+      return `may read only the key and its partner ${partner.name}, not ${input}`;
+    if (kind.fields[input]?.from !== undefined) {
+      return `must not read the computed field ${input}, unless that field is computed from ${name}`;
+    }
+  }
+  return null;
+}
+
+/** Returns the top-level fields whose values take something that other records may hold. */
+export const constrainedFieldNames = (kind: KindDeclaration): string[] => [
+  ...[...(kind.unique ?? []), ...(kind.uniqueInNamespace ?? [])]
+    .flat()
+    .map((path) => path.replace(/\..*/, '')),
+  ...consumingFields(kind).map(({ name }) => name),
+  ...remainderFields(kind).map(({ capacity }) => capacity),
+];
+
+/** Returns an error for each computed field that `after` may not add to `before` in this way. */
+export function computedFieldChangeErrors(
+  before: KindDeclaration,
+  after: KindDeclaration,
+): FieldError[] {
+  const { all, pairs } = computedFieldsOf(after);
+  const constrained = constrainedFieldNames(after);
+  const wasNewer = (name: string, than: string): boolean =>
+    name in before.fields
+      ? computedFieldsOf(before).pairs.some(
+          ({ older, newer }) => newer.name === name && older.name === than,
+        )
+      : than in before.fields;
+  return [
+    ...all
+      .filter(({ name }) => !(name in before.fields) && constrained.includes(name))
+      .map(({ name }) =>
+        errorOf(
+          name,
+          'computes a new field, which can become unique or count for capacity only in a later change',
+        ),
+      ),
+    ...pairs
+      .filter(({ older, newer }) => wasNewer(older.name, newer.name))
+      .map(({ older, newer }) => ({
+        field: `fields.${older.name}`,
+        reason: `must be declared after ${newer.name}, because the first field of a pair is the one that older applications write`,
+      })),
+  ];
+}

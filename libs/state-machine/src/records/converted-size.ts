@@ -1,0 +1,16 @@
+import { rejection, type Rejection, type StoredRecord } from '@metad/eventsourcing';
+import { ComputationRejected, convertRecord, type KindDefinition } from '@metad/kinds/rules';
+import { unmanagedBytesOf } from '../managed/managed-field-rules.js';
+
+/** Rejects a record that has no room for the fields that its kind's pending change computes. */
+export function checkConvertedSize(
+  kind: KindDefinition,
+  record: StoredRecord,
+  max: number,
+): Rejection | null {
+  const value = convertRecord((kind.next ?? kind).declaration, record.value);
+  if (value instanceof ComputationRejected) return value.rejection;
+  if (value === record.value || unmanagedBytesOf(kind, { ...record, value }) <= max) return null;
+  const message = `${record.kind} ${record.key} would exceed ${max} bytes with its computed fields (recordBytesMax)`;
+  return rejection('TOO_LARGE', 'record-bytes', message, { limit: 'recordBytesMax', max });
+}
