@@ -52,6 +52,13 @@ describe('a forwarded command', () => {
     expect(await told('command', GONE, refused('VERSION_CONFLICT'))).toBe('VERSION_CONFLICT');
   });
 
+  it('is marked as resent only if it is a duplicate that this node may have caused', async () => {
+    const [duplicate, applied] = ['duplicate', 'applied'].map((outcome) => answered({ outcome }));
+    expect(await told('command', GONE, duplicate)).toBe('{"outcome":"duplicate","resent":true}');
+    expect(await told('command', duplicate)).toBe('{"outcome":"duplicate"}');
+    expect(await told('command', GONE, applied)).toBe('{"outcome":"applied"}');
+  });
+
   it.each(['NOT_LEADER', 'QUOTA_EXCEEDED', 'TOO_LARGE', 'STORAGE_FULL', 'RATE_LIMITED'] as const)(
     'has an unknown outcome even if the next leader replies %s',
     async (code) => {

@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { isDefiniteRejection, readReply, NatsRequester, type RequestOutcome } from '@metad/client';
 import { LEVEL_OF, MetadError, type NatsSubjectBuilders } from '@metad/contract';
-import type { Clock, PartitionId } from '@metad/foundation';
+import { isObject, type Clock, type PartitionId } from '@metad/foundation';
 import { CLOCK, NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { proposalDroppedError, outcomeUnknownError } from '../consensus/proposal-outcome.js';
@@ -84,7 +84,7 @@ export class CommandForwarder {
       const answer = readAnswer(outcome, partition);
       if (answer !== null && (!isInDoubt || isFinalReply(answer, isCommand))) {
         if (isNoLeaderError(answer)) throw answer;
-        return answer;
+        return isInDoubt && isCommand ? markResentDuplicate(answer) : answer;
       }
       if (outcome.kind === 'noResponders' && outcome.reason === 'closed') throw unknown();
       await new Promise<void>((resolve) => void clock.after(retryAfterMs, resolve));
@@ -99,6 +99,17 @@ export class CommandForwarder {
 function isFinalReply(answer: Uint8Array | MetadError, isCommand: boolean): boolean {
   if (!(answer instanceof MetadError)) return true;
   return isCommand ? isDefiniteRejection(answer) : !isNoLeaderError(answer);
+}
+
+/**
+ * Adds `resent` to a duplicate, which may be the reply to the client's first attempt. The outcome
+ * must stay `duplicate`, because this node cannot know whether the client has sent the command before.
+ */
+function markResentDuplicate(answer: Uint8Array | MetadError): Uint8Array | MetadError {
+  if (answer instanceof MetadError) return answer;
+  const reply = readReply(answer);
+  if (!isObject(reply) || reply['outcome'] !== 'duplicate') return answer;
+  return Buffer.from(JSON.stringify({ ...reply, resent: true }));
 }
 
 /** Returns the reply or error of a forwarded request, or null if the request timed out. */

@@ -55,7 +55,7 @@ describe.each(['nested', 'flat'])('the protocol of release 0.1 in the %s form', 
     for (const node of cluster.nodes) {
       for (const body of [old, current]) {
         const again = await post(node, 'commands/retry/AssignResource', body);
-        expect(again).toEqual({ ...first, outcome: 'duplicate' });
+        expect(again).toEqual({ ...first, outcome: 'duplicate', resent: again.resent });
       }
     }
   });

@@ -74,6 +74,8 @@ export interface CommandReply {
    * command did. The client must read the record to learn its state.
    */
   readonly brief?: true;
+  /** True on a duplicate if the node itself sent the command to the leader more than once. */
+  readonly resent?: true;
   readonly events: readonly EventBody[];
   readonly record: RecordBody | null;
   /** The record, or null, for each `get` step of a `Transaction`. A duplicate has no reads. */

@@ -50,6 +50,10 @@ export const commandReplySchema = (record: object, properties: object = {}) => (
       description:
         'True if the reply is only a summary of the result of the command, without the events and the record',
     },
+    resent: {
+      type: 'boolean',
+      description: 'True on a duplicate if the node sent the command to the leader more than once',
+    },
     events: { type: 'array', items: reference('CommandEvent') },
     record: { ...record, nullable: true },
     dryRun: { type: 'boolean' },

@@ -198,9 +198,11 @@ export function commandsChapter(bench: () => Bench): void {
       const commandId = randomUUID();
       const mine = { ...data, resourceId: 'retried' };
       const first = await done('AssignResource', mine, { commandId });
-      expect(await done('AssignResource', mine, { commandId })).toEqual({
+      const again = await done('AssignResource', mine, { commandId });
+      expect(again).toEqual({
         ...first,
         outcome: 'duplicate',
+        resent: again['resent'],
       });
       const other = { ...mine, node: 'other' };
       expect(await refused('AssignResource', other, { commandId })).toMatchObject({

@@ -97,8 +97,8 @@ export class Wire {
   async command(name: string, envelope: Fields & { data: Fields }, namespace = 'prod') {
     const body: Fields = { commandId: randomUUID(), ...envelope };
     let answer = await this.ask(`cmd.${namespace}.${name}`, body);
-    // Even a new command can be a duplicate, because a node may forward it to the leader twice.
-    if (answer.reply !== null && !('commandId' in envelope)) {
+    // A new command may be a duplicate only if the node reports that it forwarded the command twice.
+    if (answer.reply?.['resent'] === true && !('commandId' in envelope)) {
       answer = { reply: withOriginalOutcome(answer.reply), error: null };
     }
     this.noteCommand(name, body, answer);
