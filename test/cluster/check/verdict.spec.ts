@@ -22,16 +22,25 @@ describe('the verdict of a run', () => {
   });
 
   it.each([
-    ['PASS', 10],
-    ['NO PASS', 500],
-  ])('is %s when a command never succeeded and was rejected %i times', (verdict, answered) => {
-    const counts = {
-      AssignResource: busy,
-      DropShardMap: { answered: 0, unknown: 0, failed: 4 },
-      'DropShardMap refused': { answered, unknown: 0, failed: 0 },
-    };
-    expect(judge({ ...clean, counts }).verdict).toBe(verdict);
-  });
+    ['NO PASS', 'Drop', 10, ['Put with expect']],
+    ['NO PASS', 'Drop with expect', 10, ['Put with expect']],
+    ['NO PASS', 'Drop with expect', 10, ['Drop']],
+    ['NO PASS', 'Drop with expect', 500, ['Drop', 'Put with expect']],
+    ['PASS', 'Drop with expect', 10, ['Drop', 'Put with expect']],
+  ])(
+    'is %s when %s has only %i rejections, and %j succeeded',
+    (verdict, name, answered, others) => {
+      const counts = {
+        ...Object.fromEntries(others.map((other) => [other, busy])),
+        [`${name} refused`]: { answered, unknown: 0, failed: 0 },
+      };
+      const reason = `${name} never succeeded, and was rejected ${answered} times`;
+      expect(judge({ ...clean, counts })).toEqual({
+        verdict,
+        reasons: verdict === 'PASS' ? [] : [reason],
+      });
+    },
+  );
 
   it('is NO PASS when few operations were answered, or most were not', () => {
     const few = { AssignResource: { answered: 20, unknown: 0, failed: 0 } };

@@ -23,7 +23,8 @@ export interface RunVerdict {
 /** Minimum number of answered operations for a run to count as a meaningful test. */
 export const answeredMin = 200;
 const answeredShareMin = 0.3;
-const rejectionsWithoutSuccessMax = 100;
+/** A precondition can lose every race for its record, up to about this number. */
+const lostRacesMax = 100;
 /** All operations of a rare type can fall into outages, up to about this number. */
 const unansweredByChanceMax = 8;
 
@@ -47,21 +48,29 @@ function tooLittle(counts: Findings['counts']): string[] {
     rows.reduce((total, [, count]) => total + pick(count), 0);
   const answered = sum((count) => count.answered);
   const all = answered + sum((count) => count.unknown) + sum((count) => count.failed);
-  // Whether a rare command succeeds depends on timing, so a few rejections count as answers.
-  const isRareAndRejected = (name: string): boolean => {
-    const rejections = counts[`${name} refused`]?.answered ?? 0;
-    return rejections > 0 && rejections <= rejectionsWithoutSuccessMax;
-  };
-  const reasons = rows
-    .filter(([name, count]) => count.answered === 0 && !isRareAndRejected(name))
-    .filter(
-      ([name, { unknown, failed }]) =>
-        unknown + failed > unansweredByChanceMax || `${name} refused` in counts,
-    )
-    .map(([name]) => `${name} was never answered`);
+  const names = new Set(rows.map(([name]) => name.replace(/ refused$/, '')));
+  const reasons = [...names].flatMap((name) => missingSuccess(counts, name) ?? []);
   if (answered < answeredMin) reasons.push(`only ${answered} operations were answered`);
   if (answered < all * answeredShareMin) {
     reasons.push(`only ${answered} of ${all} operations were answered`);
   }
   return reasons;
+}
+
+/** Describes an operation that never succeeded. Returns null if it did, or if chance explains it. */
+function missingSuccess(counts: Findings['counts'], name: string): string | null {
+  const hasSucceeded = (operation: string): boolean => (counts[operation]?.answered ?? 0) > 0;
+  if (hasSucceeded(name)) return null;
+  const rejections = counts[`${name} refused`]?.answered ?? 0;
+  if (rejections === 0) {
+    const { unknown = 0, failed = 0 } = counts[name] ?? {};
+    return unknown + failed > unansweredByChanceMax ? `${name} was never answered` : null;
+  }
+  // Races explain the rejections only if the command works without a precondition, and
+  // preconditions work with another command.
+  const hasLostRaces =
+    rejections <= lostRacesMax &&
+    hasSucceeded(name.replace(/ with expect$/, '')) &&
+    Object.keys(counts).some((other) => other.endsWith(' with expect') && hasSucceeded(other));
+  return hasLostRaces ? null : `${name} never succeeded, and was rejected ${rejections} times`;
 }
