@@ -52,6 +52,8 @@ export class Model {
   restorePoints: RestorePoint[] = [];
   /** The number of restores and recoveries so far. */
   incarnation = 0;
+  /** The time at which the last restore or recovery had ended. */
+  restoredAt = -Infinity;
   /** The key of every value that was ever written, even if a restore has undone the write. */
   readonly keysByValue = new Map<string, string>();
   private periods: Period[] = [];
@@ -79,6 +81,7 @@ export class Model {
   beginIncarnation(state: State): void {
     this.state = structuredClone(state);
     this.incarnation += 1;
+    this.restoredAt = Date.now();
     this.periods = [];
     this.beginPeriod();
   }

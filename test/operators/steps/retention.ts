@@ -39,13 +39,15 @@ async function trim(world: World, extent: string): Promise<void> {
     const kept = changes.filter(({ history }) => history === 'kept');
     const spared = extent === 'half' ? kept.slice(Math.ceil(kept.length / 2)) : [];
     const before = spared[0] ? new Date(spared[0].sentAt - 2).toISOString() : 'now';
+    // A restored log may begin with a snapshot, in which no time can be found. The restore appends
+    // an entry to every log, so every later time must be found.
+    const mayPrecedeLog = before !== 'now' && Date.parse(before) <= model.restoredAt;
     // As in metactl, a dry run limits the trim. A request that arrives late then removes no more.
     const plan = await deployment.until('the trim is planned', () =>
       deployment
         .admin<TrimReply>('retention.trim', { before, dryRun: true })
-        .catch(tolerate(...(before === 'now' ? [] : ['POSITION_COMPACTED']))),
+        .catch(tolerate(...(mayPrecedeLog ? ['POSITION_COMPACTED'] : []))),
     );
-    // A restored log may begin with a snapshot that no earlier time can be compared with.
     if (plan === null) return null;
     const upTo = plan.items.map(({ partition, horizon }) => ({ partition, horizon }));
     const reply = await deployment.until('the trim is accepted', () =>
