@@ -29,6 +29,9 @@ const listIndexBody = z.strictObject({
   partition: partitionNumberSchema.transform(asPartitionId),
   index: z.number().int().nonnegative().transform(asLogIndex),
   namespace: z.string().nullable(),
+  kind: z.string().nullish(),
+  id: z.string().nullish(),
+  partitionKeys: z.array(z.string()).nullish(),
 });
 const tablesBody = statusBody.extend({ projection: z.string().max(255) });
 const lookUpBody = z.strictObject({
@@ -99,8 +102,8 @@ export class ReplicaOperations {
   }
 
   @PeerOperation('replica.list-index', listIndexBody)
-  listIndex({ partition, index, namespace }: z.infer<typeof listIndexBody>): Promise<object> {
-    return this.transactionBarrier.localListIndex(partition, index, namespace);
+  listIndex({ partition, index, ...scope }: z.infer<typeof listIndexBody>): Promise<object> {
+    return this.transactionBarrier.localListIndex(partition, index, scope);
   }
 
   private tablesLagMs(projection: string): number | null {

@@ -318,8 +318,24 @@ export class QueryService {
     const partitions =
       key === null ? this.barrier.partitions() : [this.lookup.partitionOf(key, true)];
     this.freshness.checkMoments(query, request, partitions);
-    const affects = request.consistency === 'linearizable' ? changeTestOf(query, request) : null;
-    return this.freshness.waitForTables(model, query.projection, request, partitions, affects);
+    if (request.consistency !== 'linearizable') {
+      return this.freshness.waitForTables(model, query.projection, request, partitions);
+    }
+    const selects = query.selects?.(params as never) ?? null;
+    const scope = {
+      selects,
+      ...query.dependsOn?.(params as never),
+      partitionKeys: key === null ? null : [key],
+    };
+    const affects = selects && changeTestOf(selects, namespace);
+    return this.freshness.waitForTables(
+      model,
+      query.projection,
+      request,
+      partitions,
+      affects,
+      scope,
+    );
   }
 
   /**
@@ -351,13 +367,8 @@ export class QueryService {
   }
 }
 
-/** Returns a test for the changes that can alter a list's result, or null if any change can. */
-function changeTestOf(
-  { selects }: Pick<ListQuery, 'selects'>,
-  { namespace, params }: ValidatedQueryRequest,
-): ChangeTest | null {
-  const matches = selects?.(params as never) ?? null;
-  if (matches === null) return null;
+/** Returns a test for the changes that can alter a filtered list's result. */
+function changeTestOf(matches: (record: StoredRecord) => boolean, namespace: string): ChangeTest {
   const isListed = (record: StoredRecord | null): boolean => record !== null && matches(record);
   return (change) =>
     (namespace === ALL_NAMESPACES || change.namespace === namespace) &&

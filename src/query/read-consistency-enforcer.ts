@@ -11,6 +11,7 @@ import {
 import type { ValidatedQueryRequest } from '@metad/contract/requests';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { ListQuery } from '@metad/kinds/queries';
+import type { ListScope } from '@metad/state-machine';
 import { noLocalReplicaError } from '../consensus/placement/replica-requests.js';
 import type { PartSelector } from '../consensus/transactions/transaction-barrier.js';
 import type { ChangeTest, UnwrittenChanges } from './local/unwritten-changes.js';
@@ -101,7 +102,7 @@ export class ReadConsistencyEnforcer {
    * Waits until the PostgreSQL tables appear to be fresh enough for a query on the given
    * partitions. The wait is no guarantee: `checkResult` checks again, using the checkpoints that
    * are read together with the rows. If `affects` is given, the query waits only for the changes
-   * that pass this test.
+   * that pass this test. `scope` limits the open transactions for which it waits.
    */
   async waitForTables(
     model: ReadModel,
@@ -109,10 +110,11 @@ export class ReadConsistencyEnforcer {
     request: ValidatedQueryRequest,
     partitions: readonly PartitionId[],
     affects: ChangeTest | null = null,
+    scope: Omit<ListScope, 'namespace'> = {},
   ): Promise<SqlReadConsistencyRequirements> {
     const { barrier, waitMs, unwritten } = this;
     const isRemote = (partition: PartitionId): boolean => this.remote.isRemote(partition);
-    const wanted = await this.wantedOf(request, partitions);
+    const wanted = await this.wantedOf(request, partitions, scope);
     const unchangedUntil = new Map<PartitionId, LogIndex>();
     const unreached = [...wanted].filter(
       ([one, index]) => model.writtenIndex(projection, one) < index,
@@ -254,12 +256,16 @@ export class ReadConsistencyEnforcer {
   private async wantedOf(
     request: ValidatedQueryRequest,
     partitions: readonly PartitionId[],
+    scope: Omit<ListScope, 'namespace'>,
   ): Promise<Map<PartitionId, LogIndex>> {
     const given = this.positionOf(request);
     const isStrict = request.consistency === 'linearizable';
     const namespace = request.namespace === ALL_NAMESPACES ? null : request.namespace;
     const confirm = (partition: PartitionId): Promise<LogIndex> =>
-      explainFailure(partition, this.barrier.listIndex(partition, namespace, this.waitMs));
+      explainFailure(
+        partition,
+        this.barrier.listIndex(partition, { ...scope, namespace }, this.waitMs),
+      );
     const confirmed = isStrict ? await Promise.all(partitions.map(confirm)) : [];
     const wanted = new Map<PartitionId, LogIndex>();
     partitions.forEach((partition, at) => {

@@ -100,7 +100,9 @@ describe.each([
         lagging.applyAll();
       },
     };
-    await new SnapshotBarrier(consensus, barrier, cluster.nodes[at].source).wait([one, two], null);
+    await new SnapshotBarrier(consensus, barrier, cluster.nodes[at].source).wait([one, two], {
+      namespace: null,
+    });
     expect(await snapshot()).toHaveLength(1);
   });
 });

@@ -1,5 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { PartitionId } from '@metad/foundation';
+import { recordMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
+import type { ListScope } from '@metad/state-machine';
 import { ConsensusService } from '../consensus/consensus.service.js';
 import { TransactionBarrier } from '../consensus/transactions/transaction-barrier.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
@@ -21,17 +23,26 @@ export class SnapshotBarrier {
   ) {}
 
   /**
-   * Ensures that every later snapshot of the partitions contains all writes to the namespace that
+   * Ensures that every later snapshot of the partitions contains all matching writes that
    * took effect before this call. A snapshot is never older than its partition's head, so it is
    * enough to advance the head. Throws NO_LEADER or POSITION_NOT_REACHED.
    */
-  async wait(partitions: readonly PartitionId[], namespace: string | null): Promise<void> {
+  async wait(partitions: readonly PartitionId[], filter: WatchFilter): Promise<void> {
     const { consensusService, transactionBarrier, clusterEntrySource } = this;
+    const { namespace, kind, id, partitionKeys } = filter;
+    const scope: ListScope = {
+      namespace,
+      kind,
+      id,
+      partitionKeys,
+      selects: (record) =>
+        (id === null || id === record.key) && recordMatchesFilter(filter, record),
+    };
     await Promise.all(
       partitions.map(async (partition) => {
         const index = await transactionBarrier.listIndex(
           partition,
-          namespace,
+          scope,
           stepTimeoutMs,
           stepTimeoutMs,
         );

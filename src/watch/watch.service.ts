@@ -144,7 +144,7 @@ export class WatchService implements OnModuleInit {
   ): Promise<void> {
     await this.sessions.prepare(filter);
     if (from !== 'snapshot' || consistency !== 'linearizable') return;
-    await this.snapshotBarrier.wait(partitionsForFilter(filter, this.partitions), filter.namespace);
+    await this.snapshotBarrier.wait(partitionsForFilter(filter, this.partitions), filter);
   }
 
   private async openInbox(

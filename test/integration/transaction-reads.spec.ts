@@ -1,6 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@metad/client/testing';
+import { parseWatchFilter } from '@metad/kinds/queries';
+import { AdminRouter } from '../../src/admin/admin-router.js';
 import { ReplicaOperations } from '../../src/admin/replica.operations.js';
+import { withShortResourceId } from '../../src/compat/protocol/old-queries.js';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
 import { RemotePartitions } from '../../src/consensus/placement/remote-partitions.js';
 import {
@@ -14,9 +17,10 @@ import { SnapshotBarrier } from '../../src/watch/snapshot-barrier.js';
 import { AT_HOME, PartitionWithParts } from '../fixtures/open-parts.js';
 
 const place = (cell, tenantId = 'acme') => ({ command: 'PlaceTenant', data: { tenantId, cell } });
+const filterOf = (filter) => parseWatchFilter('prod', filter, new KnownKinds());
 
 /** Connects the read side to one partition, in which the tenant acme is in the cell `old`. */
-function createNode(isLocal = true) {
+function createNode(isLocal = true, featureLevel = 5) {
   const clock = new ManualClock();
   const log = new PartitionWithParts();
   log.send('PlaceTenant', place('old').data);
@@ -34,20 +38,28 @@ function createNode(isLocal = true) {
   const directory = {
     partitionOf: () => 1,
     map: () => ({ partitions: () => [1] }),
-    cluster: () => ({ incarnation: 'abc' }),
+    cluster: () => ({ incarnation: 'abc', featureLevel }),
   };
   const atReplica = { isLocal: () => true };
   const local = new TransactionBarrier(consensus, machines, atReplica, null, clock);
   const peer = new ReplicaOperations(node, atReplica, null, null, null, null, local);
+  const router = new AdminRouter();
+  router.register(peer);
+  const peerCalls = [];
   const locator = {
     isLocal: () => false,
     noteLeader: () => undefined,
     askEach: async (partitions) =>
       new Map([[1, (await peer.readIndexes({ partitions })).items[0]]]),
-    runOnReplica: (_partition, [, , body]) => peer.listIndex(body),
+    runOnReplica: (_partition, [noun, operation, body]) => {
+      peerCalls.push(JSON.parse(JSON.stringify(body)));
+      return router.execute(noun, operation, peerCalls.at(-1), { via: 'node' });
+    },
   };
   const remote = new RemotePartitions(null, locator, null, null, { hints: () => '' }, {}, clock);
-  const barrier = isLocal ? local : new TransactionBarrier(null, null, locator, remote, clock);
+  const barrier = isLocal
+    ? local
+    : new TransactionBarrier(null, null, locator, remote, clock, directory);
   /** The tables are never further than a list has waited for. */
   const at = new Map();
   const tables = {
@@ -71,7 +83,7 @@ function createNode(isLocal = true) {
       ),
       clock.advance(0).then(() => 'waiting'),
     ]);
-  return { log, clock, hooks, service, barrier, answerOf };
+  return { log, clock, hooks, service, barrier, answerOf, peerCalls };
 }
 
 describe.each([
@@ -154,6 +166,85 @@ describe.each([
     expect(await answerOf(read)).toMatch(new RegExp(`m1.abc.1.[${committed}-9]`));
   });
 
+  const since = '2026-01-01T00:00:00Z';
+  // Only a node with a replica can test the values that a part writes.
+  it.each([
+    ['ListResources', {}, false],
+    ['ListServices', {}, false],
+    ['ListShards', {}, false],
+    ['ListRoutes', {}, false],
+    ['ListTenants', { cell: 'old' }, true],
+    ['ListTenants', { cell: 'new' }, true],
+    ['ListTenants', { cell: 'third' }, !isLocal],
+    ['Browse', { kind: 'resource' }, false],
+    ['Browse', { kind: 'tenant', id: 'ac' }, true],
+    ['Browse', { kind: 'tenant', selector: '!tier' }, true],
+    ['Browse', { kind: 'tenant', selector: 'tier=gold' }, !isLocal],
+    ['CountBy', { kind: 'resource', field: 'node' }, false],
+    ['CountBy', { kind: 'tenant', field: 'cell', where: { cell: 'old' } }, true],
+    ['CountBy', { kind: 'tenant', field: 'cell', where: { cell: 'third' } }, !isLocal],
+    ['Facets', { kind: 'resource' }, false],
+    ['Facets', { kind: 'tenant' }, true],
+    ['GetHistory', { kind: 'tenant', id: 'acme' }, true],
+    ['GetHistory', { kind: 'tenant', id: 'ac' }, false],
+    ['GetAsOf', { kind: 'tenant', id: 'acme', at: since }, true],
+    ['ChangedSince', { since }, true],
+    ['ChangedSince', { since, kind: 'resource' }, false],
+    ['BatchesSince', { since, kind: 'resource' }, true],
+  ])('delays %s %j while a tenant moves: %s', async (query, params, waits) => {
+    const { log, service, answerOf } = createNode(isLocal);
+    log.prepare(place('new'));
+    const answer = await answerOf(service.execute('prod', query, { params }));
+    expect(answer).toMatch(waits ? /^waiting$/ : /"items"/);
+  });
+
+  it.each([
+    ['ListTenants', { cell: 'old' }, 'EvictTenant', { tenantId: 'acme' }],
+    ['ListResources', { tenantId: 'acme' }, 'AssignResource', { resourceId: 'db', node: 'a' }],
+    [
+      'ListInstances',
+      { service: 'api' },
+      'RegisterInstance',
+      { instanceId: 'a', address: 'a', port: 1, ttlMs: 9_000 },
+    ],
+    [
+      'ListRoutes',
+      { table: 'edge' },
+      'PutRoute',
+      { routeId: 'a', match: {}, targets: [{ backend: 'a', weight: 1 }] },
+    ],
+  ])('delays %s %j for %s', async (query, params, command, data) => {
+    const { log, service, answerOf } = createNode(isLocal);
+    const { cell: _cell, ...key } = params;
+    log.prepare({ command, data: { ...key, ...data } });
+    expect(await answerOf(service.execute('prod', query, { params }))).toBe('waiting');
+  });
+
+  it('does not delay the list of another partition key', async () => {
+    const { log, service, answerOf } = createNode(isLocal);
+    log.prepare({
+      command: 'AssignResource',
+      data: { tenantId: 'acme', resourceId: 'db', node: 'a' },
+    });
+    const read = service.execute('prod', 'ListResources', { params: { tenantId: 'other' } });
+    expect(await answerOf(read)).toContain('"items"');
+  });
+
+  it.each([
+    [{ kind: 'resource' }, false],
+    [{ kind: 'tenant', id: 'other' }, false],
+    [{ kind: 'tenant', id: 'acme' }, true],
+    [{ tenantId: 'acme' }, true],
+    [{ cell: 'old' }, true],
+    [{ cell: 'third' }, !isLocal],
+  ])('delays the snapshot of %j while a tenant moves: %s', async (filter, waits) => {
+    const { log, barrier, answerOf } = createNode(isLocal);
+    log.prepare(place('new'));
+    const source = { isLocal: () => false, raiseHead: () => undefined };
+    const wait = new SnapshotBarrier(null, barrier, source).wait([1], filterOf(filter));
+    expect(await answerOf(wait.then(() => true))).toBe(waits ? 'waiting' : 'true');
+  });
+
   it('lists a part that is committed just after the read index', async () => {
     const { log, hooks, service, answerOf } = createNode(isLocal);
     const part = log.prepare(place('new'));
@@ -168,10 +259,28 @@ describe.each([
     let head = 0;
     const advance = (_partition, index) => void (head = index);
     const source = { isLocal: () => isLocal, raiseHead: advance };
-    const wait = new SnapshotBarrier({ reach: advance }, barrier, source).wait([1], 'prod');
+    const wait = new SnapshotBarrier({ reach: advance }, barrier, source).wait([1], filterOf({}));
     const read = wait.then(() => head);
     expect(await answerOf(read)).toBe('waiting');
     const committed = log.commitPart(part);
     expect(await read).toBe(committed);
   });
+});
+
+it('sends only the namespace to a replica that may run release 0.4', async () => {
+  const { log, service, answerOf, peerCalls } = createNode(false, 4);
+  const index = log.prepare(place('new'));
+  expect(await answerOf(service.execute('prod', 'ListResources', {}))).toBe('waiting');
+  expect(peerCalls).toEqual([{ partition: 1, index, namespace: 'prod' }]);
+});
+
+it('delays the history of a short resource id, which release 0.1 accepted', async () => {
+  const { log, service, answerOf } = createNode();
+  service.adapter.query = withShortResourceId;
+  log.prepare({
+    command: 'AssignResource',
+    data: { tenantId: 'acme', resourceId: 'db', node: 'a' },
+  });
+  const read = service.execute('prod', 'GetHistory', { params: { kind: 'resource', id: 'db' } });
+  expect(await answerOf(read)).toBe('waiting');
 });

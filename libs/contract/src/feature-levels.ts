@@ -62,4 +62,7 @@ export const LEVEL_OF = {
   rememberedErasures: 4,
   /** Every node that may resume a rebuild creates the indexes that the rebuild has deferred. */
   deferredIndexes: 4,
+
+  /** `replica.list-index` accepts a kind, an id and partition keys. */
+  listScopes: 5,
 } as const;

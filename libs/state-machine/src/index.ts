@@ -137,6 +137,7 @@ export {
   partsDelayingList,
   partsDelayingLookup,
   partsDelayingOutcome,
+  type ListScope,
 } from './transactions/read-waits.js';
 export type {
   ClaimsPrepare,

@@ -53,6 +53,7 @@ export function withShortResourceId(
   if (params['kind'] !== 'resource' || !isShortId(params['id'])) return query;
   return adaptSqlQuery(query, ({ mode, order, filters }) => ({
     partitionKey: () => null,
+    dependsOn: () => ({ kind: 'resource' }),
     filters: {
       ...(filters as object),
       id: (id: string, bind: BindSqlParameter) =>

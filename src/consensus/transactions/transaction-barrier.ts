@@ -1,14 +1,16 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { MetadError } from '@metad/contract';
+import { LEVEL_OF, MetadError } from '@metad/contract';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
 import {
   indexRequiredByList,
   partsDelayingList,
+  type ListScope,
   type OpenPart,
   type TransactionsView,
 } from '@metad/state-machine';
 import { CLOCK } from '../../common/tokens.js';
 import { ConsensusService } from '../consensus.service.js';
+import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
 import { requireLocalMachine } from '../placement/local-machine.js';
 import { RemotePartitions } from '../placement/remote-partitions.js';
@@ -38,6 +40,7 @@ export class TransactionBarrier {
     private readonly replicaLocator: ReplicaLocator,
     private readonly remotePartitions: RemotePartitions,
     @Inject(CLOCK) private readonly clock: Clock,
+    private readonly partitionDirectory: PartitionDirectory,
   ) {}
 
   /**
@@ -56,27 +59,27 @@ export class TransactionBarrier {
   }
 
   /**
-   * Returns an index that covers every command and transaction of a namespace (or of all, if it is
-   * null) that took effect before the call. A local replica has then applied that index. `leaderMs`
+   * Returns an index that covers every command and transaction that took effect in the scope
+   * before the call. A local replica has then applied that index. `leaderMs`
    * limits the wait for a read index, and `applyMs` the wait for the local replica to reach it.
    */
   async listIndex(
     partition: PartitionId,
-    namespace: string | null,
+    scope: ListScope,
     leaderMs: number,
     applyMs: number,
   ): Promise<LogIndex> {
     const { replicaLocator } = this;
     if (replicaLocator.isLocal(partition)) {
       const readIndex = await this.consensusService.readIndex(partition, leaderMs);
-      return (await this.localListIndex(partition, readIndex, namespace, applyMs)).index;
+      return (await this.localListIndex(partition, readIndex, scope, applyMs)).index;
     }
     const { index, mayHaveOpenParts } = await this.remotePartitions.confirm(partition, leaderMs);
     if (mayHaveOpenParts !== true) return index;
     const reply = await replicaLocator.runOnReplica(
       partition,
-      ['replica', 'list-index', { partition, index, namespace }],
-      () => this.localListIndex(partition, index, namespace, applyMs),
+      ['replica', 'list-index', { partition, index, ...this.scopeForPeer(scope) }],
+      () => this.localListIndex(partition, index, scope, applyMs),
     );
     return reply.index;
   }
@@ -85,14 +88,14 @@ export class TransactionBarrier {
   async localListIndex(
     partition: PartitionId,
     readIndex: LogIndex,
-    namespace: string | null,
+    scope: ListScope,
     applyMs = peerApplyMs,
   ): Promise<{ index: LogIndex }> {
     if (this.consensusService.node.appliedIndex(partition) < readIndex) {
       await this.consensusService.reach(partition, readIndex, applyMs);
     }
-    const resolved = this.waitForParts(partition, readIndex, (transactions) =>
-      partsDelayingList(transactions, readIndex, namespace),
+    const resolved = this.waitForParts(partition, readIndex, () =>
+      this.partsInScope(partition, readIndex, scope),
     );
     if (resolved !== undefined) await resolved;
     return { index: this.requiredIndex(partition, readIndex) };
@@ -101,10 +104,26 @@ export class TransactionBarrier {
   /** Performs the first step of `listIndex` for another node, and tells it if it needs the second. */
   async confirmForPeer(partition: PartitionId, leaderMs: number): Promise<ConfirmedIndex> {
     const readIndex = await this.consensusService.linearize(partition, leaderMs);
-    const { transactions } = requireLocalMachine(this.partitionStateMachines, partition);
-    return partsDelayingList(transactions, readIndex, null).length > 0
+    return this.partsInScope(partition, readIndex, { namespace: null }).length > 0
       ? { index: readIndex, mayHaveOpenParts: true }
       : { index: this.requiredIndex(partition, readIndex) };
+  }
+
+  /**
+   * Widens a scope to what another node can receive. `selects` is a function, and release 0.4
+   * rejects every field but the namespace.
+   */
+  private scopeForPeer({ namespace, kind, id, partitionKeys }: ListScope): ListScope {
+    return this.partitionDirectory.cluster().featureLevel >= LEVEL_OF.listScopes
+      ? { namespace, kind, id, partitionKeys }
+      : { namespace };
+  }
+
+  private partsInScope(partition: PartitionId, readIndex: LogIndex, scope: ListScope): OpenPart[] {
+    const machine = requireLocalMachine(this.partitionStateMachines, partition);
+    return partsDelayingList(machine.transactions, readIndex, scope, (kind, namespace, key) =>
+      machine.lookup(kind, namespace, key),
+    );
   }
 
   private requiredIndex(partition: PartitionId, readIndex: LogIndex): LogIndex {

@@ -1,5 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
+import type { ListScope } from '@metad/state-machine';
 import { leaderSearchTimeoutMs } from '../../command/leader-wait-queue.js';
 import { CLOCK } from '../../common/tokens.js';
 import { ConsensusService } from '../../consensus/consensus.service.js';
@@ -51,14 +52,10 @@ export class LocalReadBarrier {
     return this.consensus.readIndex(partition, Math.min(timeoutMs, leaderSearchTimeoutMs));
   }
 
-  /** Like `readIndex`, but the index also covers the namespace's decided transactions. */
-  listIndex(
-    partition: PartitionId,
-    namespace: string | null,
-    timeoutMs: number,
-  ): Promise<LogIndex> {
+  /** Like `readIndex`, but the index also covers the decided transactions in the scope. */
+  listIndex(partition: PartitionId, scope: ListScope, timeoutMs: number): Promise<LogIndex> {
     const leaderMs = Math.min(timeoutMs, leaderSearchTimeoutMs);
-    return this.transactionBarrier.listIndex(partition, namespace, leaderMs, timeoutMs);
+    return this.transactionBarrier.listIndex(partition, scope, leaderMs, timeoutMs);
   }
 
   waitForParts(

@@ -88,7 +88,10 @@ export class Workload {
     const { committed, applied } = partition;
     const [since, view] = [this.oracle.now, committed.transactions];
     const readIndex = await partition.readIndex();
-    await allResolved(view, partsDelayingList(view, readIndex, NAMESPACE));
+    await allResolved(
+      view,
+      partsDelayingList(view, readIndex, { namespace: NAMESPACE }, () => null),
+    );
     const required = indexRequiredByList(view, readIndex, committed.appliedIndex());
     const changes = applied.slice(0, required).flatMap(({ changes }) => changes);
     const rows = new Map(changes.map((change) => [nameOf(change), change.after]));

@@ -8,6 +8,7 @@ const listServices = defineListQuery({
   name: 'ListServices',
   params: z.strictObject({}),
   projection: 'instance',
+  dependsOn: () => ({ kind: instanceKindDeclaration.kind }),
   from: `(SELECT namespace, service, count(*)::integer AS instances FROM instance
     GROUP BY namespace, service) s`,
   columns: 'namespace, service, instances',

@@ -95,6 +95,7 @@ function listOf(kind: KindDeclaration): QueryDefinition {
     params: z.strictObject(params),
     partitionKey: createPartitionKeyGetter(kind),
     projection: name,
+    dependsOn: () => ({ kind: kind.kind }),
     from: `"${name}"`,
     // The log index of a row is part of neither an item nor a cursor.
     columns: columns

@@ -61,6 +61,13 @@ export interface HistoryScope {
   readonly moments: readonly HistoryMoment[];
 }
 
+/** The records that meet all of the given conditions. */
+export interface RecordSelection {
+  readonly kind?: string | undefined;
+  readonly id?: string | undefined;
+  readonly selects?: ((record: StoredRecord) => boolean) | null;
+}
+
 /** A query that returns the rows of an SQL view in pages. */
 export interface ListQuery<P = never> {
   readonly mode: 'list';
@@ -95,6 +102,11 @@ export interface ListQuery<P = never> {
    * if the request has no filter. Define `selects` only if each row depends on a single record.
    */
   readonly selects?: (params: P) => ((record: StoredRecord) => boolean) | null;
+  /**
+   * Describes the records whose changes can alter the result. A linearizable request waits only for
+   * the open transactions that write such records. The default is every record of the namespace.
+   */
+  readonly dependsOn?: (params: P) => RecordSelection;
   /**
    * Names of the parameters that may contain a log position. The server checks that such a position
    * belongs to the cluster's current incarnation, an id that changes at every restore.

@@ -32,6 +32,7 @@ const listRoutes = defineListQuery({
   params: z.strictObject({ backend: nonEmptyTextSchema.optional(), table: idSchema.optional() }),
   partitionKey: createPartitionKeyGetter(routingTableKindDeclaration),
   projection: 'route',
+  dependsOn: () => ({ kind: routingTableKindDeclaration.kind }),
   from: 'route',
   columns: 'namespace, table_name, route_id, host, path_prefix, headers, targets, priority',
   order: ['namespace', 'table_name', 'route_id'],

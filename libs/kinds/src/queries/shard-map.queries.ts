@@ -28,6 +28,7 @@ const listShards = defineListQuery({
   params: z.strictObject({ node: nonEmptyTextSchema.optional(), map: idSchema.optional() }),
   partitionKey: createPartitionKeyGetter(shardMapKindDeclaration),
   projection: 'shard',
+  dependsOn: () => ({ kind: shardMapKindDeclaration.kind }),
   from: 'shard',
   columns: 'namespace, map, shard_id, keyspace, range_start, range_end, node, replicas',
   order: ['namespace', 'map', 'shard_id'],

@@ -8,6 +8,8 @@
  */
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex } from '@metad/foundation';
+import { recordName, type PartEffects } from './part-effects.js';
+import type { StoredPart } from './transaction-table.js';
 import type { OpenPart, TransactionsView } from './transactions-view.js';
 
 export function partsDelayingLookup(
@@ -19,12 +21,60 @@ export function partsDelayingLookup(
   return part !== null && part.index <= readIndex ? [part] : [];
 }
 
-/** Also applies to the snapshot of a watch. A null namespace stands for all namespaces. */
-export const partsDelayingList = (
+/** The records on which a list or a watch's snapshot depends. Null and absent fields allow all. */
+export interface ListScope {
+  readonly namespace: string | null;
+  readonly kind?: string | null | undefined;
+  /** Applies only together with `kind`. */
+  readonly id?: string | null | undefined;
+  readonly partitionKeys?: readonly string[] | null | undefined;
+  /** Must not test a record's index or times, which only the commit determines. */
+  readonly selects?: ((record: StoredRecord) => boolean) | null | undefined;
+}
+
+type RecordFinder = (kind: string, namespace: string, key: string) => StoredRecord | null;
+
+/** Returns the parts that write a record which is in the scope before or after the write. */
+export function partsDelayingList(
   transactions: TransactionsView,
   readIndex: LogIndex,
-  namespace: string | null,
-): OpenPart[] => transactions.partsChanging(namespace).filter((part) => part.index <= readIndex);
+  scope: ListScope,
+  findRecord: RecordFinder,
+): OpenPart[] {
+  const { namespace, partitionKeys, selects } = scope;
+  return (transactions.partsChanging(namespace) as readonly StoredPart[]).filter(
+    (part) =>
+      part.index <= readIndex &&
+      (!partitionKeys || part.keys.some((key) => partitionKeys.includes(key))) &&
+      writesKindAndId(part, scope) &&
+      (!selects || recordsBeforeAndAfter(part, findRecord).some(selects)),
+  );
+}
+
+function writesKindAndId({ writes }: StoredPart, { kind, id }: ListScope): boolean {
+  if (!kind) return true;
+  const name = recordName({ kind, key: id ?? '' });
+  return id ? writes.includes(name) : writes.some((write) => write.startsWith(name));
+}
+
+/** Saves each list from parsing a part's effects. The records cannot change while they are locked. */
+const recordsByPart = new WeakMap<StoredPart, readonly StoredRecord[]>();
+
+function recordsBeforeAndAfter(
+  part: StoredPart,
+  findRecord: RecordFinder,
+): readonly StoredRecord[] {
+  const cached = recordsByPart.get(part);
+  if (cached !== undefined) return cached;
+  const { changes, renewed } = JSON.parse(part.effects) as PartEffects;
+  const records = [
+    ...[...changes, ...renewed].map(({ kind, namespace, key }) => findRecord(kind, namespace, key)),
+    ...changes.map(({ data, after }) => after && { value: data, ...after }),
+    ...renewed,
+  ].filter((record) => record !== null);
+  recordsByPart.set(part, records);
+  return records;
+}
 
 /**
  * Returns the index that a list must reflect once no part delays it. A part that was open at the

@@ -25,6 +25,7 @@ export const buildBatchesQuery = (kinds: readonly KindDeclaration[]): QueryDefin
     name: 'BatchesSince',
     params: changedParamsSchema(kinds),
     partitionKey: () => null,
+    // An item includes its command's changes of every kind, so the query has no `dependsOn`.
     projection: 'history',
     from: (params, bind) => batches(kinds, params, bind),
     columns: 'namespace, command_id, command, changes',

@@ -18,6 +18,7 @@ import {
   type SqlFilter,
   type ListQuery,
   type QueryDefinition,
+  type RecordSelection,
 } from '../query-definition.js';
 import { selectorSchema } from './filter-schemas.js';
 import { chooseSortField, sortParamSchema } from './sorting.js';
@@ -121,6 +122,15 @@ export function recordFilterSqlConditions(
   ];
 }
 
+/** Returns a selection that includes every record which passes the filter. */
+export function recordSelectionOf(
+  kind: KindDeclaration,
+  { where, selector }: RecordFilterParams,
+): RecordSelection {
+  const params = { [selectorParameterOf(kind)]: selector, ...where };
+  return { kind: kind.kind, selects: listQueryForKind(kind).selects?.(params as never) ?? null };
+}
+
 /** The highest code point. Appended to a prefix, it gives an upper bound for a range scan. */
 const LAST = '\u{10FFFF}';
 
@@ -192,6 +202,7 @@ function browseQueryForKind(kind: KindDeclaration): ListQuery {
     name: 'Browse',
     params: z.never(),
     projection: list.projection,
+    dependsOn: (selection) => recordSelectionOf(kind, selection),
     from: list.from as string,
     columns: list.columns,
     integers: { ...list.integers },

@@ -60,6 +60,7 @@ export const buildChangedRecordsQuery = (kinds: readonly KindDeclaration[]): Que
         ? null
         : createRecordPartitionKeyGetter(kinds)(namespace, { kind, id }),
     projection: 'history',
+    dependsOn: ({ kind, id }) => ({ kind, id }),
     from: (params, bind) => changedRecords(kinds, params, bind),
     columns: 'namespace, kind, record_id, first, before, now, other',
     order: ['namespace', 'kind', 'record_id'],

@@ -13,6 +13,7 @@ import {
   listQueryForKind,
   validateRecordFilterParams,
   recordFilterParamSchemas,
+  recordSelectionOf,
   type RecordFilterParams,
 } from './browse.js';
 import { queriesForKind } from '../coded-queries.js';
@@ -55,6 +56,7 @@ export const buildCountByFieldQuery = (kinds: Kinds): QueryDefinition =>
         name: 'CountBy',
         params: z.never(),
         projection: view,
+        dependsOn: (selection) => recordSelectionOf(declaration, selection),
         // The prefix `=` distinguishes an empty string from a missing field, which sorts first.
         from: (
           selection,
@@ -119,6 +121,7 @@ function facetsOf(kind: KindDeclaration, namespace: string) {
     name: 'Facets',
     params: z.never(),
     projection: view,
+    dependsOn: (selection) => recordSelectionOf(kind, selection),
     from: (selection, bind) => {
       const conditions = recordFilterSqlConditions(kind, selection, bind);
       if (namespace !== '_all') conditions.push(`namespace = ${bind(namespace)}`);
