@@ -86,7 +86,8 @@ async function exercise(
     seed,
     brokerUrls,
     map: PartitionMap.withEqualRanges(partitions),
-    kinds: ALL_KINDS,
+    // Resources have the most commands, and each command must succeed at least once.
+    kinds: [...ALL_KINDS, 'resource', 'resource'],
     workers,
     subjectsAtOnce,
     pauseMsMax,

@@ -49,7 +49,8 @@ export class Workload {
 
   constructor(private readonly options: WorkloadOptions) {
     this.random = seededRandom(options.seed);
-    while (this.active.length < options.subjectsAtOnce) this.active.push(this.fresh());
+    while (this.active.length < options.subjectsAtOnce)
+      this.active.push(this.fresh(this.active.length));
   }
 
   start(): void {
@@ -128,12 +129,13 @@ export class Workload {
   private maybeReplace(slot: number, active: Active): void {
     const full =
       active.operations >= operationsPerSubjectMax || active.unknowns >= unknownsPerSubjectMax;
-    if (full && this.active[slot] === active) this.active[slot] = this.fresh();
+    if (full && this.active[slot] === active) this.active[slot] = this.fresh(slot);
   }
 
-  private fresh(): Active {
+  /** Each kind keeps one slot, because a short run with random kinds can miss a kind entirely. */
+  private fresh(slot: number): Active {
     const { kinds, map } = this.options;
-    const kind = kinds[this.random.below(kinds.length)] as Kind;
+    const kind = kinds[slot] ?? (kinds[this.random.below(kinds.length)] as Kind);
     this.serial += 1;
     const subject = createWorkloadRecord(kind, this.serial, map);
     return { subject, remembered: { version: 0, owner: null }, operations: 0, unknowns: 0 };
