@@ -69,4 +69,6 @@ export const LEVEL_OF = {
   transactionShares: 5,
   /** A `prepare` of claims may have the field `replacements`. */
   claimReplacements: 5,
+  /** `replica.list-index` accepts a kind, an id and partition keys. */
+  listScopes: 5,
 } as const;
