@@ -5,6 +5,9 @@ const SPEC = '\\.spec\\.ts$';
 const LIBRARY_ENTRY =
   '^libs/[^/]+/src/((testing|rules|queries|projections|resolution|custom|requests|node-report|status)/)?index\\.ts$';
 
+/** The folders of rules that serve every kind. Each other folder holds one built-in kind. */
+const SHARED_RULES = '^libs/kinds/src/rules/(computed|expressions|options|dynamic)/';
+
 /** The folders of `src`, from the top layer down. */
 const SOURCE_LAYERS = [
   ['cli'],
@@ -181,7 +184,10 @@ module.exports = {
       comment: 'A kind must not import another kind, so that kinds stay independent.',
       severity: 'error',
       from: { path: '^libs/kinds/src/rules/([^/]+)/' },
-      to: { path: '^libs/kinds/src/rules/([^/]+)/', pathNot: '^libs/kinds/src/rules/$1/' },
+      to: {
+        path: '^libs/kinds/src/rules/([^/]+)/',
+        pathNot: ['^libs/kinds/src/rules/$1/', SHARED_RULES],
+      },
     },
     {
       name: 'what-pages-load-stands-alone',

@@ -59,6 +59,7 @@ const usage = `usage: npm run bench -- <what> [options]
   reconciler              the delay of a reconciler's calls, its initial pass and its restart
   example [folder]        the example control plane on a trace, beside PostgreSQL, and under kills
   transactions            transactions over two partitions, compared with writes and with etcd's Txn
+  transactions hot-key    transactions on one key, with 16 and with 512 callers
   backup                  throughput during a backup of a million records, and the restore time
   retention               disk use over ten retention periods
   trimming                throughput with a retention policy, compared with none
