@@ -73,4 +73,6 @@ export const LEVEL_OF = {
   computedFields: 5,
   /** A write that expects a record's `deletingAt` may correct the record during its deletion. */
   correctionsDuringDeletion: 5,
+  /** `replica.list-index` accepts a kind, an id and partition keys. */
+  listScopes: 5,
 } as const;
