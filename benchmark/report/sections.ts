@@ -176,6 +176,21 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'transactions-hot-key',
+    title: 'Many callers on one key',
+    method:
+      'All transactions write one common record and one record in another partition. A caller whose ' +
+      'request fails sends the next one after 5 ms. The results are medians of three rounds of 4 s.',
+    figures: [
+      ['16 callers: rate', 'Commits, 16 callers', 'per second'],
+      ['512 callers: rate', 'Commits, 512 callers', 'per second'],
+      ['relative rate', 'Rate with 512 callers relative to 16', ''],
+      ['16 callers: log entries', 'Log entries per commit, 16 callers', ''],
+      ['512 callers: log entries', 'Log entries per commit, 512 callers', ''],
+      ['512 callers: failed requests', 'Failed requests per commit, 512 callers', ''],
+    ],
+  },
+  {
     what: 'example',
     argument: 'FOLDER',
     title: 'The example control plane',
@@ -265,7 +280,7 @@ export const SECTIONS: readonly Section[] = [
       'other records. A node is killed or frozen, and the client moves 16 tenants at once. Times ' +
       'run from the signal until every move is acknowledged, and until every cache shows every ' +
       'move. Each result is the worst of three rounds, one for each node. A busy cluster also gets ' +
-      '1,000 writes per second to the other records. Other work loaded the machine during this run.\n\n' +
+      '1,000 writes per second to the other records.\n\n' +
       'Above 2,000 log entries per second, a node may not have kept the entries that a resumed watch ' +
       'has missed. The watches then queue for log replays, which can take tens of seconds.',
     figures: ['SIGKILL, idle', 'SIGKILL, busy', 'SIGSTOP, idle', 'SIGSTOP, busy'].flatMap(
@@ -283,7 +298,7 @@ export const SECTIONS: readonly Section[] = [
       'One process keeps 1,000 empty caches open on three nodes without tables. Release 0.4, which ' +
       'sends no heartbeats, runs at the same time with its own broker and client library. The ' +
       'results are means over 20 s, after 15 s of rest. Messages are those that the client receives ' +
-      'and sends. Other work loaded the machine during this run.',
+      'and sends.',
     figures: (
       [
         ['0 watches: nodes', 'CPU, three nodes without watches', '% of a core'],
