@@ -2,15 +2,19 @@ import { Inject, Injectable } from '@nestjs/common';
 import {
   invalidArgumentError,
   invalidFieldError,
+  LEVEL_OF,
   MetadError,
   unknownNameError,
   type FieldError,
+  type KindCancelOutcome,
+  type KindChangeProgress,
   type KindList,
   type KindOutcome,
   type KindStatus,
 } from '@metad/contract';
 import { delay, type Clock } from '@metad/foundation';
-import { decideKindCommand, type KindDeclarationCommand } from '@metad/state-machine';
+import { decideKindCommand, featureLevelError, kindChangeStepOf, kindNotChangedError, type KindDeclarationCommand } from '@metad/state-machine';
+import type { KindDeclaration } from '@metad/kinds';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import {
   diffKindDeclarations,
@@ -26,6 +30,7 @@ import { PeerAdminClient } from '../consensus/membership/peer-admin-client.js';
 import { KindChangeCoordinator } from '../consensus/kinds/kind-change-coordinator.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
 import { ProjectionService } from '../projection/projection.service.js';
 import { ClusterRecords } from './cluster-records.js';
 import { SystemLeaderRouter } from './system-leader-router.js';
@@ -46,6 +51,17 @@ const knownMs = 5_000;
  * After this time the leader is suspected to have failed.
  */
 const leaderMs = 1_000;
+
+const CANCELLATION = { reason: 'the change was cancelled', records: [], count: 0 };
+
+/** A change that any node may ask of the system partition's leader. */
+type RequestedChange =
+  | Exclude<KindDeclarationCommand, { type: 'SettleKind' }>
+  | { readonly type: 'CancelKind'; readonly kind: string; readonly generation: number };
+
+interface ProgressReply {
+  readonly progress: KindChangeProgress | null;
+}
 
 interface ApplyRequest {
   readonly written: Readonly<Record<string, unknown>>;
@@ -97,8 +113,8 @@ export class KindAdministration {
     return { generation, items: await Promise.all(items) };
   }
 
-  /** Describes a kind, given its singular or plural name. Throws UNKNOWN_KIND. */
-  async show(name: string): Promise<object> {
+  /** Finds a kind by its singular or plural name. Throws UNKNOWN_KIND. */
+  private declarationOf(name: string): KindDeclaration {
     const declaration = this.kinds.now.declarationsWithLocks.find(
       ({ kind, plural }) => kind === name || plural === name,
     );
@@ -106,6 +122,11 @@ export class KindAdministration {
       const known = this.kinds.declarations.map(({ kind }) => kind);
       throw unknownNameError('UNKNOWN_KIND', name, known);
     }
+    return declaration;
+  }
+
+  async show(name: string): Promise<object> {
+ const declaration = this.declarationOf(name);
     const { kind } = declaration;
     const applied = this.kinds.now.find(kind);
     return {
@@ -186,8 +207,42 @@ export class KindAdministration {
     return { kind, outcome: isSettled ? 'removed' : 'going', ...(await this.waitForNodes()) };
   }
 
+  /** Cancels a change whose records are still being checked. Repeating the request is harmless. */
+  async cancel(name: string): Promise<KindCancelOutcome> {
+    await this.leader.caughtUp();
+    const { featureLevel } = this.directory.cluster();
+    if (featureLevel < LEVEL_OF.kindCancel) {
+      throw featureLevelError('kind.cancel', LEVEL_OF.kindCancel, featureLevel);
+    }
+    const { kind } = this.declarationOf(name);
+    const before = this.kinds.now.find(kind);
+    if (before?.next !== undefined && kindChangeStepOf(before) === 'check') {
+      await this.change({ type: 'CancelKind', kind, generation: before.generation });
+      await this.leader.caughtUp();
+    }
+    // The check may have ended before the cancellation reached the leader.
+    const after = this.kinds.now.find(kind);
+    if (after?.refused?.reason !== CANCELLATION.reason) throw notCancelledError(kind, after);
+    return { kind, outcome: 'cancelled', ...(await this.waitForNodes()) };
+  }
+
+  localProgress(kind: string, generation: number): ProgressReply {
+    return { progress: this.changes.progressOf(kind, generation) };
+  }
+
+  private async progressOf(applied: DynamicKind | null): Promise<KindChangeProgress | null> {
+    if (applied?.next === undefined) return null;
+    const { kind, generation } = applied;
+    const leader = this.consensus.leaderOf(SYSTEM_PARTITION);
+    const reply =
+      leader === null || leader === this.consensus.node.self
+        ? this.localProgress(kind, generation)
+        : await this.peers.askOrNull<ProgressReply>(leader, 'kind', 'progress', { kind, generation }, leaderMs);
+    return reply?.progress ?? null;
+  }
+
   /** Commits a kind change on this node, which must be the leader of partition 0. */
-  changeAsLeader(command: KindDeclarationCommand): Promise<LeaderReply> {
+  changeAsLeader(command: RequestedChange): Promise<LeaderReply> {
     return this.leader.runIfLeader(() => this.decide(command));
   }
 
@@ -195,14 +250,15 @@ export class KindAdministration {
    * Commits a change to a kind (record type) through the system partition's leader. Returns the new
    * generation, a counter that increases with every change to any kind.
    */
-  private async change(command: KindDeclarationCommand): Promise<number> {
+  private async change(command: RequestedChange): Promise<number> {
     const asked = ['kind', 'change', command] as const;
     const { leader } = this;
     return (await leader.runOnLeader(asked, leaderMs, () => this.decide(command))).generation;
   }
 
-  private async decide(command: KindDeclarationCommand): Promise<LeaderReply> {
-    return { generation: await this.changes.change(command) };
+  private async decide(command: RequestedChange): Promise<LeaderReply> {
+const decided: KindDeclarationCommand = command.type === 'CancelKind' ? { ...command, type: 'SettleKind', refused: CANCELLATION } : command;
+    return { generation: await this.changes.change(decided) };
   }
 
   /**
@@ -236,12 +292,11 @@ export class KindAdministration {
     if (!(await this.pollUntil(isDone, this.clock.monotonic() + settleMs))) return false;
     const refused = await this.rejectionOf(this.kinds.now.find(kind));
     if (refused === null) return true;
-    const { reason, records, count } = refused;
-    const message = `kind ${kind} was not changed: ${reason}`;
-    throw new MetadError('RULE_VIOLATED', message, { rule: 'records-fit', kind, records, count });
+    throw kindNotChangedError(kind, refused);
   }
 
   private async statusOf(applied: DynamicKind | null): Promise<KindStatus> {
+    const progress = await this.progressOf(applied);
     const rejection = await this.rejectionOf(applied);
     // A record that has been deleted since the rejection may also have been erased.
     const refused = applied &&
@@ -254,6 +309,7 @@ export class KindAdministration {
       state: applied?.next === undefined ? 'ready' : applied.next === null ? 'going' : 'changing',
       generation: applied?.generation ?? 0,
       ...(refused && { refused }),
+...(progress && { progress }),
     };
   }
 
@@ -331,6 +387,17 @@ export class KindAdministration {
     }
     return true;
   }
+}
+
+function notCancelledError(kind: string, applied: DynamicKind | null): MetadError {
+  const causes = {
+    check: 'it has ended, and another change has begun',
+    rewrite: 'its last step has begun; wait until it has finished, and then apply another declaration',
+    remove: 'its records are already being deleted',
+  };
+  const cause = applied?.next === undefined ? 'no change is in progress' : causes[kindChangeStepOf(applied)];
+  const message = `cannot cancel the change to kind ${kind}: ${cause}`;
+  return new MetadError('RULE_VIOLATED', message, { rule: 'change-cancellable', kind });
 }
 
 /** Returns the kinds that result from a declaration if all records satisfy it. Changes nothing. */

@@ -1,10 +1,11 @@
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import type { KindList, KindOutcome } from '@metad/contract';
-import { KindRecordValidator } from '../consensus/kinds/kind-record-validator.js';
+import type { KindCancelOutcome, KindList, KindOutcome } from '@metad/contract';
+import { KindChangeJobRunner } from '../consensus/kinds/kind-change-job-runner.js';
 import {
   MutatingAdminOperation,
   EMPTY_BODY_SCHEMA,
+  PeerOperation,
   ReadOnlyAdminOperation,
 } from './admin-operation.js';
 import { KindAdministration } from './kind-administration.js';
@@ -14,6 +15,7 @@ const assumedKindsMax = 200;
 
 const kind = z.string().min(1).max(64);
 const written = z.record(z.string(), z.unknown());
+const generation = z.int().min(0);
 const showBody = z.strictObject({ kind });
 const applyBody = z
   .strictObject({
@@ -29,8 +31,8 @@ const removeBody = z.strictObject({ kind, withRecords: z.boolean().default(false
 const changeBody = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('ApplyKind'), written }),
   z.strictObject({ type: z.literal('RemoveKind'), kind, withRecords: z.boolean() }),
+  z.strictObject({ type: z.literal('CancelKind'), kind, generation }),
 ]);
-const generation = z.int().min(0);
 const knownBody = z.strictObject({ generation });
 const blockersBody = z.strictObject({ kind, generation });
 const checkBody = z.strictObject({
@@ -44,7 +46,7 @@ const checkBody = z.strictObject({
 export class KindOperations {
   constructor(
     private readonly kinds: KindAdministration,
-    private readonly kindCheck: KindRecordValidator,
+    private readonly kindCheck: KindChangeJobRunner,
   ) {}
 
   @ReadOnlyAdminOperation('kind.list', EMPTY_BODY_SCHEMA)
@@ -60,6 +62,11 @@ export class KindOperations {
   @MutatingAdminOperation('kind.apply', applyBody)
   apply(body: z.infer<typeof applyBody>): Promise<KindOutcome> {
     return this.kinds.apply(body);
+  }
+
+  @MutatingAdminOperation('kind.cancel', showBody)
+  cancel(body: z.infer<typeof showBody>): Promise<KindCancelOutcome> {
+    return this.kinds.cancel(body.kind);
   }
 
   @MutatingAdminOperation('kind.remove', removeBody)
@@ -91,10 +98,13 @@ export class KindOperations {
     return this.kinds.blockingRecords(body.kind, body.generation);
   }
 
-  /**
-   * Validates existing records against the proposed new declaration of their kind, in the
-   * partitions that this node leads.
-   */
+  /** Tells a peer how far a pending change is, if this node coordinates it. */
+  @PeerOperation('kind.progress', blockersBody)
+  progress(body: z.infer<typeof blockersBody>): object {
+    return this.kinds.localProgress(body.kind, body.generation);
+  }
+
+  /** Starts and polls the jobs of a pending change in the partitions that this node leads. */
   @MutatingAdminOperation('kind.check', checkBody)
   check(body: z.infer<typeof checkBody>): Promise<object> {
     return this.kindCheck.answer(body);

@@ -24,7 +24,7 @@ import { ReplicaDivergenceDetector } from './comparison/replica-divergence-detec
 import { ConsensusLifecycle } from './consensus-lifecycle.js';
 import { ConsensusService } from './consensus.service.js';
 import { KindChangeCoordinator } from './kinds/kind-change-coordinator.js';
-import { KindRecordValidator } from './kinds/kind-record-validator.js';
+import { KindChangeJobRunner } from './kinds/kind-change-job-runner.js';
 import { KindsRefresher } from './kinds/kinds-refresher.js';
 import { KindsPropagator } from './kinds/kinds-propagator.js';
 import { KnownKinds, STATIC_KIND_REGISTRY_TOKEN } from './known-kinds.js';
@@ -103,7 +103,7 @@ const exported: Provider[] = [
   ConsensusService,
   ConsensusLifecycle,
   KindChangeCoordinator,
-  KindRecordValidator,
+  KindChangeJobRunner,
   KindsRefresher,
   KindsPropagator,
   KnownKinds,

@@ -13,9 +13,9 @@ import { createLogEntryHeaderFields } from '../../src/consensus/entry-stamp.js';
 import type { PeerAdminClient } from '../../src/consensus/membership/peer-admin-client.js';
 import { KindChangeCoordinator } from '../../src/consensus/kinds/kind-change-coordinator.js';
 import {
-  KindRecordValidator,
-  type KindRecordValidationRequest,
-} from '../../src/consensus/kinds/kind-record-validator.js';
+  KindChangeJobRunner,
+  type KindCheckRequest,
+} from '../../src/consensus/kinds/kind-change-job-runner.js';
 import { NodeTransactionPorts } from '../../src/consensus/transactions/node-transaction-ports.js';
 import { KindsPropagator } from '../../src/consensus/kinds/kinds-propagator.js';
 import { GPU_POOL_TEST_KIND } from '../../src/consensus/kinds/testing/applied.js';
@@ -45,7 +45,7 @@ class Knowing {
   readonly directory = new PartitionDirectory();
   readonly machines = new PartitionStateMachines();
   consensus!: ConsensusService;
-  check!: KindRecordValidator;
+  check!: KindChangeJobRunner;
   administration!: KindAdministration;
 
   constructor() {
@@ -112,11 +112,11 @@ describe('a node that was stalled while a kind changed', () => {
     const { clock } = loops.get(name) as BusyLoop;
     const consensus = createConsensusService(cluster.member(name).node);
     const propagator = new KindsPropagator(consensus, machines, kinds, directory, clock);
-    const checkOn = async (peer: NodeName, question: KindRecordValidationRequest) =>
+    const checkOn = async (peer: NodeName, question: KindCheckRequest) =>
       isChecking ? of(peer).check.answer(question) : null;
     const ownCheck = {
-      answer: (question: KindRecordValidationRequest) => checkOn(name, question),
-    } as KindRecordValidator;
+      answer: (question: KindCheckRequest) => checkOn(name, question),
+    } as KindChangeJobRunner;
     const peers = {
       ask: (peer: NodeName, _noun: string, _verb: string, command: never) =>
         of(peer).administration.changeAsLeader(command),
@@ -124,7 +124,7 @@ describe('a node that was stalled while a kind changed', () => {
         peer: NodeName,
         _noun: string,
         verb: string,
-        body: KindRecordValidationRequest,
+        body: KindCheckRequest,
       ) =>
         verb === 'check' ? checkOn(peer, body) : of(peer).administration.known(body.generation),
     } as unknown as PeerAdminClient;
@@ -142,7 +142,7 @@ describe('a node that was stalled while a kind changed', () => {
     const driver = new TransactionDriver(
       new NodeTransactionPorts(consensus, directory, machines, propagator, null, clock),
     );
-    node.check = new KindRecordValidator(
+    node.check = new KindChangeJobRunner(
       consensus,
       machines,
       propagator,

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@metad/client/testing';
 import { commitPart, TRANSACTION_LIMITS } from '@metad/state-machine';
-import { KindRecordValidator } from '../../src/consensus/kinds/kind-record-validator.js';
+import { KindChangeJobRunner } from '../../src/consensus/kinds/kind-change-job-runner.js';
 import { LeaseExpiryProposer } from '../../src/consensus/log/lease-expiry-proposer.js';
 import { RetentionProposer } from '../../src/consensus/retention/retention-proposer.js';
 import { createSinglePartitionDriver } from '../../src/consensus/testing/create-single-partition-driver.js';
@@ -46,7 +46,7 @@ beforeEach(() => {
 describe('a kind change beside a transaction', () => {
   function validate() {
     const propagator = { propagate: () => null };
-    const validator = new KindRecordValidator(
+    const validator = new KindChangeJobRunner(
       consensus,
       log.machines,
       propagator,

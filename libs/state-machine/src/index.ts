@@ -181,3 +181,7 @@ export type {
   TransactionPorts,
 } from './transactions/driver/transaction-ports.js';
 export { netClaimCount } from './transactions/claims.js';
+export { BlockingRecords, kindNotChangedError } from './kind-change/blocking-records.js';
+export { KindChangeJob, kindChangeStepOf } from './kind-change/kind-change-job.js';
+export type { KindChangeJobState } from './kind-change/kind-change-job.js';
+export type { KindChangePorts } from './kind-change/kind-change-ports.js';

@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { LEVEL_OF } from '@metad/contract';
-import { PeriodicTask, type Clock, type NodeName, type PartitionId } from '@metad/foundation';
-import { decideKindCommand, type KindDeclarationCommand } from '@metad/state-machine';
+import { LEVEL_OF, type KindChangeProgress } from '@metad/contract';
+import { asPartitionId, PeriodicTask, type Clock, type NodeName, type PartitionId } from '@metad/foundation';
+import { decideKindCommand, kindChangeStepOf, type KindDeclarationCommand } from '@metad/state-machine';
 import {
   diffDynamicKinds,
   type DynamicKind,
@@ -18,23 +18,14 @@ import { PartitionDirectory } from '../partition-directory.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import { proposalDroppedError } from '../proposal-outcome.js';
 import {
-  KindRecordValidator,
-  type KindRecordValidationResult,
-  type KindRecordValidationRequest,
-} from './kind-record-validator.js';
+  KindChangeJobRunner,
+  type KindCheckReply,
+  type KindCheckRequest,
+} from './kind-change-job-runner.js';
+import { KindChangeTally } from './kind-change-tally.js';
 
 const roundMs = 100;
-const reportedRecordsMax = 10;
 const attemptsMax = 10;
-
-/**
- * Tracks which partitions have validated their records against a proposed change to a kind. A new
- * leader of the system partition starts the validation again.
- */
-interface Progress {
-  readonly generation: number;
-  readonly done: Set<PartitionId>;
-}
 
 /** The records that prevented a change to a kind, and the generation that recorded the rejection. */
 interface BlockingRecords {
@@ -43,15 +34,14 @@ interface BlockingRecords {
 }
 
 /**
- * Completes proposed changes to kinds (record types). The system partition's leader asks every
- * partition's leader whether the existing records satisfy the new declaration. The change takes
- * effect if all records are valid, and is rejected as soon as an invalid record is found.
+ * Completes pending changes to kinds. The system partition's leader polls the jobs of all partitions,
+ * and settles a step when they have finished. A new leader polls the same jobs again.
  */
 @Injectable()
 @RunsInBackground()
 export class KindChangeCoordinator implements BackgroundTask {
   private readonly rounds: PeriodicTask;
-  private readonly progress = new Map<string, Progress>();
+  private readonly tallies = new Map<string, KindChangeTally>();
   /**
    * The records that prevented the last change to each kind. From feature level 3 on they are kept
    * only in memory, because the log of partition 0 is never trimmed and could not be erased.
@@ -62,7 +52,7 @@ export class KindChangeCoordinator implements BackgroundTask {
     private readonly consensus: ConsensusService,
     private readonly kinds: KnownKinds,
     private readonly directory: PartitionDirectory,
-    @Inject(KindRecordValidator) private readonly check: Pick<KindRecordValidator, 'answer'>,
+    @Inject(KindChangeJobRunner) private readonly check: Pick<KindChangeJobRunner, 'answer'>,
     @Inject(PeerAdminClient) private readonly peers: Pick<PeerAdminClient, 'askOrNull'>,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) logger: Logger,
@@ -114,55 +104,55 @@ export class KindChangeCoordinator implements BackgroundTask {
     return known?.generation === generation ? known.records : [];
   }
 
-  private async round(): Promise<void> {
-    if (!this.consensus.serves(SYSTEM_PARTITION)) {
-      this.progress.clear();
-      return;
-    }
-    const changing = this.kinds.now.applied.filter(({ next }) => next !== undefined);
-    for (const kind of changing) await this.advance(kind);
+  /** Returns null unless this node coordinates the step that began in `generation`. */
+  progressOf(kind: string, generation: number): KindChangeProgress | null {
+    const pending = this.kinds.now.find(kind);
+    if (pending?.next === undefined || pending.generation !== generation) return null;
+    return this.consensus.serves(SYSTEM_PARTITION) ? this.tallyOf(pending).progress : null;
   }
 
-  private async advance({ kind, generation }: DynamicKind): Promise<void> {
-    const progress = this.progressOf(kind, generation);
-    const waiting = this.directory
-      .map()
-      .partitions()
-      .filter((one) => !progress.done.has(one));
+  private async round(): Promise<void> {
+    const changing = this.consensus.serves(SYSTEM_PARTITION)
+      ? this.kinds.now.applied.filter(({ next }) => next !== undefined)
+      : [];
+    if (changing.length === 0) this.tallies.clear();
+    await Promise.all(changing.map((pending) => this.poll(pending)));
+    for (const pending of changing) await this.settle(pending);
+  }
+
+  private async poll(pending: DynamicKind): Promise<void> {
+    const { kind, generation } = pending;
+    const tally = this.tallyOf(pending);
     const led = new Map<NodeName, PartitionId[]>();
-    for (const partition of waiting) {
+    for (const partition of tally.progress.awaitedPartitions.map(asPartitionId)) {
       const leader = this.consensus.leaderOf(partition);
       if (leader !== null) led.set(leader, [...(led.get(leader) ?? []), partition]);
     }
     const answers = await Promise.all(
       [...led].map(([node, partitions]) => this.ask(node, { kind, generation, partitions })),
     );
-    const records: RecordBlockingKindChange[] = [];
-    let count = 0;
-    for (const answer of answers) {
-      if (answer === null) continue;
-      for (const partition of answer.partitions) progress.done.add(partition as PartitionId);
-      records.push(...answer.records);
-      count += answer.count;
-    }
-    const isDone = waiting.every((partition) => progress.done.has(partition));
-    if (count === 0 && !isDone) return;
-    const reason = `${count} ${count === 1 ? 'record stands' : 'records stand'} in the way`;
-    const reported = records.slice(0, reportedRecordsMax);
-    const logged = this.directory.cluster().featureLevel < LEVEL_OF.retention ? reported : [];
-    const refused = count === 0 ? null : { reason, records: logged, count };
+    for (const answer of answers) if (answer !== null) tally.add(answer);
+  }
+
+  private async settle(pending: DynamicKind): Promise<void> {
+    const { kind, generation } = pending;
+    const { isDecided, rejection } = this.tallyOf(pending);
+    if (!isDecided) return;
+    const logsRecords = this.directory.cluster().featureLevel < LEVEL_OF.retention;
+    const refused = rejection && { ...rejection, records: logsRecords ? rejection.records : [] };
+    // A rejected change may have a last step, after which its records must still be known.
+    const records = rejection?.records ?? (await this.blockingRecords(kind, generation));
     const settled = this.change({ type: 'SettleKind', kind, generation, refused });
-    if (refused === null) this.blocking.delete(kind);
+    if (records.length === 0) this.blocking.delete(kind);
     else
       this.blocking.set(
         kind,
         settled.then(
-          (after) => ({ generation: after, records: reported }),
-          () => null,
+          (after) => ({ generation: after, records }),
+          () => ({ generation, records }),
         ),
       );
     await settled;
-    this.progress.delete(kind);
   }
 
   /**
@@ -171,17 +161,19 @@ export class KindChangeCoordinator implements BackgroundTask {
    */
   private ask(
     leader: NodeName,
-    question: KindRecordValidationRequest,
-  ): Promise<KindRecordValidationResult | null> {
+    question: KindCheckRequest,
+  ): Promise<KindCheckReply | null> {
     if (leader === this.consensus.node.self) return this.check.answer(question);
     return this.peers.askOrNull(leader, 'kind', 'check', question);
   }
 
-  private progressOf(kind: string, generation: number): Progress {
-    const known = this.progress.get(kind);
+  private tallyOf(pending: DynamicKind): KindChangeTally {
+    const { kind, generation } = pending;
+    const known = this.tallies.get(kind);
     if (known?.generation === generation) return known;
-    const begun = { generation, done: new Set<PartitionId>() };
-    this.progress.set(kind, begun);
-    return begun;
+    const partitions = this.directory.map().partitions();
+    const tally = new KindChangeTally(generation, kindChangeStepOf(pending), partitions, this.clock);
+    this.tallies.set(kind, tally);
+    return tally;
   }
 }

@@ -5,7 +5,7 @@ import { BUILT_IN_KINDS, type RawKindDeclaration } from '@metad/kinds/rules';
 import { decideKindCommand } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import { createSinglePartitionDriver } from '../testing/create-single-partition-driver.js';
-import { KindRecordValidator } from './kind-record-validator.js';
+import { KindChangeJobRunner } from './kind-change-job-runner.js';
 
 const cpu = { type: 'integer', min: 0 };
 const free = { type: 'integer', remainderOf: 'cpu' };
@@ -30,7 +30,7 @@ const finalized = (...finalizers: string[]) =>
   job({ cpu: consuming }, { reconciled: true, finalizers });
 
 let log: StateMachineHarness;
-let validator: KindRecordValidator;
+let validator: KindChangeJobRunner;
 let warnings: object[];
 
 /** Creates a partition with the machine `m` of 8 CPUs, and its job `a` of 3. */
@@ -38,12 +38,12 @@ function start(kinds: RawKindDeclaration[], registry = BUILT_IN_KINDS): void {
   log = new StateMachineHarness(registry);
   log.level = 4;
   warnings = [];
-  validator = new KindRecordValidator(
-    { serves: () => true } as never,
+  validator = new KindChangeJobRunner(
+    { termOf: () => 1 } as never,
     { has: () => true, user: () => log.machine } as never,
     { propagate: () => null } as never,
     { cluster: () => ({ featureLevel: 4 }) } as never,
-    { now: () => log.now, monotonic: () => log.now } as never,
+    { after: () => () => undefined, now: () => log.now, monotonic: () => log.now } as never,
     { warn: (about: object) => warnings.push(about) } as never,
     createSinglePartitionDriver(log, 4),
   );

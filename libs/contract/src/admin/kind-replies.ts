@@ -6,6 +6,27 @@ export interface KindStatus {
   /** The generation at which the kind last changed. */
   readonly generation?: number;
   readonly refused?: { readonly reason: string };
+  /** Present while a change is pending, if the leader of partition 0 reports it. */
+  readonly progress?: KindChangeProgress;
+}
+
+export interface KindChangeProgress {
+  /** Only a change in the step `check` can be cancelled. */
+  readonly step: 'check' | 'rewrite' | 'remove';
+  /** Number of records that the step has processed. It can fall when a partition's leader changes. */
+  readonly done: number;
+  /** Number of records in the partitions whose leaders have reported. */
+  readonly total: number;
+  /** The partitions that have not finished the step. */
+  readonly awaitedPartitions: readonly number[];
+}
+
+export interface KindCancelOutcome {
+  readonly kind: string;
+  readonly outcome: 'cancelled';
+  readonly generation: number;
+  /** Nodes that have not confirmed the cancellation. */
+  readonly silent: readonly string[];
 }
 
 export interface KindSummary extends KindStatus {

@@ -4,7 +4,7 @@ import type {
   FeatureLevelRaiseResult,
   MemberStatus,
 } from './cluster-replies.js';
-import type { KindList, KindOutcome } from './kind-replies.js';
+import type { KindCancelOutcome, KindList, KindOutcome } from './kind-replies.js';
 import type {
   ProjectionStatusReply,
   VerificationStatusReply,
@@ -124,6 +124,7 @@ export interface AdminOperations {
     /** Declarations that a dry run treats as applied, in order. */
     readonly assume?: readonly object[];
   }>;
+  'kind.cancel': Operation<{ readonly kind: string }, KindCancelOutcome>;
   'kind.remove': Operation<{ readonly kind: string; readonly withRecords?: boolean }>;
   'quota.list': Operation<NoArguments>;
   'quota.set': Operation<{

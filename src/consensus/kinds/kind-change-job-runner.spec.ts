@@ -3,7 +3,7 @@ import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { decideKindCommand } from '@metad/state-machine';
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import { createSinglePartitionDriver } from '../testing/create-single-partition-driver.js';
-import { KindRecordValidator } from './kind-record-validator.js';
+import { KindChangeJobRunner } from './kind-change-job-runner.js';
 
 const text = { type: 'text' };
 const choice = { type: 'enum', values: ['a', 'bb'] };
@@ -22,12 +22,12 @@ const applyCommand = (fields: object, more: object = {}) =>
 /** One partition with the kind `gate`, whose changes are completed by the real validator. */
 class Partition {
   readonly log = new StateMachineHarness(BUILT_IN_KINDS);
-  private readonly validator = new KindRecordValidator(
-    { serves: () => true } as never,
+  private readonly validator = new KindChangeJobRunner(
+    { termOf: () => 1 } as never,
     { has: () => true, user: () => this.log.machine } as never,
     { propagate: () => null } as never,
     { cluster: () => ({ featureLevel: 3 }) } as never,
-    { now: () => this.log.now, monotonic: () => 0 } as never,
+    { after: () => () => undefined, now: () => this.log.now, monotonic: () => 0 } as never,
     { warn: () => undefined } as never,
     createSinglePartitionDriver(this.log, 3),
   );

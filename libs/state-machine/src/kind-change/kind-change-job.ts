@@ -1,0 +1,233 @@
+import { LEVEL_OF, MetadError, type KindChangeProgress } from '@metad/contract';
+import { isBeingDeleted, keyFieldsOf } from '@metad/kinds';
+import {
+  isInFinalRewrite,
+  replacesDefault,
+  type DynamicKind,
+  type KindDefinition,
+  type RecordBlockingKindChange,
+} from '@metad/kinds/rules';
+import {
+  findBlockingRecords,
+  findConstraintViolations,
+  findOutdatedRecords,
+  findRecordsLackingDefaults,
+  managedFieldViolation,
+  parentWithRemainders,
+} from '../records/constraint-violations.js';
+import { partsDelayingKindCheck } from '../transactions/read-waits.js';
+import { BlockingRecords, reportedRecordsMax } from './blocking-records.js';
+import type { KindChangePorts, KindChangeTarget, RejectedCommands } from './kind-change-ports.js';
+import { findRecordsToRewrite, type RecordName } from './records-to-rewrite.js';
+
+const readsPerSliceMax = 16;
+const commandsPerSliceMax = 128;
+/** A slice takes no further command once its records have this size. */
+const bytesPerSliceMax = 256 * 1024;
+/** Pause after a rejected command. Every attempt adds entries to the log. */
+const rejectedRetryMs = 5_000;
+
+/**
+ * A `waiting` job needs something else to happen first, such as the end of a transaction. An
+ * `obsolete` job belongs to a step that is no longer pending.
+ */
+export type KindChangeJobState = 'running' | 'waiting' | 'finished' | 'obsolete';
+
+type Slices<Result = void> = AsyncGenerator<'running' | 'waiting', Result, void>;
+type Scan<Found = RecordName> = Iterable<Found | null>;
+
+export const kindChangeStepOf = (pending: DynamicKind): KindChangeProgress['step'] =>
+  isInFinalRewrite(pending) ? 'rewrite' : pending.withRecords === true ? 'remove' : 'check';
+
+/**
+ * Performs one step of a pending change of a kind in one partition, in slices of bounded work. The
+ * caller sets the pace. A job exists only in the memory of the partition's leader and for one term.
+ * The next leader starts a new job, so all of the work is repeatable.
+ */
+export class KindChangeJob {
+  /** Complete once the job has finished. */
+  readonly blocking = new BlockingRecords();
+  private readonly slices = this.run();
+  private readonly total: number;
+  private passes = 1;
+  private reads = 0;
+  private isFinished = false;
+
+  constructor(
+    private readonly ports: KindChangePorts,
+    readonly target: KindChangeTarget,
+  ) {
+    this.total = this.countRecords();
+  }
+
+  /** Counts records. If the step reads them twice, each reading counts as half a record. */
+  get progress(): Pick<KindChangeProgress, 'done' | 'total'> {
+    const { total, reads, passes } = this;
+    return { done: this.isFinished ? total : Math.min(total, Math.floor(reads / passes)), total };
+  }
+
+  /** Performs the next slice. If it throws, the job can never finish and must be replaced. */
+  async advance(): Promise<KindChangeJobState> {
+    const { machine, kind, generation } = this.target;
+    if (machine.kinds.generation < generation) return 'waiting';
+    if (machine.kinds.find(kind)?.generation !== generation) await this.close();
+    const { value } = await this.slices.next();
+    return value ?? (this.isFinished ? 'finished' : 'obsolete');
+  }
+
+  /** Releases the snapshot of the records that an unfinished job holds. */
+  async close(): Promise<void> {
+    await this.slices.return();
+  }
+
+  private async *run(): Slices {
+    const { machine, kind: name, generation } = this.target;
+    while (partsDelayingKindCheck(machine.transactions, generation).length > 0) yield 'waiting';
+    const kind = machine.kinds.registry.kind(name) as KindDefinition;
+    const step = kindChangeStepOf(machine.kinds.find(name) as DynamicKind);
+    if (step === 'check') yield* this.check(kind);
+    else {
+      while (!(yield* step === 'rewrite' ? this.rewrite(kind) : this.remove(kind))) {
+        const retryAt = this.ports.clock.monotonic() + rejectedRetryMs;
+        while (this.ports.clock.monotonic() < retryAt) yield 'waiting';
+      }
+    }
+    this.isFinished = true;
+  }
+
+  private async *check(kind: KindDefinition): Slices {
+    const { machine } = this.target;
+    const keepsDefaults = kind.next && replacesDefault(kind.declaration, kind.next.declaration);
+    if (keepsDefaults) this.passes += 2;
+    yield* this.countBlocking(kind, findBlockingRecords(machine, kind));
+    if (this.blocking.count > 0 || !keepsDefaults) return;
+    // A record that only shows the current default must store it before the default is replaced.
+    const reason = `a default of the kind ${kind.kind} was changed`;
+    yield* this.sendForEach(kind, findRecordsLackingDefaults(machine.records, kind), 'patch', reason);
+    yield* this.countBlocking(kind, findRecordsLackingDefaults(machine.records, kind));
+  }
+
+  /**
+   * A patch that names only the key converts a record, stores its defaults and computes its managed
+   * fields. Returns false if a patch was rejected.
+   */
+  private async *rewrite(kind: KindDefinition): Slices<boolean> {
+    const { records, kinds } = this.target.machine;
+    const reason = `the kind ${kind.kind} was changed`;
+    const outdated = findRecordsToRewrite(records, kind, this.ports.featureLevel());
+    if (!(yield* this.sendForEach(kind, outdated, 'patch', reason))) return false;
+    const parent = parentWithRemainders(kinds.registry, kind);
+    if (parent === null) return true;
+    return yield* this.sendForEach(parent, findOutdatedRecords(records, parent), 'patch', reason);
+  }
+
+  /** Returns false if a record remains. */
+  private async *remove(kind: KindDefinition): Slices<boolean> {
+    const all = findConstraintViolations(this.target.machine.records, kind);
+    const reason = `the kind ${kind.kind} is removed with its records`;
+    yield* this.sendForEach(kind, all, 'delete', reason);
+    return this.countRecords() === 0;
+  }
+
+  private countRecords(): number {
+    const { machine, kind } = this.target;
+    return machine.kinds.find(kind) === null ? 0 : machine.records.digestOf(kind).count;
+  }
+
+  private *countBlocking(
+    kind: KindDefinition,
+    scan: Scan<RecordBlockingKindChange>,
+  ): Generator<'running', void, void> {
+    for (const found of scan) {
+      if (found !== null) this.blocking.add([this.withCorrection(kind, found)]);
+      if (this.countRead()) yield 'running';
+    }
+  }
+
+  /** Returns true if the slice has read as many records as it may. */
+  private countRead(): boolean {
+    this.reads += 1;
+    return this.reads % readsPerSliceMax === 0;
+  }
+
+  /** Explains how to correct a record that awaits its finalizers, which rejects ordinary writes. */
+  private withCorrection(
+    kind: KindDefinition,
+    found: RecordBlockingKindChange,
+  ): RecordBlockingKindChange {
+    if (!kind.next || found.kind !== undefined) return found;
+    const { records } = this.target.machine;
+    const record = records.get(kind.kind, found.namespace, found.id);
+    if (record === null || !isBeingDeleted(kind.declaration, record.value)) return found;
+    if (found.reason === managedFieldViolation(records, kind, record)) return found;
+    const expect = JSON.stringify({ deletingAt: record.value['deletingAt'] });
+    const patch = `, or correct it with a patch that has "expect": ${expect}`;
+    const mayPatch = this.ports.featureLevel() >= LEVEL_OF.computedFields;
+    const correction = `it awaits its finalizers, so finalize it${mayPatch ? patch : ''}`;
+    return { ...found, reason: `${found.reason}; ${correction}` };
+  }
+
+  /**
+   * Deletes or rewrites records with the kind's ordinary commands, so that history, projections and
+   * watchers see the changes. Returns false if a command was rejected.
+   */
+  private async *sendForEach(
+    { kind, declaration }: KindDefinition,
+    scan: Scan,
+    verb: 'delete' | 'patch',
+    reason: string,
+  ): Slices<boolean> {
+    const { partition, machine } = this.target;
+    const [command = ''] = Object.entries(declaration.commands).find(([, one]) => one === verb) ?? [];
+    const rejected: RejectedCommands['records'][number][] = [];
+    const send = async ({ namespace, id }: RecordName): Promise<void> => {
+      const owner = verb === 'delete' ? machine.lookup(kind, namespace, id)?.ownership?.owner : undefined;
+      const request = {
+        commandId: this.ports.newCommandId(),
+        data: keyFieldsOf(declaration, id) ?? {},
+        ...(owner !== undefined && { expect: { owner } }),
+        meta: { reason },
+      };
+      const { outcome } = await this.ports.driver.execute({ partition, namespace, command, request });
+      // A record that was deleted since the scan needs no command.
+      if (outcome.accepted || outcome.rejection.code === 'NOT_FOUND') return;
+      const { rule } = outcome.rejection;
+      if (rejected.length < reportedRecordsMax) rejected.push({ namespace, id, rule });
+    };
+    for (const batch of this.inBatches(kind, scan)) yield* sendUntilCommitted(batch, send);
+    if (rejected.length > 0) this.ports.onRejected({ partition, kind, records: rejected });
+    return rejected.length === 0;
+  }
+
+  /** Groups the records that a scan finds. An empty batch ends a slice that has only read. */
+  private *inBatches(kind: string, scan: Scan): Generator<RecordName[]> {
+    const batch: RecordName[] = [];
+    let bytes = 0;
+    for (const found of scan) {
+      if (this.countRead()) yield [];
+      if (found === null) continue;
+      batch.push(found);
+      bytes += this.target.machine.records.sizeOf(kind, found.namespace, found.id);
+      if (batch.length < commandsPerSliceMax && bytes < bytesPerSliceMax) continue;
+      yield batch.splice(0);
+      bytes = 0;
+    }
+    yield batch;
+  }
+}
+
+/** Sends all items at once, and repeats those that failed, for example because of a locked key. */
+async function* sendUntilCommitted<Item>(
+  items: readonly Item[],
+  send: (item: Item) => Promise<void>,
+): Slices {
+  let left = items;
+  do {
+    const results = await Promise.allSettled(left.map(send));
+    for (const result of results) {
+      if (result.status === 'rejected' && !(result.reason instanceof MetadError)) throw result.reason;
+    }
+    left = left.filter((_, at) => results[at]?.status === 'rejected');
+    yield left.length === 0 ? 'running' : 'waiting';
+  } while (left.length > 0);
+}

@@ -1,0 +1,39 @@
+import { LEVEL_OF } from '@metad/contract';
+import type { StoredRecord } from '@metad/eventsourcing';
+import {
+  convertRecord,
+  createFieldDefaultsApplier,
+  hasManagedFields,
+  type KindDefinition,
+} from '@metad/kinds/rules';
+import { hasOutdatedManagedFields } from '../managed/managed-field-rules.js';
+import type { RecordStore } from '../records/record-store.js';
+
+export interface RecordName {
+  readonly namespace: string;
+  readonly id: string;
+}
+
+/**
+ * Finds the records that the last step of a change rewrites, and yields null for every other record.
+ * No write produces such a record, so the caller may pause the scan and needs no second one.
+ */
+export function* findRecordsToRewrite(
+  store: RecordStore,
+  kind: KindDefinition,
+  featureLevel: number,
+): Generator<RecordName | null> {
+  const { declaration } = kind;
+  const withDefaults = createFieldDefaultsApplier(declaration);
+  const storesDefaults = featureLevel >= LEVEL_OF.richDeclarations;
+  const isManaged = hasManagedFields(declaration);
+  const needsRewrite = (record: StoredRecord): boolean =>
+    convertRecord(declaration, record.value) !== record.value ||
+    (storesDefaults && withDefaults(record.value) !== record.value) ||
+    (isManaged && hasOutdatedManagedFields(store, kind, record)) ||
+    store.checkConstraints(record, false) !== null;
+  for (const { namespace, key: id } of store.records(kind.kind)) {
+    const record = store.get(kind.kind, namespace, id);
+    yield record !== null && needsRewrite(record) ? { namespace, id } : null;
+  }
+}

@@ -1,0 +1,195 @@
+import { randomUUID } from 'node:crypto';
+import { Inject, Injectable } from '@nestjs/common';
+import { MetadError } from '@metad/contract';
+import { asPartitionId, delay, type Clock, type PartitionId, type Term } from '@metad/foundation';
+import {
+  BlockingRecords,
+  KindChangeJob,
+  TransactionDriver,
+  type KindChangeJobState,
+  type KindChangePorts,
+} from '@metad/state-machine';
+import type { RecordBlockingKindChange } from '@metad/kinds/rules';
+import type { Logger } from '../../common/logger.js';
+import { CLOCK, LOGGER } from '../../common/tokens.js';
+import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
+import { ConsensusService } from '../consensus.service.js';
+import { PartitionDirectory } from '../partition-directory.js';
+import { PartitionStateMachines } from '../partition-state-machines.js';
+import { KindsPropagator } from './kinds-propagator.js';
+
+/** How long a request waits for its jobs before the node replies with their progress. */
+const answerMs = 500;
+/** Once the jobs have worked for this long, they pause for `pauseFactor` times as long as they worked. */
+const workMs = 5;
+const pauseFactor = 2;
+const pauseMsMax = 1_000;
+/** Interval at which jobs that nobody polls are resumed, or discarded if they are obsolete. */
+const sweepMs = 1_000;
+/** A job and its result are discarded if no request has named them for this long. */
+const unpolledMsMax = 30_000;
+
+/** The body of `kind.check`. Nodes of release 0.4 reject any other field. */
+export interface KindCheckRequest {
+  readonly kind: string;
+  /** The generation in which the pending step began. */
+  readonly generation: number;
+  readonly partitions: readonly number[];
+}
+
+export interface KindCheckReply {
+  /** The partitions that have finished the step. */
+  readonly partitions: readonly number[];
+  /** The first few of the `count` records in those partitions that block the change. */
+  readonly records: readonly RecordBlockingKindChange[];
+  readonly count: number;
+  /** Covers finished and unfinished partitions. Nodes of release 0.4 omit it. */
+  readonly progress?: readonly { partition: number; done: number; total: number }[];
+}
+
+interface ScheduledJob {
+  readonly job: KindChangeJob;
+  readonly term: Term;
+  state: KindChangeJobState;
+  polledAt: number;
+}
+
+/**
+ * Runs the jobs of pending kind changes in the partitions that this node leads. One slice runs at a
+ * time, and the pauses grow with the time that slices take, so a busy cluster slows the jobs down.
+ * Kinds take turns. The partitions of one kind run one after another, because a job keeps the
+ * replaced versions of its partition's records in memory.
+ */
+@Injectable()
+@RunsInBackground()
+export class KindChangeJobRunner implements BackgroundTask {
+  private readonly jobs = new Map<string, ScheduledJob>();
+  private readonly ports: KindChangePorts;
+  private running: Promise<void> | null = null;
+  private cancelSweep: (() => void) | null = null;
+  private isStopped = false;
+
+  constructor(
+    private readonly consensus: ConsensusService,
+    private readonly machines: PartitionStateMachines,
+    private readonly propagator: KindsPropagator,
+    directory: PartitionDirectory,
+    @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(LOGGER) private readonly logger: Logger,
+    driver: TransactionDriver,
+  ) {
+    this.ports = {
+      clock,
+      driver,
+      featureLevel: () => directory.cluster().featureLevel,
+      newCommandId: randomUUID,
+      onRejected: (rejected) =>
+        logger.warn(
+          { ...rejected },
+          'a command that a change to a kind needs was rejected; correct or delete the listed records',
+        ),
+    };
+  }
+
+  start(): void {
+    this.isStopped = false;
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.cancelSweep?.();
+  }
+
+  /** Starts or resumes the jobs of the requested partitions, and reports how far they are. */
+  async answer(request: KindCheckRequest): Promise<KindCheckReply> {
+    const jobs = request.partitions.flatMap((one) => this.jobOf(asPartitionId(one), request) ?? []);
+    await new Promise<void>((resolve) => {
+      const cancel = this.clock.after(answerMs, resolve);
+      void this.resume().then(cancel).then(resolve);
+    });
+    const finished = jobs.filter(({ state }) => state === 'finished').map(({ job }) => job);
+    const all = new BlockingRecords();
+    for (const { blocking } of finished) all.add(blocking.records, blocking.count);
+    return {
+      partitions: finished.map(({ target }) => target.partition),
+      records: all.records,
+      count: all.count,
+      progress: jobs.map(({ job }) => ({ partition: job.target.partition, ...job.progress })),
+    };
+  }
+
+  private jobOf(partition: PartitionId, { kind, generation }: KindCheckRequest): ScheduledJob | null {
+    const term = this.consensus.termOf(partition);
+    if (term === null || !this.machines.has(partition)) return null;
+    const name = `${kind}/${partition}/${generation}/${term}`;
+    const target = { partition, machine: this.machines.user(partition), kind, generation };
+    const scheduled = this.jobs.get(name) ?? {
+      job: new KindChangeJob(this.ports, target),
+      term,
+      state: 'running',
+ polledAt: 0,
+    };
+ scheduled.polledAt = this.clock.monotonic();
+    this.jobs.set(name, scheduled);
+    return scheduled;
+  }
+
+  /** Resolves when every job has finished or waits. */
+  private resume(): Promise<void> {
+    this.cancelSweep?.();
+    for (const [name, scheduled] of this.jobs) {
+      if (scheduled.state === 'waiting') scheduled.state = 'running';
+      if (this.clock.monotonic() - scheduled.polledAt < unpolledMsMax) continue;
+      this.jobs.delete(name);
+      void scheduled.job.close();
+    }
+    this.running ??= this.run().finally(() => {
+      this.running = null;
+      if (this.jobs.size === 0 || this.isStopped) return;
+      this.cancelSweep = this.clock.after(sweepMs, () => void this.resume());
+    });
+    return this.running;
+  }
+
+  private async run(): Promise<void> {
+    let workingSince = this.clock.monotonic();
+    while (!this.isStopped) {
+      const turns = this.nextJobOfEachKind();
+      if (turns.length === 0) return;
+      for (const [name, scheduled] of turns) {
+        const workedMs = this.clock.monotonic() - workingSince;
+        if (workedMs >= workMs) {
+          await delay(this.clock, Math.min(workedMs * pauseFactor, pauseMsMax));
+          workingSince = this.clock.monotonic();
+        }
+        scheduled.state = await this.advance(scheduled);
+        if (scheduled.state !== 'obsolete') continue;
+        this.jobs.delete(name);
+        await scheduled.job.close();
+      }
+    }
+  }
+
+  private nextJobOfEachKind(): [string, ScheduledJob][] {
+    const next = new Map<string, [string, ScheduledJob]>();
+    for (const entry of this.jobs) {
+      const [, { job, state }] = entry;
+      if (state === 'running' && !next.has(job.target.kind)) next.set(job.target.kind, entry);
+    }
+    return [...next.values()];
+  }
+
+  private async advance({ job, term }: ScheduledJob): Promise<KindChangeJobState> {
+    const { partition, kind } = job.target;
+    const isLeader = (): boolean => this.consensus.termOf(partition) === term;
+    try {
+      // Without a write, the partition would learn neither of the change nor of its cancellation.
+      if (isLeader()) await this.propagator.propagate(partition);
+      return isLeader() ? await job.advance() : 'obsolete';
+    } catch (error) {
+      if (error instanceof MetadError) return 'waiting';
+      this.logger.warn({ err: error, partition, kind }, 'the job of a kind change failed; retrying');
+      return 'obsolete';
+    }
+  }
+}
