@@ -38,8 +38,10 @@ const steps = z
     (part) => part.commands.length === part.positions.length,
     'must have one position per step',
   );
+const digest = z.string().regex(/^[0-9a-f]{64}$/);
 const claim = z.strictObject({
-  id: z.string().regex(/^[0-9a-f]{64}$/),
+  id: digest,
+  holder: digest.optional(),
   delta: z.int().refine((delta) => delta !== 0, 'must not be 0'),
   kind: name,
   fields: z.array(z.string()),
@@ -48,7 +50,7 @@ const claim = z.strictObject({
 const claims = z.strictObject({
   ...envelope,
   command: name,
-  claims: z.array(claim).min(1).max(TRANSACTION_LIMITS.uniqueValuesMax),
+  claims: z.array(claim).min(1).max(TRANSACTION_LIMITS.claimChangesMax),
   replacements: z.int().min(1).max(TRANSACTION_LIMITS.uniqueValuesMax).optional(),
 });
 

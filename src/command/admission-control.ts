@@ -2,8 +2,10 @@ import { Inject, Injectable } from '@nestjs/common';
 import {
   checkNamespaceRecordQuota,
   checkRecordBytesPerCommand,
+  isRedundantClaimChange,
   NamespaceMemoryLimiter,
   netClaimCount,
+  type PartitionStateMachine,
 } from '@metad/state-machine';
 import type { Clock } from '@metad/foundation';
 import { MemoryPressureDetector } from '../limits/memory/memory-pressure-detector.js';
@@ -45,7 +47,7 @@ export class AdmissionControl {
     if (this.memory.isFull(bytes) && grownBytes() > 0) throw this.memory.fullError();
     const fullNode = this.peerMemory.fullReplicaOf(partition);
     if (fullNode !== null && grownBytes() > 0) throw replicaMemoryFullError(fullNode, partition);
-    const claims = addedClaims(routed);
+    const claims = addedClaims(records, routed);
     // Claims that only replace others do not make the namespace larger.
     if (claims !== null && claims <= 0) return work;
     if (!this.quotas.isOwn(namespace)) this.room.check(namespace, this.memory, grownBytes);
@@ -86,7 +88,13 @@ export class AdmissionControl {
 }
 
 /** Returns null unless the command is a part of claims. */
-const addedClaims = ({ part }: RoutedCommand): number | null =>
-  part !== undefined && 'claims' in part
-    ? netClaimCount(part.claims) - (part.replacements ?? 0)
-    : null;
+function addedClaims(
+  records: PartitionStateMachine['records'],
+  { namespace, part }: RoutedCommand,
+): number | null {
+  if (part === undefined || !('claims' in part)) return null;
+  const claims = part.claims.filter(
+    (claim) => claim.delta < 0 || !isRedundantClaimChange(records, namespace, claim),
+  );
+  return netClaimCount(claims) - (part.replacements ?? 0);
+}

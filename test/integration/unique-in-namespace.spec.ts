@@ -39,7 +39,8 @@ describe('the declaration of uniqueInNamespace', () => {
 
 describe('unique values', () => {
   let log, driver;
-  const declare = (change) => log.kinds({ type: 'ApplyKind', written: { ...site, ...change } });
+  const declare = (change) =>
+    log.kinds({ type: 'ApplyKind', written: { ...site, ...change } }, log.level);
   const claims = () => [...log.machine.records.records('_unique')].map(({ key }) => key);
   const constraints = () => log.machine.kinds.find('site').written.uniqueInNamespace;
   async function send(command, data, namespace = 'prod') {

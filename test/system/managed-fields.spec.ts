@@ -213,7 +213,21 @@ describe('the values of uniqueInNamespace', () => {
     await expectRows('SELECT count(*)::int AS n, count(DISTINCT domain)::int AS d FROM site', [
       { n: 6, d: 6 },
     ]);
-    expect((await apply(plainSite)).err).toContain('only while the kind has no records');
+  });
+
+  it('stop and start being unique while the kind has records', async () => {
+    expect(await apply(plainSite)).toMatchObject({ code: 0 });
+    await command('PutSite', { name: 'twin', domain: 'd1' });
+    await eventually('the twin blocks the change', async () => {
+      const reply = await cluster.request('admin.n1.kind.apply', { written: site });
+      expect(reply.error?.details).toMatchObject({
+        count: 1,
+        records: [{ reason: 'another site in the namespace has the same domain' }],
+      });
+    });
+    await command('DeleteSite', { name: 'twin' });
+    expect(await apply(site)).toMatchObject({ code: 0 });
+    await expectTaken('d1');
   });
 
   it('are enforced in an undo', async () => {

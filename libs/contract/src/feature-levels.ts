@@ -69,6 +69,8 @@ export const LEVEL_OF = {
   transactionShares: 5,
   /** A `prepare` of claims may have the field `replacements`. */
   claimReplacements: 5,
+  /** A claim names its holder, and `uniqueInNamespace` may change while a kind has records. */
+  claimHolders: 5,
   /** Declarations may have `from` and `dropped`, and a put may have `knownFields`. */
   computedFields: 5,
   /** A write that expects a record's `deletingAt` may correct the record during its deletion. */

@@ -124,7 +124,15 @@ export { retentionPolicyOf } from './system/retention-rules.js';
 export { DEFAULT_STATE_MACHINE_SETTINGS } from './machine-settings.js';
 export type { CommandOutcome, DryRunResult, RejectedCommandOutcome } from './outcome.js';
 export { hashRequest } from './deduplication/repeated-command.js';
-export { claimChangesOf, claimRouting, sumClaimChanges } from './transactions/claims.js';
+export {
+  claimRouting,
+  claimsOfRecord,
+  isRedundantClaimChange,
+  sumClaimChanges,
+} from './transactions/claims.js';
+export { needsClaimSync, syncClaims } from './transactions/claim-sync.js';
+export { withoutChange } from './system/kind-rules.js';
+export { checkConvertedSize } from './records/converted-size.js';
 export type { ClaimChange } from './transactions/claims.js';
 export {
   abortPart,

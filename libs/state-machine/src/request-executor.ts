@@ -22,7 +22,14 @@ import type {
 } from './outcome.js';
 import { EntryExecution } from './state/entry-execution.js';
 import { hasIdsPerNamespace, type UserPartitionState } from './state/machine-state.js';
-import { applyClaimChanges, claimChangesOf, type ClaimChange } from './transactions/claims.js';
+import {
+  applyClaimChanges,
+  claimChangesOf,
+  claimChangesOfSync,
+  SYNC_CLAIMS_COMMAND_NAME,
+  type ClaimChange,
+  type SyncClaimsData,
+} from './transactions/claims.js';
 import { lockKeysOfCommand, lockKeysOfPrepare } from './transactions/lock-keys.js';
 import type { PrepareEntryPayload } from './transactions/transaction-entries.js';
 import type {
@@ -153,6 +160,14 @@ export class RequestExecutor {
   ): CommandOutcome {
     const late = this.checkDeadline(request.deadline, execution);
     if (late !== null) return refused(late, null, execution);
+    if (command === SYNC_CLAIMS_COMMAND_NAME) {
+      execution.syncedClaims = claimChangesOfSync(
+        this.state,
+        namespace,
+        request.data as SyncClaimsData,
+      );
+      return accepted(execution, false, [], null);
+    }
     const expect = (request.expect as JsonRecordData | undefined) ?? null;
     const { data, knownFields } = request;
     return this.commandRunner.run({ namespace, command, data, expect, knownFields }, execution);
@@ -177,9 +192,11 @@ export class RequestExecutor {
     return checkCommandDeadline(deadline, context.now, this.state.settings.deduplicationWindowMs);
   }
 
-  private claimsOf({ context, changes, positions }: EntryExecution): readonly ClaimChange[] {
+  private claimsOf(execution: EntryExecution): readonly ClaimChange[] {
+    const { context, changes, positions, syncedClaims } = execution;
     if (context.level < LEVEL_OF.transactions) return [];
-    return claimChangesOf(this.state.kinds.registry, changes, positions);
+    if (syncedClaims !== null) return syncedClaims;
+    return claimChangesOf(this.state.kinds.registry, changes, positions, context.level);
   }
 
   private remember(

@@ -3,7 +3,7 @@ import { getPrefixPartitionKey, PartitionMap } from '@metad/contract';
 import type { StoredRecord } from '@metad/eventsourcing';
 import { CLAIM_KIND, TRANSACTION_COMMAND_NAME } from '@metad/kinds/rules';
 import {
-  claimChangesOf,
+  claimsOfRecord,
   commitPart,
   encodeJsonLogEntry,
   type ClaimChange,
@@ -31,8 +31,11 @@ export function recomputeClaims(logs: readonly UserLog[], stamp: LogEntryHeaderF
   const map = PartitionMap.withEqualRanges(logs.length);
   for (const log of logs) {
     const unused: StoredRecord[] = [];
-    for (const record of log.machine.records.records(CLAIM_KIND.kind))
-      if (!wanted.delete(record.key)) unused.push(record);
+    for (const record of log.machine.records.records(CLAIM_KIND.kind)) {
+      const { holder } = record.value;
+      const isMisheld = holder !== undefined && holder !== wanted.get(record.key)?.claim.holder;
+      if (isMisheld || !wanted.delete(record.key)) unused.push(record);
+    }
     for (const { namespace, key: id, kind } of unused)
       changeClaim(log, namespace, { id, delta: -1, kind, fields: [] }, stamp);
   }
@@ -51,10 +54,10 @@ export function recomputeClaims(logs: readonly UserLog[], stamp: LogEntryHeaderF
 function findWantedClaims(logs: readonly UserLog[], notes: string[]): Map<string, WantedClaim> {
   const wanted = new Map<string, WantedClaim>();
   for (const { machine } of logs) {
-    for (const after of machine.records.records()) {
-      const { kind, namespace, key, version } = after;
-      const creation = { type: '', kind, namespace, key, version, data: {}, before: null, after };
-      for (const claim of claimChangesOf(machine.kinds.registry, [creation], [])) {
+    for (const record of machine.records.records()) {
+      const { kind, namespace, key } = record;
+      const constraints = machine.kinds.registry.kind(kind)?.declaration.uniqueInNamespace;
+      for (const claim of claimsOfRecord(record, constraints)) {
         const other = wanted.get(claim.id);
         if (other === undefined) wanted.set(claim.id, { namespace, key, claim });
         else

@@ -51,6 +51,7 @@ export {
   diffDynamicKinds,
   applyDynamicKindsDiff,
   isInFinalRewrite,
+  onlyReleasesClaims,
 } from './dynamic/active-kinds.js';
 export {
   changesFieldType,
@@ -93,7 +94,14 @@ export {
   usesManagedFields,
 } from './declared/managed-values.js';
 export type { ManagedRecordState } from './declared/managed-values.js';
-export { changesUniqueInNamespace, CLAIM_KIND } from './unique-in-namespace.js';
+export {
+  canSyncClaims,
+  changesUniqueInNamespace,
+  CLAIM_KIND,
+  constraintName,
+  constraintsOnlyIn,
+} from './unique-in-namespace.js';
+export type { UniqueConstraint } from './unique-in-namespace.js';
 export { keyPath } from './value-validator.js';
 export { fieldSchema } from './field-rules.js';
 export { ComputationRejected, computedFieldsOf } from './computed/computed-field.js';

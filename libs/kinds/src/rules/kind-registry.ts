@@ -29,7 +29,10 @@ export class KindRegistry {
     this.kindsWithoutHistory = new Set(
       kinds.filter(({ declaration }) => declaration.history === false).map(({ kind }) => kind),
     );
-    this.hasUniqueInNamespace = kinds.some(({ declaration }) => declaration.uniqueInNamespace);
+    this.hasUniqueInNamespace = kinds.some(
+      ({ declaration, claiming, releasing }) =>
+        declaration.uniqueInNamespace ?? claiming ?? releasing,
+    );
     const events = new Set<string>();
     for (const kind of this.kindsWithLocks) {
       invariant(!this.byKind.has(kind.kind), 'kind names must be unique');

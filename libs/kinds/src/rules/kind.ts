@@ -110,4 +110,8 @@ export interface KindDefinition extends Decider {
    * satisfy in addition to the current one. Null while the kind is being removed.
    */
   readonly next?: KindDefinition | null;
+  /** See `DynamicKind.claiming`. */
+  readonly claiming?: KindDeclaration['uniqueInNamespace'];
+  /** See `DynamicKind.releasing`. */
+  readonly releasing?: KindDeclaration['uniqueInNamespace'];
 }

@@ -1,4 +1,5 @@
-import { defineKind, type KindDeclaration } from '../declaration.js';
+import { defineKind, fieldDefaultValue, type KindDeclaration } from '../declaration.js';
+import { fieldAtPath } from '../field-paths.js';
 import { buildKindDefinition } from './define-kind.js';
 import type { KindDefinition } from './kind.js';
 
@@ -18,11 +19,43 @@ export const CLAIM_KIND: KindDefinition = buildKindDefinition(
   }),
 );
 
-/** Names a kind's `uniqueInNamespace` constraints in a fixed order. Fingerprints store the names. */
-export const namespaceConstraintNames = ({ uniqueInNamespace = [] }: KindDeclaration): string[] =>
-  uniqueInNamespace.map((fields) => fields.join(' ')).sort();
+/** The fields or paths of one entry of `uniqueInNamespace`. */
+export type UniqueConstraint = readonly string[];
 
-/** Claims are never computed for existing records, so such a change needs a kind without records. */
+/** Fingerprints and `DynamicKind.constraintsSince` store this name. */
+export const constraintName = (fields: UniqueConstraint): string => fields.join(' ');
+
+/** Names a kind's `uniqueInNamespace` constraints in a fixed order. */
+export const namespaceConstraintNames = ({ uniqueInNamespace = [] }: KindDeclaration): string[] =>
+  uniqueInNamespace.map(constraintName).sort();
+
+/** Returns the constraints that `kind` has and `other` lacks. */
+export const constraintsOnlyIn = (
+  kind: KindDeclaration,
+  other: KindDeclaration,
+): UniqueConstraint[] =>
+  (kind.uniqueInNamespace ?? []).filter(
+    (fields) => !namespaceConstraintNames(other).includes(constraintName(fields)),
+  );
+
+/** Returns true if the field at a path, or an object that contains it, has a default. */
+export function hasDefaultAtPath(kind: Parameters<typeof fieldAtPath>[0], path: string): boolean {
+  const field = fieldAtPath(kind, path);
+  if (field !== undefined && fieldDefaultValue(field) !== null) return true;
+  return path.includes('.') && hasDefaultAtPath(kind, path.slice(0, path.lastIndexOf('.')));
+}
+
+/**
+ * Returns false if a change of constraints needs a kind without records. An expiry or a default
+ * would bypass the claims, and the constraints of both declarations have claims during the change.
+ */
+export function canSyncClaims(before: KindDeclaration, after: KindDeclaration): boolean {
+  const paths = [before, after].flatMap(({ uniqueInNamespace = [] }) => uniqueInNamespace.flat());
+  return [before, after].every(
+    (kind) => kind.ttl === undefined && !paths.some((path) => hasDefaultAtPath(kind, path)),
+  );
+}
+
 export const changesUniqueInNamespace = (
   before: KindDeclaration,
   after: KindDeclaration,

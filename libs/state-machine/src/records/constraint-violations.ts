@@ -68,11 +68,13 @@ export function findConstraintViolations(store: RecordStore, definition: KindDef
   const withDefaults = createFieldDefaultsApplier(declaration);
   const asChanged = (value: JsonRecordData, after: KindDeclaration): JsonRecordData =>
     withoutRemovedDefaults(keepsDefaults ? withDefaults(value) : value, declaration, after);
-  const mustBeEmpty = next && changesUniqueInNamespace(declaration, next.declaration);
+  const mustBeEmpty =
+    next && !definition.claiming && changesUniqueInNamespace(declaration, next.declaration);
   // A newer version is checked too, because a change of managed fields alone runs no constraint.
   return scan(store, definition, (record) => {
     if (next === null) return 'is there';
-    if (mustBeEmpty) return 'uniqueInNamespace can change only while the kind has no records';
+    if (mustBeEmpty)
+      return 'uniqueInNamespace can change only while the kind has no records, unless the cluster has feature level 5 and neither declaration has ttl or a default for a unique field';
     const value = next ? asChanged(record.value, next.declaration) : record.value;
     return store.checkConstraints({ ...record, value }, false)?.message ?? null;
   });

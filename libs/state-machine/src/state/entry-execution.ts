@@ -1,5 +1,6 @@
 import type { CumulativeLeaderTimeMs } from '@metad/foundation';
 import type { DecideContext, RecordChange, StoredRecord } from '@metad/eventsourcing';
+import type { ClaimChange } from '../transactions/claim-change.js';
 
 const NO_POSITIONS: readonly number[] = [];
 
@@ -10,6 +11,8 @@ export class EntryExecution {
   private readonly sizes: number[] = [];
   /** For each element of `changes`, the position of its step. Empty for a single command. */
   positions = NO_POSITIONS;
+  /** The result of a `_SyncClaims` command. Other commands change claims only through records. */
+  syncedClaims: readonly ClaimChange[] | null = null;
   /**
    * Undo log for rolling back the log entry. Each record change or lease renewal appends two
    * elements: the record before it and the record after it.

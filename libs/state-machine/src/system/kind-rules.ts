@@ -8,7 +8,11 @@ import {
 import { isJsonEqual } from '@metad/eventsourcing';
 import { type KindDeclaration } from '@metad/kinds';
 import {
+  canSyncClaims,
   capacityKindNames,
+  changesUniqueInNamespace,
+  constraintName,
+  constraintsOnlyIn,
   consumingFields,
   isStricterKindDeclaration,
   HISTORY_RESUMED_ERROR,
@@ -122,11 +126,27 @@ function applyKind(
   if (featureLevel < LEVEL_OF.enumChanges && changesFieldType(before, after)) {
     throw featureLevelError('a change between text and enum', LEVEL_OF.enumChanges, featureLevel);
   }
-  const { since } = known;
-  return isStricterKindDeclaration(before, after)
-    ? becomes(state, { kind, written: known.written, since, generation, next: written })
-    : becomes(state, { kind, written, since, generation });
+  const current = withoutChange(known, generation);
+  if (!isStricterKindDeclaration(before, after)) return becomes(state, { ...current, written });
+  const syncsClaims =
+    featureLevel >= LEVEL_OF.claimHolders &&
+    changesUniqueInNamespace(before, after) &&
+    canSyncClaims(before, after);
+  const claiming = constraintsOnlyIn(after, before);
+  return becomes(state, { ...current, next: written, ...(syncsClaims && { claiming }) });
 }
+
+/** Returns a kind in a new generation, without the state of its pending or rejected change. */
+export const withoutChange = (
+  { kind, written, since, constraintsSince }: DynamicKind,
+  generation: number,
+): DynamicKind => ({
+  kind,
+  written,
+  since,
+  generation,
+  ...(constraintsSince && { constraintsSince }),
+});
 
 /** Rejects a TTL on a parent kind, because expiring a parent would orphan its child records. */
 function parentTtlErrors(
@@ -178,9 +198,7 @@ function removeKind(
     state,
     state.declarations.filter((one) => one.kind === kind),
   );
-  const { written, since } = known;
-  const generation = state.generation + 1;
-  const going = { kind, written, since, generation, next: null };
+  const going = { ...withoutChange(known, state.generation + 1), next: null };
   return becomes(state, withRecords ? { ...going, withRecords } : going);
 }
 
@@ -196,19 +214,15 @@ function settleKind(
   const known = state.applied.find((one) => one.kind === kind);
   if (known?.next === undefined || known.generation !== begun) return state;
   const generation = state.generation + 1;
-  const { next, written, since } = known;
+  const { next, written, claiming = [] } = known;
   if (refused !== null) {
     // The last step of a change cannot be rejected. A node of an earlier release reports the records
     // instead of rewriting them, so the step is repeated until another node leads its partitions.
     if (isInFinalRewrite(known)) return state;
-    return becomes(state, { kind, written, since, generation, refused });
+    const lastStep = claiming.length > 0 && { next: written, releasing: claiming };
+    return becomes(state, { ...withoutChange(known, generation), refused, ...lastStep });
   }
-  const definition = state.registry.kind(kind);
-  if (next !== null && definition?.next) {
-    const rewrites = needsFinalRewrite(definition.declaration, definition.next.declaration);
-    if (rewrites) return becomes(state, { kind, written: next, since, generation, next });
-  }
-  if (next !== null) return becomes(state, { kind, written: next, since, generation });
+  if (next !== null) return becomes(state, afterStep(state, known, next));
   const applied = state.applied.filter((one) => one !== known);
   if (written['history'] !== false) return { generation, applied };
   const names = new Set([...(state.removedWithoutHistory ?? []), kind]);
@@ -217,6 +231,28 @@ function settleKind(
     applied,
     removedWithoutHistory: [...names].slice(-removedWithoutHistoryMax),
   };
+}
+
+/** Returns a kind after all partitions have finished the check or the last step of its change. */
+function afterStep(state: ActiveKinds, known: DynamicKind, next: RawKindDeclaration): DynamicKind {
+  const { claiming, refused } = known;
+  const generation = state.generation + 1;
+  const settled = {
+    ...withoutChange(known, generation),
+    written: next,
+    ...(refused && { refused }),
+  };
+  const definition = state.registry.kind(known.kind);
+  if (!definition?.next) return settled;
+  const [before, after] = [definition.declaration, definition.next.declaration];
+  if (claiming === undefined)
+    return needsFinalRewrite(before, after) ? { ...settled, next } : settled;
+  const releasing = constraintsOnlyIn(before, after);
+  const constraintsSince = { ...known.constraintsSince };
+  for (const fields of releasing) delete constraintsSince[constraintName(fields)];
+  for (const fields of claiming) constraintsSince[constraintName(fields)] = generation;
+  // Even a last step without work brings this generation to every partition, as a restore requires.
+  return { ...settled, next, constraintsSince, ...(releasing.length > 0 && { releasing }) };
 }
 
 function assertNoPendingChange({ kind, next }: DynamicKind): void {

@@ -105,8 +105,8 @@ export class StateMachineHarness {
    * Creates, changes or removes a dynamic kind in the partition under test. Throws if the command
    * is rejected. A removal or a stricter declaration stays pending until `settleKinds` is called.
    */
-  kinds(command: KindDeclarationCommand): void {
-    const after = decideKindCommand(this.machine.kinds, command);
+  kinds(command: KindDeclarationCommand, featureLevel?: number): void {
+    const after = decideKindCommand(this.machine.kinds, command, featureLevel);
     const step = diffDynamicKinds(this.machine.kinds, after);
     this.commit(encodeJsonLogEntry('kinds', this.stamp(), step));
   }

@@ -1,3 +1,4 @@
+import { LEVEL_OF } from '@metad/contract';
 import {
   rejection,
   sha256Hex,
@@ -6,22 +7,23 @@ import {
   type StoredRecord,
 } from '@metad/eventsourcing';
 import { valueAtPath } from '@metad/kinds';
-import { CLAIM_KIND, type KindRegistry, type PartitionRouting } from '@metad/kinds/rules';
+import {
+  CLAIM_KIND,
+  type KindRegistry,
+  type PartitionRouting,
+  type UniqueConstraint,
+} from '@metad/kinds/rules';
 import { applyUnchecked } from '../apply-unchecked.js';
 import type { EntryExecution } from '../state/entry-execution.js';
 import type { UserPartitionState } from '../state/machine-state.js';
+import type { ClaimChange } from './claim-change.js';
 
-/** A change in the number of records that have one value of a `uniqueInNamespace` constraint. */
-export interface ClaimChange {
-  /** The digest of namespace, kind, constraint and values. */
-  readonly id: string;
-  /** The number of records that gain the value, less the number that lose it. Never 0. */
-  readonly delta: number;
-  readonly kind: string;
-  readonly fields: readonly string[];
-  /** The position of the step that gains the value, if the request has steps. */
-  readonly at?: number;
-}
+export type { ClaimChange };
+
+/** The internal command that takes or releases the claims of records. No client can send it. */
+export const SYNC_CLAIMS_COMMAND_NAME = '_SyncClaims';
+
+export type SyncClaimsData = Readonly<{ kind: string; ids: readonly string[] }>;
 
 const NO_CLAIMS: readonly ClaimChange[] = [];
 
@@ -35,13 +37,14 @@ export const claimRouting = ({ id }: Pick<ClaimChange, 'id'>): PartitionRouting 
 export const netClaimCount = (changes: readonly ClaimChange[]): number =>
   changes.reduce((sum, { delta }) => sum + delta, 0);
 
-/** Adds up the changes of each claim, and omits the claims whose changes cancel out. */
+/** Adds up the changes of each claim and holder, and omits those that cancel out. */
 export function sumClaimChanges(changes: readonly ClaimChange[]): ClaimChange[] {
   const sums = new Map<string, ClaimChange>();
   for (const change of changes) {
-    const sum = sums.get(change.id);
+    const name = change.id + (change.holder ?? '');
+    const sum = sums.get(name);
     const delta = (sum?.delta ?? 0) + change.delta;
-    sums.set(change.id, { ...(change.delta > 0 ? change : (sum ?? change)), delta });
+    sums.set(name, { ...(change.delta > 0 ? change : (sum ?? change)), delta });
   }
   return [...sums.values()].filter(({ delta }) => delta !== 0);
 }
@@ -54,21 +57,81 @@ export function claimChangesOf(
   registry: KindRegistry,
   changes: readonly RecordChange[],
   positions: readonly number[],
+  level: number,
 ): readonly ClaimChange[] {
   if (!registry.hasUniqueInNamespace) return NO_CLAIMS;
   const claims: ClaimChange[] = [];
-  for (const [nth, change] of changes.entries()) {
-    const { kind, before, after } = change;
-    const at = positions[nth];
-    for (const fields of registry.kind(kind)?.declaration.uniqueInNamespace ?? []) {
-      const [lost, gained] = [claimIdOf(before, fields), claimIdOf(after, fields)];
-      if (lost === gained) continue;
-      if (lost !== null) claims.push({ id: lost, delta: -1, kind, fields });
-      if (gained !== null)
-        claims.push({ id: gained, delta: 1, kind, fields, ...(at !== undefined && { at }) });
+  for (const [nth, { kind, before, after }] of changes.entries()) {
+    const { declaration, claiming, releasing } = registry.kind(kind) ?? {};
+    // A leader can learn of a change to a kind before it learns of the level.
+    const hasHolders = level >= LEVEL_OF.claimHolders || (claiming ?? releasing) !== undefined;
+    for (const constraints of [declaration?.uniqueInNamespace, claiming, releasing]) {
+      for (const fields of constraints ?? []) {
+        const [lost, gained] = [claimIdOf(before, fields), claimIdOf(after, fields)];
+        if (lost === gained) continue;
+        const { key } = (before ?? after) as StoredRecord;
+        const add = (id: string, delta: number, at?: number): void => {
+          const holder = hasHolders && { holder: holderOf(id, key) };
+          claims.push({ id, delta, kind, fields, ...(at !== undefined && { at }), ...holder });
+        };
+        if (lost !== null) add(lost, -1);
+        if (gained !== null && constraints !== releasing) add(gained, 1, positions[nth]);
+      }
     }
   }
   return claims.length === 0 ? NO_CLAIMS : sumClaimChanges(claims);
+}
+
+/** Returns the changes that take a record's current values under the given constraints. */
+export const claimsOfRecord = (
+  record: StoredRecord,
+  constraints: readonly UniqueConstraint[] = [],
+): ClaimChange[] =>
+  constraints.flatMap((fields) => {
+    const id = claimIdOf(record, fields);
+    if (id === null) return [];
+    return { id, delta: 1, kind: record.kind, fields, holder: holderOf(id, record.key) };
+  });
+
+/**
+ * Returns the changes of a `_SyncClaims` command. They follow from the current records and kind, so
+ * a late command does no harm. `at` is the position of the record in `ids`.
+ */
+export function claimChangesOfSync(
+  { records, kinds }: Pick<UserPartitionState, 'records' | 'kinds'>,
+  namespace: string,
+  { kind, ids }: SyncClaimsData,
+): ClaimChange[] {
+  const definition = kinds.registry.kind(kind);
+  if (definition === null) return [];
+  return ids.flatMap((id, at) => {
+    const record = records.get(kind, namespace, id);
+    if (record === null) return [];
+    return [
+      ...claimsOfRecord(record, definition.claiming).map((claim) => ({ ...claim, at })),
+      ...claimsOfRecord(record, definition.releasing).map((claim) => ({ ...claim, delta: -1 })),
+    ];
+  });
+}
+
+/** The digest is stored and must keep its form. It keeps the record's id out of other partitions. */
+const holderOf = (claimId: string, recordId: string): string =>
+  sha256Hex(JSON.stringify([claimId, recordId]));
+
+/**
+ * Returns true if a change takes a claim that its record holds already, or releases one that its
+ * record does not hold. Any record may release a claim without a holder.
+ */
+export function isRedundantClaimChange(
+  records: UserPartitionState['records'],
+  namespace: string,
+  { id, delta, holder }: ClaimChange,
+): boolean {
+  const stored = records.get(CLAIM_KIND.kind, namespace, id);
+  if (stored === null) return delta < 0;
+  const current = stored.value['holder'];
+  if (holder === undefined || current === undefined) return false;
+  return delta > 0 ? holder === current : holder !== current;
 }
 
 /** Returns null if the record lacks one of the fields. The id is stored and must keep its form. */
@@ -89,12 +152,17 @@ export function applyClaimChanges(
   claims: readonly ClaimChange[],
   execution: EntryExecution,
 ): Rejection | null {
-  for (const claim of claims) {
+  // Releases come first, so that a value can pass to another holder. Level 4 keeps the given order.
+  const hasHolders = claims.some(({ holder }) => holder !== undefined);
+  for (const claim of hasHolders ? [...claims].sort((a, b) => a.delta - b.delta) : claims) {
+    if (isRedundantClaimChange(records, namespace, claim)) continue;
     const before = records.get(CLAIM_KIND.kind, namespace, claim.id);
     if (claim.delta + Number(before !== null) > 1) return takenValue(claim);
-    // After a restore of partial transactions, two records may release the same claim.
-    if (claim.delta < 0 && before === null) continue;
-    const event = { type: claim.delta > 0 ? '_ValueTaken' : '_ValueReleased', data: {} };
+    const { delta, holder } = claim;
+    const event =
+      delta > 0
+        ? { type: '_ValueTaken', data: holder === undefined ? {} : { holder } }
+        : { type: '_ValueReleased', data: {} };
     applyUnchecked(
       records,
       { kind: CLAIM_KIND, namespace, key: claim.id },

@@ -11,7 +11,7 @@ import {
   type KindRegistry,
   type RequestStep,
 } from '@metad/kinds/rules';
-import { claimRouting } from './claims.js';
+import { claimRouting, SYNC_CLAIMS_COMMAND_NAME, type SyncClaimsData } from './claims.js';
 import type { PrepareEntryPayload } from './transaction-entries.js';
 
 /** Returns null if the kind is unknown or the id lacks the kind's form. */
@@ -32,6 +32,10 @@ export function lockKeysOfCommand(
   command: string,
   data: JsonRecordData,
 ): string[] {
+  if (command === SYNC_CLAIMS_COMMAND_NAME) {
+    const { kind, ids } = data as SyncClaimsData;
+    return [...new Set(ids.flatMap((id) => lockKeyOfRecord(registry, kind, namespace, id) ?? []))];
+  }
   const steps = hasSteps(registry, command)
     ? (data['commands'] as RequestStep[])
     : [{ command, data }];
@@ -43,7 +47,7 @@ export const lockKeysOfPrepare = (
   payload: PrepareEntryPayload,
 ): string[] =>
   'claims' in payload
-    ? payload.claims.map((claim) => claimRouting(claim).key)
+    ? [...new Set(payload.claims.map((claim) => claimRouting(claim).key))]
     : lockKeysOfSteps(registry, payload.namespace, payload.commands);
 
 /** A step whose kind has been removed has no key. It is rejected without reading a record. */

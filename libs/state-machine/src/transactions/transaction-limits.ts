@@ -9,6 +9,8 @@ export const TRANSACTION_LIMITS = {
   runningPerKeyMax: 8,
   /** Maximum number of unique values that one request may change. */
   uniqueValuesMax: 256,
+  /** Bounds the changes of claims in a part: 128 steps swap four current and four pending values. */
+  claimChangesMax: 2_048,
   /** Time for which a command or a part waits for a locked key. */
   lockWaitMs: 2_000,
   /** Time after which the leader of the home aborts an undecided transaction. */

@@ -4,6 +4,7 @@ import type { KindDeclaration } from '../../index.js';
 import { buildKindDefinition } from '../define-kind.js';
 import type { KindDefinition } from '../kind.js';
 import { KindRegistry } from '../kind-registry.js';
+import type { UniqueConstraint } from '../unique-in-namespace.js';
 import { declarationLevel } from './declaration-level.js';
 import { withRecordValidation } from './record-validation.js';
 import { parseKindDeclaration } from './read-kind.js';
@@ -33,6 +34,15 @@ export interface DynamicKind {
   readonly withRecords?: boolean;
   /** The reason why the last change to this kind was rejected. */
   readonly refused?: RejectedKindDeclarationChange;
+  /**
+   * During the check of a change of `uniqueInNamespace`, the constraints that it adds, if any. Writes
+   * already take and release their claims. Without this field, the kind must have no records.
+   */
+  readonly claiming?: readonly UniqueConstraint[];
+  /** In a last step, the removed or rejected constraints. Their claims are released but not taken. */
+  readonly releasing?: readonly UniqueConstraint[];
+  /** The generation in which each constraint that was added through `claiming` took effect, by name. */
+  readonly constraintsSince?: Readonly<Record<string, number>>;
 }
 
 /**
@@ -43,6 +53,10 @@ export interface DynamicKind {
  */
 export const isInFinalRewrite = ({ written, next }: DynamicKind): boolean =>
   next !== undefined && isJsonEqual(next, written);
+
+/** Returns true in the last step of a rejected or cancelled change, which must rewrite no record. */
+export const onlyReleasesClaims = ({ releasing, refused }: DynamicKind): boolean =>
+  releasing !== undefined && refused !== undefined;
 
 export interface RejectedKindDeclarationChange {
   readonly reason: string;
@@ -228,7 +242,7 @@ const FIRST = new WeakMap<KindRegistry, ActiveKinds>();
  * parent kind, `before` must contain the parent's definition.
  */
 function definitionOf(
-  { written, next }: DynamicKind,
+  { written, next, claiming, releasing }: DynamicKind,
   before: readonly KindDefinition[],
 ): KindDefinition {
   const others = before.map(({ declaration }) => declaration);
@@ -238,5 +252,6 @@ function definitionOf(
   const isRich = [written, next].some(
     (one) => declarationLevel(one).level >= LEVEL_OF.richDeclarations,
   );
-  return withRecordValidation(made(written), made(next), isRich);
+  const current = Object.assign(made(written), { claiming, releasing });
+  return withRecordValidation(current, made(next), isRich);
 }

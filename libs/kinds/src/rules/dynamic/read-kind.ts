@@ -1,6 +1,5 @@
 import { invalidArgumentError, parseWithSchema, type FieldError } from '@metad/contract';
 import {
-  fieldDefaultValue,
   isScalarField,
   itemDeclaration,
   type CommandVerb,
@@ -14,6 +13,7 @@ import { DELETION_FIELDS, GENERATION_FIELDS } from '../../managed-fields.js';
 import { filterNameOf, toPascalCase, queryNames } from '../../names.js';
 import { computedFieldErrors } from '../computed/declaration-errors.js';
 import { fieldsWithKeyPatterns } from '../patterns.js';
+import { hasDefaultAtPath } from '../unique-in-namespace.js';
 import { columnNameErrors } from './column-names.js';
 import { kindDeclarationSchema, type ValidatedKindProperties } from './declaration-schema.js';
 import { managedFieldErrors, unknownRemainderErrors } from './managed-field-errors.js';
@@ -381,15 +381,10 @@ function indexErrors(form: ParsedKindDeclaration): FieldError[] {
 
 /** Only a command can take or release a unique value. A default or an expiry would bypass that. */
 function uniqueInNamespaceErrors(form: ParsedKindDeclaration): FieldError[] {
-  const hasDefault = (path: string): boolean => {
-    const field = fieldAtPath(form, path);
-    if (field !== undefined && fieldDefaultValue(field) !== null) return true;
-    return path.includes('.') && hasDefault(path.slice(0, path.lastIndexOf('.')));
-  };
   const reasonOf = (names: string[], earlier: string[][]): string | null => {
     if (form.ttl !== undefined) return 'is not possible in a kind with ttl';
     if (earlier.some((other) => other.join() === names.join())) return 'is listed twice';
-    const name = names.find(hasDefault);
+    const name = names.find((path) => hasDefaultAtPath(form, path));
     return name === undefined
       ? null
       : `${name} must not have a default, nor be in an object that has one`;

@@ -35,7 +35,7 @@ export function withRecordValidation(
   const following =
     next === null
       ? refuseNew
-      : changesUniqueInNamespace(kind.declaration, next.declaration)
+      : kind.claiming === undefined && changesUniqueInNamespace(kind.declaration, next.declaration)
         ? refuseUnclaimed
         : afterConversion(next, convertForeignRecord);
   const asChanged = (record: StoredRecord): StoredRecord => {

@@ -61,7 +61,7 @@ export function* planOtherParts(
     checkReadBytes(evaluated);
   }
   const all = sumClaimChanges(evaluated.flatMap(({ claims }) => claims));
-  checkClaimCount(all.length);
+  checkClaimCount(all);
   const { namespace, command, request } = driven;
   const partitions = all.map((claim) => ports.partitionOf(claimRouting(claim)));
   const groups = [...new Set(partitions)]
@@ -105,8 +105,11 @@ function checkReadBytes(evaluated: readonly EvaluatedPart[]): void {
   throw new MetadError('TOO_LARGE', message, { limit: 'work', max });
 }
 
-function checkClaimCount(count: number): void {
+/** A value that only passes from one record to another does not count. */
+function checkClaimCount(claims: readonly ClaimChange[]): void {
   const max = TRANSACTION_LIMITS.uniqueValuesMax;
+  if (claims.length <= max) return;
+  const count = sumClaimChanges(claims.map(({ holder: _holder, ...claim }) => claim)).length;
   if (count <= max) return;
   const message = `the command would take or release ${count} unique values; uniqueValuesMax is ${max}`;
   throw new MetadError('TOO_LARGE', message, { limit: 'uniqueValuesMax', max });
