@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { loadKeyHashFunction } from '@metad/contract';
 import { asLogIndex, asLogTime, asPartitionId, asRaftTerm, type Clock } from '@metad/foundation';
-import { ActiveKinds, BUILT_IN_KINDS, diffDynamicKinds } from '@metad/kinds/rules';
+import { ActiveKinds, BUILT_IN_KINDS, convertRecord, diffDynamicKinds } from '@metad/kinds/rules';
 import type { Entry } from '@metad/raft';
 import {
   decideKindCommand,
@@ -240,6 +240,74 @@ describe.each(SKEWS)('a restore to any moment, with the clock offsets %j,', (off
     cluster.settle('pool');
     cluster.settle('pool', (at, id) => cluster.send(at, 'PatchPool', { pool: id }));
     await expectRecordsOfEachMoment(cluster, from);
+  });
+});
+
+describe('a restore during a change of computed, dropped or unique fields', () => {
+  const optional = { type: 'integer', optional: true };
+  const original = { ...pool, fields: { size: optional } };
+  const pair = {
+    size: { ...optional, from: 'self.units / 2' },
+    units: { ...optional, from: 'self.size * 2' },
+  };
+
+  /** Runs the changes, and restores the end of partition 1 with each prefix of partition 2. */
+  async function restoresDuring(...changes: object[]) {
+    const cluster = withPools([0, 0, 0], original);
+    for (const log of cluster.users) log.level = 5;
+    for (const change of changes) {
+      cluster.change({ type: 'ApplyKind', written: { ...pool, ...change } });
+      cluster.settle('pool');
+      for (const at of [1, 2]) cluster.send(at, 'PatchPool', { pool: `p${at}` });
+      cluster.settle('pool');
+    }
+    const restores: Awaited<ReturnType<typeof restore>>[] = [];
+    for (let end = 2; end <= cluster.users[1]!.entries.length; end += 1)
+      restores.push(await restore(await cluster.backUp({ 2: end }), null));
+    return restores;
+  }
+
+  /** Returns the data of the pools once the restored cluster has run its last step, if it has one. */
+  const finalValues = (users: StateMachineHarness['machine'][]) =>
+    users.flatMap(({ records, kinds }) =>
+      [...records.records('pool')].map(({ value: { pool: _pool, ...data } }) =>
+        kinds.find('pool')!.next
+          ? convertRecord(kinds.registry.kind('pool')!.declaration, data)
+          : data,
+      ),
+    );
+
+  it.each([
+    ['an expansion', { fields: pair }, { size: 50, units: 100 }],
+    ['a drop', { fields: {}, dropped: ['size'] }, {}],
+  ])('finishes %s that one partition has finished', async (_, change, value) => {
+    for (const { users } of await restoresDuring(change))
+      expect(finalValues(users)).toEqual([value, value]);
+  });
+
+  it('never drops a value from which its partner has not been computed', async () => {
+    const contracted = { fields: { units: optional }, dropped: ['size'] };
+    for (const { users } of await restoresDuring({ fields: pair }, contracted)) {
+      const [first, second] = finalValues(users);
+      expect(first).toMatchObject({ units: 100 });
+      expect(second).toEqual(first);
+    }
+  });
+
+  it('keeps a constraint only if it is in effect in every partition', async () => {
+    const restores = await restoresDuring({ ...original, uniqueInNamespace: ['size'] });
+    const results = restores.map(({ kinds: { applied }, notes }) => [
+      applied[0]!.written['uniqueInNamespace'],
+      applied[0]!.releasing,
+      notes,
+    ]);
+    const removed = [
+      undefined,
+      [['size']],
+      [expect.stringMatching(/\[size\] of kind pool .* removed/)],
+    ];
+    const kept = [['size'], undefined, []];
+    expect(results).toEqual([removed, removed, kept, kept]);
   });
 });
 

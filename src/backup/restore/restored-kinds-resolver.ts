@@ -1,7 +1,9 @@
 import { isJsonEqual } from '@metad/eventsourcing';
 import {
   ActiveKinds,
+  canSyncClaims,
   changesUniqueInNamespace,
+  convertsRecords,
   createFieldDefaultsApplier,
   immutablePropertyErrors,
   isInFinalRewrite,
@@ -17,15 +19,28 @@ import {
   type KindRegistry,
 } from '@metad/kinds/rules';
 import {
+  checkConvertedSize,
   findConstraintViolations,
   findOutdatedRecords,
+  findUnconvertedRecords,
   managedFieldViolation,
   parentWithRemainders,
   PartitionStateMachine,
+  withoutChange,
 } from '@metad/state-machine';
 import type { PartitionId } from '@metad/foundation';
 import type { SnapshotStore } from '@metad/raft';
 import { RestoreRefused } from './restore-time.js';
+import {
+  hasSyncedClaims,
+  restoreConstraints,
+  type RestoredVersions,
+} from './restored-constraints.js';
+import {
+  needsDroppedField,
+  skipsConversion,
+  withoutDroppedFields,
+} from './restored-conversions.js';
 
 const CANCELLED = {
   reason: 'the cluster was restored to a time at which this change had not finished',
@@ -86,8 +101,9 @@ interface Holder {
  *
  * - A pending change is cancelled, so that the restored cluster does not go on to delete records.
  * - A finished change is reverted if some partition has records that do not fit it.
- * - A kind whose records have outdated managed fields repeats the last step of a change, in which
- *   the restored cluster rewrites them.
+ * - A kind whose records have outdated managed, computed or dropped fields repeats the last step of
+ *   a change, in which the restored cluster rewrites them.
+ * - A unique constraint that only some partitions have reached is removed; see `restoreConstraints`.
  * - If no declaration fits all records, `resolve` throws; see `retryUntilKindsAgree`.
  */
 export class RestoredKindsResolver {
@@ -121,15 +137,42 @@ export class RestoredKindsResolver {
 
   /** Returns the kinds of the restored cluster. Call it after all partitions have been added. */
   async resolve(): Promise<DynamicKindSet> {
-    const kinds = await this.chooseAll();
+    const kinds = this.withRestoredConstraints(await this.chooseAll());
     const outdated = await this.findKindsToRewrite(kinds);
     if (outdated.size === 0) return kinds;
     const generation = kinds.generation + 1;
     const applied = kinds.applied.map((one) => {
-      const { kind, written, since } = one;
-      return outdated.has(kind) ? { kind, written, since, generation, next: written } : one;
+      // The last step of a rejected change would rewrite nothing.
+      const { refused: _refused, ...accepted } = one;
+      return outdated.has(one.kind) ? { ...accepted, generation, next: one.written } : one;
     });
     return this.kindSetOf(generation, applied);
+  }
+
+  private withRestoredConstraints(chosen: DynamicKindSet): DynamicKindSet {
+    const generation = chosen.generation + 1;
+    const applied = chosen.applied.map((one) => {
+      const { kind, removed } = restoreConstraints(one, this.versionsOf(one), generation);
+      for (const fields of removed) {
+        this.notes.push(
+          `uniqueInNamespace [${fields.join(', ')}] of kind ${one.kind} was not in effect in every partition at that time and was removed; apply the kind again if you still want it`,
+        );
+      }
+      return kind;
+    });
+    const isSame = applied.every((one, at) => one === chosen.applied[at]);
+    return isSame ? chosen : this.kindSetOf(generation, applied);
+  }
+
+  private versionsOf({ kind, since }: DynamicKind): RestoredVersions {
+    const partitions = [...this.partitions.values()];
+    return {
+      all: [this.newest, ...partitions].flatMap(({ applied }) =>
+        applied.filter((one) => one.kind === kind && one.since === since),
+      ),
+      withRecords: (this.holders.get(kind) ?? []).map(({ declared }) => declared),
+      reachedGeneration: Math.min(...partitions.map(({ generation }) => generation)),
+    };
   }
 
   private kindSetOf(generation: number, applied: readonly DynamicKind[]): DynamicKindSet {
@@ -138,31 +181,31 @@ export class RestoredKindsResolver {
   }
 
   /**
-   * Returns the kinds whose last step must be repeated for all managed fields to be up to date.
+   * Returns the kinds whose last step must be repeated for all records to be up to date.
    * Throws if the chosen declarations, each of which fits by itself, overcommit a parent together.
    */
   private async findKindsToRewrite(chosen: DynamicKindSet): Promise<Set<string>> {
     const names = new Set<string>();
     for (const [partition, before] of this.partitions) {
       const { registry } = before.following(chosen);
-      const isManaged = (name: string): boolean =>
+      const hasDerivedFields = (name: string): boolean =>
         [before.registry.kind(name), registry.kind(name)].some(
-          (one) => one && usesManagedFields(one.declaration),
+          (one) => one && (usesManagedFields(one.declaration) || convertsRecords(one.declaration)),
         );
       const mayBeOutdated = [...before.applied, ...chosen.applied].some(
         ({ kind }) =>
-          isManaged(kind) ||
-          isManaged(before.registry.kind(kind)?.declaration.parent?.kind ?? kind),
+          hasDerivedFields(kind) ||
+          hasDerivedFields(before.registry.kind(kind)?.declaration.parent?.kind ?? kind),
       );
       if (registry === before.registry || !mayBeOutdated) continue;
       const { records } = await this.load(partition);
       records.setKinds(registry);
-      for (const kind of registry.kinds.filter((one) => isManaged(one.kind))) {
+      for (const kind of registry.kinds.filter((one) => hasDerivedFields(one.kind))) {
         if (violatesManagedFields(records, kind)) throw new KindsConflict(this.newest.generation);
         const own = chosen.applied.find((one) => one.kind === kind.kind);
-        const hasRemovedFields =
-          own !== undefined && findsAny(findConstraintViolations(records, kind));
-        if (!hasRemovedFields && !findsAny(findOutdatedRecords(records, kind))) continue;
+        const scans = [findOutdatedRecords, findUnconvertedRecords];
+        if (own !== undefined) scans.push(findConstraintViolations);
+        if (!scans.some((scan) => findsAny(scan(records, kind)))) continue;
         // A compiled-in kind has no changes of its own, but the last step of a child rewrites it.
         const rewriter =
           own ??
@@ -187,7 +230,7 @@ export class RestoredKindsResolver {
     const applied = [...chosen.values()]
       .sort((a, b) => a.since - b.since)
       .map((one): DynamicKind => {
-        const { kind, written, since, next } = one;
+        const { kind, written, next } = one;
         const isLastStep = isInFinalRewrite(one);
         if (newest.applied.includes(one) && (next === undefined || isLastStep)) return one;
         const wanted = newest.applied.find((other) => other.kind === kind);
@@ -199,8 +242,8 @@ export class RestoredKindsResolver {
           );
         // The last step of a change only rewrites records to match `written`, so it is resumed.
         return isLastStep
-          ? { kind, written, since, generation, next: written }
-          : { kind, written, since, generation, refused: CANCELLED };
+          ? { ...one, generation }
+          : { ...withoutChange(one, generation), refused: CANCELLED };
       });
     if (applied.every((one) => newest.applied.includes(one))) return newest;
     const kinds = this.kindSetOf(generation, applied);
@@ -239,33 +282,30 @@ export class RestoredKindsResolver {
     if (candidate.since !== declared.since) return false;
     const { kind, written, since } = declared;
     const generation = kinds.generation + 1;
-    const pending = { kind, written, since, generation, next: candidate.written };
+    const pending = { kind, written, since, generation, next: candidate.written, claiming: [] };
     const applied = kinds.applied.map((one) => (one === declared ? pending : one));
     const registry = compile(kinds, { generation, applied });
     const definition = registry?.kind(kind);
     if (!registry || !definition?.next) return false;
     const [before, after] = [definition.declaration, definition.next.declaration];
     if (managedNameErrors(before, after).length > 0) return false;
-    if (changesUniqueInNamespace(before, after)) return false;
+    const syncsClaims = [candidate, declared].some(hasSyncedClaims) && canSyncClaims(before, after);
+    if (changesUniqueInNamespace(before, after) && !syncsClaims) return false;
+    // An expiry would leave the record's claims behind.
+    if (after.ttl !== undefined && (declared.claiming ?? declared.releasing)) return false;
+    if (candidate.generation < declared.generation && needsDroppedField(after, before))
+      return false;
     const mayReject =
       isInFinalRewrite(declared) ||
       isStricterKindDeclaration(before, after) ||
       immutablePropertyErrors(before, after).length > 0;
     if (!mayReject) return true;
-    const { records } = await this.load(partition);
-    records.setKinds(registry);
+    const machine = await this.load(partition);
+    machine.records.setKinds(registry);
     const affected = [definition, parentWithRemainders(registry, definition)];
-    if (affected.some((one) => one !== null && violatesManagedFields(records, one))) return false;
-    // A restore rewrites no records, so a record must not depend on a default that the candidate
-    // replaces, nor store a field that the candidate removes.
-    const withDefaults = replacesDefault(before, after) ? createFieldDefaultsApplier(before) : null;
-    for (const record of records.records(kind)) {
-      const { value } = record;
-      if (records.checkConstraints(record, false) !== null) return false;
-      if (withDefaults !== null && withDefaults(value) !== value) return false;
-      if (!isJsonEqual(withoutRemovedDefaults(value, before, after), value)) return false;
-    }
-    return true;
+    if (affected.some((one) => one !== null && violatesManagedFields(machine.records, one)))
+      return false;
+    return recordsFit(machine, definition, after, isJsonEqual(declared.next, candidate.written));
   }
 
   /** Loads a restored partition again, because a restore keeps only one of them in memory. */
@@ -293,6 +333,30 @@ export class RestoredKindsResolver {
       return parent.ttl === undefined && unknownRemainderErrors(child, parent).length === 0;
     });
   }
+}
+
+/**
+ * A restore skips the check of a change, so a record must not depend on a default that `after`
+ * replaces, nor store a field that `after` removes without listing it in `dropped`.
+ */
+function recordsFit(
+  { records, settings }: PartitionStateMachine,
+  kind: KindDefinition,
+  after: KindDefinition['declaration'],
+  isNextChange: boolean,
+): boolean {
+  const before = kind.declaration;
+  const withDefaults = replacesDefault(before, after) ? createFieldDefaultsApplier(before) : null;
+  for (const record of records.records(kind.kind)) {
+    const { value } = record;
+    if (records.checkConstraints(record, false) !== null) return false;
+    if (checkConvertedSize(kind, record, settings.recordBytesMax) !== null) return false;
+    if (skipsConversion(value, before, after, isNextChange)) return false;
+    if (withDefaults !== null && withDefaults(value) !== value) return false;
+    const kept = withoutDroppedFields(value, after);
+    if (!isJsonEqual(withoutRemovedDefaults(kept, before, after), kept)) return false;
+  }
+  return true;
 }
 
 function violatesManagedFields(
