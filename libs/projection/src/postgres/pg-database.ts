@@ -39,6 +39,16 @@ export interface PgDatabaseOptions {
 }
 
 const defaultConnectTimeoutMs = 5_000;
+/** A connection is closed after it has prepared this many statements, which frees outdated ones. */
+const preparedStatementsMax = 1_024;
+
+/** The prepared statements of one connection. */
+interface PreparedStatements {
+  /** The usable statements, by the names that callers give them. */
+  readonly byName: Map<string, PreparedStatement>;
+  /** The number of statements ever prepared, which makes their names on the server unique. */
+  count: number;
+}
 
 /** Returns the current connection URL of the database, including its credentials. */
 export const resolveDatabaseUrl = ({ url }: Pick<PgDatabaseOptions, 'url'>): string =>
@@ -85,8 +95,8 @@ export class PgDatabase implements SqlDatabase {
   private readonly settings: readonly string[];
   private readonly selector: ServerSelector;
   private readonly servers = new WeakMap<PoolClient, ServerDescription>();
-  /** The prepared statements of each direct connection, by name. */
-  private readonly prepared = new WeakMap<PoolClient, Map<string, PreparedStatement>>();
+  /** The prepared statements of each direct connection. */
+  private readonly prepared = new WeakMap<PoolClient, PreparedStatements>();
 
   constructor(options: PgDatabaseOptions) {
     this.settings = settingsOf(options);
@@ -120,7 +130,7 @@ export class PgDatabase implements SqlDatabase {
       );
     } catch (error) {
       const { name, ...unnamed } = statement;
-      if (name === undefined || !isStalePreparedStatement(error)) throw error;
+      if (name === undefined || !mayBeStaleStatement(error)) throw error;
       return this.run(unnamed);
     }
   }
@@ -174,16 +184,25 @@ export class PgDatabase implements SqlDatabase {
     if (copied)
       return { rows: [], count: await client.query(new CopyFromStdinQuery(text, copied)).done };
     const prepared = this.prepared.get(client);
-    const known = name ? prepared?.get(name) : undefined;
-    if (known?.text === text) return client.query(new PreparedQuery<R>(known, values)).done;
-    const query = {
-      text,
-      query_timeout: replyTimeoutMs,
-      values: [...values],
-      ...(name && prepared && { name }),
-    };
-    const { rows, rowCount, fields }: QueryResult<R> = await client.query<R>(query);
-    if (name && !known) prepared?.set(name, describePreparedStatement(client, name, text, fields));
+    const query = { text, query_timeout: replyTimeoutMs, values: [...values] };
+    if (!name || !prepared) {
+      const { rows, rowCount } = await client.query<R>(query);
+      return { rows, count: rowCount ?? 0 };
+    }
+    const known = prepared.byName.get(name);
+    if (known?.text === text) {
+      return client.query(new PreparedQuery<R>(known, values)).done.catch((error: unknown) => {
+        if (mayBeStaleStatement(error)) prepared.byName.delete(name);
+        throw error;
+      });
+    }
+    prepared.count += 1;
+    const unique = `metad ${prepared.count}`;
+    const { rows, rowCount, fields }: QueryResult<R> = await client.query<R>({
+      ...query,
+      name: unique,
+    });
+    prepared.byName.set(name, describePreparedStatement(client, unique, text, fields));
     return { rows, count: rowCount ?? 0 };
   }
 
@@ -205,7 +224,7 @@ export class PgDatabase implements SqlDatabase {
       throw error;
     } finally {
       client.removeListener('error', onError);
-      client.release(broken);
+      client.release((this.prepared.get(client)?.count ?? 0) >= preparedStatementsMax || broken);
     }
   }
 
@@ -232,7 +251,7 @@ export class PgDatabase implements SqlDatabase {
       if (this.isDirect(client)) {
         const settings = [...this.settingsFor(client), READ_COMMITTED_BY_DEFAULT];
         await client.query(settings.map((one) => `SET ${one}`).join('; '));
-        this.prepared.set(client, new Map());
+        this.prepared.set(client, { byName: new Map(), count: 0 });
       }
       return client;
     } catch (error) {
@@ -313,3 +332,11 @@ const isPoolExhausted = (error: unknown): boolean =>
  */
 const isStalePreparedStatement = (error: unknown): boolean =>
   sqlStateOf(error) === '0A000' && (error as DatabaseError).routine === 'RevalidateCachedQuery';
+
+/**
+ * True if a statement may succeed when it is prepared again. A prepared statement keeps its parameter
+ * types, so after a column's type has changed it rejects valid values or finds no operator.
+ */
+const mayBeStaleStatement = (error: unknown): boolean =>
+  isStalePreparedStatement(error) ||
+  /^(22P02|2200[378]|42804|42883)$/.test(sqlStateOf(error) ?? '');

@@ -1,4 +1,4 @@
-/** An SQL statement. If it has a `name`, it is prepared once per connection. */
+/** An SQL statement. If it has a `name`, each connection prepares it once for each new text. */
 export interface SqlStatement {
   readonly name?: string;
   readonly text: string;
