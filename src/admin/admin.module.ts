@@ -26,6 +26,7 @@ import { QuorumCheckService } from './placement/quorum-check.service.js';
 import { ReplicationFactorService } from './placement/replication-factor.service.js';
 import { DeadLetterOperations } from './projections/dead-letter.operations.js';
 import { JobOperations } from './projections/job.operations.js';
+import { PendingTableOperations } from './projections/pending-table.operations.js';
 import { ProjectionOperations } from './projections/projection.operations.js';
 import { SchemaOperations } from './projections/schema.operations.js';
 import { VerificationMetricsProvider } from './projections/verification-metrics.provider.js';
@@ -71,6 +72,7 @@ import { TransactionOperations } from './transaction.operations.js';
     PartitionOperations,
     ReplicaOperations,
     QuotaOperations,
+    PendingTableOperations,
     ProjectionOperations,
     SchemaOperations,
     JobOperations,

@@ -1,7 +1,9 @@
+import { delay } from '@metad/foundation';
 import {
   sleepBeforeRetry,
   describeFailure,
   dropUnknownProjections,
+  isLockTimeout,
   openLiveProjectionVersions,
   type ProjectionProcessor,
   type ProjectionDefinition,
@@ -19,6 +21,9 @@ import type { ProjectionSupervisor } from './projection-supervisor.js';
  * interval between checks of whether they can be dropped.
  */
 const dropCheckIntervalMs = 1_000;
+/** Maximum time for which a query waits for its view to gain new columns. */
+const viewWaitMsMax = 2_000;
+const viewPollIntervalMs = 10;
 
 export interface KindTableSynchronizerDependencies extends Pick<
   ProjectionEngineDependencies,
@@ -43,6 +48,7 @@ export interface KindTableSynchronizerDependencies extends Pick<
  *
  * - A new kind gets a table that is filled from the existing records and then made live.
  * - A changed kind keeps its old table until a table with the new shape replaces it.
+ * - A change that computes fields gets that table while the change is still pending.
  * - A removed kind's table is no longer updated. Then its view, tables, jobs and dead letters are
  *   dropped.
  *
@@ -63,6 +69,10 @@ export class KindTableSynchronizer {
   private readonly opened: Map<string, ProjectionDefinition>;
   /** The set of projections at the time of the last successful synchronization of the tables. */
   private followed: ProjectionSet | null = null;
+  /** The definitions that must be opened again, because a query failed on their views. */
+  private readonly suspected = new WeakSet<ProjectionDefinition>();
+  /** The definitions that could not be opened, for another reason than a lock. */
+  private readonly unopenable = new WeakSet<ProjectionDefinition>();
 
   constructor(
     private readonly ports: KindTableSynchronizerDependencies,
@@ -103,6 +113,44 @@ export class KindTableSynchronizer {
     });
   }
 
+  /** Returns true if a projection's table does not match its definition yet, and no attempt has failed. */
+  isBuilding(projection: string): boolean {
+    const { processor, supervisor } = this.ports;
+    const definition = this.definitionOf(projection);
+    if (!definition) return false;
+    if (!this.isOpen(definition)) return !this.unopenable.has(definition);
+    const live = processor.versions.find(({ name }) => name === projection);
+    return live?.matchesDeclaration !== true && supervisor.whyWaiting(projection) === null;
+  }
+
+  /** Gives a projection's view the declared columns. Waits for at most `viewWaitMsMax`. */
+  async refreshView(projection: string): Promise<void> {
+    const { clock } = this.ports;
+    let definition = this.definitionOf(projection);
+    if (definition && this.isOpen(definition)) {
+      this.suspected.add(definition);
+      this.follow();
+    }
+    const endsAt = clock.monotonic() + viewWaitMsMax;
+    while (
+      definition &&
+      !this.isOpen(definition) &&
+      !this.isStopped &&
+      clock.monotonic() < endsAt
+    ) {
+      await delay(clock, viewPollIntervalMs);
+      definition = this.definitionOf(projection);
+    }
+  }
+
+  private definitionOf(projection: string): ProjectionDefinition | undefined {
+    return this.ports.projected().definitions.find(({ name }) => name === projection);
+  }
+
+  private isOpen(definition: ProjectionDefinition): boolean {
+    return this.opened.get(definition.name) === definition && !this.suspected.has(definition);
+  }
+
   private async settle(): Promise<void> {
     for (let attempt = 0; !this.isStopped; attempt += 1) {
       try {
@@ -125,8 +173,12 @@ export class KindTableSynchronizer {
     }
     // Open the projections concurrently. Opening one may have to wait for a query that is using its
     // SQL view, and that must not delay the other projections.
-    const changed = definitions.filter((one) => this.opened.get(one.name) !== one);
+    const changed = definitions.filter((one) => !this.isOpen(one));
     const ends = await Promise.allSettled(changed.map((definition) => this.open(definition)));
+    changed.forEach((definition, at) => {
+      const end = ends[at];
+      if (end?.status === 'rejected' && !isLockTimeout(end.reason)) this.unopenable.add(definition);
+    });
     await supervisor.check();
     const failed = ends.find((end) => end.status === 'rejected');
     if (failed) throw failed.reason;
@@ -173,6 +225,7 @@ export class KindTableSynchronizer {
       });
     }
     this.opened.set(name, definition);
+    this.suspected.delete(definition);
     // If the kind has changed meanwhile, the synchronization for that change may already be over,
     // and this call may have undone it.
     if (!this.isCurrent(definition)) this.follow();

@@ -3,9 +3,9 @@ import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
 import {
   KIND_PROJECTIONS,
   LockProjection,
+  createDynamicKindProjectionClass,
   createKindProjectionClass,
 } from '@metad/kinds/projections';
-import { dynamicKindTableDefinition } from '@metad/kinds/queries';
 import {
   sortAndValidateProjections,
   getProjectionDefinition,
@@ -88,10 +88,9 @@ export class ProjectionDefinitionProvider {
     const known = this.made.get(applied);
     if (known !== undefined) return known;
     const { kind, since, generation } = applied;
-    const declaration = kinds.registry.kind(kind)?.declaration;
+    const rules = kinds.registry.kind(kind);
     const projection =
-      declaration &&
-      createKindProjectionClass(declaration, dynamicKindTableDefinition(declaration));
+      rules && createDynamicKindProjectionClass(rules.declaration, rules.next?.declaration);
     const definition = projection && getProjectionDefinition(new projection());
     if (!definition)
       throw new TypeError(

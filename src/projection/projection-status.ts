@@ -72,6 +72,7 @@ const FAULT_STATES = {
   rejected: 'halted',
   unavailable: 'waiting',
   compacted: 'detached',
+  referenced: 'detached',
   outdated: 'detached',
   ahead: 'detached',
   foreign: 'foreign',

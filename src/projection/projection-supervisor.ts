@@ -31,6 +31,7 @@ const FIXED_BY_REBUILD: ReadonlySet<ProjectionStopReason['kind']> = new Set([
   'foreign',
   'missing',
   'outdated',
+  'referenced',
 ]);
 const isFixedByRebuild = (fault: ProjectionStopReason | null): boolean =>
   fault !== null && FIXED_BY_REBUILD.has(fault.kind);

@@ -11,6 +11,7 @@ function selecting(found) {
     queries: { run: () => new Promise((resolve) => setImmediate(resolve, { rows: found })) },
     processor: { isLoaded: true, versions: [{ name: 'item', version: 1 }], durable: () => [] },
     incarnation: 'abc',
+    isSettled: () => true,
   });
   return () => reader.select('item', 'SELECT id FROM item', []);
 }

@@ -10,8 +10,8 @@ import {
   type ProjectionVersion,
   StatementNames,
   type SqlSession,
-  type SqlStatement,
 } from '@metad/projection';
+import { isCompiledInProjection } from './projection-supervisor.js';
 import { isMissingSchemaObjectError } from './schema/read-model-schema.js';
 
 /** The resources that queries use while the database is open. */
@@ -26,6 +26,8 @@ export interface TableReaderDependencies {
    * kinds.
    */
   isSettled(): boolean;
+  /** Gives a projection's view the declared columns, and waits a limited time for that. */
+  refreshView(projection: string): Promise<void>;
   /** Returns the reason why a projection has no tables yet. */
   readonly whyAbsent: (projection: string) => string;
   /** Called when a query shows that the database has lost data that this node had committed. */
@@ -49,7 +51,7 @@ export interface QueryRowsWithPartitionCheckpoints {
 export class ProjectionTableReader {
   private serving: TableReaderDependencies | null = null;
   private reason = 'the projection database has not been reached yet';
-  private readonly names = new StatementNames();
+  private names = new StatementNames();
   private endOfTurn: Promise<void> | null = null;
 
   open(serving: TableReaderDependencies): void {
@@ -59,6 +61,11 @@ export class ProjectionTableReader {
   close(reason: string): void {
     this.serving = null;
     this.reason = reason;
+  }
+
+  /** Frees the limited names of prepared statements, because changed kinds have other queries. */
+  forgetStatements(): void {
+    this.names = new StatementNames();
   }
 
   /**
@@ -77,14 +84,24 @@ export class ProjectionTableReader {
     const { queries, processor, incarnation, onLoss, onSwitch } = serving;
     const version = readable(serving, projection);
     if (joined !== undefined) readable(serving, joined);
-    const isChanging = !version.matchesDeclaration || !serving.isSettled();
+    const wasUnsettled = !serving.isSettled();
+    const isChanging = !version.matchesDeclaration || wasUnsettled;
     const written = processor.durable(projection);
     const whole = withCheckpoints(text, values.length + 1);
     const name = this.names.nameOf(whole);
     const statement = { text: whole, values: [...values, projection], ...(name && { name }) };
-    const found = await run(queries, statement, (error) => {
+    const lacksColumn = (error: unknown): boolean =>
+      sqlStateOf(error) === UNDEFINED_COLUMN && !isCompiledInProjection(version.definition);
+    // Queries follow a new declaration at once, and the view follows it a moment later.
+    const result = queries.run<Row>(statement).catch(async (error: unknown) => {
+      const mayHaveOldType = wasUnsettled && TYPE_MISMATCH.test(sqlStateOf(error) ?? '');
+      if (!lacksColumn(error) && !mayHaveOldType) throw error;
+      await serving.refreshView(projection);
+      return queries.run<Row>(statement);
+    });
+    const found = await rowsOf(result, (error) => {
       const reason = describeFailure(error);
-      if (isChanging && isMissingSchemaObjectError(error)) {
+      if (lacksColumn(error) || (isChanging && isMissingSchemaObjectError(error))) {
         throw restoring(
           `the table of ${projection} is being updated to match the latest declaration of its record kind`,
         );
@@ -228,13 +245,12 @@ function parseCheckpoints(text: unknown, incarnation: string) {
   return { at, inUse: inUse === undefined ? null : Number(inUse) };
 }
 
-async function run(
-  queries: TableReaderDependencies['queries'],
-  statement: SqlStatement,
+async function rowsOf(
+  result: Promise<{ readonly rows: readonly Row[] }>,
   judge: (error: unknown) => void,
 ): Promise<readonly Row[]> {
   try {
-    return (await queries.run<Row>(statement)).rows;
+    return (await result).rows;
   } catch (error) {
     judge(error);
     if (classifySqlError(error) === 'unavailable') throw restoring(describeFailure(error));
@@ -245,6 +261,9 @@ async function run(
 
 /** The SQLSTATE class for invalid values, as opposed to errors in the statement or the server. */
 const DATA_EXCEPTION = '22';
+const UNDEFINED_COLUMN = '42703';
+/** The SQLSTATE codes of a query that expects another type than a column has. */
+const TYPE_MISMATCH = /^(22|42804|42809|42883)/;
 
 /** Reports an invalid query value as the caller's error, because a retry would fail again. */
 function invalidQueryValue(error: unknown): MetadError {

@@ -93,7 +93,25 @@ export class ProjectionService {
 
   /** Starts to update the tables after the declared kinds have changed. Returns immediately. */
   follow(): void {
+    this.tables.forgetStatements();
     this.running?.kinds.follow();
+  }
+
+  /**
+   * Returns true while a table that matches a projection's definition is being built. Returns false
+   * if waiting would not help: the database is unreachable, the projection is paused, or a build
+   * has failed.
+   */
+  async isBuilding(projection: string): Promise<boolean> {
+    const { running, session } = this;
+    if (!session || running?.processor.state !== 'running') return false;
+    if (running.membership.isPaused(projection) || !running.kinds.isBuilding(projection))
+      return false;
+    // A processor that has nothing to write does not notice an outage.
+    return session.database.run({ text: 'SELECT 1' }).then(
+      () => true,
+      () => false,
+    );
   }
 
   /**
@@ -381,6 +399,7 @@ export class ProjectionService {
       whyUnwritten: (partition) => running.membership.whyUnwritten(partition),
       incarnation: history.incarnation,
       isSettled: () => running.kinds.isSettled,
+      refreshView: (projection) => running.kinds.refreshView(projection),
       whyAbsent: (projection) => running.whyWaiting(projection) ?? INITIAL_BUILD_STATUS_MESSAGE,
       onSwitch: () => running.switched(),
       onLoss: (reason) => {

@@ -114,9 +114,17 @@ export class QueryService {
           this.readRecord(query, checked, partition));
       }
       case 'list':
-        return this.readList(query, checked);
-      case 'chosen':
-        return this.readList(query.choose(checked.params as never, namespace), checked);
+      case 'chosen': {
+        const { now } = this.kinds;
+        const list =
+          query.mode === 'list' ? query : query.choose(checked.params as never, namespace);
+        return this.readList(list, checked).catch((error: unknown) => {
+          // The view may have lost a column while the list was waiting for the tables.
+          const isUnreadable = error instanceof MetadError && error.code === 'RESTORING';
+          if (!isUnreadable || now === this.kinds.now) throw error;
+          return this.execute(namespace, name, request, at);
+        });
+      }
       case 'row':
         return this.readRow(query, checked);
       case 'outcome':

@@ -42,3 +42,4 @@ export {
   TenantEvicted,
   TenantPlaced,
 } from './built-in-events.js';
+export { addsComputedField, createDynamicKindProjectionClass } from './dynamic-kind-projection.js';

@@ -33,6 +33,8 @@ export interface ProjectionStopReason {
     | 'handler'
     /** PostgreSQL rejects the projection's rows, for example because of a constraint. */
     | 'rejected'
+    /** A user's foreign key prevents a write. A rebuild replaces the table that the key binds. */
+    | 'referenced'
     /** Writes to the projection's tables keep failing for lack of a resource, such as disk space. */
     | 'unavailable'
     /**

@@ -19,6 +19,8 @@ import { recordKey, type FailedRecord, type ProjectionVersion } from './projecti
 
 /** The SQLSTATE of a write to a read-only database, which no projection is to blame for. */
 const READ_ONLY = '25006';
+/** The SQLSTATE codes `foreign_key_violation` and `restrict_violation`. */
+const FOREIGN_KEY_ERRORS = ['23503', '23001'];
 const QUERY_CANCELED = '57014';
 /** Lock timeout of a trial write, which repeats a failed write and rolls it back. */
 const lockMs = 1_000;
@@ -52,6 +54,10 @@ export class RejectedRows extends Error {
     const { version, record, code, message, persists } = this;
     const reason = code === null ? message : `${code}: ${message}`;
     ports.onTrouble?.(reason, null);
+    if (FOREIGN_KEY_ERRORS.includes(code ?? '')) {
+      version.fault = { kind: 'referenced', reason, failure: { sqlState: code, record }, persists };
+      return;
+    }
     const sqlFailure = classifySqlError(this.cause);
     if (record && sqlFailure === 'badData' && version.definition.onFailure === 'park') {
       version.parked.set(recordKey(record), { reason, hasLetter: false });

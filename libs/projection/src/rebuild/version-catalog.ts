@@ -1,5 +1,6 @@
 import type { FindOptionsWhere } from 'typeorm';
 import { In } from 'typeorm/find-options/operator/In.js';
+import { LessThan } from 'typeorm/find-options/operator/LessThan.js';
 import { Not } from 'typeorm/find-options/operator/Not.js';
 import { blockLiveTableWriters } from '../checkpoint/checkpoint-store.js';
 import { DeadLetterEntity } from '../dead-letter/dead-letter.entity.js';
@@ -12,7 +13,8 @@ import { ProjectionVersion, type ProjectionStopReason } from '../processor/proje
 import { quoteIdentifier } from '../table/statements.js';
 import { createTableStatements } from '../table/table-definition.js';
 import { statisticsTargetStatements } from '../table/table-statistics.js';
-import { viewHasAllColumns, createOrReplaceView, replaceFunctions } from '../table/table-view.js';
+import { viewHasAllColumns } from '../table/view-columns.js';
+import { createOrReplaceView, extendView, replaceFunctions } from '../table/table-view.js';
 import { tableName, type ProjectionTableDefinition } from '../table/table-shape.js';
 import { ProjectionJobEntity } from './projection-job.entity.js';
 import {
@@ -41,6 +43,9 @@ export async function listProjectionVersions(
   });
 }
 
+/** The properties of tables and columns that can change without a rebuild. */
+const UNSERIALIZED = new Set(['about', 'missing', 'functions', 'isPending', 'keepsRemovedColumns']);
+
 /**
  * Serializes a projection's table declarations, so that a change which requires a rebuild can be
  * detected. Descriptions of tables and columns are left out, because they do not affect the rows.
@@ -49,7 +54,7 @@ export const serializeTableDefinitions = ({
   tables,
 }: Pick<ProjectionDefinition, 'tables'>): string =>
   JSON.stringify(tables, (name, value: unknown) => {
-    if (name === 'about' || name === 'missing' || name === 'functions') return undefined;
+    if (UNSERIALIZED.has(name)) return undefined;
     if (name === 'further')
       return (value as NonNullable<ProjectionTableDefinition['further']>)('', '');
     return name === 'view'
@@ -126,17 +131,24 @@ async function openLive(
   { version, shape }: ProjectionVersionEntity,
 ): Promise<ProjectionVersion> {
   const isSame = shape === serializeTableDefinitions(definition);
-  if (!isSame) await outdate(session, definition);
+  if (!isSame) await outdate(session, definition, { state: NOT_LIVE });
+  else if (definition.applied) {
+    // A cancelled change restores the live table's declaration, and may leave a half-built table.
+    const generation = LessThan(definition.applied.generation);
+    await outdate(session, definition, { state: 'building', generation });
+  }
   // A custom projection's new declaration may have nothing in common with its old tables, so leave
   // its views unchanged until the tables are rebuilt.
   const isCustom = definition.applied?.since === null;
-  for (const table of isSame || isCustom ? [] : definition.tables) {
+  // The view of a dynamic kind may lack columns that were pending when its table was built.
+  const mayLackColumns = !isCustom && (!isSame || definition.applied !== undefined);
+  for (const table of mayLackColumns ? definition.tables : []) {
     if (table.view || (await viewHasAllColumns(session, table))) continue;
     const held = (JSON.parse(shape) as ProjectionTableDefinition[]).find(
       ({ name }) => name === table.name,
     );
-    await createOrReplaceView(session, table, version, held?.columns).catch(
-      ignoreInsufficientPrivilege,
+    await extendView(session, table, version, held?.columns ?? table.columns).catch(
+      ignoreAccessRuleViolation,
     );
   }
   for (const table of isSame ? definition.tables : []) {
@@ -147,14 +159,9 @@ async function openLive(
 }
 
 /**
- * Ignores PostgreSQL's "insufficient privilege" error and rethrows any other. A view that is owned
- * by another role then stays unchanged until the next rebuild.
+ * Ignores the errors of SQLSTATE class 42, such as a missing object or privilege. A view that is
+ * owned by another role, for example, then stays unchanged until the next rebuild.
  */
-function ignoreInsufficientPrivilege(error: unknown): void {
-  if (sqlStateOf(error) !== '42501') throw error;
-}
-
-/** Ignores the errors of SQLSTATE class 42, such as a missing object or privilege. */
 function ignoreAccessRuleViolation(error: unknown): void {
   if (sqlStateOf(error)?.startsWith('42') !== true) throw error;
 }
@@ -174,16 +181,21 @@ const AHEAD: ProjectionStopReason = {
 };
 
 /**
- * Marks a projection's non-live table versions as outdated if they were built from an earlier
+ * Marks the matching versions of a projection as outdated if they were built from another
  * declaration. Unfinished jobs on those versions are marked as failed.
  */
-async function outdate(session: SqlSession, definition: ProjectionDefinition): Promise<void> {
+async function outdate(
+  session: SqlSession,
+  definition: ProjectionDefinition,
+  matching: FindOptionsWhere<ProjectionVersionEntity>,
+): Promise<void> {
   const { name: projection } = definition;
   const catalog = await typeOrmRepositoryForSession(session, ProjectionVersionEntity);
   const jobs = await typeOrmRepositoryForSession(session, ProjectionJobEntity);
-  const where = { projection, shape: Not(serializeTableDefinitions(definition)), state: NOT_LIVE };
+  const where = { projection, shape: Not(serializeTableDefinitions(definition)), ...matching };
   // The caller has locked `projection_version`, so the SELECT and the UPDATE match the same rows.
   const versions = (await catalog.findBy(where)).map(({ version }) => version);
+  if (versions.length === 0) return;
   await catalog.update(where, { state: 'outdated' });
   await jobs.update(
     { projection, version: In(versions), state: In(['running', 'paused', 'ready']) },
@@ -321,7 +333,8 @@ export async function createProjectionVersion(
   const { name: projection, applied } = definition;
   const catalog = await typeOrmRepositoryForSession(session, ProjectionVersionEntity);
   const latest = await catalog.findOne({ where: { projection }, order: { version: 'DESC' } });
-  const version = (latest?.version ?? 0) + 1;
+  let version = (latest?.version ?? 0) + 1;
+  while (await isTableNameTaken(session, definition, version)) version += 1;
   await catalog.insert({
     projection,
     version,
@@ -338,6 +351,19 @@ export async function createProjectionVersion(
     for (const text of statisticsTargetStatements(shape, version)) await session.run({ text });
   }
   return version;
+}
+
+/** Returns true if an object, such as a user's copy of a table, has a name that a version needs. */
+async function isTableNameTaken(
+  session: SqlSession,
+  { tables }: ProjectionDefinition,
+  version: number,
+): Promise<boolean> {
+  const { rows } = await session.run({
+    text: 'SELECT FROM unnest($1::text[]) name WHERE to_regclass(name) IS NOT NULL',
+    values: [tables.map((table) => quoteIdentifier(tableName(table, version)))],
+  });
+  return rows.length > 0;
 }
 
 /**
@@ -389,10 +415,11 @@ async function makeLive(
 ): Promise<void> {
   const { name: projection } = definition;
   const catalog = await typeOrmRepositoryForSession(session, ProjectionVersionEntity);
-  for (const shape of definition.tables) await createOrReplaceView(session, shape, version);
+  // The update comes first, because its lock keeps other nodes from extending the views meanwhile.
   await catalog.update({ projection, state: 'live' }, { state: 'previous' });
   await catalog.update(
     { projection, version },
     { state: 'live', activatedAt: currentDatabaseTimeSql },
   );
+  for (const shape of definition.tables) await createOrReplaceView(session, shape, version);
 }

@@ -34,6 +34,11 @@ export interface Column {
   readonly type: ColumnType;
   /** True if the column may be null. */
   readonly optional?: boolean;
+  /**
+   * True if the column belongs to a declaration that has not taken effect. The table has the column,
+   * but the view does not gain it yet. Changing this flag does not cause a rebuild.
+   */
+  readonly isPending?: boolean;
   /** A description of the column, stored as its SQL comment. */
   readonly about?: string;
   /** The column's value for records that predate the column. Defaults to null. */
@@ -90,6 +95,11 @@ export interface ProjectionTableDefinition {
    * - `sum`: rows with the same key are added up; see `RowSumAccumulator`.
    */
   readonly writes: 'upsert' | 'append' | 'sum';
+  /**
+   * True if the view keeps removed columns as null even if nothing depends on it. Dropping a view
+   * fails the concurrent calls of its `_as_of` function. Changing this flag does not cause a rebuild.
+   */
+  readonly keepsRemovedColumns?: boolean;
   /** The revision of the function that produces the rows. Changing it causes a rebuild. */
   readonly revision?: number;
   /**

@@ -9,44 +9,117 @@ import {
   type Column,
   type ProjectionTableDefinition,
 } from './table-shape.js';
+import {
+  isRemovedColumn,
+  keepRemovedColumns,
+  readViewColumns,
+  withoutPendingColumns,
+} from './view-columns.js';
 
 /** The SQLSTATE code for a CREATE OR REPLACE VIEW that would drop or reorder columns. */
 const COLUMNS_DIFFER = '42P16';
+/** The SQLSTATE code for a DROP that another object prevents. */
+const HAS_DEPENDENTS = '2BP01';
 
 /**
  * Creates or redirects the SQL view that clients query, so that it shows the given version of the
  * table. Runs in the caller's transaction. Existing columns keep their positions and new ones are
- * appended, so the view can usually be replaced in place and keeps its grants. If the table was
- * built from an older declaration than `shape`, `held` lists the columns that it really has.
+ * appended. A column that is no longer declared is removed, or stays as null if a user's object
+ * depends on the view.
  */
 export async function createOrReplaceView(
   session: SqlSession,
-  shape: ProjectionTableDefinition,
+  table: ProjectionTableDefinition,
   version: number,
-  held: readonly Column[] = shape.columns,
 ): Promise<void> {
-  const view = quoteIdentifier(shape.name);
-  const shown = await readViewColumns(session, shape);
-  const text = `VIEW ${view} AS ${selectOf(shape, version, shown, held)}`;
+  if (table.keepsRemovedColumns === true) return extendView(session, table, version, table.columns);
+  const shown = await readViewColumns(session, table);
+  const shape = withoutPendingColumns(table, shown);
+  const define = (): Promise<void> => defineView(session, shape, version, shown, table.columns);
+  try {
+    await withSavepoint(session, define).catch((error: unknown) => {
+      if (sqlStateOf(error) !== COLUMNS_DIFFER) throw error;
+      return withSavepoint(session, () => recreateView(session, shape, define));
+    });
+  } catch (error) {
+    if (sqlStateOf(error) !== HAS_DEPENDENTS || table.view) throw error;
+    await extendView(session, table, version, table.columns);
+  }
+}
+
+/**
+ * Gives a view every declared column and removes none. `held` lists the columns that the table
+ * really has, because it may have been built from an older declaration.
+ */
+export function extendView(
+  session: SqlSession,
+  table: ProjectionTableDefinition,
+  version: number,
+  held: readonly Column[],
+): Promise<void> {
+  return withSavepoint(session, async () => {
+    const shown = await readViewColumns(session, table);
+    const shape = await keepRemovedColumns(session, withoutPendingColumns(table, shown), shown);
+    await defineView(session, shape, version, await readViewColumns(session, table), held);
+  });
+}
+
+/** Undoes `work` if it fails, so that the caller may ignore the error and continue its transaction. */
+async function withSavepoint(session: SqlSession, work: () => Promise<void>): Promise<void> {
   await session.run({ text: 'SAVEPOINT shown' });
   try {
-    await session.run({ text: `CREATE OR REPLACE ${text}` });
+    await work();
   } catch (error) {
-    // Roll back to the savepoint even if the error is rethrown. The caller may ignore the error and
-    // continue its transaction.
     await session.run({ text: 'ROLLBACK TO SAVEPOINT shown' });
-    if (sqlStateOf(error) !== COLUMNS_DIFFER) throw error;
-    // Drop the `_as_of` function first. It returns the view's row type, so PostgreSQL would refuse
-    // to drop the view while the function exists.
-    await session.run({
-      text: `DROP FUNCTION IF EXISTS ${pointInTimeSqlFunctionName(shape)}(timestamptz)`,
-    });
-    await session.run({ text: `DROP VIEW ${view}` });
-    await session.run({ text: `CREATE ${text}` });
+    throw error;
+  }
+}
+
+async function defineView(
+  session: SqlSession,
+  shape: ProjectionTableDefinition,
+  version: number,
+  shown: readonly Column[],
+  held: readonly Column[],
+): Promise<void> {
+  const view = quoteIdentifier(shape.name);
+  const names = shown.map(({ name }) => name);
+  await session.run({
+    text: `CREATE OR REPLACE VIEW ${view} AS ${selectOf(shape, version, names, held)}`,
+  });
+  for (const { name } of shown.filter(isRemovedColumn)) {
+    if (!shape.columns.some((column) => column.name === name)) continue;
+    await session.run({ text: `COMMENT ON COLUMN ${view}.${quoteIdentifier(name)} IS NULL` });
   }
   for (const comment of commentsOf(shape)) await session.run({ text: comment });
-  await createDependentObjects(session, shape, version, columnsOf(shape, shown));
+  await createDependentObjects(session, shape, version, columnsOf(shape, names));
   await session.run({ text: 'SELECT share_views()' });
+}
+
+/** Drops a view, calls `define`, and restores the privileges to read the view and its columns. */
+async function recreateView(
+  session: SqlSession,
+  shape: ProjectionTableDefinition,
+  define: () => Promise<void>,
+): Promise<void> {
+  const view = quoteIdentifier(shape.name);
+  const { rows: grants } = await session.run<{ readonly text: string }>({
+    text: `SELECT format('GRANT SELECT %s ON %s TO %s %s', target, $1::text,
+        CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END,
+        CASE WHEN is_grantable THEN 'WITH GRANT OPTION' END) AS text
+      FROM (SELECT '' AS target, relacl AS acl FROM pg_class WHERE oid = to_regclass($1::text)
+        UNION ALL SELECT format('(%I)', attname), attacl FROM pg_attribute
+          WHERE attrelid = to_regclass($1::text) AND attname = ANY($2)) granted, aclexplode(acl)
+      WHERE privilege_type = 'SELECT'`,
+    values: [view, columnsOf(shape, [])],
+  });
+  // The `_as_of` function returns the view's row type, so it must be dropped first.
+  await session.run({
+    text: `DROP FUNCTION IF EXISTS ${pointInTimeSqlFunctionName(shape)}(timestamptz)`,
+  });
+  await session.run({ text: `DROP VIEW ${view}` });
+  await define();
+  for (const grant of grants) await session.run(grant);
 }
 
 /** Creates a table's additional views and functions. Functions may refer to views created later. */
@@ -114,27 +187,6 @@ async function dropFunctionWithWrongReturnType(
   if (rows.length > 0) await session.run({ text: `DROP FUNCTION ${signature}` });
 }
 
-/** Returns true if the table's view has every declared column. */
-export async function viewHasAllColumns(
-  session: SqlSession,
-  shape: ProjectionTableDefinition,
-): Promise<boolean> {
-  const shown = await readViewColumns(session, shape);
-  return shape.columns.every(({ name }) => shown.includes(name));
-}
-
-async function readViewColumns(
-  session: SqlSession,
-  { name }: ProjectionTableDefinition,
-): Promise<string[]> {
-  const { rows } = await session.run<{ readonly name: string }>({
-    text: `SELECT attname AS name FROM pg_attribute
-      WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped ORDER BY attnum`,
-    values: [quoteIdentifier(name)],
-  });
-  return rows.map((row) => row.name);
-}
-
 /**
  * Returns the columns of a table's view. The view of an aggregate table adds up all partitions, so
  * it has no `partition` column.
@@ -160,7 +212,8 @@ function selectOf(
   const columns = new Map(viewedColumns(shape).map((column) => [column.name, column]));
   const selected = columnsOf(shape, shown).map((name) => {
     const column = columns.get(name) as Column;
-    if (column.type === 'sum') return `sum(${quoteIdentifier(name)}) AS ${quoteIdentifier(name)}`;
+    if (column.type === 'sum' && hasColumn(held, column))
+      return `sum(${quoteIdentifier(name)}) AS ${quoteIdentifier(name)}`;
     if (column === PARTITION_COLUMN || hasColumn(held, column)) return quoteIdentifier(name);
     const value = derivedColumnSql(held, column) ?? missingOf(column);
     return `(${value})${column.type === 'text' ? ' COLLATE "C"' : ''} AS ${quoteIdentifier(name)}`;
