@@ -112,6 +112,7 @@ describe('a computed field', () => {
     declare(current, next);
     expect(await maySettle()).toBe(false);
     await eventually('the change may settle', maySettle);
+    expect(await columns()).not.toContain('size');
     const { version } = node.status('disk');
     declare(next, next);
     put({ gb: 1, size });

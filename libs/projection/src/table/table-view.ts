@@ -59,7 +59,7 @@ export function extendView(
 ): Promise<void> {
   return withSavepoint(session, async () => {
     const shown = await readViewColumns(session, table);
-    const shape = await keepRemovedColumns(session, withoutPendingColumns(table, shown), shown);
+    const shape = withoutPendingColumns(await keepRemovedColumns(session, table, shown), shown);
     await defineView(session, shape, version, await readViewColumns(session, table), held);
   });
 }

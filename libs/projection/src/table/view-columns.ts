@@ -68,7 +68,8 @@ export const withoutPendingColumns = (
 
 /**
  * Returns `shape` with the view's undeclared columns added, so that the view can be replaced in
- * place. Such a column is renamed if a column of another type needs its name. Dependent views refer
+ * place. Such a column is renamed if a column of another type needs its name, even a pending one:
+ * queries would otherwise read null just after the change has taken effect. Dependent views refer
  * to columns by number, so they keep working.
  */
 export async function keepRemovedColumns(
