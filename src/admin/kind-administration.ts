@@ -13,7 +13,13 @@ import {
   type KindStatus,
 } from '@metad/contract';
 import { delay, type Clock } from '@metad/foundation';
-import { decideKindCommand, featureLevelError, kindChangeStepOf, kindNotChangedError, type KindDeclarationCommand } from '@metad/state-machine';
+import {
+  decideKindCommand,
+  featureLevelError,
+  kindChangeStepOf,
+  kindNotChangedError,
+  type KindDeclarationCommand,
+} from '@metad/state-machine';
 import type { KindDeclaration } from '@metad/kinds';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import {
@@ -126,7 +132,7 @@ export class KindAdministration {
   }
 
   async show(name: string): Promise<object> {
- const declaration = this.declarationOf(name);
+    const declaration = this.declarationOf(name);
     const { kind } = declaration;
     const applied = this.kinds.now.find(kind);
     return {
@@ -237,7 +243,13 @@ export class KindAdministration {
     const reply =
       leader === null || leader === this.consensus.node.self
         ? this.localProgress(kind, generation)
-        : await this.peers.askOrNull<ProgressReply>(leader, 'kind', 'progress', { kind, generation }, leaderMs);
+        : await this.peers.askOrNull<ProgressReply>(
+            leader,
+            'kind',
+            'progress',
+            { kind, generation },
+            leaderMs,
+          );
     return reply?.progress ?? null;
   }
 
@@ -257,7 +269,10 @@ export class KindAdministration {
   }
 
   private async decide(command: RequestedChange): Promise<LeaderReply> {
-const decided: KindDeclarationCommand = command.type === 'CancelKind' ? { ...command, type: 'SettleKind', refused: CANCELLATION } : command;
+    const decided: KindDeclarationCommand =
+      command.type === 'CancelKind'
+        ? { ...command, type: 'SettleKind', refused: CANCELLATION }
+        : command;
     return { generation: await this.changes.change(decided) };
   }
 
@@ -309,7 +324,7 @@ const decided: KindDeclarationCommand = command.type === 'CancelKind' ? { ...com
       state: applied?.next === undefined ? 'ready' : applied.next === null ? 'going' : 'changing',
       generation: applied?.generation ?? 0,
       ...(refused && { refused }),
-...(progress && { progress }),
+      ...(progress && { progress }),
     };
   }
 
@@ -392,10 +407,12 @@ const decided: KindDeclarationCommand = command.type === 'CancelKind' ? { ...com
 function notCancelledError(kind: string, applied: DynamicKind | null): MetadError {
   const causes = {
     check: 'it has ended, and another change has begun',
-    rewrite: 'its last step has begun; wait until it has finished, and then apply another declaration',
+    rewrite:
+      'its last step has begun; wait until it has finished, and then apply another declaration',
     remove: 'its records are already being deleted',
   };
-  const cause = applied?.next === undefined ? 'no change is in progress' : causes[kindChangeStepOf(applied)];
+  const cause =
+    applied?.next === undefined ? 'no change is in progress' : causes[kindChangeStepOf(applied)];
   const message = `cannot cancel the change to kind ${kind}: ${cause}`;
   return new MetadError('RULE_VIOLATED', message, { rule: 'change-cancellable', kind });
 }

@@ -183,6 +183,12 @@ export const ADMIN_REPLY_SCHEMAS: {
   'kind.list': anyObject,
   'kind.show': anyObject,
   'kind.apply': anyObject,
+  'kind.cancel': z.object({
+    kind: text,
+    outcome: z.enum(['cancelled']),
+    generation: count,
+    silent: z.array(text),
+  }),
   'kind.remove': anyObject,
   'quota.list': anyObject,
   'quota.set': anyObject,

@@ -120,12 +120,7 @@ describe('a node that was stalled while a kind changed', () => {
     const peers = {
       ask: (peer: NodeName, _noun: string, _verb: string, command: never) =>
         of(peer).administration.changeAsLeader(command),
-      askOrNull: (
-        peer: NodeName,
-        _noun: string,
-        verb: string,
-        body: KindCheckRequest,
-      ) =>
+      askOrNull: (peer: NodeName, _noun: string, verb: string, body: KindCheckRequest) =>
         verb === 'check' ? checkOn(peer, body) : of(peer).administration.known(body.generation),
     } as unknown as PeerAdminClient;
     const leader = new SystemLeaderRouter(consensus, peers, new LeaderWaitQueue(clock));

@@ -73,6 +73,8 @@ export const LEVEL_OF = {
   claimHolders: 5,
   /** Declarations may have `from` and `dropped`, and a put may have `knownFields`. */
   computedFields: 5,
+  /** The leader of partition 0 accepts the cancellation of a change to a kind. */
+  kindCancel: 5,
   /** A write that expects a record's `deletingAt` may correct the record during its deletion. */
   correctionsDuringDeletion: 5,
   /** `replica.list-index` accepts a kind, an id and partition keys. */

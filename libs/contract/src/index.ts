@@ -74,7 +74,14 @@ export type {
   FeatureLevelRaiseResult,
   MemberStatus,
 } from './admin/cluster-replies.js';
-export type { KindCancelOutcome, KindChangeProgress, KindStatus, KindSummary, KindList, KindOutcome } from './admin/kind-replies.js';
+export type {
+  KindCancelOutcome,
+  KindChangeProgress,
+  KindStatus,
+  KindSummary,
+  KindList,
+  KindOutcome,
+} from './admin/kind-replies.js';
 export type { AdminOperations, AdminReply } from './admin/operations.js';
 export type {
   ProjectionStatusReply,

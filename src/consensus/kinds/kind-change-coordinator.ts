@@ -1,7 +1,17 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { LEVEL_OF, type KindChangeProgress } from '@metad/contract';
-import { asPartitionId, PeriodicTask, type Clock, type NodeName, type PartitionId } from '@metad/foundation';
-import { decideKindCommand, kindChangeStepOf, type KindDeclarationCommand } from '@metad/state-machine';
+import {
+  asPartitionId,
+  PeriodicTask,
+  type Clock,
+  type NodeName,
+  type PartitionId,
+} from '@metad/foundation';
+import {
+  decideKindCommand,
+  kindChangeStepOf,
+  type KindDeclarationCommand,
+} from '@metad/state-machine';
 import {
   diffDynamicKinds,
   type DynamicKind,
@@ -23,6 +33,7 @@ import {
   type KindCheckRequest,
 } from './kind-change-job-runner.js';
 import { KindChangeTally } from './kind-change-tally.js';
+import { arePendingTablesReady } from './pending-tables.js';
 
 const roundMs = 100;
 const attemptsMax = 10;
@@ -137,7 +148,7 @@ export class KindChangeCoordinator implements BackgroundTask {
   private async settle(pending: DynamicKind): Promise<void> {
     const { kind, generation } = pending;
     const { isDecided, rejection } = this.tallyOf(pending);
-    if (!isDecided) return;
+    if (!isDecided || (rejection === null && (await this.awaitsTables(pending)))) return;
     const logsRecords = this.directory.cluster().featureLevel < LEVEL_OF.retention;
     const refused = rejection && { ...rejection, records: logsRecords ? rejection.records : [] };
     // A rejected change may have a last step, after which its records must still be known.
@@ -155,14 +166,23 @@ export class KindChangeCoordinator implements BackgroundTask {
     await settled;
   }
 
+  /** A table stops at the first rewritten record unless it has the columns of the computed fields. */
+  private async awaitsTables(pending: DynamicKind): Promise<boolean> {
+    const { kind, generation } = pending;
+    const fields = this.kinds.now.registry.kind(kind)?.next?.declaration.fields ?? {};
+    const computes = Object.values(fields).some(({ from }) => from !== undefined);
+    if (!computes || kindChangeStepOf(pending) !== 'check') return false;
+    return !(await arePendingTablesReady(this.peers, this.directory.members(), {
+      kind,
+      generation,
+    }));
+  }
+
   /**
    * Asks a node to validate the records in the partitions that it leads against a changed kind.
    * Returns null if the node does not reply.
    */
-  private ask(
-    leader: NodeName,
-    question: KindCheckRequest,
-  ): Promise<KindCheckReply | null> {
+  private ask(leader: NodeName, question: KindCheckRequest): Promise<KindCheckReply | null> {
     if (leader === this.consensus.node.self) return this.check.answer(question);
     return this.peers.askOrNull(leader, 'kind', 'check', question);
   }
@@ -172,7 +192,12 @@ export class KindChangeCoordinator implements BackgroundTask {
     const known = this.tallies.get(kind);
     if (known?.generation === generation) return known;
     const partitions = this.directory.map().partitions();
-    const tally = new KindChangeTally(generation, kindChangeStepOf(pending), partitions, this.clock);
+    const tally = new KindChangeTally(
+      generation,
+      kindChangeStepOf(pending),
+      partitions,
+      this.clock,
+    );
     this.tallies.set(kind, tally);
     return tally;
   }

@@ -118,7 +118,10 @@ export class KindChangeJobRunner implements BackgroundTask {
     };
   }
 
-  private jobOf(partition: PartitionId, { kind, generation }: KindCheckRequest): ScheduledJob | null {
+  private jobOf(
+    partition: PartitionId,
+    { kind, generation }: KindCheckRequest,
+  ): ScheduledJob | null {
     const term = this.consensus.termOf(partition);
     if (term === null || !this.machines.has(partition)) return null;
     const name = `${kind}/${partition}/${generation}/${term}`;
@@ -127,9 +130,9 @@ export class KindChangeJobRunner implements BackgroundTask {
       job: new KindChangeJob(this.ports, target),
       term,
       state: 'running',
- polledAt: 0,
+      polledAt: 0,
     };
- scheduled.polledAt = this.clock.monotonic();
+    scheduled.polledAt = this.clock.monotonic();
     this.jobs.set(name, scheduled);
     return scheduled;
   }
@@ -188,7 +191,10 @@ export class KindChangeJobRunner implements BackgroundTask {
       return isLeader() ? await job.advance() : 'obsolete';
     } catch (error) {
       if (error instanceof MetadError) return 'waiting';
-      this.logger.warn({ err: error, partition, kind }, 'the job of a kind change failed; retrying');
+      this.logger.warn(
+        { err: error, partition, kind },
+        'the job of a kind change failed; retrying',
+      );
       return 'obsolete';
     }
   }

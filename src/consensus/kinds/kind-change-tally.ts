@@ -50,7 +50,9 @@ export class KindChangeTally {
 
   /** Adds the reply to a request that named only awaited partitions. */
   add({ partitions, records, count, progress = [] }: KindCheckReply): void {
-    const hasRead = progress.some(({ partition, done }) => done !== this.counts.get(partition)?.done);
+    const hasRead = progress.some(
+      ({ partition, done }) => done !== this.counts.get(partition)?.done,
+    );
     if (hasRead || partitions.length > 0) this.progressedAt = this.clock.monotonic();
     for (const one of progress) this.counts.set(one.partition, one);
     for (const partition of partitions) this.awaited.delete(partition);

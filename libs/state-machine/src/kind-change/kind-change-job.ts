@@ -2,6 +2,7 @@ import { LEVEL_OF, MetadError, type KindChangeProgress } from '@metad/contract';
 import { isBeingDeleted, keyFieldsOf } from '@metad/kinds';
 import {
   isInFinalRewrite,
+  onlyReleasesClaims,
   replacesDefault,
   type DynamicKind,
   type KindDefinition,
@@ -9,12 +10,12 @@ import {
 } from '@metad/kinds/rules';
 import {
   findBlockingRecords,
-  findConstraintViolations,
   findOutdatedRecords,
   findRecordsLackingDefaults,
   managedFieldViolation,
   parentWithRemainders,
 } from '../records/constraint-violations.js';
+import { needsClaimSync, syncClaims } from '../transactions/claim-sync.js';
 import { partsDelayingKindCheck } from '../transactions/read-waits.js';
 import { BlockingRecords, reportedRecordsMax } from './blocking-records.js';
 import type { KindChangePorts, KindChangeTarget, RejectedCommands } from './kind-change-ports.js';
@@ -48,7 +49,7 @@ export class KindChangeJob {
   /** Complete once the job has finished. */
   readonly blocking = new BlockingRecords();
   private readonly slices = this.run();
-  private readonly total: number;
+  private total = 0;
   private passes = 1;
   private reads = 0;
   private isFinished = false;
@@ -56,9 +57,7 @@ export class KindChangeJob {
   constructor(
     private readonly ports: KindChangePorts,
     readonly target: KindChangeTarget,
-  ) {
-    this.total = this.countRecords();
-  }
+  ) {}
 
   /** Counts records. If the step reads them twice, each reading counts as half a record. */
   get progress(): Pick<KindChangeProgress, 'done' | 'total'> {
@@ -84,15 +83,28 @@ export class KindChangeJob {
     const { machine, kind: name, generation } = this.target;
     while (partsDelayingKindCheck(machine.transactions, generation).length > 0) yield 'waiting';
     const kind = machine.kinds.registry.kind(name) as KindDefinition;
-    const step = kindChangeStepOf(machine.kinds.find(name) as DynamicKind);
+    const pending = machine.kinds.find(name) as DynamicKind;
+    const step = kindChangeStepOf(pending);
+    for (const _ of this.allRecords()) {
+      this.total += 1;
+      if (this.total % commandsPerSliceMax === 0) yield 'running';
+    }
+    if (needsClaimSync(kind) && !onlyReleasesClaims(pending)) this.passes += 1;
     if (step === 'check') yield* this.check(kind);
+    else if (step === 'remove') yield* this.untilAccepted(() => this.remove(kind));
     else {
-      while (!(yield* step === 'rewrite' ? this.rewrite(kind) : this.remove(kind))) {
-        const retryAt = this.ports.clock.monotonic() + rejectedRetryMs;
-        while (this.ports.clock.monotonic() < retryAt) yield 'waiting';
-      }
+      if (!onlyReleasesClaims(pending)) yield* this.untilAccepted(() => this.rewrite(kind));
+      yield* this.syncClaims(kind);
     }
     this.isFinished = true;
+  }
+
+  private async *untilAccepted(attempt: () => Slices<boolean>): Slices {
+    const { clock } = this.ports;
+    while (!(yield* attempt())) {
+      const retryAt = clock.monotonic() + rejectedRetryMs;
+      while (clock.monotonic() < retryAt) yield 'waiting';
+    }
   }
 
   private async *check(kind: KindDefinition): Slices {
@@ -100,10 +112,16 @@ export class KindChangeJob {
     const keepsDefaults = kind.next && replacesDefault(kind.declaration, kind.next.declaration);
     if (keepsDefaults) this.passes += 2;
     yield* this.countBlocking(kind, findBlockingRecords(machine, kind));
+    if (this.blocking.count === 0) yield* this.syncClaims(kind);
     if (this.blocking.count > 0 || !keepsDefaults) return;
     // A record that only shows the current default must store it before the default is replaced.
     const reason = `a default of the kind ${kind.kind} was changed`;
-    yield* this.sendForEach(kind, findRecordsLackingDefaults(machine.records, kind), 'patch', reason);
+    yield* this.sendForEach(
+      kind,
+      findRecordsLackingDefaults(machine.records, kind),
+      'patch',
+      reason,
+    );
     yield* this.countBlocking(kind, findRecordsLackingDefaults(machine.records, kind));
   }
 
@@ -123,15 +141,27 @@ export class KindChangeJob {
 
   /** Returns false if a record remains. */
   private async *remove(kind: KindDefinition): Slices<boolean> {
-    const all = findConstraintViolations(this.target.machine.records, kind);
     const reason = `the kind ${kind.kind} is removed with its records`;
-    yield* this.sendForEach(kind, all, 'delete', reason);
-    return this.countRecords() === 0;
+    yield* this.sendForEach(kind, this.allRecords(), 'delete', reason);
+    const [remaining] = this.allRecords();
+    return remaining === undefined;
   }
 
-  private countRecords(): number {
+  private async *syncClaims(kind: KindDefinition): Slices {
+    if (!needsClaimSync(kind)) return;
+    const { driver, newCommandId } = this.ports;
+    const context = { driver, newCommandId, kind, partition: this.target.partition };
+    const sync = async (batch: readonly RecordName[]): Promise<void> => {
+      const found = await syncClaims(context, batch);
+      this.blocking.add(found.map((one) => this.withCorrection(kind, one)));
+    };
+    for (const batch of this.inBatches(kind.kind, this.allRecords()))
+      yield* sendUntilCommitted([batch], sync);
+  }
+
+  private *allRecords(): Generator<RecordName> {
     const { machine, kind } = this.target;
-    return machine.kinds.find(kind) === null ? 0 : machine.records.digestOf(kind).count;
+    for (const { namespace, key: id } of machine.records.records(kind)) yield { namespace, id };
   }
 
   private *countBlocking(
@@ -162,7 +192,7 @@ export class KindChangeJob {
     if (found.reason === managedFieldViolation(records, kind, record)) return found;
     const expect = JSON.stringify({ deletingAt: record.value['deletingAt'] });
     const patch = `, or correct it with a patch that has "expect": ${expect}`;
-    const mayPatch = this.ports.featureLevel() >= LEVEL_OF.computedFields;
+    const mayPatch = this.ports.featureLevel() >= LEVEL_OF.correctionsDuringDeletion;
     const correction = `it awaits its finalizers, so finalize it${mayPatch ? patch : ''}`;
     return { ...found, reason: `${found.reason}; ${correction}` };
   }
@@ -178,17 +208,24 @@ export class KindChangeJob {
     reason: string,
   ): Slices<boolean> {
     const { partition, machine } = this.target;
-    const [command = ''] = Object.entries(declaration.commands).find(([, one]) => one === verb) ?? [];
+    const [command = ''] =
+      Object.entries(declaration.commands).find(([, one]) => one === verb) ?? [];
     const rejected: RejectedCommands['records'][number][] = [];
     const send = async ({ namespace, id }: RecordName): Promise<void> => {
-      const owner = verb === 'delete' ? machine.lookup(kind, namespace, id)?.ownership?.owner : undefined;
+      const owner =
+        verb === 'delete' ? machine.lookup(kind, namespace, id)?.ownership?.owner : undefined;
       const request = {
         commandId: this.ports.newCommandId(),
         data: keyFieldsOf(declaration, id) ?? {},
         ...(owner !== undefined && { expect: { owner } }),
         meta: { reason },
       };
-      const { outcome } = await this.ports.driver.execute({ partition, namespace, command, request });
+      const { outcome } = await this.ports.driver.execute({
+        partition,
+        namespace,
+        command,
+        request,
+      });
       // A record that was deleted since the scan needs no command.
       if (outcome.accepted || outcome.rejection.code === 'NOT_FOUND') return;
       const { rule } = outcome.rejection;
@@ -225,7 +262,8 @@ async function* sendUntilCommitted<Item>(
   do {
     const results = await Promise.allSettled(left.map(send));
     for (const result of results) {
-      if (result.status === 'rejected' && !(result.reason instanceof MetadError)) throw result.reason;
+      if (result.status === 'rejected' && !(result.reason instanceof MetadError))
+        throw result.reason;
     }
     left = left.filter((_, at) => results[at]?.status === 'rejected');
     yield left.length === 0 ? 'running' : 'waiting';

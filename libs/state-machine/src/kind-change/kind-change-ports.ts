@@ -14,7 +14,7 @@ export interface KindChangePorts {
   readonly clock: Pick<Clock, 'monotonic'>;
   readonly driver: Pick<TransactionDriver, 'execute'>;
   featureLevel(): number;
-  newCommandId(): string;
+  readonly newCommandId: () => string;
   onRejected(rejected: RejectedCommands): void;
 }
 
