@@ -5,6 +5,7 @@ import type { ClientOptions } from '../client-options.js';
 import { copyData } from '../copy.js';
 import { MetadClient } from '../metad-client.js';
 import type { WireConnection, WireMessage } from '../wire/wire-connection.js';
+import { applyKind } from './double/apply-kind.js';
 import { MemoryClientClock } from './double/memory-client-clock.js';
 import { decideCommand } from './double/decide-command.js';
 import { MemoryPartitions } from './double/memory-partitions.js';
@@ -100,6 +101,15 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     });
     this.clients.push(client);
     return client;
+  }
+
+  /**
+   * Creates or changes a kind, like `metactl kind apply`, and resolves when its records have been
+   * checked and rewritten. Throws RULE_VIOLATED if records block the change. Clients keep the
+   * declarations of the option `kinds`; pass the new one to `client.kind`.
+   */
+  async applyKind(kind: KindDeclaration | UnparsedKind): Promise<void> {
+    await applyKind(this.partitions, copyData(kind));
   }
 
   /**

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import {
   encodeJsonLogEntry,
+  encodeKindsEntries,
   FEATURE_LEVELS,
   LockQueues,
   PartitionStateMachine,
@@ -17,14 +18,14 @@ import {
 } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import {
-  ActiveKinds,
-  KindRegistry,
-  buildKindDefinition,
-  BUILT_IN_KINDS,
-  withRecordValidation,
+  diffDynamicKinds,
+  type ActiveKinds,
+  type DynamicKindSet,
+  type KindRegistry,
 } from '@metad/kinds/rules';
 import { getPartitionKey, getPrefixPartitionKey, PartitionMap } from '@metad/contract';
 import { MemoryClientClock } from './memory-client-clock.js';
+import { createMemoryKinds } from './memory-kinds.js';
 
 type Entry = Parameters<PartitionStateMachine['apply']>[0];
 
@@ -38,7 +39,7 @@ const expiriesPerEntryMax = 256;
 export class MemoryPartitions {
   readonly incarnation = randomBytes(4).toString('hex');
   readonly level = FEATURE_LEVELS.length;
-  readonly now: ActiveKinds;
+  now: ActiveKinds;
   /** Ends the waits for locks in real or simulated time, as the clients' clocks time their leases. */
   readonly lockClock = new MemoryClientClock(() => this.time);
   readonly lockQueues = new LockQueues(this.lockClock, (partition) => this.machine(partition));
@@ -65,13 +66,19 @@ export class MemoryPartitions {
     partitions: number,
     public time: number,
   ) {
-    const registry = new KindRegistry([
-      ...BUILT_IN_KINDS.kinds,
-      ...kinds.map((kind) => withRecordValidation(buildKindDefinition(kind))),
-    ]);
-    this.now = ActiveKinds.only(registry);
+    this.now = createMemoryKinds(kinds);
     this.map = PartitionMap.withEqualRanges(partitions);
-    for (let at = 1; at <= partitions; at += 1) this.begin(asPartitionId(at), registry);
+    for (let at = 1; at <= partitions; at += 1) this.begin(asPartitionId(at), this.now.builtIn);
+    this.changeKinds(this.now);
+  }
+
+  changeKinds(state: DynamicKindSet): void {
+    this.now = this.now.following(state);
+    for (const [partition, { kinds }] of this.machines) {
+      if (kinds.generation === state.generation) continue;
+      const entries = encodeKindsEntries(this.stamp(), diffDynamicKinds(kinds, this.now), null);
+      for (const entry of entries) this.apply(partition, entry);
+    }
   }
 
   partitions(): readonly PartitionId[] {

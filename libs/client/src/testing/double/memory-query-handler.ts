@@ -18,7 +18,7 @@ import {
   type ValidatedQueryRequest,
 } from '@metad/contract/requests';
 import { toCommandReply, toApiRecordBody } from '@metad/state-machine';
-import type { PartitionId } from '@metad/foundation';
+import { memoizeByObject, type PartitionId } from '@metad/foundation';
 import { compareFieldValues } from '@metad/kinds';
 import {
   outcomeNotFoundError,
@@ -36,11 +36,11 @@ import { createListQueries, type SortableListItem } from './rows.js';
 
 /** Answers queries from the in-memory records, which are always up to date. */
 export class MemoryQueryHandler {
-  private readonly lists: ReturnType<typeof createListQueries>;
+  private readonly listsOf = memoizeByObject((_kinds: object) =>
+    createListQueries(this.partitions),
+  );
 
-  constructor(private readonly partitions: MemoryPartitions) {
-    this.lists = createListQueries(partitions);
-  }
+  constructor(private readonly partitions: MemoryPartitions) {}
 
   /** Answers a query. Throws the MetadError that a real node would return. */
   answer([sentTo = '', named = '']: readonly string[], data: Uint8Array): QueryReply {
@@ -113,7 +113,7 @@ export class MemoryQueryHandler {
     { namespace, params, limit, cursor }: ValidatedQueryRequest,
   ): QueryReply {
     const { partitions: state } = this;
-    const list = this.lists.get(query.name);
+    const list = this.listsOf(state.now).get(query.name);
     const isPast = params['from'] !== undefined || params['to'] !== undefined;
     if (list === undefined || isPast) throw notAnswered(isPast ? 'from and to' : query.name);
     if (query.historyScope) requireKindWithHistory(query.historyScope(params as never));
