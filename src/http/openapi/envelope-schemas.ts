@@ -2,6 +2,7 @@
  * JSON schemas for the API messages, mostly replies, that have no Zod schema from which the OpenAPI
  * document could be generated.
  */
+import { knownFieldsSchema } from '@metad/contract/requests';
 import { ANY_OBJECT } from './openapi-schema-registry.js';
 
 const TEXT = { type: 'string' };
@@ -125,6 +126,7 @@ export const SHARED_OPENAPI_SCHEMAS = {
       command: { ...TEXT, description: 'The name of a command, check, or, in a transaction, get' },
       data: ANY_OBJECT,
       expect: ANY_OBJECT,
+      knownFields: { type: 'array', items: TEXT, description: knownFieldsSchema.description },
     },
   },
   ErrorReply: ERROR_REPLY,

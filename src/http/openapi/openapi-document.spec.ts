@@ -39,6 +39,14 @@ describe('the OpenAPI document', () => {
     expect(schemas[`${name}Reply`].required).toEqual(['items', 'position', 'lagMs']);
   });
 
+  it('has knownFields only in puts and in steps', () => {
+    const puts = known.now.declarations.flatMap(({ commands }) =>
+      Object.keys(commands).filter((name) => commands[name] === 'put'),
+    );
+    const having = Object.keys(schemas).filter((name) => fieldsOf(name)?.knownFields);
+    expect(having.sort()).toEqual(['Batched', ...puts].map((name) => `${name}Command`).sort());
+  });
+
   it('describes the reads of a transaction', () => {
     expect(fieldsOf('TransactionReply')).toMatchObject({ reads: { items: { nullable: true } } });
   });

@@ -34,6 +34,7 @@ import {
 } from './openapi-schema-registry.js';
 import {
   commandEnvelopeSchema,
+  knownFieldsSchema,
   lockWaitSchema,
   queryOptionsSchema,
 } from '@metad/contract/requests';
@@ -110,7 +111,7 @@ class DescribedKinds {
   readonly paths: Record<string, JsonSchema> = {};
   readonly schemas = new OpenApiSchemaRegistry(SHARED_OPENAPI_SCHEMAS);
   private readonly command = this.schemas.of(
-    commandEnvelopeSchema.omit({ namespace: true, command: true }),
+    commandEnvelopeSchema.omit({ namespace: true, command: true, knownFields: true }),
   );
   private readonly query = this.schemas.of(queryOptionsSchema);
 
@@ -149,7 +150,8 @@ class DescribedKinds {
           ? schemas.of(command.schema)
           : schemas.portable(commandDataJsonSchema(declaration, verb));
       const own = command.name === '_AcquireLock' && { wait: schemas.of(lockWaitSchema) };
-      this.addCommand(command.name, tagOf(kind.kind), data, { reply, expect, ...own });
+      const known = verb === 'put' && { knownFields: schemas.of(knownFieldsSchema) };
+      this.addCommand(command.name, tagOf(kind.kind), data, { reply, expect, ...own, ...known });
     }
     const { get, list } = queryNames(declaration);
     for (const query of queriesForKind(declaration).queries) {

@@ -54,6 +54,6 @@ export function useKindCounts(kinds: readonly KindSummary[], namespace: string):
     set({ counts: new Map() });
     void countAll();
     return () => void (isWanted = false);
-  }, [kinds, namespace]);
+  }, [kinds.map(({ kind, generation }) => `${kind}@${generation}`).join(), namespace]);
   return progress;
 }

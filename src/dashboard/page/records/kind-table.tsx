@@ -1,7 +1,7 @@
-import type { KindSummary } from '@metad/contract';
+import type { KindChangeProgress, KindSummary } from '@metad/contract';
 import type { TargetedSubmitEvent } from 'preact';
 import { useMemo } from 'preact/hooks';
-import { formatCount, formatTotal, UNKNOWN_VALUE_TEXT } from '../parts/format.js';
+import { formatCount, formatTotal, pluralize, UNKNOWN_VALUE_TEXT } from '../parts/format.js';
 import { LabelledFormField, PageSection, StatusBadge, type StatusLabel } from '../parts/parts.js';
 import { createTableComponent } from '../parts/table.js';
 import { useKindCounts, type KindCounts } from './kind-counts.js';
@@ -83,6 +83,36 @@ const STATES: Readonly<Record<KindSummary['state'], StatusLabel>> = {
   going: ['warn', 'Being removed'],
 };
 
+const STEPS: Readonly<Record<KindChangeProgress['step'], string>> = {
+  check: 'Checked',
+  rewrite: 'Updated',
+  remove: 'Deleted',
+};
+const namedPartitionsMax = 4;
+
+function describeAwaited(partitions: readonly number[]): string {
+  if (partitions.length === 0) return 'Finishing this step';
+  if (partitions.length > namedPartitionsMax)
+    return `Waiting for ${pluralize(partitions.length, 'partition')}`;
+  return `Waiting for ${partitions.length === 1 ? 'partition' : 'partitions'} ${partitions.join(', ')}`;
+}
+
+const ChangeProgress = ({
+  kind,
+  step,
+  done,
+  total,
+  awaitedPartitions,
+}: KindChangeProgress & { readonly kind: string }) => (
+  <div class="small">
+    <div class="nowrap">
+      {STEPS[step]} {formatCount(done)} of {pluralize(total, 'record')}
+    </div>
+    <progress aria-label={`Change of kind ${kind}`} value={total > 0 ? done / total : 0} />
+    <div class="muted">{describeAwaited(awaitedPartitions)}</div>
+  </div>
+);
+
 const KindTable = createTableComponent<KindRow>('Kinds of record', ({ kind }) => kind, [
   [
     'Kind',
@@ -97,8 +127,9 @@ const KindTable = createTableComponent<KindRow>('Kinds of record', ({ kind }) =>
   ['Origin', ({ applied }) => (applied ? 'Applied' : 'Built in')],
   [
     'State',
-    ({ state, refused }) => [
+    ({ kind, state, progress, refused }) => [
       <StatusBadge is={STATES[state]} />,
+      progress && <ChangeProgress kind={kind} {...progress} />,
       refused && `Last change refused: ${refused.reason}`,
     ],
   ],

@@ -39,14 +39,15 @@ const pollIntervalMs = 2_000;
 export function usePolledResult<Answer>(
   ask: () => Promise<Answer>,
   about: readonly unknown[],
+  isPolling = true,
 ): AsyncResult<Answer> & { readonly retry: () => void } {
   const [round, setRound] = useState(0);
   const result = useAsyncResult(ask, [...about, round]);
   const retry = (): void => setRound((before) => before + 1);
   useEffect(() => {
-    if (result.isWaiting || result.fault !== undefined) return undefined;
+    if (!isPolling || result.isWaiting || result.fault !== undefined) return undefined;
     const timer = setTimeout(retry, pollIntervalMs);
     return () => clearTimeout(timer);
-  }, [result]);
+  }, [result, isPolling]);
   return { ...result, retry };
 }

@@ -14,14 +14,14 @@ import {
 } from '../records/record-address.js';
 import { RecordPage } from '../records/record-page.js';
 import { SearchForm } from '../records/search-form.js';
-import { useAsyncResult } from '../records/use-answer.js';
+import { useAsyncResult, usePolledResult } from '../records/use-answer.js';
 
 /**
  * The records view. It shows all kinds, the records of one kind, or one record with its history.
  */
 export function RecordsPage({ place }: { readonly place: readonly string[] }) {
   const search = parseRecordSearch(place);
-  const kinds = useAsyncResult(fetchRecordKinds, [search === null && place]);
+  const kinds = usePolledResult(fetchRecordKinds, [search === null && place], search === null);
   // The declarations of built-in kinds ship with the page and need no request.
   const asked = useAsyncResult(() => loadKindDeclaration(search?.kind ?? 'tenant'), [search?.kind]);
   const kind = findBuiltInKind(search?.kind ?? '') ?? asked.answer;
