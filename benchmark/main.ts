@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { capacity } from './control-plane/capacity.js';
 import { example } from './control-plane/example.js';
+import { kindChange } from './control-plane/kind-change.js';
 import { reconciler } from './control-plane/reconciler.js';
 import { ensureFolder } from './load/system-under-test.js';
 import { baseline, BASELINE_LOADS } from './measures/baseline/baseline.js';
@@ -56,6 +57,7 @@ const usage = `usage: npm run bench -- <what> [options]
   restart <release>       CPU time of a restart with a million records, against a release
   own-kind                a dynamic kind compared with a built-in kind
   capacity                reservations compared with plain puts, under many parents and under one
+  kind-change [n,...]     a change to a kind of 100,000 and 1,000,000 records, beside other writes
   reconciler              the delay of a reconciler's calls, its initial pass and its restart
   example [folder]        the example control plane on a trace, beside PostgreSQL, and under kills
   transactions            transactions over two partitions, compared with writes and with etcd's Txn
@@ -112,6 +114,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   growth,
   'own-kind': ownKind,
   capacity,
+  'kind-change': kindChange,
   reconciler,
   transactions,
   example,

@@ -206,6 +206,26 @@ describe('a node that was stalled while a kind changed', () => {
     return of(behind).administration;
   }
 
+  it('lets a follower cancel a change from feature level 5, until the check has ended', async () => {
+    const leader = await cluster.leader(SYSTEM_PARTITION);
+    const { administration, kinds, directory } = of(cluster.names.find((one) => one !== leader));
+    const cancel = () => cluster.until(administration.cancel('gpu-pool').catch((error) => error));
+    expect((await cancel()).message).toContain('requires feature level 5');
+    const raised = { ...directory.cluster(), featureLevel: 5 };
+    directory.cluster = () => raised;
+    isChecking = false;
+    const narrowed = administration.apply(asked(narrow)).catch((error) => error);
+    await cluster.eventually(() => kinds.now.find('gpu-pool').next ?? null);
+    const { progress } = await of(leader).administration.show('gpu-pool');
+    expect(progress).toMatchObject({ step: 'check', awaitedPartitions: [1] });
+    expect([await cancel(), await cancel()]).toMatchObject(Array(2).fill({ outcome: 'cancelled' }));
+    expect((await cluster.until(narrowed)).message).toContain('the change was cancelled');
+    expect(await administration.show('gpu-pool')).toMatchObject({ state: 'ready', written: wide });
+    isChecking = true;
+    await cluster.until(administration.apply(asked(narrow)));
+    expect((await cancel()).details.rule).toBe('change-cancellable');
+  });
+
   describe.each(['follower', 'leader'] as const)('as a %s', (role) => {
     it('can change the kind again', async () => {
       const administration = await late(role);

@@ -1,0 +1,145 @@
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MetadClient } from '@metad/client';
+import type { KindStatus } from '@metad/contract';
+import { ensureFolder, type SystemUnderTest } from '../load/system-under-test.js';
+import type { VersusOptions } from '../measures/versus.js';
+import { startMetad, type MetadServers } from '../peers/metad/servers.js';
+import { describeMachine } from '../report/machine.js';
+import type { FigureReport } from '../report/report.js';
+import { PLAN, startFilledLoad } from './load.js';
+
+const otherRecords = 2_000;
+const recordsPerBatch = 100;
+const batchesAtOnce = 8;
+
+const diskKind = (fields: object) => ({
+  kind: 'disk',
+  about: 'A disk',
+  key: ['rack', 'slot'],
+  fields,
+});
+const BEFORE = diskKind({ sizeGb: { type: 'integer' } });
+const EXPANDED = diskKind({
+  sizeGb: { type: 'integer', from: 'self.sizeMb / 1024' },
+  sizeMb: { type: 'integer', from: 'self.sizeGb * 1024' },
+});
+
+/** Adds a computed field to a filled kind, while another kind is written at the highest rate. */
+export async function kindChange(options: VersusOptions, argument: string): Promise<FigureReport> {
+  const sizes = (argument || (options.quick ? '10000' : '100000,1000000')).split(',').map(Number);
+  assert(
+    sizes.every((size) => size > 0 && size % recordsPerBatch === 0),
+    `the numbers of records must be positive multiples of ${recordsPerBatch}`,
+  );
+  const rows: FigureReport['rows'][number][] = [];
+  for (const records of sizes) {
+    const directory = ensureFolder(options, `metad-${records}`);
+    const servers = await startMetad({ ...options, directory });
+    try {
+      const measured = await measure(servers, directory, records);
+      rows.push(...measured.map((row) => ({ ...row, name: `${row.name}, ${records} records` })));
+    } finally {
+      await servers.stop();
+    }
+  }
+  const note = `256 outstanding puts to another kind; ${options.projections ? 'with' : 'no'} tables`;
+  return { what: 'kind-change', machine: describeMachine(), note, rows };
+}
+
+async function measure(
+  servers: MetadServers,
+  directory: string,
+  records: number,
+): Promise<FigureReport['rows']> {
+  const metad = await MetadClient.connect({
+    servers: servers.natsUrl,
+    namespace: 'disks',
+    timeoutMs: 60_000,
+  });
+  const settings = { kind: 'item', namespace: 'bench', records: otherRecords } as const;
+  const load = await startFilledLoad(servers, directory, settings);
+  try {
+    await fill(metad, records);
+    await servers.settled?.();
+    await writeRateDuring(load, sleep(3_000));
+    const before = await writeRateDuring(load, sleep(5_000));
+    const terms = await sumOfTerms(servers);
+    const changed = expand(metad);
+    const during = await writeRateDuring(load, changed);
+    const seconds = await changed;
+    const elections = (await sumOfTerms(servers)) - terms;
+    await checkSample(metad, records);
+    return [
+      { name: 'duration', unit: 's', value: seconds },
+      { name: 'speed', unit: 'records/s', value: Math.round(records / seconds) },
+      { name: 'elections', unit: 'count', value: elections },
+      { name: 'other writes before', unit: 'commands/s', value: Math.round(before) },
+      { name: 'other writes during, of before', unit: 'ratio', value: during / before },
+    ];
+  } finally {
+    await Promise.all([metad.close(), load.stop()]);
+  }
+}
+
+async function fill(metad: MetadClient, records: number): Promise<void> {
+  await metad.admin('kind.apply', { written: BEFORE });
+  const writeRacks = async (first: number): Promise<void> => {
+    for (let rack = first; rack < records / recordsPerBatch; rack += batchesAtOnce) {
+      const commands = Array.from({ length: recordsPerBatch }, (_, slot) => ({
+        command: 'PutDisk',
+        data: { rack: `r${rack}`, slot: `s${slot}`, sizeGb: slot },
+      }));
+      await metad.command<string>('Batch', { commands });
+    }
+  };
+  await Promise.all(Array.from({ length: batchesAtOnce }, (_, first) => writeRacks(first)));
+}
+
+/** Returns the duration of the change in seconds. */
+async function expand(metad: MetadClient): Promise<number> {
+  const startedAt = performance.now();
+  await metad.admin('kind.apply', { written: EXPANDED });
+  for (;;) {
+    const status = (await metad.admin('kind.show', { kind: 'disk' })) as Partial<KindStatus>;
+    assert(status.refused === undefined, `the change was rejected: ${status.refused?.reason}`);
+    if (status.state === 'ready') return (performance.now() - startedAt) / 1_000;
+    await sleep(250);
+  }
+}
+
+async function writeRateDuring(load: SystemUnderTest, work: Promise<unknown>): Promise<number> {
+  const plan = {
+    ...PLAN,
+    operation: 'put',
+    records: otherRecords,
+    warmupSeconds: 0,
+    seconds: 1,
+  } as const;
+  const sum = { completed: 0, seconds: 0, isFinal: false };
+  void Promise.allSettled([work]).then(() => (sum.isFinal = true));
+  while (!sum.isFinal) {
+    const { completed, seconds, failed, firstError } = await load.run(plan);
+    assert(failed === 0, `${failed} writes failed: ${firstError}`);
+    sum.completed += completed;
+    sum.seconds += seconds;
+  }
+  return sum.completed / sum.seconds;
+}
+
+async function sumOfTerms(servers: MetadServers): Promise<number> {
+  const reply = await servers.admin('n1', 'partition', 'describe');
+  return (reply as { items: { term: number }[] }).items.reduce((sum, { term }) => sum + term, 0);
+}
+
+/** Checks that 100 evenly spread records store the computed field. */
+async function checkSample(metad: MetadClient, records: number): Promise<void> {
+  for (let slot = 0; slot < recordsPerBatch; slot += 1) {
+    const key = {
+      rack: `r${Math.floor((slot * records) / recordsPerBatch ** 2)}`,
+      slot: `s${slot}`,
+    };
+    const { item } = await metad.query<string>('GetDisk', key, { consistency: 'linearizable' });
+    assert.deepEqual(item?.['data'], { ...key, sizeGb: slot, sizeMb: slot * 1024 });
+  }
+}
