@@ -66,8 +66,8 @@ export default defineConfig(
       'libs/state-machine/src/**/*.ts',
       'libs/kinds/src/rules/**/*.decider.ts',
     ],
-    // The transaction driver and the lock queue run only on leaders, and apply no entries.
-    ignores: [...TESTS, 'libs/state-machine/src/{lock-queue,transactions/driver}/**'],
+    // Kind change jobs, the lock queue and the transaction driver run only on leaders, and apply no entries.
+    ignores: [...TESTS, 'libs/state-machine/src/{kind-change,lock-queue,transactions/driver}/**'],
     rules: {
       'no-restricted-globals': [
         'error',
