@@ -11,12 +11,12 @@ beforeAll(loadKeyHashFunction);
 afterEach(() => void jest.restoreAllMocks());
 
 describe('the simulation of transactions', () => {
-  it(
-    `holds its invariants in ${schedules} schedules`,
-    async () => {
+  it.each([4, 5])(
+    `holds its invariants in ${schedules} schedules at feature level %i`,
+    async (level) => {
       const events = new Set<string>();
       for (let seed = 1; seed <= schedules; seed += 1) {
-        const counts = await runSchedule(seed).catch((cause) => {
+        const counts = await runSchedule(seed, level).catch((cause) => {
           throw new Error(`seed ${seed} failed`, { cause });
         });
         for (const event of counts.keys()) events.add(event);
@@ -27,22 +27,28 @@ describe('the simulation of transactions', () => {
         ...['expiry', 'settled ApplyKind', 'settled RemoveKind', 'snapshot with parts'],
         ...['commit by a restore', 'abort by a restore'],
       ];
+      if (level === 5) {
+        expected.push(
+          ...['added', 'dropped', 'rejected', 'cancelled'].map((result) => `${result} constraint`),
+          ...['release after a restore', 'constraint removed by a restore'],
+        );
+      }
       expect(expected.filter((event) => !events.has(event))).toEqual([]);
     },
     schedules * 10_000,
   );
 
   it('repeats the schedule of a seed', async () => {
-    expect(await runSchedule(1)).toEqual(await runSchedule(1));
+    expect(await runSchedule(1, 5)).toEqual(await runSchedule(1, 5));
   });
 
   it.each(PLANTED_BUGS.map((one) => [one.bug, one] as const))(
     'finds that %s',
-    async (_, { plant, violation }) => {
+    async (_, { plant, violation, level = 4 }) => {
       plant();
       let found = '';
       for (let seed = 1; seed <= seedsPerBugMax && !violation.test(found); seed += 1) {
-        found = await runSchedule(seed).then(() => found, String);
+        found = await runSchedule(seed, level).then(() => found, String);
         jest.clearAllMocks();
       }
       expect(found).toMatch(violation);

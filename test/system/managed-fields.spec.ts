@@ -218,13 +218,12 @@ describe('the values of uniqueInNamespace', () => {
   it('stop and start being unique while the kind has records', async () => {
     expect(await apply(plainSite)).toMatchObject({ code: 0 });
     await command('PutSite', { name: 'twin', domain: 'd1' });
-    await eventually('the twin blocks the change', async () => {
-      const reply = await cluster.request('admin.n1.kind.apply', { written: site });
-      expect(reply.error?.details).toMatchObject({
-        count: 1,
-        records: [{ reason: 'another site in the namespace has the same domain' }],
-      });
-    });
+    await cluster.request('admin.n1.kind.apply', { written: site });
+    const records = [{ reason: 'another site in the namespace has the same domain' }];
+    await expectEventually(
+      async () => [await cluster.request('admin.n1.kind.show', { kind: 'site' })],
+      [{ state: 'ready', refused: { count: 1, records } }],
+    );
     await command('DeleteSite', { name: 'twin' });
     expect(await apply(site)).toMatchObject({ code: 0 });
     await expectTaken('d1');

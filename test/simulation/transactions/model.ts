@@ -16,6 +16,21 @@ export const noteKind = (max: number) => ({
   fields: { tag, size: { type: 'integer', max } },
 });
 
+/** The first records lack the defaults of later revisions, so a rewrite would change them. */
+export const userKind = (isUnique: boolean, revision: number) => ({
+  kind: 'user',
+  about: 'A record whose value is unique at times',
+  key: ['name'],
+  fields: {
+    tag,
+    login: { type: 'text', optional: true },
+    ...Object.fromEntries(
+      Array.from({ length: revision }, (_, at) => [`extra${at}`, { type: 'integer', default: 0 }]),
+    ),
+  },
+  ...(isUnique && { uniqueInNamespace: ['login'] }),
+});
+
 export const KINDS = [
   { ...machine, owner: true, fields: { ...machine.fields, tag } },
   { ...reservation, fields: { ...reservation.fields, tag } },
@@ -64,6 +79,10 @@ export function runSerially(before: ModelState, steps: readonly Step[]) {
     if (command.startsWith('Delete') && !state.delete(name)) return null;
     if (reservedCpu(state, data['machine']) > MACHINE_CPU) return null;
   }
-  const emails = [...state.values()].flatMap(({ email }) => email ?? []);
-  return new Set(emails).size === emails.length ? { state, reads } : null;
+  return hasDuplicates(state, 'email') ? null : { state, reads };
+}
+
+export function hasDuplicates(state: ModelState, field: string) {
+  const values = [...state.values()].flatMap((value) => value[field] ?? []);
+  return new Set(values).size < values.length;
 }

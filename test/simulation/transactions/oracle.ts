@@ -12,6 +12,7 @@ import {
 import {
   describeRecord,
   describeValue,
+  hasDuplicates,
   nameOf,
   runSerially,
   type ModelState,
@@ -90,7 +91,10 @@ export class Oracle {
       return;
     const isJustified = this.states
       .slice(since)
-      .some((state) => runSerially(state, steps) === null);
+      .map((state) => runSerially(state, steps))
+      .some(
+        (result) => result === null || (rule === 'unique' && hasDuplicates(result.state, 'login')),
+      );
     check(isJustified, 'serializability: a rejection has no cause', { steps, rule });
   }
 
@@ -127,7 +131,10 @@ export class Oracle {
       if (answer.status !== undefined) this.world.count(`${answer.status} command`);
       else if (answer.outcome.accepted && !answer.duplicate) this.takeEffect(request);
     }
-    if (commandId !== null && changes.length > 0) request.indexes.set(id, entry.index);
+    if (commandId !== null && changes.length > 0) {
+      if (request === undefined) checkRewrite(committed, changes);
+      else request.indexes.set(id, entry.index);
+    }
     changes.forEach(checkLease);
     if (type === 'kinds' || changes.some(({ kind }) => kind === 'note')) checkNotes(committed);
   }
@@ -163,7 +170,9 @@ export class Oracle {
     this.world.count('expiry');
   }
 
-  private takeEffect(request: TrackedRequest) {
+  /** The commands of a kind change are not tracked, and change nothing that the model has. */
+  private takeEffect(request: TrackedRequest | undefined) {
+    if (request === undefined) return;
     const { steps, reads, hasFailed } = request;
     check(
       reads === undefined && !hasFailed,
@@ -175,6 +184,12 @@ export class Oracle {
     request.reads = result.reads;
     this.states.push(result.state);
   }
+}
+
+function checkRewrite({ kinds }: PartitionStateMachine, changes: readonly RecordChange[]) {
+  const { written, next, refused } = kinds.find(changes[0]!.kind)!;
+  const isAccepted = isDeepStrictEqual(written, next) && refused === undefined;
+  check(isAccepted, 'kinds: a change that was not accepted rewrote a record', changes);
 }
 
 function checkLease({ before, after }: RecordChange) {

@@ -6,10 +6,12 @@ import {
   PartitionStateMachine,
   TransactionDriver,
 } from '@metad/state-machine';
+import { RequestExecutor } from '../../../libs/state-machine/src/request-executor.js';
 import { PartLeader } from '../../../libs/state-machine/src/transactions/driver/part-leader.js';
 import { TransactionCoordinator } from '../../../libs/state-machine/src/transactions/driver/transaction-coordinator.js';
 import { TransactionTable } from '../../../libs/state-machine/src/transactions/transaction-table.js';
 import { TransactionsReader } from '../../../libs/state-machine/src/transactions/transactions-reader.js';
+import { RestoredKindsResolver } from '../../../src/backup/restore/restored-kinds-resolver.js';
 import { SimulatedPartition } from './simulated-partition.js';
 import { SimulatedRestore } from './simulated-restore.js';
 
@@ -38,8 +40,16 @@ const dropNeeds =
       );
     });
 
+/** Alters the changes of claims that a part applies. */
+const alterClaims = (alter: (claims: any[]) => object[]) => () =>
+  patch(RequestExecutor, 'runPart', (_, run, payload, execution) =>
+    run(payload.claims ? { ...payload, claims: alter(payload.claims) } : payload, execution),
+  );
+
 interface PlantedBug {
   readonly bug: string;
+  /** The feature level of the schedules. The default is 4. */
+  readonly level?: number;
   /** Matches the violation by which the bug must be found. */
   readonly violation: RegExp;
   readonly plant: () => void;
@@ -165,5 +175,54 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
         const leaks = outcome.rejection.rule === 'expect-field';
         return reject(parts, { ...part, outcome: leaks ? { ...outcome, rejection } : outcome });
       }),
+  },
+  {
+    bug: 'the job ignores a part from before the change',
+    level: 5,
+    violation: /claims:/,
+    plant: () =>
+      patch(TransactionTable, 'add', (_, add, part) =>
+        add(part.effects.includes('"note"') ? part : { ...part, kindsGeneration: 1e9 }),
+      ),
+  },
+  {
+    bug: "a duplicate releases the holder's claim",
+    level: 5,
+    violation: /claims:/,
+    plant: alterClaims((claims) =>
+      claims.map((claim) => (claim.delta < 0 ? { ...claim, holder: undefined } : claim)),
+    ),
+  },
+  {
+    bug: 'a swap keeps the holders',
+    level: 5,
+    violation: /claims:/,
+    plant: alterClaims((claims) =>
+      claims.filter(
+        ({ id, delta }) => !claims.some((other) => other.id === id && other.delta === -delta),
+      ),
+    ),
+  },
+  {
+    bug: 'a write does not release a constraint that is being released',
+    level: 5,
+    violation: /claims:/,
+    plant: () =>
+      patch(RequestExecutor, 'claimsOf', ({ state }, claimsOf, execution) =>
+        claimsOf(execution).filter(
+          ({ kind }) => execution.syncedClaims || !state.kinds.find(kind).releasing,
+        ),
+      ),
+  },
+  {
+    bug: 'a restore keeps a constraint that only some partitions have reached',
+    level: 5,
+    violation: /claims:/,
+    plant: () =>
+      patch(RestoredKindsResolver, 'versionsOf', (_, versionsOf, kind) => ({
+        ...versionsOf(kind),
+        withRecords: [],
+        reachedGeneration: Infinity,
+      })),
   },
 ];

@@ -14,14 +14,15 @@ const roundsMax = activeRounds + 120;
 const restores = 3;
 
 /** Runs the schedule of a seed, and throws if it violates an invariant. Returns what happened. */
-export async function runSchedule(seed: number) {
-  const world = new World(seed);
+export async function runSchedule(seed: number, level: number) {
+  const world = new World(seed, level);
   const cluster = new SimulatedCluster(world);
   const { partitions } = cluster;
   const oracle = new Oracle(world, partitions);
   const workload = new Workload(world, cluster, oracle);
   world.spawn(workload.setUp());
-  await world.advance(1_000);
+  do await world.advance(1_000);
+  while (world.runningTasks > 0);
 
   const inBackground = (task: () => Promise<unknown>) => async () => world.spawn(task());
   const tasks = [
@@ -44,6 +45,10 @@ export async function runSchedule(seed: number) {
     world.repeat(6_000, () => cluster.crash(world.pick(NODES))),
     world.repeat(5_000, () => world.pick(partitions).loseMajority(world.pick([700, 700, 7_000]))),
   ];
+  if (world.changesConstraints) {
+    tasks.push(world.repeat(400, () => workload.changeConstraint()));
+    tasks.push(...[1, 2].map(() => world.repeat(100, () => workload.writeUsers())));
+  }
   for (const task of tasks) world.spawn(task);
 
   const machines = partitions.map(({ committed }) => committed);
@@ -65,7 +70,7 @@ export async function runSchedule(seed: number) {
     oracle.checkRead('record at rest', oracle.now, nameOf(target), describeRecord(record));
   }
   checkCapacity(machines);
-  checkClaims(machines);
+  checkClaims(world, machines);
   for (const partition of partitions) {
     await checkNoForeignValues(partition);
     await checkReplicas(world, partition);

@@ -6,12 +6,17 @@ import {
 } from '@metad/contract';
 import { asPartitionId, delay, type PartitionId } from '@metad/foundation';
 import { keyFieldsOf, partitionKeyOf } from '@metad/kinds';
-import { ActiveKinds, BUILT_IN_KINDS, diffDynamicKinds, validateCommand } from '@metad/kinds/rules';
+import {
+  ActiveKinds,
+  BUILT_IN_KINDS,
+  diffDynamicKinds,
+  validateCommand,
+  type DynamicKind,
+} from '@metad/kinds/rules';
 import {
   decideKindCommand,
   encodeJsonLogEntry,
-  findBlockingRecords,
-  partsDelayingKindCheck,
+  KindChangeJob,
   TransactionDriver,
   type KindDeclarationCommand,
   type OpenPart,
@@ -23,7 +28,7 @@ import { NODES, SimulatedPartition } from './simulated-partition.js';
 import { ignoreFault, type World } from './world.js';
 
 const MAP = PartitionMap.withEqualRanges(3);
-const partitionOf = ({ key }: { key: string }) => MAP.ownerOf(getPrefixPartitionKey(key));
+export const partitionOf = ({ key }: { key: string }) => MAP.ownerOf(getPrefixPartitionKey(key));
 const throughJson = <Value>(value: Value): Value => JSON.parse(JSON.stringify(value));
 const noReply = () => new MetadError('NO_LEADER', 'no reply');
 
@@ -107,35 +112,61 @@ export class SimulatedCluster {
 
   /** Changes a kind in every partition. A stricter kind takes effect unless a record violates it. */
   async changeKind(command: KindDeclarationCommand) {
-    const next = decideKindCommand(this.kinds, command);
-    const diff = diffDynamicKinds(this.kinds, next);
-    this.kinds = this.kinds.following(next);
-    const pending = this.kinds.applied.find(({ next }) => next !== undefined);
+    const kind = command.type === 'ApplyKind' ? String(command.written['kind']) : command.kind;
+    this.decide(command);
+    const pending = this.kinds.find(kind);
     const found = await Promise.all(
       this.partitions.map(async (partition) => {
-        const { committed } = partition;
-        while (committed.kinds.generation < diff.generation) {
-          await this.world.pause(10);
-          const entry = encodeJsonLogEntry('kinds', this.world.stamp(), diff);
-          await partition.propose(partition.leader, entry).catch(ignoreFault);
-        }
-        if (pending === undefined) return [];
-        const view = committed.transactions;
-        await allResolved(view, partsDelayingKindCheck(view, pending.generation));
-        return [...findBlockingRecords(committed, committed.kinds.registry.kind(pending.kind)!)];
+        await this.propagateKinds(partition);
+        return pending?.next === undefined ? [] : this.runJob(partition, pending);
       }),
     );
-    if (pending === undefined) return;
-    const records = found.flat().filter((record) => record !== null);
+    if (pending?.next === undefined) return;
+    const records = found.flat();
     const refused =
       records.length === 0 ? null : { reason: 'records-fit', records, count: records.length };
     if (refused === null) this.world.count(`settled ${command.type}`);
-    await this.changeKind({
-      type: 'SettleKind',
-      kind: pending.kind,
-      generation: pending.generation,
-      refused,
-    });
+    await this.changeKind({ type: 'SettleKind', kind, generation: pending.generation, refused });
+  }
+
+  /** The running `changeKind` performs the last step, if the cancelled change needs one. */
+  cancelChange(kind: string) {
+    const { generation } = this.kinds.find(kind)!;
+    const refused = { reason: 'cancelled', records: [], count: 0 };
+    this.decide({ type: 'SettleKind', kind, generation, refused });
+  }
+
+  private decide(command: KindDeclarationCommand) {
+    this.kinds = this.kinds.following(decideKindCommand(this.kinds, command, this.world.level));
+  }
+
+  private async propagateKinds(partition: SimulatedPartition) {
+    const { committed } = partition;
+    while (committed.kinds.generation < this.kinds.generation) {
+      await this.world.pause(10);
+      // The partition may apply another entry first, so the difference is valid for any generation.
+      const removed = this.kinds.find('note') === null ? ['note'] : [];
+      const diff = { ...diffDynamicKinds(committed.kinds, this.kinds), removed };
+      const entry = encodeJsonLogEntry('kinds', this.world.stamp(), diff);
+      await partition.propose(partition.leader, entry).catch(ignoreFault);
+    }
+  }
+
+  /** Runs one step of a change, anew in each term. Returns the records that block the change. */
+  private async runJob(partition: SimulatedPartition, { kind, generation }: DynamicKind) {
+    const { id, committed: machine } = partition;
+    const ports = this.world.jobPorts({ execute: (driven) => this.driverOf(id).execute(driven) });
+    const isPending = () => this.kinds.find(kind)?.generation === generation;
+    while (isPending()) {
+      const { term } = partition;
+      const job = new KindChangeJob(ports, { partition: id, machine, kind, generation });
+      while (partition.term === term && isPending()) {
+        if ((await job.advance()) === 'finished') return job.blocking.records;
+        await this.world.pause(30);
+      }
+      await job.close();
+    }
+    return [];
   }
 
   private driverOf(id: PartitionId) {

@@ -8,6 +8,7 @@ import {
   type ResolveEntryPayload,
 } from '@metad/state-machine';
 import { readEntryNeeds } from '../../../libs/state-machine/src/command-codec.js';
+import { restoreKinds } from './restore-kinds.js';
 import { createMachine, type SimulatedPartition } from './simulated-partition.js';
 import { checkCapacity, checkClaims, recordsOf } from './state-checks.js';
 import { check, type World } from './world.js';
@@ -37,7 +38,8 @@ export class SimulatedRestore {
       );
     }
     checkCapacity(machines);
-    checkClaims(machines);
+    if (this.world.changesConstraints) await restoreKinds(this.world, machines);
+    checkClaims(this.world, machines);
   }
 
   /** Returns the entries that follow the cut, in the order of `metad restore`. */

@@ -1,7 +1,10 @@
 // Checks of a cluster in which no transaction is open.
 import { isDeepStrictEqual } from 'node:util';
-import { encodeJsonLogEntry, type PartitionStateMachine } from '@metad/state-machine';
-import { claimChangesOf } from '../../../libs/state-machine/src/transactions/claims.js';
+import {
+  claimsOfRecord,
+  encodeJsonLogEntry,
+  type PartitionStateMachine,
+} from '@metad/state-machine';
 import { MACHINE_CPU, nameOf, reservedCpu } from './model.js';
 import { NODES, type SimulatedPartition } from './simulated-partition.js';
 import { check, type World } from './world.js';
@@ -19,16 +22,16 @@ export function checkCapacity(machines: readonly PartitionStateMachine[]) {
   }
 }
 
-export function checkClaims(machines: readonly PartitionStateMachine[]) {
-  const values = machines.flatMap((machine) =>
-    recordsOf([machine], 'account')
-      .filter(({ value }) => 'email' in value)
-      .map((after) => {
-        const creation = { ...after, type: '', data: after.value, before: null, after };
-        return claimChangesOf(machine.kinds.registry, [creation], [])[0]?.id;
-      }),
-  );
-  const claims = recordsOf(machines, '_unique').map(({ key }) => key);
+/** Checks that the claims and their holders are those of the values under the constraints in effect. */
+export function checkClaims(world: World, machines: readonly PartitionStateMachine[]) {
+  const values = machines
+    .flatMap(({ records, kinds }) =>
+      [...records.records()].flatMap((record) =>
+        claimsOfRecord(record, kinds.registry.kind(record.kind)!.declaration.uniqueInNamespace),
+      ),
+    )
+    .map(({ id, holder }) => [id, world.changesConstraints ? holder : undefined]);
+  const claims = recordsOf(machines, '_unique').map(({ key, value }) => [key, value['holder']]);
   check(isDeepStrictEqual(claims.sort(), values.sort()), 'claims: they differ from the values', {
     claims,
     values,

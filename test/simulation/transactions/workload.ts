@@ -8,6 +8,7 @@ import {
   nameOf,
   NAMESPACE,
   noteKind,
+  userKind,
   type Step,
 } from './model.js';
 import type { Oracle } from './oracle.js';
@@ -28,6 +29,7 @@ interface Target {
 export class Workload {
   readonly targets: Target[] = [];
   private lastNumber = 0;
+  private revision = 0;
 
   constructor(
     private readonly world: World,
@@ -46,6 +48,9 @@ export class Workload {
       await this.send([this.put(this.addTarget('machine', { machine }))]);
       for (const name of names(2)) this.addTarget('reservation', { machine, name });
     }
+    if (!this.world.changesConstraints) return;
+    await this.cluster.changeKind({ type: 'ApplyKind', written: userKind(false, 0) });
+    for (const name of names(5)) this.addTarget('user', { name });
   }
 
   write() {
@@ -67,6 +72,33 @@ export class Workload {
         ? { type: 'RemoveKind', kind: 'note', withRecords: false }
         : { type: 'ApplyKind', written: noteKind(world.pick([1, 2])) },
     );
+  }
+
+  /** Writes a user, or swaps the logins of two. */
+  writeUsers() {
+    const { world, oracle } = this;
+    const users = this.targets.filter(({ kind }) => kind === 'user');
+    const steps = [1, 2].map(() => this.put(world.pick(users)));
+    const logins = steps.map(({ name }) => oracle.state.get(name)?.['login']).reverse();
+    if (logins.includes(undefined) || world.chance(0.7))
+      return this.send(steps.slice(world.below(2)));
+    return this.send(
+      steps.map((step, at) => ({ ...step, data: { ...step.data, login: logins[at] } })),
+    );
+  }
+
+  /** Adds or drops the constraint on logins, and sometimes cancels that change. */
+  async changeConstraint() {
+    const { world, cluster } = this;
+    const isUnique = () => 'uniqueInNamespace' in cluster.kinds.find('user')!.written;
+    const wasUnique = isUnique();
+    this.revision += 1;
+    await cluster.changeKind({ type: 'ApplyKind', written: userKind(wasUnique, this.revision) });
+    if (world.chance(0.25)) world.spawn(world.pause(100).then(() => cluster.cancelChange('user')));
+    await cluster.changeKind({ type: 'ApplyKind', written: userKind(!wasUnique, this.revision) });
+    const { refused } = cluster.kinds.find('user')!;
+    const failure = refused?.count === 0 ? 'cancelled' : 'rejected';
+    world.count(`${refused ? failure : isUnique() ? 'added' : 'dropped'} constraint`);
   }
 
   async lookUp() {
@@ -147,6 +179,7 @@ export class Workload {
     const { kind, keyFields, partition } = target;
     const fields = {
       account: world.chance(0.8) && { email: `user${world.below(6)}@example.org` },
+      user: kind === 'user' && world.chance(0.8) && { login: `login${world.below(8)}` },
       note: { size: world.pick([1, 2]) },
       machine: { cpu: MACHINE_CPU },
       reservation: { cpu: 2 + world.below(5), ...(world.chance(0.7) && { ttlMs }) },

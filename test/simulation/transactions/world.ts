@@ -1,5 +1,6 @@
 import { LEVEL_OF, MetadError } from '@metad/contract';
 import { asLogTime, delay, seededRandom } from '@metad/foundation';
+import type { TransactionDriver } from '@metad/state-machine';
 import { ManualClock } from '../../../libs/client/src/testing/manual-clock.js';
 
 export function check(holds: boolean, invariant: string, facts: unknown): asserts holds {
@@ -22,9 +23,18 @@ export class World {
   readonly counts = new Map<string, number>();
   private readonly errors: unknown[] = [];
   private readonly random;
+  private jobCommands = 0;
 
-  constructor(seed: number) {
+  constructor(
+    seed: number,
+    readonly level: number,
+  ) {
     this.random = seededRandom(seed);
+  }
+
+  /** True if the schedule also adds and drops a unique constraint. */
+  get changesConstraints() {
+    return this.level >= LEVEL_OF.claimHolders;
   }
 
   below = (bound: number) => this.random.below(bound);
@@ -33,10 +43,19 @@ export class World {
   pause = (msMax: number) => delay(this.clock, 1 + this.below(msMax));
   count = (event: string) => this.counts.set(event, (this.counts.get(event) ?? 0) + 1);
 
+  /** Returns the ports of a `KindChangeJob`. */
+  jobPorts = (driver: Pick<TransactionDriver, 'execute'>) => ({
+    clock: this.clock,
+    driver,
+    featureLevel: () => this.level,
+    newCommandId: () => `00000000-0000-4000-9000-${String(++this.jobCommands).padStart(12, '0')}`,
+    onRejected: (rejected: object) => check(false, 'kinds: a rewrite was rejected', rejected),
+  });
+
   stamp = () => ({
     time: asLogTime(this.clock.now()),
     monotonic: this.clock.monotonic(),
-    level: LEVEL_OF.transactions,
+    level: this.level,
   });
 
   spawn(task: Promise<unknown>) {

@@ -1,0 +1,81 @@
+import { asLogIndex, asPartitionId } from '@metad/foundation';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import {
+  encodeJsonLogEntry,
+  KindChangeJob,
+  TransactionDriver,
+  type PartitionStateMachine,
+} from '@metad/state-machine';
+import { EMPTY_RAFT_CONFIG } from '@metad/state-machine/testing';
+import { RestoredKindsResolver } from '../../../src/backup/restore/restored-kinds-resolver.js';
+import { partitionOf } from './simulated-cluster.js';
+import { check, type World } from './world.js';
+
+/** Chooses the kind `user` as `metad restore` does, and runs its last step without faults. */
+export async function restoreKinds(world: World, machines: readonly PartitionStateMachine[]) {
+  const kinds = await resolveKinds(world, machines);
+  const user = kinds.applied.find(({ kind }) => kind === 'user');
+  if (user === undefined) return;
+  for (const machine of machines) {
+    const diff = { generation: kinds.generation + 1, changed: [user], removed: [] };
+    append(machine, encodeJsonLogEntry('kinds', world.stamp(), diff));
+  }
+  if (user.next === undefined) return;
+  if (user.releasing) world.count('release after a restore');
+  const driver = new TransactionDriver({
+    clock: world.clock,
+    stamp: world.stamp,
+    partitionOf,
+    leads: () => true,
+    machine: (id) => machines[id - 1]!,
+    propose: (id, entry) => Promise.resolve().then(() => append(machines[id - 1]!, entry)),
+    linearize: async () => undefined,
+    readIndex: async (id) => machines[id - 1]!.appliedIndex(),
+    admit: () => null,
+  });
+  for (const [at, machine] of machines.entries()) {
+    const job = new KindChangeJob(world.jobPorts(driver), {
+      ...user,
+      partition: asPartitionId(at + 1),
+      machine,
+    });
+    let state;
+    do state = await job.advance();
+    while (state === 'running');
+    check(state === 'finished', 'liveness: the last step after a restore does not finish', state);
+  }
+}
+
+async function resolveKinds(world: World, machines: readonly PartitionStateMachine[]) {
+  const images = machines.map((machine) => machine.capture());
+  const snapshots = {
+    latest: (id) => ({
+      meta: {
+        index: images[id - 1]!.index,
+        term: machines[id - 1]!.appliedTerm(),
+        conf: EMPTY_RAFT_CONFIG,
+      },
+    }),
+    read: (id) => images[id - 1]!.chunks(),
+  };
+  const resolver = new RestoredKindsResolver(
+    world.pick(machines).kinds,
+    BUILT_IN_KINDS,
+    snapshots as never,
+  );
+  for (const [at, { kinds, records }] of machines.entries()) {
+    // Records of a removed `note` would make the restore start again with shorter logs.
+    const users = { records: (kind) => (kind === 'user' ? records.records(kind) : []) };
+    resolver.add(asPartitionId(at + 1), { kinds, records: users } as never);
+  }
+  const kinds = await resolver.resolve();
+  if (resolver.notes.some((note) => note.startsWith('uniqueInNamespace')))
+    world.count('constraint removed by a restore');
+  for (const image of images) image.release();
+  return kinds;
+}
+
+function append(machine: PartitionStateMachine, data: Uint8Array) {
+  const [index, term] = [asLogIndex(machine.appliedIndex() + 1), machine.appliedTerm()];
+  return machine.apply({ index, term, kind: 'command', change: null, data }, undefined);
+}
