@@ -1,5 +1,5 @@
 import { asLogIndex, asPartitionId } from '@metad/foundation';
-import { BUILT_IN_KINDS } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS, type DynamicKindSet } from '@metad/kinds/rules';
 import {
   encodeJsonLogEntry,
   KindChangeJob,
@@ -12,8 +12,12 @@ import { partitionOf } from './simulated-cluster.js';
 import { check, type World } from './world.js';
 
 /** Chooses the kind `user` as `metad restore` does, and runs its last step without faults. */
-export async function restoreKinds(world: World, machines: readonly PartitionStateMachine[]) {
-  const kinds = await resolveKinds(world, machines);
+export async function restoreKinds(
+  world: World,
+  system: DynamicKindSet,
+  machines: readonly PartitionStateMachine[],
+) {
+  const kinds = await resolveKinds(world, system, machines);
   const user = kinds.applied.find(({ kind }) => kind === 'user');
   if (user === undefined) return;
   for (const machine of machines) {
@@ -46,7 +50,11 @@ export async function restoreKinds(world: World, machines: readonly PartitionSta
   }
 }
 
-async function resolveKinds(world: World, machines: readonly PartitionStateMachine[]) {
+async function resolveKinds(
+  world: World,
+  system: DynamicKindSet,
+  machines: readonly PartitionStateMachine[],
+) {
   const images = machines.map((machine) => machine.capture());
   const snapshots = {
     latest: (id) => ({
@@ -58,11 +66,7 @@ async function resolveKinds(world: World, machines: readonly PartitionStateMachi
     }),
     read: (id) => images[id - 1]!.chunks(),
   };
-  const resolver = new RestoredKindsResolver(
-    world.pick(machines).kinds,
-    BUILT_IN_KINDS,
-    snapshots as never,
-  );
+  const resolver = new RestoredKindsResolver(system, BUILT_IN_KINDS, snapshots as never);
   for (const [at, { kinds, records }] of machines.entries()) {
     // Records of a removed `note` would make the restore start again with shorter logs.
     const users = { records: (kind) => (kind === 'user' ? records.records(kind) : []) };

@@ -38,7 +38,11 @@ export class SimulatedRestore {
       );
     }
     checkCapacity(machines);
-    if (this.world.changesConstraints) await restoreKinds(this.world, machines);
+    if (this.world.changesConstraints) {
+      // The log of partition 0 is cut independently, so it can be far ahead.
+      const { kinds } = this.world.pick([machines[0]!, this.partitions[0]!.committed]);
+      await restoreKinds(this.world, kinds, machines);
+    }
     checkClaims(this.world, machines);
   }
 

@@ -1,11 +1,11 @@
-// Checks of a cluster in which no transaction is open.
+// Checks of a cluster's state. Except for `checkLoginsClaimed`, they require that no part is open.
 import { isDeepStrictEqual } from 'node:util';
 import {
   claimsOfRecord,
   encodeJsonLogEntry,
   type PartitionStateMachine,
 } from '@metad/state-machine';
-import { MACHINE_CPU, nameOf, reservedCpu } from './model.js';
+import { MACHINE_CPU, nameOf, NAMESPACE, reservedCpu } from './model.js';
 import { NODES, type SimulatedPartition } from './simulated-partition.js';
 import { check, type World } from './world.js';
 
@@ -36,6 +36,21 @@ export function checkClaims(world: World, machines: readonly PartitionStateMachi
     claims,
     values,
   });
+}
+
+/** Checks that each login has its claim, unless an open part locks the record or the claim. */
+export function checkLoginsClaimed(machines: readonly PartitionStateMachine[]) {
+  for (const user of recordsOf(machines, 'user')) {
+    for (const { id, holder } of claimsOfRecord(user, [['login']])) {
+      const isClaimed = machines.some(
+        ({ records, transactions }) =>
+          records.get('_unique', NAMESPACE, id)?.value['holder'] === holder ||
+          transactions.partLocking(NAMESPACE, id) !== null ||
+          transactions.partChanging('user', NAMESPACE, user.key) !== null,
+      );
+      check(isClaimed, 'claims: a value has none', user);
+    }
+  }
 }
 
 /** Checks that neither the log nor the state has a value that a step wrote to another partition. */

@@ -14,6 +14,7 @@ import {
 import type { Oracle } from './oracle.js';
 import { allResolved, type SimulatedCluster } from './simulated-cluster.js';
 import type { SimulatedPartition } from './simulated-partition.js';
+import { checkLoginsClaimed } from './state-checks.js';
 import type { World } from './world.js';
 
 const ttlMs = 500;
@@ -74,14 +75,17 @@ export class Workload {
     );
   }
 
-  /** Writes a user, or swaps the logins of two. */
+  /** Deletes or writes users, or swaps the logins of two. */
   writeUsers() {
     const { world, oracle } = this;
     const users = this.targets.filter(({ kind }) => kind === 'user');
     const steps = [1, 2].map(() => this.put(world.pick(users)));
+    const { name, data } = steps[0]!;
+    if (world.chance(0.4))
+      return this.send([{ name, command: 'DeleteUser', data: { name: data['name'] } }]);
     const logins = steps.map(({ name }) => oracle.state.get(name)?.['login']).reverse();
     if (logins.includes(undefined) || world.chance(0.7))
-      return this.send(steps.slice(world.below(2)));
+      return this.send(world.chance(0.3) ? steps.slice(1) : steps);
     return this.send(
       steps.map((step, at) => ({ ...step, data: { ...step.data, login: logins[at] } })),
     );
@@ -96,6 +100,7 @@ export class Workload {
     await cluster.changeKind({ type: 'ApplyKind', written: userKind(wasUnique, this.revision) });
     if (world.chance(0.25)) world.spawn(world.pause(100).then(() => cluster.cancelChange('user')));
     await cluster.changeKind({ type: 'ApplyKind', written: userKind(!wasUnique, this.revision) });
+    if (isUnique()) checkLoginsClaimed(cluster.partitions.map(({ committed }) => committed));
     const { refused } = cluster.kinds.find('user')!;
     const failure = refused?.count === 0 ? 'cancelled' : 'rejected';
     world.count(`${refused ? failure : isUnique() ? 'added' : 'dropped'} constraint`);
