@@ -1,5 +1,5 @@
 import { asLogIndex, asPartitionId } from '@metad/foundation';
-import { BUILT_IN_KINDS, type DynamicKindSet } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS, diffDynamicKinds, type DynamicKindSet } from '@metad/kinds/rules';
 import {
   encodeJsonLogEntry,
   KindChangeJob,
@@ -11,7 +11,7 @@ import { RestoredKindsResolver } from '../../../src/backup/restore/restored-kind
 import { partitionOf } from './simulated-cluster.js';
 import { check, type World } from './world.js';
 
-/** Chooses the kind `user` as `metad restore` does, and runs its last step without faults. */
+/** Chooses the kinds as `metad restore` does, and runs the last step of `user` without faults. */
 export async function restoreKinds(
   world: World,
   system: DynamicKindSet,
@@ -21,7 +21,7 @@ export async function restoreKinds(
   const user = kinds.applied.find(({ kind }) => kind === 'user');
   if (user === undefined) return;
   for (const machine of machines) {
-    const diff = { generation: kinds.generation + 1, changed: [user], removed: [] };
+    const diff = diffDynamicKinds(machine.kinds, kinds);
     append(machine, encodeJsonLogEntry('kinds', world.stamp(), diff));
   }
   if (user.next === undefined) return;
@@ -55,27 +55,21 @@ async function resolveKinds(
   system: DynamicKindSet,
   machines: readonly PartitionStateMachine[],
 ) {
-  const images = machines.map((machine) => machine.capture());
   const snapshots = {
     latest: (id) => ({
       meta: {
-        index: images[id - 1]!.index,
+        index: machines[id - 1]!.appliedIndex(),
         term: machines[id - 1]!.appliedTerm(),
         conf: EMPTY_RAFT_CONFIG,
       },
     }),
-    read: (id) => images[id - 1]!.chunks(),
+    read: (id) => machines[id - 1]!.capture().chunks(),
   };
   const resolver = new RestoredKindsResolver(system, BUILT_IN_KINDS, snapshots as never);
-  for (const [at, { kinds, records }] of machines.entries()) {
-    // Records of a removed `note` would make the restore start again with shorter logs.
-    const users = { records: (kind) => (kind === 'user' ? records.records(kind) : []) };
-    resolver.add(asPartitionId(at + 1), { kinds, records: users } as never);
-  }
+  for (const [at, machine] of machines.entries()) resolver.add(asPartitionId(at + 1), machine);
   const kinds = await resolver.resolve();
   if (resolver.notes.some((note) => note.startsWith('uniqueInNamespace')))
     world.count('constraint removed by a restore');
-  for (const image of images) image.release();
   return kinds;
 }
 

@@ -157,6 +157,8 @@ export class SimulatedCluster {
     const { id, committed: machine } = partition;
     const ports = this.world.jobPorts({ execute: (driven) => this.driverOf(id).execute(driven) });
     const isPending = () => this.kinds.find(kind)?.generation === generation;
+    // A late job leaves time for writes to records that it has not visited.
+    if (kind === 'user' && this.world.chance(0.3)) await this.world.pause(600);
     while (isPending()) {
       const { term } = partition;
       const job = new KindChangeJob(ports, { partition: id, machine, kind, generation });

@@ -2,12 +2,14 @@ import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, asRaftTerm } from '@metad/foundation';
 import type { Entry } from '@metad/raft';
 import {
+  decodeStateMachineEntry,
   encodeJsonLogEntry,
   findConsistentCut,
   RestoredTransactions,
   type ResolveEntryPayload,
 } from '@metad/state-machine';
 import { readEntryNeeds } from '../../../libs/state-machine/src/command-codec.js';
+import { retryUntilKindsAgree } from '../../../src/backup/restore/restored-kinds-resolver.js';
 import { restoreKinds } from './restore-kinds.js';
 import { createMachine, type SimulatedPartition } from './simulated-partition.js';
 import { checkCapacity, checkClaims, recordsOf } from './state-checks.js';
@@ -24,8 +26,16 @@ export class SimulatedRestore {
   ) {}
 
   async run() {
+    const lengths = this.partitions.map(({ log }) => this.prefixLength(log));
+    await retryUntilKindsAgree(async (generationMax) => {
+      await this.restoreAndCheck(lengths, generationMax);
+      return { notes: [] };
+    });
+  }
+
+  private async restoreAndCheck(lengths: readonly number[], generationMax: number | null) {
     const applied: AppliedEntry[] = [];
-    const machines = await this.restore(applied);
+    const machines = await this.restore(applied, lengths, generationMax ?? Infinity);
     const original = countChanges(this.partitions.flatMap((one) => one.applied));
     for (const [commandId, count] of countChanges(applied)) {
       check(count === original.get(commandId), 'restore: half a transaction', commandId);
@@ -40,7 +50,8 @@ export class SimulatedRestore {
     checkCapacity(machines);
     if (this.world.changesConstraints) {
       // The log of partition 0 is cut independently, so it can be far ahead.
-      const { kinds } = this.world.pick([machines[0]!, this.partitions[0]!.committed]);
+      const isAhead = generationMax === null && this.world.chance(0.5);
+      const { kinds } = isAhead ? this.partitions[0]!.committed : machines[0]!;
       await restoreKinds(this.world, kinds, machines);
     }
     checkClaims(this.world, machines);
@@ -65,13 +76,18 @@ export class SimulatedRestore {
     return world.chance(0.5) ? log.length : world.below(log.length);
   }
 
-  private async restore(applied: AppliedEntry[]) {
+  private async restore(
+    applied: AppliedEntry[],
+    lengths: readonly number[],
+    generationMax: number,
+  ) {
     const { world, partitions } = this;
     const cut = await findConsistentCut(
       partitions.map(({ id, log }) => ({
         partition: id,
         after: 0,
-        last: this.prefixLength(log),
+        last: lengths[id - 1]!,
+        isUnwanted: (entry) => generationOf(entry) > generationMax,
         snapshotNeeds: [],
         read: (from) => [log.slice(from - 1)],
       })),
@@ -94,6 +110,12 @@ export class SimulatedRestore {
       return machine;
     });
   }
+}
+
+/** Returns 0 unless the entry changes the kinds. */
+function generationOf({ kind, data }: Entry): number {
+  const decoded = kind === 'command' ? decodeStateMachineEntry(data, false) : null;
+  return decoded?.type === 'kinds' ? JSON.parse(decoded.body).generation : 0;
 }
 
 function countChanges(applied: readonly AppliedEntry[]) {

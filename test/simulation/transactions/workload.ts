@@ -184,7 +184,7 @@ export class Workload {
     const { kind, keyFields, partition } = target;
     const fields = {
       account: world.chance(0.8) && { email: `user${world.below(6)}@example.org` },
-      user: kind === 'user' && world.chance(0.8) && { login: `login${world.below(8)}` },
+      user: kind === 'user' && world.chance(0.8) && { login: `login${world.below(4)}` },
       note: { size: world.pick([1, 2]) },
       machine: { cpu: MACHINE_CPU },
       reservation: { cpu: 2 + world.below(5), ...(world.chance(0.7) && { ttlMs }) },
