@@ -49,7 +49,7 @@ export class KindChangeJob {
   /** Complete once the job has finished. */
   readonly blocking = new BlockingRecords();
   private readonly slices = this.run();
-  private total = 0;
+  private readonly total: number;
   private passes = 1;
   private reads = 0;
   private isFinished = false;
@@ -57,7 +57,9 @@ export class KindChangeJob {
   constructor(
     private readonly ports: KindChangePorts,
     readonly target: KindChangeTarget,
-  ) {}
+  ) {
+    this.total = target.machine.records.countOf(target.kind);
+  }
 
   /** Counts records. If the step reads them twice, each reading counts as half a record. */
   get progress(): Pick<KindChangeProgress, 'done' | 'total'> {
@@ -85,10 +87,6 @@ export class KindChangeJob {
     const kind = machine.kinds.registry.kind(name) as KindDefinition;
     const pending = machine.kinds.find(name) as DynamicKind;
     const step = kindChangeStepOf(pending);
-    for (const _ of this.allRecords()) {
-      this.total += 1;
-      if (this.total % commandsPerSliceMax === 0) yield 'running';
-    }
     if (needsClaimSync(kind) && !onlyReleasesClaims(pending)) this.passes += 1;
     if (step === 'check') yield* this.check(kind);
     else if (step === 'remove') yield* this.untilAccepted(() => this.remove(kind));
@@ -143,8 +141,7 @@ export class KindChangeJob {
   private async *remove(kind: KindDefinition): Slices<boolean> {
     const reason = `the kind ${kind.kind} is removed with its records`;
     yield* this.sendForEach(kind, this.allRecords(), 'delete', reason);
-    const [remaining] = this.allRecords();
-    return remaining === undefined;
+    return this.target.machine.records.countOf(kind.kind) === 0;
   }
 
   private async *syncClaims(kind: KindDefinition): Slices {

@@ -34,20 +34,14 @@ export function* findBlockingRecords(
   kind: KindDefinition,
 ): Scan {
   const { declaration, next } = kind;
-  const reported = new Set<string>();
-  for (const found of findConstraintViolations(records, kind)) {
-    if (found !== null) reported.add(`${found.namespace}/${found.id}`);
-    yield found;
-  }
-  if (!next) return;
-  const rewrites = needsFinalRewrite(declaration, next.declaration);
-  if (!rewrites && declaration.finalizers === undefined) return;
+  const rewrites = next && needsFinalRewrite(declaration, next.declaration);
+  if (!next || (!rewrites && declaration.finalizers === undefined))
+    return yield* findConstraintViolations(records, kind);
+  const violationOf = createConstraintCheck(records, kind);
   const reasonOf = (owner: KindDefinition, record: StoredRecord): string | null =>
     managedFieldViolation(records, owner, record) ??
     (rewrites ? sizeViolation(owner, record, settings.recordBytesMax) : null);
-  yield* scan(records, kind, (record) =>
-    reported.has(`${record.namespace}/${record.key}`) ? null : reasonOf(kind, record),
-  );
+  yield* scan(records, kind, (record) => violationOf(record) ?? reasonOf(kind, record));
   const parent = parentWithRemainders(kinds.registry, kind);
   if (parent === null || !changesCapacity(declaration, next.declaration)) return;
   for (const found of scan(records, parent, (record) => reasonOf(parent, record))) {
@@ -62,6 +56,13 @@ export function* findBlockingRecords(
  * A field that holds its default does not block its own removal.
  */
 export function findConstraintViolations(store: RecordStore, definition: KindDefinition): Scan {
+  return scan(store, definition, createConstraintCheck(store, definition));
+}
+
+function createConstraintCheck(
+  store: RecordStore,
+  definition: KindDefinition,
+): (record: StoredRecord) => string | null {
   const { declaration, next } = definition;
   // A default that the change replaces is stored first, so that default must be valid afterwards.
   const keepsDefaults = next && replacesDefault(declaration, next.declaration);
@@ -71,13 +72,13 @@ export function findConstraintViolations(store: RecordStore, definition: KindDef
   const mustBeEmpty =
     next && !definition.claiming && changesUniqueInNamespace(declaration, next.declaration);
   // A newer version is checked too, because a change of managed fields alone runs no constraint.
-  return scan(store, definition, (record) => {
+  return (record) => {
     if (next === null) return 'is there';
     if (mustBeEmpty)
       return 'uniqueInNamespace can change only while the kind has no records, unless the cluster has feature level 5 and neither declaration has ttl or a default for a unique field';
     const value = next ? asChanged(record.value, next.declaration) : record.value;
     return store.checkConstraints({ ...record, value }, false)?.message ?? null;
-  });
+  };
 }
 
 /**

@@ -80,7 +80,11 @@ export class RecordStore {
   }
 
   get sizeWithoutClaims(): number {
-    return this.size - this.names.countAll(this.names.select(CLAIM_KIND.kind, null));
+    return this.size - this.countOf(CLAIM_KIND.kind);
+  }
+
+  countOf(kind: string): number {
+    return this.names.countAll(this.names.select(kind, null));
   }
 
   get(kind: string, namespace: string, key: string): StoredRecord | null {
