@@ -42,6 +42,10 @@ export function compile({ entries, rootDir, outDir, typesOnly = false, isCommonJ
   const host = ts.createCompilerHost(wanted);
   // Like tsc, do not parse documentation comments. They are still copied to the output.
   host.jsDocParsingMode = ts.JSDocParsingMode.ParseForTypeErrors;
+  if (isCommonJs) {
+    host.readFile = (path) =>
+      ts.sys.readFile(path)?.replaceAll('createRequire(import.meta.url)', 'createRequire(__filename)');
+  }
   const program = ts.createProgram(sources, wanted, host);
   const diagnostics = [];
   /** Cache of the compiler's output files, keyed by source path. */

@@ -27,6 +27,32 @@ const BANNER = `#!/usr/bin/env node
 import { createRequire as requireFrom } from 'node:module';
 const require = requireFrom(import.meta.url);`;
 
+/** The CEL library is loaded with `require`, which esbuild cannot split off into a chunk. */
+const CEL_FILE = 'cel-1.cjs';
+
+const bundleCel = (target) =>
+  build({
+    entryPoints: ['cel-1'],
+    outfile: join(target, 'parts', CEL_FILE),
+    bundle: true,
+    platform: 'node',
+    target: 'node20.15',
+    absWorkingDir: repository,
+    legalComments: 'none',
+    metafile: true,
+    logLevel: 'error',
+  });
+
+const requireBundledCel = {
+  name: 'require the bundled CEL library',
+  setup({ onLoad }) {
+    onLoad({ filter: /cel-library\.ts$/ }, ({ path }) => ({
+      contents: readFileSync(path, 'utf8').replace("('cel-1')", `('./${CEL_FILE}')`),
+      loader: 'ts',
+    }));
+  },
+};
+
 /**
  * Writes the metactl package into `target`. Throws if the bundle imports a package that it does not
  * include.
@@ -46,11 +72,13 @@ export async function buildMetactlPackage(target) {
     absWorkingDir: repository,
     alias: { '@node-rs/crc32': join(repository, 'tools/packages/crc32c.mjs') },
     external: SERVER_ONLY_PACKAGES,
+    plugins: [requireBundledCel],
     banner: { js: BANNER },
     legalComments: 'none',
     metafile: true,
     logLevel: 'error',
   });
+  Object.assign(metafile.outputs, (await bundleCel(target)).metafile.outputs);
   const outputs = Object.values(metafile.outputs).flatMap(({ imports }) => imports);
   const missing = outputs.filter(({ external, path }) => external && !isBuiltin(path));
   if (missing.length > 0) {

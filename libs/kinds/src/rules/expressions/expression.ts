@@ -1,4 +1,4 @@
-import { celEnv, isCelError, isCelList, parse, plan } from 'cel-1';
+import { cel } from './cel-library.js';
 import type { JsonRecordData } from '@metad/eventsourcing';
 import type { FieldDeclaration } from '../../declaration.js';
 import type { Fields } from '../field-values.js';
@@ -25,6 +25,7 @@ export function compileExpression(
   const inputs = [...new Set(source.match(/(?<=self\.)\w+/g))];
   const unknown = inputs.find((name) => !Object.hasOwn(fields, name));
   if (unknown !== undefined) throw new ExpressionError(`reads the unknown field ${unknown}`);
+  const { celEnv, isCelError, isCelList, parse, plan } = cel();
   const run = plan(celEnv(), parse(source));
   return {
     inputs,
