@@ -80,7 +80,7 @@ function start(fields, options = {}) {
     return log.send(`${command}Disk`, request.data, envelope).outcome.rejection?.rule ?? 'accepted';
   };
   change(fields);
-  return { propose, change, send, read: () => log.machine.lookup('disk', 'prod', 'd') };
+  return { log, propose, change, send, read: () => log.machine.lookup('disk', 'prod', 'd') };
 }
 
 describe.each(Object.entries(PAIRS))('%s', (_title, pair) => {
@@ -211,6 +211,71 @@ describe('a kind that changes', () => {
     ]);
   });
 
+  // About 6 units of work for each character of the input.
+  const costlyCopy = (input) => ({
+    type: 'text',
+    maxLength: 4_000,
+    from: `self.${input}.split('').map(c, c.trim()).join()`,
+  });
+  const long = { type: 'text', maxLength: 4_000 };
+
+  it.each([
+    ['a result', { b: costlyCopy('a') }],
+    ['a pair', { a: costlyCopy('b'), b: costlyCopy('a') }],
+    [
+      'null',
+      { b: { ...long, optional: true, from: `${costlyCopy('a').from} == '' ? 'x' : null` } },
+    ],
+  ])('rewrites the costliest record that passes the check, for %s', (_title, fields) => {
+    const { log, propose, send, read } = start({ a: long });
+    propose({ a: long, ...fields });
+    let length = 0;
+    for (let step = 2_048; step >= 1; step /= 2) {
+      if (send('Put', { a: 'x'.repeat(length + step) }) === 'accepted') length += step;
+    }
+    expect(send('Put', { a: 'x'.repeat(length + 1) })).toBe('check-work');
+    log.settleKinds();
+    expect(send('Patch', {})).toBe('accepted');
+    expect(read().value.b).toBe(fields.b.optional ? undefined : 'x'.repeat(length));
+  });
+
+  it('accepts a stored pair again, although both directions together exceed the budget', () => {
+    const fields = { a: costlyCopy('b'), b: costlyCopy('a') };
+    const { propose, send } = start(fields);
+    const data = { b: 'x '.repeat(750) };
+    expect(send('Put', data)).toBe('accepted');
+    propose({ ...fields, c: { ...integer, from: '1' } });
+    expect(send('Put', { ...data, name: 'e' })).toBe('accepted');
+  });
+
+  it.each(['PutDisk', 'SetRecord'])('limits the work of a batch of %s', (command) => {
+    const { log } = start({ a: long, b: costlyCopy('a') });
+    const commands = Array.from({ length: 14 }, (_, at) => {
+      const data = { name: 'd', a: 'x'.repeat(1_500 + at) };
+      return { command, data: command === 'PutDisk' ? data : { kind: 'disk', id: 'd', data } };
+    });
+    expect(log.send('Batch', { commands }).outcome.rejection).toMatchObject({
+      code: 'TOO_LARGE',
+      details: { limit: 'checkWork', max: 100_000, field: 'b' },
+    });
+  });
+
+  it('rejects, during the check, a required field that would stay absent', () => {
+    const { propose, send } = start({ a: integer });
+    propose({ a: integer, b: { ...integer, from: 'self.a > 0 ? self.a : null' } });
+    expect([send('Put', { a: 0 }), send('Put', { a: 1 })]).toEqual(['record-fits', 'accepted']);
+  });
+
+  it('compares the fields of a pair with the defaults that a change adds to them', () => {
+    const pairOf = (fields) => ({
+      a: { type: 'object', fields, from: 'self.b' },
+      b: { type: 'object', fields, from: 'self.a' },
+    });
+    const { propose, send } = start(pairOf({ x: integer }));
+    propose(pairOf({ x: { ...integer, max: 9 }, y: { ...integer, default: 1 } }));
+    expect(send('Put', { a: { x: 1 } })).toBe('accepted');
+  });
+
   it('keeps the fields that a put does not know', () => {
     const { send, read } = start({
       a: { ...integer, optional: true },
@@ -231,6 +296,18 @@ describe('a kind that changes', () => {
     ['only in a later change', expanded, { uniqueInNamespace: ['b'] }],
     ['must not read the computed field a', { ...expanded, c: b.field }, {}],
     ['must not read the field itself', { a: b.field }, {}],
+    [
+      'fields.b.from reads the unknown field c',
+      { a: integer, b: { ...integer, from: 'self.c' } },
+      {},
+    ],
+    [
+      'fields.f.from brings the expressions',
+      Object.fromEntries(
+        [...'bcdef'].map((name) => [name, { ...integer, from: '1'.padEnd(4_000) }]),
+      ),
+      {},
+    ],
     ['a is still declared', { a: integer }, { dropped: ['a'] }],
   ])('refuses a declaration: %s', (message, fields, more) => {
     expect(() => start({ a: integer }).propose(fields, more)).toThrow(message);

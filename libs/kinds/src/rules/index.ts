@@ -43,6 +43,8 @@ export { mayLackFieldDefaults, withFieldDefaults } from './declared/whole-record
 export { normalizeFieldValues } from './field-values.js';
 export { MAX_FILLED_DEFAULTS_BYTES } from './default-size.js';
 export { checkValuesAtLevel } from './level-2-values.js';
+export { EXPRESSION_LIMITS } from './expressions/expression-limits.js';
+export { WorkBudget } from './expressions/work-budget.js';
 export { checkBatchPatternWork, hasPatterns, MAX_PATTERN_WORK, patternWork } from './patterns.js';
 export { UniqueIndex } from './declared/unique-index.js';
 export { parseKindDeclaration, parseNewKindDeclaration } from './dynamic/read-kind.js';

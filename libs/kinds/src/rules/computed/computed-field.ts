@@ -7,6 +7,7 @@ import {
   type KindDeclaration,
 } from '../../declaration.js';
 import { compileExpression, type Expression } from '../expressions/expression.js';
+import { EXPRESSION_LIMITS } from '../expressions/expression-limits.js';
 import type { WorkBudget } from '../expressions/work-budget.js';
 import { normalizeFieldValue } from '../field-values.js';
 
@@ -69,14 +70,17 @@ export class ComputedField {
     if ('value' in result)
       return result.value === null ? this.fallback : this.normalize(result.value);
     if (result.failure === 'error') {
+      const inputs = this.inputs.map((input) => (input in data ? input : `the absent ${input}`));
       throw rejectField(
         name,
-        `${name} cannot be computed from ${this.inputs.join(' and ') || 'its expression'}`,
+        `${name} cannot be computed from ${inputs.join(' and ') || 'its expression'}`,
       );
     }
-    const details = { limit: 'checkWork', field: name };
+    const max = budget.exceededMax;
+    const scope = max === EXPRESSION_LIMITS.recordWorkMax ? 'record' : 'batch; split the batch';
+    const message = `computing ${name} exceeds the ${max} units of work of one ${scope}`;
     throw new ComputationRejected(
-      rejection('TOO_LARGE', 'check-work', `computing ${name} takes too much work`, details),
+      rejection('TOO_LARGE', 'check-work', message, { limit: 'checkWork', max, field: name }),
     );
   }
 
@@ -116,13 +120,19 @@ export const computedFieldsOf = memoizeByObject((kind: KindDeclaration) => {
   return { all, pairs, unpaired: all.filter(({ partner }) => partner === null) };
 });
 
-/** Throws `ComputationRejected` unless one field of the pair follows from the other. */
+/**
+ * Throws `ComputationRejected` unless one field of the pair follows from the other. The write that
+ * stored the pair paid for only one direction, so each direction has its own budget here. Otherwise
+ * that record could neither be imported nor pass the check of a later change.
+ */
 export function requireAgreement(
   { older, newer }: ComputedPair,
   data: JsonRecordData,
   budget: WorkBudget,
 ): void {
-  if (newer.follows(data, budget) || older.follows(data, budget)) return;
+  const followsOlder = catchRejection(() => newer.follows(data, budget.renewed()));
+  if (followsOlder === true || older.follows(data, budget.renewed())) return;
+  if (followsOlder !== false) throw followsOlder;
   throw rejectField(
     newer.name,
     `${older.name} and ${newer.name} disagree; change only one of them`,

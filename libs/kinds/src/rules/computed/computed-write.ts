@@ -126,7 +126,7 @@ function removes(pair: ComputedPair, field: ComputedField, write: ComputedWrite)
 function requireDeliberate({ older, newer }: ComputedPair, write: ComputedWrite): void {
   const { given, isPatch, isCurrent, knownFields, budget } = write;
   if (isPatch || isCurrent || knownFields !== undefined) return;
-  if (!(older.name in given) || older.follows(given, budget)) return;
+  if (!(older.name in given) || older.follows(given, budget.renewed())) return;
   throw rejectField(
     newer.name,
     `${older.name} and ${newer.name} disagree, and ${newer.name} may be stale; ` +

@@ -52,13 +52,14 @@ export function convertRecord(
 export function convertForeignRecord(
   kind: KindDeclaration,
   data: JsonRecordData,
+  budget = new WorkBudget(),
 ): JsonRecordData | ComputationRejected {
-  const converted = convertRecord(kind, data);
+  const converted = convertRecord(kind, data, budget);
   if (converted instanceof ComputationRejected) return converted;
   return catchRejection(() => {
     for (const pair of computedFieldsOf(kind).pairs) {
       if (pair.older.name in data && pair.newer.name in data)
-        requireAgreement(pair, converted, new WorkBudget());
+        requireAgreement(pair, withDefaults(kind.fields, converted), budget);
     }
     return converted;
   });

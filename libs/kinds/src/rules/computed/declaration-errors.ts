@@ -1,7 +1,8 @@
 import type { FieldError } from '@metad/contract';
 import type { KindDeclaration } from '../../declaration.js';
 import { consumingFields, remainderFields } from '../capacity-fields.js';
-import { ExpressionError } from '../expressions/expression.js';
+import { ExpressionError } from '../expressions/expression-error.js';
+import { EXPRESSION_LIMITS } from '../expressions/expression-limits.js';
 import { ComputedField, computedFieldsOf } from './computed-field.js';
 
 const errorOf = (name: string, reason: string): FieldError => ({
@@ -11,6 +12,15 @@ const errorOf = (name: string, reason: string): FieldError => ({
 
 /** Validates the expressions of a declaration, and the dependencies among its computed fields. */
 export function computedFieldErrors(kind: KindDeclaration): FieldError[] {
+  const { allCharsMax } = EXPRESSION_LIMITS;
+  let length = 0;
+  for (const [name, { from = '' }] of Object.entries(kind.fields)) {
+    length += from.length;
+    if (length > allCharsMax)
+      return [
+        errorOf(name, `brings the expressions of the kind to more than ${allCharsMax} characters`),
+      ];
+  }
   const invalid = Object.entries(kind.fields).flatMap(([name, field]) => {
     try {
       if (field.from !== undefined) new ComputedField(kind, name, field);

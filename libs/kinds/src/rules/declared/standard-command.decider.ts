@@ -188,6 +188,7 @@ export class StandardCommandDecider {
     const record = convertForeignRecord(
       kind,
       withDefaults(kind.fields, withStoredStatus(kind, state.value, data)),
+      WorkBudget.within(context),
     );
     if (record instanceof ComputationRejected) return rejectWith(record);
     // `SetRecord` can also replace a record that cannot be converted.

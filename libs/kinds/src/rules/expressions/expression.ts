@@ -1,8 +1,13 @@
-import { cel } from './cel-library.js';
 import type { JsonRecordData } from '@metad/eventsourcing';
 import type { FieldDeclaration } from '../../declaration.js';
 import type { Fields } from '../field-values.js';
-import type { WorkBudget } from './work-budget.js';
+import { ExpressionChecker } from './expression-checker.js';
+import { ExpressionError } from './expression-error.js';
+import { planMetered } from './metering.js';
+import { parseExpression } from './parse-expression.js';
+import { typeOfField } from './value-types.js';
+import { sampleValue, toCelValue, toJsonValue } from './values.js';
+import { WorkBudget } from './work-budget.js';
 
 /** A JSON value, which may be null, or the cause of a failure. */
 export type Evaluation = { readonly value: unknown } | { readonly failure: 'error' | 'work' };
@@ -13,36 +18,40 @@ export interface Expression {
   evaluate(self: JsonRecordData, budget: WorkBudget): Evaluation;
 }
 
-/** An expression is invalid. The message continues a sentence that begins with the option's path. */
-export class ExpressionError extends Error {}
-
 /** Compiles a CEL expression over a record with `fields`. Throws `ExpressionError`. */
 export function compileExpression(
   source: string,
   fields: Fields,
-  _result: FieldDeclaration,
+  result: FieldDeclaration,
 ): Expression {
-  const inputs = [...new Set(source.match(/(?<=self\.)\w+/g))];
-  const unknown = inputs.find((name) => !Object.hasOwn(fields, name));
-  if (unknown !== undefined) throw new ExpressionError(`reads the unknown field ${unknown}`);
-  const { celEnv, isCelError, isCelList, parse, plan } = cel();
-  const run = plan(celEnv(), parse(source));
-  return {
-    inputs,
-    evaluate(self) {
-      const entries = Object.entries(self).map(
-        ([name, value]) =>
-          [name, fields[name]?.type === 'integer' ? BigInt(value as number) : value] as const,
-      );
-      const result = run({ self: new Map(entries) as never });
-      if (isCelError(result)) return { failure: 'error' };
-      return {
-        value: isCelList(result)
-          ? [...result]
-          : typeof result === 'bigint'
-            ? Number(result)
-            : result,
-      };
-    },
+  const root = parseExpression(source);
+  const resultType = typeOfField(result);
+  const checker = new ExpressionChecker((name) =>
+    Object.hasOwn(fields, name) ? typeOfField(fields[name] as FieldDeclaration) : undefined,
+  );
+  checker.check(root, resultType);
+  const selfType = { name: 'map', members: checker.inputs };
+  const run = planMetered(root, checker.patterns);
+
+  const evaluate = (self: JsonRecordData, budget: WorkBudget): Evaluation => {
+    // A loop can absorb thousands of errors, whose stack traces would take most of its time.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
+    try {
+      return { value: toJsonValue(run(toCelValue(self, selfType), budget), resultType) };
+    } catch {
+      return { failure: budget.exceededMax === null ? 'error' : 'work' };
+    } finally {
+      Error.stackTraceLimit = stackTraceLimit;
+    }
   };
+
+  const trial = new WorkBudget();
+  evaluate(sampleValue(selfType) as JsonRecordData, trial);
+  if (trial.exceededMax !== null) {
+    throw new ExpressionError(
+      `is too costly: even a very small record takes more than ${trial.exceededMax} units of work`,
+    );
+  }
+  return { inputs: [...checker.inputs.keys()], evaluate };
 }

@@ -1,0 +1,207 @@
+import { RE2JS } from 're2js';
+import { DECLARATION_LIMITS } from '../dynamic/declaration-limits.js';
+import type { SyntaxNode } from './cel-library.js';
+import { ExpressionError } from './expression-error.js';
+import { EXPRESSION_LIMITS } from './expression-limits.js';
+import { PATTERN_FUNCTIONS } from './functions.js';
+import { meteredFunctions } from './metering.js';
+import { commonType, DYN, formatType, resultError, type ValueType } from './value-types.js';
+
+type NodeOf<Case> = Extract<SyntaxNode['exprKind'], { case: Case }>['value'];
+
+interface Scope {
+  readonly variables: ReadonlyMap<string, ValueType>;
+  /** The product of the known sizes of the enclosing loops. */
+  readonly iterations: number;
+}
+
+const TOP: Scope = { variables: new Map(), iterations: 1 };
+const BOOL: ValueType = { name: 'bool' };
+const { patternCharsMax, patternSizeMax } = DECLARATION_LIMITS;
+
+/**
+ * Checks the names and types in a syntax tree, and collects its inputs and patterns. A value of
+ * unknown type passes every check. The methods throw `ExpressionError`.
+ */
+export class ExpressionChecker {
+  readonly inputs = new Map<string, ValueType>();
+  readonly patterns = new Map<string, RE2JS>();
+
+  constructor(private readonly typeOfInput: (name: string) => ValueType | undefined) {}
+
+  /** Checks an expression whose result, in each of its branches, must have the type `wanted`. */
+  check(node: SyntaxNode, wanted: ValueType): void {
+    const error = resultError(this.typeOf(node, TOP), wanted);
+    if (error !== null) fail(error);
+    const { exprKind } = node;
+    if (exprKind.case !== 'callExpr' || exprKind.value.function !== '_?_:_') return;
+    for (const branch of exprKind.value.args.slice(1)) this.check(branch, wanted);
+  }
+
+  private typeOf(syntax: SyntaxNode | undefined, scope: Scope): ValueType {
+    const node = syntax?.exprKind;
+    switch (node?.case) {
+      case 'constExpr':
+        return typeOfConstant(node.value);
+      case 'identExpr':
+        return (
+          scope.variables.get(node.value.name) ??
+          fail(`cannot use the name ${node.value.name} here; read a field as self.<field>`)
+        );
+      case 'selectExpr': {
+        const type = this.typeOfMember(node.value, scope);
+        return node.value.testOnly ? BOOL : type;
+      }
+      case 'listExpr': {
+        const items = node.value.elements.map((one) => this.typeOf(one, scope));
+        // The items of an empty list count as null, which is compatible with every type.
+        const item = items.length === 0 ? { name: 'null' } : commonType(items);
+        return { name: 'list', item, itemsMax: items.length };
+      }
+      case 'structExpr':
+        return this.typeOfMap(node.value, scope);
+      case 'callExpr':
+        return this.typeOfCall(node.value, scope);
+      case 'comprehensionExpr':
+        return this.typeOfLoop(node.value, scope);
+      default:
+        return fail('has a syntax error');
+    }
+  }
+
+  private typeOfMember({ operand, field }: NodeOf<'selectExpr'>, scope: Scope): ValueType {
+    if (operand?.exprKind.case !== 'identExpr' || operand.exprKind.value.name !== 'self')
+      return memberOf(this.typeOf(operand, scope), field);
+    const type =
+      this.inputs.get(field) ?? this.typeOfInput(field) ?? fail(`reads the unknown field ${field}`);
+    this.inputs.set(field, type);
+    return type;
+  }
+
+  private typeOfMap({ messageName, entries }: NodeOf<'structExpr'>, scope: Scope): ValueType {
+    if (messageName !== '') fail(`cannot create the message ${messageName}`);
+    const members = new Map<string, ValueType>();
+    const values = entries.map(({ keyKind, value }) => {
+      const key = keyKind.value as SyntaxNode;
+      requireType(this.typeOf(key, scope), 'a key', 'string', 'int', 'bool');
+      const [name, type] = [stringLiteralOf(key), this.typeOf(value, scope)];
+      if (name !== null) members.set(name, type);
+      return type;
+    });
+    const item = commonType(values);
+    return { name: 'map', item, ...(members.size === entries.length && { members }) };
+  }
+
+  private typeOfLoop(loop: NodeOf<'comprehensionExpr'>, scope: Scope): ValueType {
+    if (loop.iterVar === 'self') fail('must not name a variable self');
+    const range = this.typeOf(loop.iterRange, scope);
+    requireType(range, 'the range of a loop', 'list', 'map');
+    const iterations = scope.iterations * (range.itemsMax ?? 1);
+    if (iterations > EXPRESSION_LIMITS.recordWorkMax)
+      fail(
+        `is too costly: its loops can take ${iterations} iterations; nest fewer, or lower a max`,
+      );
+    const variables = new Map(scope.variables)
+      .set(loop.iterVar, range.name === 'list' ? (range.item ?? DYN) : DYN)
+      .set(loop.accuVar, this.typeOf(loop.accuInit, scope));
+    const step = this.typeOf(loop.loopStep, { variables, iterations });
+    return step.name === 'list' ? { ...step, itemsMax: range.itemsMax } : BOOL;
+  }
+
+  private typeOfCall(call: NodeOf<'callExpr'>, scope: Scope): ValueType {
+    const { function: name, target, args } = call;
+    const types = (target ? [target, ...args] : args).map((one) => this.typeOf(one, scope));
+    const [first = DYN, second = DYN] = types;
+    if (name === '_&&_' || name === '_||_') {
+      for (const type of types) requireType(type, 'a condition', 'bool');
+      return BOOL;
+    }
+    if (name === '_?_:_') {
+      requireType(first, 'a condition', 'bool');
+      return commonType(types.slice(1));
+    }
+    if (name === '_[_]') {
+      requireType(first, 'an indexed value', 'list', 'map');
+      if (first.name === 'list') requireType(second, 'the index of a list', 'int');
+      const key = stringLiteralOf(args[1]);
+      return key === null ? (first.item ?? DYN) : memberOf(first, key);
+    }
+    if (name === '_==_' || name === '_!=_') requireComparable(first, second);
+    const result = resultOfOverloads(call, types);
+    if (PATTERN_FUNCTIONS.includes(name))
+      this.addPattern(stringLiteralOf(args[0]) ?? fail(`must give ${name} a literal pattern`));
+    return name === '_+_' && result.name === 'list' ? commonType(types) : result;
+  }
+
+  private addPattern(source: string): void {
+    if (this.patterns.has(source)) return;
+    if (source.length > patternCharsMax)
+      fail(`has a pattern of more than ${patternCharsMax} characters`);
+    try {
+      this.patterns.set(source, RE2JS.compile(source));
+    } catch {
+      fail(`has the invalid RE2 pattern ${JSON.stringify(source)}`);
+    }
+    const size = [...this.patterns.values()].reduce((sum, one) => sum + one.programSize(), 0);
+    if (size > patternSizeMax) fail(`has patterns of more than ${patternSizeMax} RE2 instructions`);
+  }
+}
+
+function fail(reason: string): never {
+  throw new ExpressionError(reason);
+}
+
+function requireType(type: ValueType, role: string, ...names: string[]): void {
+  if (type.name === 'dyn' || names.includes(type.name)) return;
+  fail(`uses ${formatType(type)} as ${role}, which must be ${names.join(' or ')}`);
+}
+
+function requireComparable(...types: ValueType[]): void {
+  const names = new Set(types.map(({ name }) => (name === 'int' ? 'double' : name)));
+  if (names.size === 1 || names.has('dyn') || names.has('null')) return;
+  fail(`compares ${types.map(formatType).join(' with ')}, which are never equal`);
+}
+
+function memberOf(type: ValueType, name: string): ValueType {
+  requireType(type, `the owner of the field ${name}`, 'map');
+  if (type.members === undefined) return type.item ?? DYN;
+  return type.members.get(name) ?? fail(`reads the unknown field ${name}`);
+}
+
+function typeOfConstant({ constantKind: { case: kind, value } }: NodeOf<'constExpr'>): ValueType {
+  const name = String(kind).replace(/(64)?Value$/, '');
+  if (name === 'uint' || name === 'bytes') fail(`uses the unsupported type ${name}`);
+  if (typeof value === 'bigint' && BigInt.asIntN(64, value) !== value)
+    fail('has an integer of more than 64 bits');
+  return { name };
+}
+
+function stringLiteralOf(node: SyntaxNode | undefined): string | null {
+  const value = node?.exprKind.case === 'constExpr' && node.exprKind.value.constantKind.value;
+  return typeof value === 'string' ? value : null;
+}
+
+function resultOfOverloads(call: NodeOf<'callExpr'>, types: readonly ValueType[]): ValueType {
+  const named = meteredFunctions().filter(({ name }) => name === call.function);
+  if (named.length === 0) fail(`calls the unknown function ${call.function}`);
+  const matching = named.filter(({ target, arguments: rest }) => {
+    const wanted = target ? [target, ...rest] : rest;
+    return (
+      !target === !call.target &&
+      wanted.length === types.length &&
+      types.every(
+        ({ name }, at) => name === 'dyn' || ['dyn', name].includes(wanted[at]?.name ?? ''),
+      )
+    );
+  });
+  if (matching.length === 0)
+    fail(
+      `cannot apply ${call.function.replace(/[_@]/g, '')} to (${types.map(formatType).join(', ')})`,
+    );
+  return commonType(
+    matching.map(({ result }) => ({
+      name: result.name,
+      ...(result.kind === 'list' && { item: { name: result.element.name } }),
+    })),
+  );
+}
