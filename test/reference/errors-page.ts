@@ -44,8 +44,9 @@ const MEANINGS: Readonly<Record<ErrorCode, string>> = {
   DEADLINE_EXCEEDED: "The command's deadline passed before it was applied.",
 };
 
-/** The rule, the code and the meaning of each rejection that managed fields can cause. */
-const MANAGED_FIELD_RULES: readonly (readonly [string, ErrorCode, string])[] = [
+type Rule = readonly [rule: string, code: ErrorCode, meaning: string];
+
+const MANAGED_FIELD_RULES: readonly Rule[] = [
   [
     'capacity',
     'RULE_VIOLATED',
@@ -79,17 +80,37 @@ const MANAGED_FIELD_RULES: readonly (readonly [string, ErrorCode, string])[] = [
   ],
 ];
 
+const COMPUTED_FIELD_RULES: readonly Rule[] = [
+  [
+    'computed-field',
+    'RULE_VIOLATED',
+    'The expression of `field` fails, the two fields of a pair disagree, or a put is ambiguous. The message says which.',
+  ],
+  ['dropped-field', 'RULE_VIOLATED', 'The command gives a value to the dropped field `field`.'],
+  [
+    'record-fits',
+    'RULE_VIOLATED',
+    'The record, with its computed values, violates the current or pending declaration. `reason` names the field.',
+  ],
+  [
+    'check-work',
+    'TOO_LARGE',
+    'Computing `field` exceeds `max` [units of work](expressions.md#work). `limit` is `checkWork`.',
+  ],
+];
+
+const ruleTable = (rules: readonly Rule[]): string =>
+  table(
+    ['Rule', 'Code', 'Meaning and `details`'],
+    rules.map(([rule, name, meaning]) => [code(rule), code(name), meaning]),
+  );
+
 export function errorsPage(): string {
   const rows = Object.entries(ERROR_CODES).map(([name, { status, retryable }]) => [
     String(status),
     code(name),
     retryable ? 'yes' : 'no',
     MEANINGS[name as ErrorCode],
-  ]);
-  const rules = MANAGED_FIELD_RULES.map(([rule, name, meaning]) => [
-    code(rule),
-    code(name),
-    meaning,
   ]);
   return `# Errors
 
@@ -109,6 +130,12 @@ ${table(['Status', 'Code', 'Retry', 'Meaning and `details`'], rows)}
 
 Commands on kinds with [managed fields](protocol.md#managed-fields) can be rejected with these values of \`details.rule\`.
 
-${table(['Rule', 'Code', 'Meaning and `details`'], rules)}
+${ruleTable(MANAGED_FIELD_RULES)}
+
+## Computed and dropped fields
+
+Commands on kinds with [computed or dropped fields](kind-declaration.md#computed-fields) can be rejected with these values of \`details.rule\`.
+
+${ruleTable(COMPUTED_FIELD_RULES)}
 `;
 }

@@ -2,6 +2,7 @@ import { DEFAULT_API_LIMITS, MAX_FIELD_ERRORS, type ErrorCode } from '@metad/con
 import { DELETION_FIELDS, MAX_TTL_MS, MIN_TTL_MS, SELECTOR_LIMITS } from '@metad/kinds';
 import {
   DECLARATION_LIMITS,
+  EXPRESSION_LIMITS,
   MAX_FILLED_DEFAULTS_BYTES,
   MAX_PATTERN_WORK,
 } from '@metad/kinds/rules';
@@ -370,6 +371,29 @@ function kindRows(): Row[] {
       'Pattern work of a record, command or batch: string lengths times compiled pattern sizes',
       count(MAX_PATTERN_WORK),
       `${INVALID}; after a patch, ${error('RULE_VIOLATED', 'record-fits')}; in a batch, ${error('TOO_LARGE', 'patternWork')}`,
+    ],
+    ['Names in `dropped`', form('fieldsMax'), INVALID],
+    [
+      'Expression',
+      `${form('expressionCharsMax')} characters; ${count(EXPRESSION_LIMITS.allCharsMax)} per kind`,
+      INVALID,
+    ],
+    ['Operations and operands of an expression', count(EXPRESSION_LIMITS.nodesMax), INVALID],
+    [
+      'Nesting of an expression',
+      `${EXPRESSION_LIMITS.bracketDepthMax} brackets; ${EXPRESSION_LIMITS.depthMax} operations`,
+      INVALID,
+    ],
+    [
+      'Nesting of a computed value',
+      `${EXPRESSION_LIMITS.resultDepthMax} levels`,
+      error('RULE_VIOLATED', 'computed-field'),
+    ],
+    ['Patterns of an expression', `${form('patternSizeMax')} RE2 instructions`, INVALID],
+    [
+      '[Work of expressions](reference/expressions.md#work), in units',
+      `${count(EXPRESSION_LIMITS.recordWorkMax)} per record; ${count(EXPRESSION_LIMITS.entryWorkMax)} per batch`,
+      error('TOO_LARGE', 'checkWork'),
     ],
     ['`about`', `${form('aboutCharsMax')} characters`, INVALID],
     [

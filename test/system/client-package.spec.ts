@@ -107,6 +107,24 @@ describe('the package @metad/client', () => {
     expect(JSON.parse(said)).toEqual({ isOne: true, holdsService: false });
   });
 
+  it('evaluates expressions with the optional CEL library, and otherwise says how to install it', () => {
+    const script = `
+      const { MemoryMetad } = require('@metad/client/testing');
+      const fields = { size: { type: 'integer', from: 'size(self.name)' } };
+      const kinds = [{ kind: 'word', about: 'A word', key: ['name'], fields }];
+      (async () => {
+        const metad = await new MemoryMetad({ kinds }).client('prod');
+        await metad.command('PutWord', { name: 'four' });
+        console.log((await metad.query('GetWord', { name: 'four' })).item.data.size);
+        await metad.close();
+      })().catch((error) => console.log(error.message));
+    `;
+    const outputIn = (project) =>
+      runIn(project, process.execPath, ['--input-type=commonjs', '-e', script]).trim();
+    expect(outputIn(folder)).toContain('npm install --save-dev --save-exact cel-1@npm:');
+    expect(outputIn(packed.newFolder('cel-1', '@bufbuild/protobuf'))).toBe('4');
+  });
+
   it('has types that a strict program can be checked against', () => {
     const typed = `
       import { MetadClient, type ChangeMessage } from '@metad/client';

@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -87,6 +87,14 @@ describe('the packages @metad/server and metactl', () => {
     expect(sent).toMatchObject({ status: 0, stdout: expect.stringMatching(/^applied: /) });
     const got = metactl('get', 'resource', 'acme/db-1', '-o', 'json');
     expect(JSON.parse(got.stdout)).toMatchObject({ item: { data: { node: 'node-a' } } });
+
+    const fields = { size: { type: 'integer', from: 'size(self.name)' } };
+    const kind = { kind: 'word', about: 'A word', key: ['name'], fields };
+    writeFileSync(join(folder, 'word.json'), JSON.stringify(kind));
+    expect(metactl('kind', 'types', '-f', 'word.json')).toMatchObject({ status: 0 });
+    expect(metactl('kind', 'apply', '-f', 'word.json')).toMatchObject({ status: 0 });
+    expect(metactl('cmd', 'PutWord', '--set', 'name=four')).toMatchObject({ status: 0 });
+    expect(JSON.parse(metactl('get', 'word', 'four', '-o', 'json').stdout).item.data.size).toBe(4);
 
     await cluster.stop();
     const log = metactl('log', 'verify', join(data, 'n1'));

@@ -37,6 +37,16 @@ describeWith(missingMicromamba(), 'nodes on all supported Node.js versions', () 
   });
   afterAll(() => cluster.close());
 
+  it.each(
+    members.flatMap((name) => ['America/St_Johns', 'Asia/Tokyo'].map((zone) => [name, zone])),
+  )('evaluate expressions with the golden results and costs on %s in %s', async (name, TZ) => {
+    const golden = join(import.meta.dirname, '../compatibility/golden/expressions-level-5.json');
+    const script = join(import.meta.dirname, '../compatibility/evaluate-expressions.mjs');
+    const { stdout } = await run(programs.get(name), [script, golden], { env: { TZ } });
+    const { cases } = createRequire(import.meta.url)(golden);
+    expect(JSON.parse(stdout)).toEqual({ timeZone: TZ, cases });
+  });
+
   it('form one cluster that survives the loss of any one of them', async () => {
     const { engines } = createRequire(import.meta.url)('../../package.json') as Package;
     expect(engines.node).toMatch(new RegExp(`^>=${majors[0]}\\.`));

@@ -44,7 +44,9 @@ export function compile({ entries, rootDir, outDir, typesOnly = false, isCommonJ
   host.jsDocParsingMode = ts.JSDocParsingMode.ParseForTypeErrors;
   if (isCommonJs) {
     host.readFile = (path) =>
-      ts.sys.readFile(path)?.replaceAll('createRequire(import.meta.url)', 'createRequire(__filename)');
+      ts.sys
+        .readFile(path)
+        ?.replaceAll('createRequire(import.meta.url)', 'createRequire(__filename)');
   }
   const program = ts.createProgram(sources, wanted, host);
   const diagnostics = [];
