@@ -8,6 +8,8 @@ import { childrenOf, countNodes } from './parse-expression.js';
 import type { WorkBudget } from './work-budget.js';
 
 const SIZE_PER_VALUE = 8;
+/** Timestamps and durations are Protobuf messages, which are slow to create. */
+const SIZE_PER_TIME = 192;
 const SIZE_PER_UNIT = 64;
 
 type Patterns = ReadonlyMap<string, RE2JS>;
@@ -44,7 +46,8 @@ const sizes = new WeakMap<object, number>();
 
 function sizeOf(value: CelValue): number {
   if (typeof value === 'string') return SIZE_PER_VALUE + value.length;
-  if (!cel().isCelList(value) && !cel().isCelMap(value)) return SIZE_PER_VALUE;
+  if (typeof value !== 'object' || value === null) return SIZE_PER_VALUE;
+  if (!cel().isCelList(value) && !cel().isCelMap(value)) return SIZE_PER_TIME;
   const size = sizes.get(value) ?? SIZE_PER_VALUE + totalSize([...value].flat());
   sizes.set(value, size);
   return size;
