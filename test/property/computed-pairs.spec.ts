@@ -248,8 +248,13 @@ describe('a kind that changes', () => {
     expect(send('Put', { ...data, name: 'e' })).toBe('accepted');
   });
 
-  it.each(['PutDisk', 'SetRecord'])('limits the work of a batch of %s', (command) => {
-    const { log } = start({ a: long, b: costlyCopy('a') });
+  it.each([
+    ['PutDisk', 'change'],
+    ['SetRecord', 'change'],
+    ['PutDisk', 'propose'],
+  ])('limits the work of a batch of %s after %s', (command, step) => {
+    const { log, ...steps } = start({ a: long });
+    steps[step]({ a: long, b: costlyCopy('a') });
     const commands = Array.from({ length: 14 }, (_, at) => {
       const data = { name: 'd', a: 'x'.repeat(1_500 + at) };
       return { command, data: command === 'PutDisk' ? data : { kind: 'disk', id: 'd', data } };

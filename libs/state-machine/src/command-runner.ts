@@ -26,6 +26,7 @@ import {
   SET_RECORD_COMMAND_NAME,
   withFieldDefaults,
   withUnknownFieldsKept,
+  WorkBudget,
   type ActiveKinds,
   type KindDefinition,
   type KindRegistry,
@@ -380,7 +381,7 @@ export class CommandRunner {
       const after = recordAfterEvent({ kind, namespace, key }, from, event, version, execution);
       const hash = after === null ? undefined : recordHash(after);
       const bytes = hash === undefined ? 0 : hash.bytes;
-      const refusal = after && this.checkWrite(kind, from, after, bytes);
+      const refusal = after && this.checkWrite(kind, from, after, bytes, execution);
       if (refusal !== null) {
         this.undoTo(execution, changesBefore, stepsBefore);
         execution.recordBytes = recordBytes;
@@ -401,6 +402,7 @@ export class CommandRunner {
     before: StoredRecord | null,
     after: StoredRecord,
     bytes: number,
+    { context }: EntryExecution,
   ): Rejection | null {
     const isManaged = this.managedFieldRules.appliesTo(kind);
     if (isManaged && before !== null && isManagedChange(kind, before, after)) {
@@ -413,7 +415,7 @@ export class CommandRunner {
     return (
       (isManaged ? this.managedFieldRules.checkWrite(kind, before, after) : null) ??
       this.store.checkConstraints(after, before === null) ??
-      (kind.next ? checkConvertedSize(kind, after, bytesMax) : null)
+      (kind.next ? checkConvertedSize(kind, after, bytesMax, WorkBudget.within(context)) : null)
     );
   }
 

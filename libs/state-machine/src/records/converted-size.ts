@@ -1,5 +1,10 @@
 import { rejection, type Rejection, type StoredRecord } from '@metad/eventsourcing';
-import { ComputationRejected, convertRecord, type KindDefinition } from '@metad/kinds/rules';
+import {
+  ComputationRejected,
+  convertRecord,
+  type KindDefinition,
+  type WorkBudget,
+} from '@metad/kinds/rules';
 import { unmanagedBytesOf } from '../managed/managed-field-rules.js';
 
 /** Rejects a record that has no room for the fields that its kind's pending change computes. */
@@ -7,8 +12,9 @@ export function checkConvertedSize(
   kind: KindDefinition,
   record: StoredRecord,
   max: number,
+  budget?: WorkBudget,
 ): Rejection | null {
-  const value = convertRecord((kind.next ?? kind).declaration, record.value);
+  const value = convertRecord((kind.next ?? kind).declaration, record.value, budget);
   if (value instanceof ComputationRejected) return value.rejection;
   if (value === record.value || unmanagedBytesOf(kind, { ...record, value }) <= max) return null;
   const message = `${record.kind} ${record.key} would exceed ${max} bytes with its computed fields (recordBytesMax)`;
