@@ -1,5 +1,5 @@
-import { LEVEL_OF, MetadError, type KindChangeProgress } from '@metad/contract';
-import { isBeingDeleted, keyFieldsOf } from '@metad/kinds';
+import { MetadError, type KindChangeProgress } from '@metad/contract';
+import { keyFieldsOf } from '@metad/kinds';
 import {
   isInFinalRewrite,
   onlyReleasesClaims,
@@ -12,8 +12,8 @@ import {
   findBlockingRecords,
   findOutdatedRecords,
   findRecordsLackingDefaults,
-  managedFieldViolation,
   parentWithRemainders,
+  withCorrection,
 } from '../records/constraint-violations.js';
 import { needsClaimSync, syncClaims } from '../transactions/claim-sync.js';
 import { partsDelayingKindCheck } from '../transactions/read-waits.js';
@@ -109,7 +109,7 @@ export class KindChangeJob {
     const { machine } = this.target;
     const keepsDefaults = kind.next && replacesDefault(kind.declaration, kind.next.declaration);
     if (keepsDefaults) this.passes += 2;
-    yield* this.countBlocking(kind, findBlockingRecords(machine, kind));
+    yield* this.countBlocking(findBlockingRecords(machine, kind));
     if (this.blocking.count === 0) yield* this.syncClaims(kind);
     if (this.blocking.count > 0 || !keepsDefaults) return;
     // A record that only shows the current default must store it before the default is replaced.
@@ -120,7 +120,7 @@ export class KindChangeJob {
       'patch',
       reason,
     );
-    yield* this.countBlocking(kind, findRecordsLackingDefaults(machine.records, kind));
+    yield* this.countBlocking(findRecordsLackingDefaults(machine.records, kind));
   }
 
   /**
@@ -149,8 +149,11 @@ export class KindChangeJob {
     const { driver, newCommandId } = this.ports;
     const context = { driver, newCommandId, kind, partition: this.target.partition };
     const sync = async (batch: readonly RecordName[]): Promise<void> => {
-      const found = await syncClaims(context, batch);
-      this.blocking.add(found.map((one) => this.withCorrection(kind, one)));
+      for (const found of await syncClaims(context, batch)) {
+        const record = this.target.machine.records.get(kind.kind, found.namespace, found.id);
+        const reason = record ? withCorrection(kind, record, found.reason) : found.reason;
+        this.blocking.add([{ ...found, reason }]);
+      }
     };
     for (const batch of this.inBatches(kind.kind, this.allRecords()))
       yield* sendUntilCommitted([batch], sync);
@@ -161,12 +164,9 @@ export class KindChangeJob {
     for (const { namespace, key: id } of machine.records.records(kind)) yield { namespace, id };
   }
 
-  private *countBlocking(
-    kind: KindDefinition,
-    scan: Scan<RecordBlockingKindChange>,
-  ): Generator<'running', void, void> {
+  private *countBlocking(scan: Scan<RecordBlockingKindChange>): Generator<'running', void, void> {
     for (const found of scan) {
-      if (found !== null) this.blocking.add([this.withCorrection(kind, found)]);
+      if (found !== null) this.blocking.add([found]);
       if (this.countRead()) yield 'running';
     }
   }
@@ -175,23 +175,6 @@ export class KindChangeJob {
   private countRead(): boolean {
     this.reads += 1;
     return this.reads % readsPerSliceMax === 0;
-  }
-
-  /** Explains how to correct a record that awaits its finalizers, which rejects ordinary writes. */
-  private withCorrection(
-    kind: KindDefinition,
-    found: RecordBlockingKindChange,
-  ): RecordBlockingKindChange {
-    if (!kind.next || found.kind !== undefined) return found;
-    const { records } = this.target.machine;
-    const record = records.get(kind.kind, found.namespace, found.id);
-    if (record === null || !isBeingDeleted(kind.declaration, record.value)) return found;
-    if (found.reason === managedFieldViolation(records, kind, record)) return found;
-    const expect = JSON.stringify({ deletingAt: record.value['deletingAt'] });
-    const patch = `, or correct it with a patch that has "expect": ${expect}`;
-    const mayPatch = this.ports.featureLevel() >= LEVEL_OF.correctionsDuringDeletion;
-    const correction = `it awaits its finalizers, so finalize it${mayPatch ? patch : ''}`;
-    return { ...found, reason: `${found.reason}; ${correction}` };
   }
 
   /**

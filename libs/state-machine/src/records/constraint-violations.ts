@@ -77,8 +77,20 @@ function createConstraintCheck(
     if (mustBeEmpty)
       return 'uniqueInNamespace can change only while the kind has no records, unless the cluster has feature level 5 and neither declaration has ttl or a default for a unique field';
     const value = next ? asChanged(record.value, next.declaration) : record.value;
-    return store.checkConstraints({ ...record, value }, false)?.message ?? null;
+    const violation = store.checkConstraints({ ...record, value }, false);
+    return violation && withCorrection(definition, record, violation.message);
   };
+}
+
+/** Adds to a reason how to correct a record that awaits its finalizers, which rejects ordinary writes. */
+export function withCorrection(
+  { declaration }: KindDefinition,
+  { value }: StoredRecord,
+  reason: string,
+): string {
+  if (!isBeingDeleted(declaration, value)) return reason;
+  const expect = JSON.stringify({ deletingAt: value['deletingAt'] });
+  return `${reason}; the record awaits its finalizers, so finalize it or, from feature level 5, correct it with a patch that has "expect": ${expect}`;
 }
 
 /**
