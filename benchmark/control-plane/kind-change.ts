@@ -71,11 +71,11 @@ async function measure(
     const elections = (await sumOfTerms(servers)) - terms;
     await checkSample(metad, records);
     return [
-      { name: 'duration', unit: 's', value: seconds },
+      { name: 'duration', unit: 's', value: Number(seconds.toFixed(1)) },
       { name: 'speed', unit: 'records/s', value: Math.round(records / seconds) },
       { name: 'elections', unit: 'count', value: elections },
       { name: 'other writes before', unit: 'commands/s', value: Math.round(before) },
-      { name: 'other writes during, of before', unit: 'ratio', value: during / before },
+      { name: 'other writes during, of before', unit: 'ratio', value: Number((during / before).toFixed(2)) },
     ];
   } finally {
     await Promise.all([metad.close(), load.stop()]);
@@ -100,10 +100,11 @@ async function fill(metad: MetadClient, records: number): Promise<void> {
 async function expand(metad: MetadClient): Promise<number> {
   const startedAt = performance.now();
   await metad.admin('kind.apply', { written: EXPANDED });
-  for (;;) {
+  for (let poll = 0; ; poll += 1) {
     const status = (await metad.admin('kind.show', { kind: 'disk' })) as Partial<KindStatus>;
     assert(status.refused === undefined, `the change was rejected: ${status.refused?.reason}`);
     if (status.state === 'ready') return (performance.now() - startedAt) / 1_000;
+    if (poll % 20 === 0) console.error(JSON.stringify(status.progress));
     await sleep(250);
   }
 }

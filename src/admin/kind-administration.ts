@@ -304,9 +304,11 @@ export class KindAdministration {
       const { now } = this.kinds;
       return now.generation >= generation && now.find(kind)?.next === undefined;
     };
-    if (!(await this.pollUntil(isDone, this.clock.monotonic() + settleMs))) return false;
+    const isSettled = await this.pollUntil(isDone, this.clock.monotonic() + settleMs);
+    if (this.kinds.now.generation < generation) return false;
+    // A rejected change is still pending while it releases its claims.
     const refused = await this.rejectionOf(this.kinds.now.find(kind));
-    if (refused === null) return true;
+    if (refused === null) return isSettled;
     throw kindNotChangedError(kind, refused);
   }
 

@@ -21,8 +21,8 @@ import { KindsPropagator } from './kinds-propagator.js';
 /** How long a request waits for its jobs before the node replies with their progress. */
 const answerMs = 500;
 /** Once the jobs have worked for this long, they pause for `pauseFactor` times as long as they worked. */
-const workMs = 5;
-const pauseFactor = 2;
+const workMs = 10;
+const pauseFactor = 1.5;
 const pauseMsMax = 1_000;
 /** Interval at which jobs that nobody polls are resumed, or discarded if they are obsolete. */
 const sweepMs = 1_000;

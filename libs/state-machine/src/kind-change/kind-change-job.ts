@@ -22,7 +22,7 @@ import type { KindChangePorts, KindChangeTarget, RejectedCommands } from './kind
 import { findRecordsToRewrite, type RecordName } from './records-to-rewrite.js';
 
 const readsPerSliceMax = 16;
-const commandsPerSliceMax = 128;
+const commandsPerSliceMax = 256;
 /** A slice takes no further command once its records have this size. */
 const bytesPerSliceMax = 256 * 1024;
 /** Pause after a rejected command. Every attempt adds entries to the log. */
