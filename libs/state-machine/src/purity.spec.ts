@@ -33,6 +33,20 @@ const WALKS_OVER_PROPERTIES: Readonly<Record<string, string>> = {
   'libs/kinds/src/rules/declared/merge.ts': 'what results has the same content in any order',
   'libs/kinds/src/rules/removed-fields.ts': 'each property is kept or dropped on its own',
   'libs/kinds/src/resolution/route-match.ts': 'headers are compared as a set, never by place',
+  'libs/kinds/src/rules/computed/computed-field.ts': 'a declaration is the same text everywhere',
+  'libs/kinds/src/rules/computed/convert-record.ts': 'a declaration is the same text everywhere',
+  'libs/kinds/src/rules/computed/computed-write.ts': 'each property is tested on its own',
+  'libs/kinds/src/rules/expressions/value-types.ts': 'a declaration is the same text everywhere',
+  'libs/kinds/src/rules/expressions/values.ts': 'the names are sorted',
+};
+/** Constructs that the evaluation of expressions needs, and why each one is safe. */
+const IN_EXPRESSIONS = {
+  'expression-checker.ts uses Map': 'the text of the expression determines the order',
+  'value-types.ts uses Map': 'the declaration determines the order',
+  'values.ts uses Map': 'the keys are inserted in sorted order',
+  'values.ts divides': 'IEEE 754 defines the quotient, which is rounded to an integer',
+  'metering.ts divides': 'IEEE 754 defines the quotient, which is rounded to an integer',
+  'metering.ts uses WeakMap': 'an entry lives as long as the value that it describes',
 };
 
 function faultsOf(path: string, text = readFileSync(path, 'utf8')): string[] {
@@ -41,7 +55,8 @@ function faultsOf(path: string, text = readFileSync(path, 'utf8')): string[] {
   const faults: string[] = [];
   const visit = (node: ts.Node): void => {
     const fault = faultAt(node, name);
-    if (fault !== null) {
+    const exception = `${relative(join(KINDS, 'expressions'), path)} ${fault}`;
+    if (fault !== null && !(exception in IN_EXPRESSIONS)) {
       const { line } = source.getLineAndCharacterOfPosition(node.getStart());
       faults.push(`${name}:${line + 1} ${fault}`);
     }

@@ -50,7 +50,7 @@ export class ComputedField {
       ...Object.entries(kind.fields).filter(([, { managed }]) => managed !== true),
     ]);
     this.expression = compileExpression(from, readable, declaration);
-    this.fallback = this.normalize(fieldDefaultValue(plain) ?? undefined);
+    this.fallback = this.toStoredForm(fieldDefaultValue(plain) ?? undefined);
   }
 
   get inputs(): readonly string[] {
@@ -68,7 +68,7 @@ export class ComputedField {
     if (partner !== null && data[partner.name] === undefined) return this.fallback;
     const result = this.expression.evaluate(data, budget);
     if ('value' in result)
-      return result.value === null ? this.fallback : this.normalize(result.value);
+      return result.value === null ? this.fallback : this.toStoredForm(result.value);
     if (result.failure === 'error') {
       const inputs = this.inputs.map((input) => (input in data ? input : `the absent ${input}`));
       throw rejectField(
@@ -92,7 +92,7 @@ export class ComputedField {
     return false;
   }
 
-  private normalize(value: unknown): unknown {
+  private toStoredForm(value: unknown): unknown {
     return value === undefined ? undefined : normalizeFieldValue(this.declaration, value);
   }
 }
