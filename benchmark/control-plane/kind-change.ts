@@ -75,7 +75,11 @@ async function measure(
       { name: 'speed', unit: 'records/s', value: Math.round(records / seconds) },
       { name: 'elections', unit: 'count', value: elections },
       { name: 'other writes before', unit: 'commands/s', value: Math.round(before) },
-      { name: 'other writes during, of before', unit: 'ratio', value: Number((during / before).toFixed(2)) },
+      {
+        name: 'other writes during, of before',
+        unit: 'ratio',
+        value: Number((during / before).toFixed(2)),
+      },
     ];
   } finally {
     await Promise.all([metad.close(), load.stop()]);
