@@ -65,6 +65,8 @@ export const LEVEL_OF = {
 
   /** The operation `record.set` accepts several `SetRecord` steps, as one transaction. */
   setRecordSteps: 5,
+  /** A declaration may have `apiGroup`. */
+  apiGroups: 5,
   /** A namespace can open its share of parts in a partition that other namespaces have filled. */
   transactionShares: 5,
   /** A `prepare` of claims may have the field `replacements`. */

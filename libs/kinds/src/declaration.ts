@@ -150,6 +150,8 @@ export interface KindDeclaration {
   readonly kind: string;
   /** Plural name, used to name the kind's list query. Defaults to the kind's name plus `s`. */
   readonly plural?: string;
+  /** The Kubernetes API group whose manifests metactl accepts for this kind. By default, any. */
+  readonly apiGroup?: string;
   /** One-sentence description that is displayed with the kind. */
   readonly about: string;
   /** Names of the key fields. A record's key is the values of these fields, joined by slashes. */

@@ -70,6 +70,7 @@ export type {
 export { topNamespaceUsage, sumNamespaceUsage } from './records/namespace-usage.js';
 export type { NodeNamespaceUsage } from './records/namespace-usage.js';
 export type { NamespaceRecordUsage } from './records/kind-namespace-pairs.js';
+export { RecordStore } from './records/record-store.js';
 export { LEASE_GRACE_MS } from './records/lease-schedule.js';
 export {
   findBlockingRecords,

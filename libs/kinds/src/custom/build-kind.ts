@@ -57,8 +57,8 @@ export function buildCustomKind(
   onFailure: CommandLogicErrorHandler = () => undefined,
 ): KindDefinition {
   const declared = parseNewKindDeclaration(written, others);
-  const { level, path } = declarationLevel(written);
-  // The options from this level on describe changes, and only the log can say when those took place.
+  const { level, path } = declarationLevel({ ...written, apiGroup: undefined });
+  // The other options from this level on describe changes, and only the log can say when those took place.
   if (level >= LEVEL_OF.computedFields)
     throw invalidFieldError(
       path,

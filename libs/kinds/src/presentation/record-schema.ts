@@ -126,7 +126,7 @@ function membersOf(fields: KindDeclaration['fields'], usage: Usage) {
   const isRequired = (field: FieldDeclaration): boolean =>
     usage === 'record'
       ? field.optional !== true || fieldDefaultValue(field) !== null
-      : !isOptionalField(field) && field.managed !== true;
+      : !isOptionalField(field) && field.managed !== true && field.from === undefined;
   return {
     properties: Object.fromEntries(properties),
     required: members.filter(([, field]) => isRequired(field)).map(([name]) => name),

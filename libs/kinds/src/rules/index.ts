@@ -57,9 +57,13 @@ export {
   diffKindDeclarations,
   isStricterKindDeclaration,
   immutablePropertyErrors,
+  loosenedRules,
   needsFinalRewrite,
   replacesDefault,
 } from './dynamic/kind-changes.js';
+export type { LoosenedRule } from './options/declaration-option.js';
+export { storedTypeOf } from './options/field-pairs.js';
+export { isApiGroup } from './dynamic/declaration-schema.js';
 export { managedNameErrors } from './options/fields-option.js';
 export { HISTORY_RESUMED_ERROR } from './options/kind-options.js';
 export { unknownRemainderErrors } from './dynamic/managed-field-errors.js';

@@ -10,7 +10,7 @@ export class UniqueIndex {
    * Keys of the records that violate a unique constraint by duplicating another record's values.
    * Such records can exist only if they were written before the constraint was added.
    */
-  private readonly others = new Map<string, readonly string[]>();
+  private readonly others = new Map<string, string[]>();
 
   constructor(private readonly kind: KindDeclaration) {}
 
@@ -36,7 +36,8 @@ export class UniqueIndex {
   private hold(encoded: string, key: string): void {
     const holder = this.holders.get(encoded);
     if (holder === undefined) this.holders.set(encoded, key);
-    else this.others.set(encoded, [...(this.others.get(encoded) ?? []), key]);
+    else if (this.others.has(encoded)) this.others.get(encoded)?.push(key);
+    else this.others.set(encoded, [key]);
   }
 
   private drop(encoded: string, key: string): void {

@@ -180,9 +180,19 @@ const kindName = z
     'must consist of lower-case letters, digits and dashes, such as gpu-pool',
   );
 
+const apiGroup = z
+  .string()
+  .regex(
+    /^[a-z0-9][a-z0-9.-]{0,252}$/,
+    'must be a domain name in lower case, such as sql.example.org',
+  );
+
+export const isApiGroup = (text: unknown): text is string => apiGroup.safeParse(text).success;
+
 export const kindDeclarationSchema = z.strictObject({
   kind: kindName,
   plural: kindName.optional(),
+  apiGroup: apiGroup.optional(),
   about: descriptionSchema.min(1, 'must describe the records of the kind'),
   key: fieldNames,
   together: fieldNames.optional(),

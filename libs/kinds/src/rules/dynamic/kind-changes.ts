@@ -3,6 +3,7 @@ import type { FieldError } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
 import type { KindDeclaration } from '../../declaration.js';
+import { rulesUnder, type LoosenedRule } from '../options/declaration-option.js';
 import { changesDefault, hasDefault } from '../options/field-options.js';
 import { someFieldPair } from '../options/field-pairs.js';
 import { KIND_OPTIONS } from '../options/kind-options.js';
@@ -24,6 +25,12 @@ export const isStricterKindDeclaration = (
 /** Returns true if records must be rewritten once `after` is in effect. */
 export const needsFinalRewrite = (before: KindDeclaration, after: KindDeclaration): boolean =>
   OPTIONS.some(({ rewrites }) => rewrites(before, after));
+
+/** Lists the rules of `before` that `after` removes or weakens. */
+export const loosenedRules = (before: KindDeclaration, after: KindDeclaration): LoosenedRule[] =>
+  Object.entries(KIND_OPTIONS).flatMap(([option, { loosens }]) =>
+    rulesUnder(option, loosens(before, after)),
+  );
 
 export const changesFieldType = (before: KindDeclaration, after: KindDeclaration): boolean =>
   someFieldPair(

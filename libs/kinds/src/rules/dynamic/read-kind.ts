@@ -216,6 +216,7 @@ function completed(
     about,
     key: key as [string, ...string[]],
     ...(form.plural !== undefined && { plural: form.plural }),
+    ...(form.apiGroup !== undefined && { apiGroup: form.apiGroup }),
     partitionKey: partitionKeyTemplate(form, parent),
     fields: withIndexes(form.fields, alone),
     commands: Object.fromEntries(commandsOf(form)),

@@ -18,7 +18,28 @@ export interface DeclarationOption<Declared> {
   readonly rewrites: (was: Declared, is: Declared) => boolean;
   /** Returns an error for each change that is never allowed. Its path is relative to `Declared`. */
   readonly permanent: (was: Declared, is: Declared) => readonly FieldError[];
+  /** Lists the rules that the change removes or weakens. */
+  readonly loosens: (was: Declared, is: Declared) => readonly LoosenedRule[];
 }
+
+export interface LoosenedRule {
+  /** The path of the rule. In a row of a table, it is relative to the option, and usually empty. */
+  readonly field: string;
+  /** A sentence that says what the change permits. */
+  readonly effect: string;
+}
+
+/** Builds `loosens` for an option that states one rule. */
+export const loosensIf =
+  <Declared>(
+    test: (was: Declared, is: Declared) => boolean,
+    effect: string,
+  ): DeclarationOption<Declared>['loosens'] =>
+  (was, is) =>
+    test(was, is) ? [{ field: '', effect }] : [];
+
+export const rulesUnder = (path: string, rules: readonly LoosenedRule[]): LoosenedRule[] =>
+  rules.map(({ field, effect }) => ({ field: field === '' ? path : `${path}.${field}`, effect }));
 
 /** A part of a submitted declaration, and the feature level that it needs. */
 export type LevelRequirement = readonly [path: string, level: number];

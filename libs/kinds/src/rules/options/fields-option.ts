@@ -1,13 +1,14 @@
 // The parts of the row `fields` of `KIND_OPTIONS`, which applies `FIELD_OPTIONS` at every depth.
 import { LEVEL_OF, type FieldError } from '@metad/contract';
-import { isOptionalField, type KindDeclaration } from '../../declaration.js';
+import { isOptionalField, type FieldDeclaration, type KindDeclaration } from '../../declaration.js';
 import { GENERATION_FIELDS } from '../../managed-fields.js';
 import { changesCapacity } from '../capacity-fields.js';
+import { computedFieldsOf } from '../computed/computed-field.js';
 import { computedFieldChangeErrors } from '../computed/declaration-errors.js';
 import { DECLARATION_LIMITS } from '../dynamic/declaration-limits.js';
 import type { SubmittedField, ValidatedKindProperties } from '../dynamic/declaration-schema.js';
 import { walkFields, type DeclaredFields } from '../dynamic/read-fields.js';
-import type { LevelRequirement } from './declaration-option.js';
+import { rulesUnder, type LevelRequirement, type LoosenedRule } from './declaration-option.js';
 import { FIELD_OPTIONS, hasDefault } from './field-options.js';
 import { pairFields, someFieldPair } from './field-pairs.js';
 
@@ -45,6 +46,35 @@ export const rewritesFields = (before: KindDeclaration, after: KindDeclaration):
     if (is === undefined) return hasDefault(was);
     return OPTIONS.some(([, { rewrites }]) => rewrites(was, is));
   });
+
+export const loosenedFieldRules = (
+  before: KindDeclaration,
+  after: KindDeclaration,
+): LoosenedRule[] =>
+  [...pairFields(before.fields, after.fields)].flatMap(({ path, was, is }) => {
+    if (was === undefined) return [];
+    const name = path.replace('fields.', '');
+    const partner = computedFieldsOf(before).all.find((field) => field.name === name)?.partner;
+    const successor = partner ? after.fields[partner.name] : undefined;
+    // The end of a pair removes both expressions, which leaves no two values that could diverge.
+    const endsPair = partner && (is === undefined || successor === undefined);
+    const now = is ?? remainingRulesOf(was, successor);
+    return OPTIONS.flatMap(([option, { loosens }]) =>
+      option === 'from' && endsPair ? [] : rulesUnder(`${name}.${option}`, loosens(was, now)),
+    );
+  });
+
+/**
+ * Returns a removed field without the rules that are lost with it: those that its successor lacks, or
+ * else those that bind other records. The limits of a successor may have another unit.
+ */
+function remainingRulesOf(was: FieldDeclaration, successor?: FieldDeclaration): FieldDeclaration {
+  const isKept = ([option]: [string, unknown]): boolean =>
+    successor === undefined
+      ? option !== 'remainderOf' && option !== 'consumes'
+      : option === 'values' || option in successor;
+  return Object.fromEntries(Object.entries(was).filter(isKept)) as unknown as FieldDeclaration;
+}
 
 export function permanentFieldErrors(
   before: KindDeclaration,

@@ -6,6 +6,7 @@ import type { ValidatedKindProperties } from '../dynamic/declaration-schema.js';
 import { changesUniqueInNamespace, namespaceConstraintNames } from '../unique-in-namespace.js';
 import {
   CHANGES_FREELY,
+  loosensIf,
   mustKeep,
   never,
   none,
@@ -15,6 +16,7 @@ import {
 import {
   fieldLevels,
   hasStricterFields,
+  loosenedFieldRules,
   permanentFieldErrors,
   rewritesFields,
 } from './fields-option.js';
@@ -62,12 +64,37 @@ const changesReconciled = (was: KindDeclaration, is: KindDeclaration): boolean =
 const dropsField = (was: KindDeclaration, { dropped = [] }: KindDeclaration): boolean =>
   dropped.some((name) => name in was.fields);
 
+/** A constraint still holds if another one has only some of its fields, in the same or a wider scope. */
+const loosenedConstraints =
+  (option: 'unique' | 'uniqueInNamespace'): KindOption['loosens'] =>
+  (was, is) => {
+    const kept = [...(is[option] ?? []), ...(is.uniqueInNamespace ?? [])];
+    return (was[option] ?? [])
+      .filter((names) => !kept.some((other) => other.every((name) => names.includes(name))))
+      .map((names) => ({ field: '', effect: `records may have the same ${names.join(' and ')}` }));
+  };
+
+function apiGroupErrors({ apiGroup }: KindDeclaration, is: KindDeclaration): FieldError[] {
+  return apiGroup === undefined ? [] : mustKeep('apiGroup', apiGroup, is.apiGroup ?? apiGroup);
+}
+
 /** Every top-level option of a declaration, in the order in which errors are reported. */
 export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOption>> = {
-  kind: { level: 1, ...CHANGES_FREELY, permanentInTypeScript: none },
-  plural: { level: 1, ...CHANGES_FREELY, permanentInTypeScript: none },
-  about: { level: 1, ...CHANGES_FREELY, permanentInTypeScript: none },
-  indexes: { level: 1, ...CHANGES_FREELY, permanentInTypeScript: none },
+  kind: { level: 1, ...CHANGES_FREELY, loosens: none, permanentInTypeScript: none },
+  plural: { level: 1, ...CHANGES_FREELY, loosens: none, permanentInTypeScript: none },
+  about: { level: 1, ...CHANGES_FREELY, loosens: none, permanentInTypeScript: none },
+  indexes: { level: 1, ...CHANGES_FREELY, loosens: none, permanentInTypeScript: none },
+  apiGroup: {
+    level: LEVEL_OF.apiGroups,
+    isStricter: never,
+    rewrites: never,
+    permanent: apiGroupErrors,
+    loosens: loosensIf(
+      (was, is) => was.apiGroup !== undefined && is.apiGroup === undefined,
+      'manifests of any API group are accepted',
+    ),
+    permanentInTypeScript: none,
+  },
   key: {
     level: 1,
     levelsIn: ({ key }) =>
@@ -78,6 +105,10 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
       ),
     rewrites: never,
     permanent: keyErrors,
+    loosens: ({ keyPatterns = {} }, is) =>
+      Object.entries(keyPatterns)
+        .filter(([name, { pattern }]) => pattern !== is.keyPatterns?.[name]?.pattern)
+        .map(([field]) => ({ field, effect: 'values need not match the former pattern' })),
     permanentInTypeScript: none,
   },
   parent: {
@@ -85,6 +116,10 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     isStricter: (was, is) => is.parent?.required === true && was.parent?.required !== true,
     rewrites: never,
     permanent: parentErrors,
+    loosens: loosensIf(
+      (was, is) => was.parent?.required === true && is.parent?.required !== true,
+      'a record may be created without its parent',
+    ),
     permanentInTypeScript: none,
   },
   together: {
@@ -92,6 +127,7 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     isStricter: never,
     rewrites: never,
     permanent: togetherErrors,
+    loosens: none,
     permanentInTypeScript: none,
   },
   fields: {
@@ -100,6 +136,7 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     isStricter: hasStricterFields,
     rewrites: rewritesFields,
     permanent: permanentFieldErrors,
+    loosens: loosenedFieldRules,
     permanentInTypeScript: (kind) => [
       ...remainderFields(kind).map(
         ({ remainder, capacity }) => `${remainder} remainderOf ${capacity}`,
@@ -113,6 +150,7 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
       unique.some((names) => !was.unique?.some((known) => isJsonEqual(known, names))),
     rewrites: never,
     permanent: none,
+    loosens: loosenedConstraints('unique'),
     permanentInTypeScript: none,
   },
   owner: {
@@ -120,6 +158,7 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     isStricter: (was, is) => was.owner === true && is.owner !== true,
     rewrites: never,
     permanent: none,
+    loosens: none,
     permanentInTypeScript: none,
   },
   ttl: {
@@ -127,6 +166,10 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     isStricter: (was, is) => was.ttl !== is.ttl && is.ttl !== 'optional',
     rewrites: never,
     permanent: none,
+    loosens: loosensIf(
+      (was, is) => was.ttl === true && is.ttl !== true,
+      'a record need not expire',
+    ),
     permanentInTypeScript: none,
   },
   history: {
@@ -135,6 +178,10 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     rewrites: never,
     permanent: (was, is) =>
       was.history === false && is.history !== false ? [HISTORY_RESUMED_ERROR] : [],
+    loosens: loosensIf(
+      (was, is) => was.history !== false && is.history === false,
+      'changes are no longer recorded',
+    ),
     permanentInTypeScript: none,
   },
   reconciled: {
@@ -142,6 +189,10 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     isStricter: changesReconciled,
     rewrites: changesReconciled,
     permanent: none,
+    loosens: loosensIf(
+      (was, is) => was.reconciled === true && is.reconciled !== true,
+      'records lose their generation, and a put replaces their status',
+    ),
     permanentInTypeScript: ({ reconciled }) => (reconciled ? ['reconciled'] : []),
   },
   finalizers: {
@@ -151,6 +202,10 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
       finalizers.some((name) => !is.finalizers?.includes(name)),
     rewrites: never,
     permanent: none,
+    loosens: ({ finalizers = [] }, is) =>
+      finalizers
+        .filter((name) => !is.finalizers?.includes(name))
+        .map((name) => ({ field: '', effect: `a deletion no longer waits for ${name}` })),
     permanentInTypeScript: ({ finalizers }) =>
       finalizers ? [`finalizers ${finalizers.join(' ')}`] : [],
   },
@@ -159,6 +214,7 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     isStricter: dropsField,
     rewrites: dropsField,
     permanent: none,
+    loosens: none,
     permanentInTypeScript: none,
   },
   uniqueInNamespace: {
@@ -166,6 +222,7 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     isStricter: changesUniqueInNamespace,
     rewrites: never,
     permanent: none,
+    loosens: loosenedConstraints('uniqueInNamespace'),
     permanentInTypeScript: (kind) =>
       namespaceConstraintNames(kind).map((name) => `uniqueInNamespace ${name}`),
   },
