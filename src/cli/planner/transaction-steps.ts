@@ -4,6 +4,7 @@
 // into one change, so no reader sees that state.
 import { fieldPaths, isOptionalField, valueAtPath, type FieldDeclaration } from '@metad/kinds';
 import { fieldSchema } from '@metad/kinds/rules';
+import { convertedData, withoutStaleFields } from '../metactl/declarative/computed-data.js';
 import type { RecordData } from '../metactl/declarative/record-document.js';
 import { withValueAt } from '../metactl/import/record-commands.js';
 import { demandsOf, type Demand, type Write } from './demands.js';
@@ -105,8 +106,10 @@ function interimStateOf(
       });
     if (spare !== undefined) data = withValueAt(data, spare.path.split('.'), spare.value);
   }
+  if (data === before) return null;
   // Serializing removes the fields that have become undefined.
-  return data === before ? null : (JSON.parse(JSON.stringify(data)) as RecordData);
+  const interim = JSON.parse(JSON.stringify(data)) as RecordData;
+  return convertedData(kind, withoutStaleFields(kind, interim, before));
 }
 
 /** Returns valid values that other records are unlikely to have. A dry run verifies the choice. */

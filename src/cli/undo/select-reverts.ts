@@ -1,5 +1,10 @@
 import { isJsonEqual } from '@metad/eventsourcing';
-import { desiredStateOf, isBeingDeleted, type KindDeclaration } from '@metad/kinds';
+import { isBeingDeleted, type KindDeclaration } from '@metad/kinds';
+import {
+  convertedData,
+  convertedDesiredState,
+  droppedFieldsIn,
+} from '../metactl/declarative/computed-data.js';
 import {
   expectSameDesiredState,
   requiredStatusOf,
@@ -49,7 +54,10 @@ export function selectReverts(
     const record = toRevert(original, kind);
     const { before, now } = record;
     const isDeleting = original.now !== null && now === null;
-    const reason = isDeleting && before !== null ? DELETION_BEGUN : reasonAgainst(record, kind);
+    const reason =
+      isDeleting && before !== null
+        ? DELETION_BEGUN
+        : (reasonAgainst(record, kind) ?? findLostRename(original, record, kind));
     if (reason !== null) conflicts.push({ record, reason });
     else if (before !== null && before.owner !== now?.owner) owners.push(record);
     if (kind.reconciled && before && now && !hasSameStatus(original)) keptStatuses += 1;
@@ -80,11 +88,28 @@ function toRevert(record: ChangedRecord, kind: KindDeclaration): Revert {
   const status = requiredStatusOf(kind, now);
   return {
     ...record,
-    before: before && { ...before, data: { ...writableData(kind, before.data, now), ...status } },
-    now: now && { ...now, data: { ...desiredStateOf(kind, now.data), ...status } },
+    before: before && {
+      ...before,
+      data: { ...writableData(kind, convertedData(kind, before.data), now), ...status },
+    },
+    now: now && { ...now, data: { ...convertedDesiredState(kind, now.data), ...status } },
     expect: expectSameDesiredState(kind, now),
     ...(before === null && kind.finalizers && { finalizers: kind.finalizers }),
   };
+}
+
+/** After a contraction, no expression says which field took over the value of a dropped one. */
+function findLostRename(
+  original: ChangedRecord,
+  { before, now }: Revert,
+  kind: KindDeclaration,
+): string | null {
+  const [dropped] = droppedFieldsIn(kind, original.before?.data ?? {});
+  if (dropped === undefined || before === null) return null;
+  const lost = Object.keys(now?.data ?? {}).find((name) => !(name in before.data));
+  return lost === undefined
+    ? null
+    : `it had the dropped field ${dropped}, which ${lost} may have replaced`;
 }
 
 const hasSameStatus = ({ before, now }: ChangedRecord): boolean =>

@@ -1,15 +1,11 @@
 import { isJsonEqual } from '@metad/eventsourcing';
 import { isObject } from '@metad/foundation';
-import {
-  desiredStateOf,
-  isBeingDeleted,
-  recordDataFieldNames,
-  type KindDeclaration,
-} from '@metad/kinds';
+import { isBeingDeleted, recordDataFieldNames, type KindDeclaration } from '@metad/kinds';
 import { normalizeFieldValues } from '@metad/kinds/rules';
 import { structuredPatch } from 'diff';
 import { formatYaml } from '../../../files/yaml-text.js';
 import { formatTableCell } from '../output/table.js';
+import { convertedDesiredState } from './computed-data.js';
 import type { RecordData } from './record-document.js';
 import type { RecordChange } from './record-writer.js';
 import { formatRecordName } from './stored-record.js';
@@ -22,7 +18,7 @@ export function changeToOutput(change: RecordChange, isDryRun: boolean): object 
   const { desired, outcome, version, before, after } = change;
   const { kind, namespace, id } = desired;
   const details = isDryRun
-    ? { before: before && desiredStateOf(kind, before.data), after }
+    ? { before: before && convertedDesiredState(kind, before.data), after }
     : { version };
   return { kind: kind.kind, namespace, id, outcome, ...details };
 }
@@ -36,7 +32,7 @@ export function formatChange(change: RecordChange, isDryRun: boolean): string {
   const textOf = (data: RecordData): string =>
     `${formatYaml(inDeclaredOrder(desired.kind, data))}\n`;
   const lines = diffLines(
-    before === null ? '' : textOf(desiredStateOf(desired.kind, before.data)),
+    before === null ? '' : textOf(convertedDesiredState(desired.kind, before.data)),
     textOf(after),
   );
   return [`${name} would be ${outcome}`, ...lines.map((line) => `  ${line}`)].join('\n');

@@ -7,8 +7,12 @@ import {
   withoutManagedFields,
   type KindDeclaration,
 } from '@metad/kinds';
-import { hasManagedFields } from '@metad/kinds/rules';
+import { convertsRecords, hasManagedFields } from '@metad/kinds/rules';
 import type { RecordData } from './record-document.js';
+
+/** Returns true if metad itself gives the records of a kind new versions with the same desired state. */
+export const isRewrittenByServer = (kind: KindDeclaration): boolean =>
+  hasManagedFields(kind) || convertsRecords(kind);
 
 /** Returns the part of `data` that may replace a stored record. A new record gets its status too. */
 export const writableData = (

@@ -12,6 +12,7 @@ import { confirm } from '../input/confirm.js';
 import { formatCliError } from '../output/error-text.js';
 import { defaultCommandTimeoutMs, HISTORY_FLAGS } from '../sending/send.js';
 import { changeToOutput, changeWarnings, formatChange, inDeclaredOrder } from './change-text.js';
+import { convertedData, withoutStaleFields } from './computed-data.js';
 import { describeDocumentError, resolveDesiredRecord } from './desired-record.js';
 import { formatProblems, readDocuments } from './documents.js';
 import { DocumentError } from './record-document.js';
@@ -36,8 +37,9 @@ export const editRecord = subcommandWithRequestTimeout(
   async (session, values, word = '', id = '') => {
     const { printer } = session;
     const address = await resolveRecordAddress(session, word, id);
-    const stored = await readStoredRecord(session, address);
-    if (stored === null) throw recordNotFoundError(address);
+    const found = await readStoredRecord(session, address);
+    if (found === null) throw recordNotFoundError(address);
+    const stored = { ...found, data: convertedData(address.kind, found.data) };
     if (isBeingDeleted(address.kind, stored.data)) {
       throw new CliRejectedError(
         `${formatRecordName(address)} is being deleted, so it cannot be edited`,
@@ -169,7 +171,8 @@ async function writeEdit(
       address.kind,
       address.namespace,
     );
-    return await writer.write({ ...desired, version: stored.version, baseData: stored.data });
+    const data = withoutStaleFields(address.kind, desired.data, stored.data);
+    return await writer.write({ ...desired, data, version: stored.version, baseData: stored.data });
   } catch (error) {
     const problems = describeDocumentError(error, document, address);
     const message = formatProblems('the edit was rejected; nothing was changed', problems);

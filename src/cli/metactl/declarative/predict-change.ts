@@ -3,7 +3,8 @@ import type { RecordBody } from '@metad/contract';
 import { ABSENT_RECORD_STATE, type DecideContext } from '@metad/eventsourcing';
 import { memoizeByObject } from '@metad/foundation';
 import { withoutManagedFields, type KindDeclaration } from '@metad/kinds';
-import { buildKindDefinition } from '@metad/kinds/rules';
+import { buildKindDefinition, convertsRecords } from '@metad/kinds/rules';
+import { putsToReach } from './computed-data.js';
 import type { DesiredRecord } from './desired-record.js';
 import { writableData } from './desired-state.js';
 import { compareWithStored, type RecordChange } from './record-writer.js';
@@ -31,14 +32,26 @@ export function predictChange(desired: DesiredRecord, before: RecordBody | null)
     collectFieldErrors(schema, data, 'data'),
   );
   if (faults.length > 0) throw invalidArgumentError(faults);
-  const state = { ...ABSENT_RECORD_STATE, value: before?.data ?? null, hasParent: true };
   // The decision on a put depends on the feature level, but not on the time or the log position.
   const context = { level: LEVEL_OF.richValues } as DecideContext;
-  const decision = definition.decide(state, { name: 'Put', data, expect: null }, context);
-  if (!decision.accepted) {
-    const { code, message, details } = decision.rejection;
-    throw new MetadError(code, message, details);
+  let value = before?.data ?? null;
+  for (const put of putsToReach(kind, value, data)) {
+    const state = { ...ABSENT_RECORD_STATE, value, hasParent: true };
+    const decision = definition.decide(state, { name: 'Put', data: put, expect: null }, context);
+    if (!decision.accepted) {
+      const { code, message, details } = decision.rejection;
+      throw new MetadError(code, message, details);
+    }
+    value = decision.events.at(-1)?.data ?? value;
   }
-  const after = decision.events.at(-1)?.data ?? before?.data ?? data;
+  const after = value ?? data;
+  if (convertsRecords(kind)) {
+    const computed = collectFieldErrors(
+      definition.form.schema(),
+      withoutManagedFields(kind, after),
+      'data',
+    );
+    if (computed.length > 0) throw invalidArgumentError(computed);
+  }
   return compareWithStored(desired, before, after);
 }

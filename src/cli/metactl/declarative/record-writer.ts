@@ -8,13 +8,19 @@ import {
 } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import { desiredStateOf } from '@metad/kinds';
-import { BUILT_IN_KINDS, hasManagedFields } from '@metad/kinds/rules';
+import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import type { FlagValues } from '../flags.js';
 import type { RecordCommand } from '../import/record-commands.js';
 import { historyMetadataOf, sendCommand, type HISTORY_FLAGS } from '../sending/send.js';
 import type { MetactlSession } from '../session/metactl-session.js';
+import { convertedDesiredState, requireGivenValues } from './computed-data.js';
 import type { DesiredRecord } from './desired-record.js';
-import { expectSameDesiredState, requiredStatusOf, writableData } from './desired-state.js';
+import {
+  expectSameDesiredState,
+  isRewrittenByServer,
+  requiredStatusOf,
+  writableData,
+} from './desired-state.js';
 import type { RecordData } from './record-document.js';
 import { commandsToReplaceRecord, toAtomicCommand } from './replacement-commands.js';
 import { readStoredRecord } from './stored-record.js';
@@ -59,14 +65,15 @@ export function compareWithStored(
   result: RecordData,
 ): RecordChange {
   const { kind, version } = desired;
+  requireGivenValues(kind, desired.data, result);
   const after = writableData(kind, result, before);
-  if (before !== null && isJsonEqual(desiredStateOf(kind, before.data), after)) {
+  if (before !== null && isJsonEqual(convertedDesiredState(kind, before.data), after)) {
     return { desired, outcome: 'unchanged', before, after, version: before.version };
   }
   if (isStale(desired, before)) throw new StaleVersionError(desired, before);
   if (before === null) return { desired, outcome: 'created', before, after };
-  // Earlier writes of the same input may change the managed fields, and with them the version.
-  const base = version !== undefined && hasManagedFields(kind) && { baseData: before.data };
+  // Earlier writes of the same input may rewrite the record, and so change its version.
+  const base = version !== undefined && isRewrittenByServer(kind) && { baseData: before.data };
   return { desired: { ...base, ...desired }, outcome: 'changed', before, after };
 }
 
@@ -77,8 +84,8 @@ function isStale({ kind, version, baseData }: DesiredRecord, stored: RecordBody 
   const generation = kind.reconciled === true ? Number(stored.data['generation']) : Infinity;
   if (generation <= version && version < stored.version) return false;
   return !isJsonEqual(
-    baseData && desiredStateOf(kind, baseData),
-    desiredStateOf(kind, stored.data),
+    baseData && convertedDesiredState(kind, baseData),
+    convertedDesiredState(kind, stored.data),
   );
 }
 

@@ -190,7 +190,11 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
     wantsBrief: brief,
     featureLevel,
   });
-  const sender = new LineSender(target, session.kinds, { label, dryRun });
+  const sender = new LineSender(target, session.kinds, {
+    label,
+    dryRun,
+    warn: (text) => session.printer.note(text),
+  });
   const report = new ImportReport(session.printer, files.rejected);
   const progress = new ProgressBar(`import ${input.path}`, 'lines');
   let failedLine = null as ImportLine | null;

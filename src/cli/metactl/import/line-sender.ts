@@ -1,5 +1,6 @@
 import { MetadError, type CommandReply } from '@metad/contract';
 import { recordKeyOf } from '@metad/kinds';
+import { convertedData, droppedFieldsIn } from '../declarative/computed-data.js';
 import { deriveCommandId } from '../sending/command-id.js';
 import {
   isPermissionDeniedError,
@@ -18,6 +19,7 @@ interface LineSenderOptions {
    */
   readonly label: string;
   readonly dryRun: boolean;
+  readonly warn?: (text: string) => void;
 }
 
 interface CommandOrigin {
@@ -40,6 +42,7 @@ export class LineSender {
    * the record would keep the values of the line before it.
    */
   private readonly rewritten = new Set<string>();
+  private readonly warnings = new Set<string>();
 
   constructor(
     private readonly target: ImportTarget,
@@ -78,7 +81,13 @@ export class LineSender {
       const message = `there is no kind ${record.kind}; create it with metactl kind apply`;
       throw new MetadError('UNKNOWN_KIND', message);
     }
-    const { transitions, writes, claims } = commandsToRecreateRecord(kind, record);
+    for (const name of droppedFieldsIn(kind, record.data)) {
+      const warning = `warning: ${name} has been dropped from the kind ${kind.kind}, so its values are not imported`;
+      if (!this.warnings.has(warning)) this.options.warn?.(warning);
+      this.warnings.add(warning);
+    }
+    const data = convertedData(kind, record.data);
+    const { transitions, writes, claims } = commandsToRecreateRecord(kind, { ...record, data });
     if (writes.length === 0) {
       throw new MetadError('INVALID_ARGUMENT', `no command of ${kind.kind} creates this record`);
     }
@@ -90,7 +99,7 @@ export class LineSender {
     }
     const overwrite = {
       command: 'SetRecord',
-      data: { kind: kind.kind, id: recordKeyOf(kind, record.data), data: record.data },
+      data: { kind: kind.kind, id: recordKeyOf(kind, data), data },
       expect: { absent: true },
     };
     const creation = transitions ?? [overwrite];

@@ -8,6 +8,7 @@ import {
   withoutManagedFields,
   type KindDeclaration,
 } from '@metad/kinds';
+import { computedFieldsOf } from '@metad/kinds/rules';
 
 type Data = Readonly<Record<string, unknown>>;
 
@@ -92,7 +93,7 @@ function transitionCommands(kind: KindDeclaration, data: Data): readonly RecordC
     });
     // An intermediate value of a field in a unique constraint could collide with another record.
     if (path === null || [kind.unique, kind.uniqueInNamespace].flat(2).includes(name)) return null;
-    if (isImmutable(kind, name)) return null;
+    if (isImmutable(kind, name) || isInputOfComputedField(kind, name)) return null;
     paths.set(name, path);
   }
   const steps = Math.max(1, ...[...paths.values()].map((path) => path.length)) - 1;
@@ -111,6 +112,10 @@ const isImmutable = (kind: KindDeclaration, path: string): boolean =>
   fieldPaths(kind).some(
     ([other, { immutable }]) => immutable && `${path}.`.startsWith(`${other}.`),
   );
+
+/** An intermediate value of such a field would contradict the final value of the computed one. */
+const isInputOfComputedField = (kind: KindDeclaration, path: string): boolean =>
+  computedFieldsOf(kind).all.some(({ inputs }) => inputs.includes(path.replace(/\..*/, '')));
 
 /** Returns a copy of the data in which an existing nested field has another value. */
 export const withValueAt = (

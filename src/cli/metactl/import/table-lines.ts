@@ -24,7 +24,7 @@ function fieldsOf(command: string, kind: KindDeclaration | null): readonly strin
   const verb = kind?.commands[command];
   if (kind === null || verb === undefined) return null;
   if (verb === 'put' || verb === 'merge' || ['CreateShardMap', 'PutRoute'].includes(command))
-    return recordDataFieldNames(withCsvFields(kind));
+    return [...recordDataFieldNames(withCsvFields(kind)), ...(kind.dropped ?? [])];
   if (verb === 'rule') return null;
   return Object.keys(commandDataJsonSchema(kind, verb)['properties'] as object);
 }

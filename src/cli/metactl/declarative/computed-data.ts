@@ -1,0 +1,83 @@
+// Prepares the data of records whose kind has computed or dropped fields. The server decides a put by
+// what it changes, whereas a file states a result, which must not depend on how often it is applied.
+import { isJsonEqual } from '@metad/eventsourcing';
+import { desiredStateOf, type KindDeclaration } from '@metad/kinds';
+import {
+  ComputationRejected,
+  computedFieldsOf,
+  convertRecord,
+  normalizeFieldValues,
+} from '@metad/kinds/rules';
+import { DocumentError, type RecordData } from './record-document.js';
+
+/** Converts data that may predate its kind's declaration. If that fails, the write reports why. */
+export function convertedData(kind: KindDeclaration, data: RecordData): RecordData {
+  const converted = convertRecord(kind, data);
+  return converted instanceof ComputationRejected ? data : converted;
+}
+
+export const convertedDesiredState = (kind: KindDeclaration, data: RecordData): RecordData =>
+  desiredStateOf(kind, convertedData(kind, data));
+
+export const droppedFieldsIn = ({ dropped = [] }: KindDeclaration, data: RecordData): string[] =>
+  dropped.filter((name) => name in data);
+
+/** Returns the computed fields that have the same value in `data` and `base`, although an input differs. */
+function staleFieldsOf(kind: KindDeclaration, data: RecordData, base: RecordData) {
+  const { all } = computedFieldsOf(kind);
+  if (all.length === 0) return [];
+  const given = normalizeFieldValues(kind.fields, data);
+  const isSame = (name: string): boolean => isJsonEqual(given[name], base[name]);
+  return all.filter(({ name, inputs }) => name in data && isSame(name) && !inputs.every(isSame));
+}
+
+/** Removes from a changed copy of `base` the fields that must be computed again. */
+export function withoutStaleFields(
+  kind: KindDeclaration,
+  data: RecordData,
+  base: RecordData,
+): RecordData {
+  const stale = staleFieldsOf(kind, data, base).map(({ name }) => name);
+  return Object.fromEntries(Object.entries(data).filter(([name]) => !stale.includes(name)));
+}
+
+/** Returns the data of the puts that give a record every value in `desired`. */
+export function putsToReach(
+  kind: KindDeclaration,
+  stored: RecordData | null,
+  desired: RecordData,
+): RecordData[] {
+  if (stored === null) return [desired];
+  const base = convertedData(kind, stored);
+  const stale = staleFieldsOf(kind, desired, base);
+  const data = { ...desired };
+  // The server could take the omitted partner of an unchanged field for a removal.
+  for (const { partner } of stale) {
+    if (partner !== null && !(partner.name in desired)) data[partner.name] = base[partner.name];
+  }
+  // A put that changes an input computes the field again, so a second put must restore its value.
+  return stale.some(({ partner }) => partner === null) ? [data, data] : [data];
+}
+
+/** Throws `DocumentError` if the result of a write lacks a value that the document gives. */
+export function requireGivenValues(
+  kind: KindDeclaration,
+  given: RecordData,
+  result: RecordData,
+): void {
+  const [dropped] = droppedFieldsIn(kind, given);
+  if (dropped !== undefined) {
+    throw new DocumentError(`data.${dropped}`, `has been dropped from the kind ${kind.kind}`);
+  }
+  for (const { name, partner } of computedFieldsOf(kind).all) {
+    if (partner === null || !(name in given)) continue;
+    const [wanted, written] = [given, result].map(
+      (data) => normalizeFieldValues(kind.fields, data)[name],
+    );
+    if (isJsonEqual(wanted, written)) continue;
+    throw new DocumentError(
+      `data.${name}`,
+      `disagrees with ${partner.name}; give only one of them`,
+    );
+  }
+}
