@@ -87,6 +87,18 @@ metadata: { name: key }`,
     expect((await apply(text)).err).toMatch(error);
   });
 
+  it.each(['apply', 'delete'])('of another API group is refused by %s', async (verb) => {
+    const before = await dataOf('north');
+    const path = file('other.yaml', manifest('north', '').replace('ponds.', 'lakes.'));
+    expect(await metactl(`${verb} -f ${path}`)).toMatchObject({
+      code: 4,
+      err: expect.stringMatching(
+        /other.yaml:1:.*group lakes.example.org.*belongs to ponds.example.org/,
+      ),
+    });
+    expect(await dataOf('north')).toEqual(before);
+  });
+
   it('finds a kind that has another name', async () => {
     await applyCrd(string, 'Tenant');
     expect((await apply(manifest('a', '', 'Tenant'))).out).toMatch(/^ponds-tenant .* created/);

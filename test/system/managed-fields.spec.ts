@@ -126,10 +126,11 @@ describe('kinds that have records', () => {
   });
 
   it('do not begin to consume while a parent would be overcommitted', async () => {
-    expect(await apply(machine, job)).toMatchObject({
-      code: 4,
-      err: expect.stringContaining('machine b would have freeCpu -1'),
-    });
+    const refused = { code: 4, err: expect.stringContaining('machine b would have freeCpu -1') };
+    expect(await apply(machine, job)).toMatchObject(refused);
+    expect((await get('machine', 'b')).data.freeCpu).toBeUndefined();
+    const file = join(cluster.folder, 'kinds.yaml');
+    expect(await run('kind', 'apply', '-f', file, '--no-record-check')).toMatchObject(refused);
     expect((await get('machine', 'b')).data.freeCpu).toBe(8);
     expect((await metactl('kind', 'show', 'job')).refused.records).toMatchObject([{ id: 'b' }]);
   });

@@ -125,12 +125,21 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
     'manage record kinds',
     [
       ['list', 'list all kinds in the cluster', from(kinds, 'listKinds')],
-      ['show <kind>', 'print the declaration of a kind', from(kinds, 'showKind')],
+      [
+        'show <kind>',
+        'print the declaration of a kind, and the progress of its change',
+        from(kinds, 'showKind'),
+      ],
       ['apply', 'create or change kinds without downtime', from(applying, 'applyKinds')],
       [
         'diff',
         'show what apply would change; exits with code 7 if there are differences',
         from(applying, 'diffKinds'),
+      ],
+      [
+        'cancel <kind>',
+        'cancel a change of a kind while its records are being checked',
+        from(kinds, 'cancelKindChange'),
       ],
       [
         'remove <kind>',

@@ -117,6 +117,18 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
       await current.close();
     }
 
+    /** The output of `from-crd` has an API group, which needs feature level 5. */
+    async function expectApiGroupLeftOut(): Promise<void> {
+      const kind = { kind: 'pond', apiGroup: 'example.org', about: 'Ponds', key: ['name'] };
+      writeFileSync(join(cluster.nodes.folder, 'pond.json'), JSON.stringify(kind));
+      expect(
+        await cluster.tryMetactl(currentBuild, 'kind apply -f pond.json --dry-run'),
+      ).toMatchObject({
+        code: 0,
+        err: expect.stringContaining('the API group of pond is not recorded'),
+      });
+    }
+
     async function expectCommandsRemembered(): Promise<void> {
       for (const { reply, ...command } of data.accepted) {
         const { version, fence } = reply;
@@ -140,6 +152,7 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
       await cluster.start(release);
       oldClient = await cluster.connect(release);
       if (hasLevel3) await passLockToCurrentClient();
+      await expectApiGroupLeftOut();
       data = await storeDataSet(cluster, release, oldClient, Number(featureLevel));
     });
 
@@ -422,6 +435,8 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
           oldClient.command('PutBlade', { rack: 'a', name: 'second', units: 4 }),
         ).rejects.toMatchObject({ details: { rule: 'capacity' } });
       });
+
+    it('accepts a kind from a CRD before the feature level is raised', expectApiGroupLeftOut);
 
     if (!hasLevel4)
       it('rejects managed fields and key patterns before the feature level is raised', async () => {

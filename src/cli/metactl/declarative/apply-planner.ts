@@ -1,10 +1,11 @@
-import { MetadError, type KindOutcome } from '@metad/contract';
+import { MetadError } from '@metad/contract';
 import { desiredStateOf, isBeingDeleted, type KindDeclaration } from '@metad/kinds';
-import { hasManagedFields } from '@metad/kinds/rules';
 import { CliRejectedError } from '../../errors.js';
 import { isShortage, parentIdOf, type CapacityDemand } from '../../planner/demands.js';
 import { isResolvedEarlier, planWrites, writesOf } from '../../planner/write-planner.js';
-import { parseKindSource, planKinds, type KindSource } from '../kinds/apply.js';
+import { KindReviewer, type ReviewOptions } from '../kinds/kind-reviewer.js';
+import { parseKindSource, type KindSource } from '../kinds/kind-source.js';
+import { planKinds, type KindPlan } from '../kinds/plan-kinds.js';
 import { sortDeclarations } from '../kinds/declaration-order.js';
 import { sortKindsParentsFirst } from '../kinds/parents-first.js';
 import type { MetactlSession } from '../session/metactl-session.js';
@@ -19,6 +20,7 @@ import {
   resolveDesiredRecord,
   type DesiredRecord,
 } from './desired-record.js';
+import { isRewrittenByServer } from './desired-state.js';
 import { formatProblems, type Documents } from './documents.js';
 import { DocumentError, type RecordDocument } from './record-document.js';
 import { fitManifestToKind } from './manifest-fields.js';
@@ -32,7 +34,7 @@ const planConcurrency = 16;
 
 /** What `metactl apply` would do, in the order in which it must be done. */
 export interface ApplyPlan {
-  readonly kinds: readonly { readonly source: KindSource; readonly planned: KindOutcome }[];
+  readonly kinds: readonly KindPlan[];
   readonly requests: readonly ApplyRequest[];
   /** The changes that the requests make. */
   readonly records: readonly PlannedChange[];
@@ -40,7 +42,7 @@ export interface ApplyPlan {
   readonly skipped: readonly DesiredRecord[];
 }
 
-interface PlanOptions {
+interface PlanOptions extends ReviewOptions {
   /** The value of `--namespace`, which no document may contradict. */
   readonly namespace?: string;
   readonly ignoreVersions?: true;
@@ -151,11 +153,9 @@ export class ApplyPlanner {
       seen.add(source.kind);
     }
     this.throwProblems();
-    const outcomes = await planKinds(this.session, sources);
-    const kinds = sources.map((source, index) => ({
-      source,
-      planned: outcomes[index] as KindOutcome,
-    }));
+    const kinds = await new KindReviewer(this.session, this.options).review(
+      await planKinds(this.session, sources),
+    );
     for (const { source, planned } of kinds) {
       if (planned.outcome === 'unchanged') continue;
       const kind = await parseKindSource(this.session, source, sources);
@@ -217,8 +217,8 @@ export class ApplyPlanner {
     try {
       return await this.planChange(record);
     } catch (error) {
-      // Without a generation, only the history shows whether more than managed fields has changed.
-      if (!(error instanceof StaleVersionError) || !hasManagedFields(record.kind)) throw error;
+      // Without a generation, only the history shows whether the desired state has changed.
+      if (!(error instanceof StaleVersionError) || !isRewrittenByServer(record.kind)) throw error;
       const base = await readPastVersion(this.session, record, record.version as number);
       if (base === null) throw error;
       return this.planChange({ ...record, baseData: base.data });

@@ -2,7 +2,9 @@ import type { KindOutcome } from '@metad/contract';
 import { CliRejectedError, EXIT_CODES, UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag, stringFlag, stringListFlag, type FlagValues } from '../flags.js';
-import { applyKind, kindDeclarationChangeTimeoutMs, printKindOutcomes } from '../kinds/apply.js';
+import { applyKind } from '../kinds/apply-kind.js';
+import { REVIEW_FLAGS } from '../kinds/kind-reviewer.js';
+import { kindDeclarationChangeTimeoutMs, printKindOutcomes } from '../kinds/apply.js';
 import type { Printer } from '../output/printer.js';
 import { formatTableCell } from '../output/table.js';
 import { HISTORY_FLAGS } from '../sending/send.js';
@@ -42,6 +44,7 @@ const FLAGS = {
   dryRun: booleanFlag('show the differences without changing anything'),
   atomic: booleanFlag('write all records in one transaction, after the declarations'),
   ignoreVersions: booleanFlag('write a record even if the version in its document is stale'),
+  ...REVIEW_FLAGS,
   ...HISTORY_FLAGS,
 };
 
@@ -73,7 +76,11 @@ export const diffDocuments = subcommandWithRequestTimeout(
   async (session, values) => {
     const documents = readInput(values, session.printer);
     const writer = await RecordWriter.open(session, values as { timeout?: number });
-    const planner = new ApplyPlanner(session, writer, { ...values, ignoreVersions: true });
+    const planner = new ApplyPlanner(session, writer, {
+      ...values,
+      ignoreVersions: true,
+      noRecordCheck: true,
+    });
     const plan = await planner.plan(documents);
     const kinds = plan.kinds.filter(({ planned }) => planned.outcome !== 'unchanged');
     const records = plan.records.filter(({ outcome }) => outcome !== 'unchanged');
@@ -111,7 +118,9 @@ async function execute(
   let done = 0;
   try {
     for (const { source, planned } of kinds) {
-      report.addKind(planned.outcome === 'unchanged' ? planned : await applyKind(session, source));
+      // An unchanged declaration that checks records is still in the last step of its change.
+      const isSettled = planned.outcome === 'unchanged' && planned.checksRecords !== true;
+      report.addKind(isSettled ? planned : await applyKind(session, { source, planned }));
       done += 1;
     }
     for (const request of requests) {

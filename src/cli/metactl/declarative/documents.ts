@@ -7,7 +7,7 @@ import { parseYamlDocuments, YamlError, type YamlDocument } from '../../../files
 import { UsageError } from '../../errors.js';
 import { createWarningPrinter } from '../output/file-warnings.js';
 import { ignoredKeyWarnings } from './ignored-keys.js';
-import type { KindSource } from '../kinds/apply.js';
+import type { KindSource } from '../kinds/kind-source.js';
 import { isManifestList, parseManifest } from './manifest.js';
 import { DocumentError, type RecordDocument } from './record-document.js';
 

@@ -25,13 +25,24 @@ export class ManifestKinds {
   async find(manifest: RecordDocument): Promise<KindDeclaration> {
     const names = this.candidateNames(manifest);
     const type = typeOf(manifest);
+    let foreign: KindDeclaration | undefined;
     for (const name of names) {
       const kind = await this.lookUp(name);
       if (kind?.kind !== name || isBuiltInKind(kind)) continue;
+      if (kind.apiGroup !== undefined && kind.apiGroup !== manifest.apiGroup) {
+        foreign = kind;
+        continue;
+      }
       const first = this.typeByKind.get(name) ?? type;
       this.typeByKind.set(name, first);
       if (first === type) return kind;
       throw new DocumentError('kind', `${type} and ${first} cannot both be the kind ${name}`);
+    }
+    if (foreign !== undefined) {
+      throw new DocumentError(
+        'apiVersion',
+        `has the group ${manifest.apiGroup}, but the kind ${foreign.kind} belongs to ${foreign.apiGroup}`,
+      );
     }
     throw new DocumentError(
       'kind',

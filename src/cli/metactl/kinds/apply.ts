@@ -1,21 +1,19 @@
-import { MetadError, type FieldError, type KindOutcome } from '@metad/contract';
-import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
+import type { KindOutcome } from '@metad/contract';
 import { FILE_BYTES_MAX, pathOrStdin, readTextFile } from '../../../files/text-file.js';
 import { subcommandWithRequestTimeout } from '../action.js';
-import { EXIT_CODES, CliRejectedError, UsageError } from '../../errors.js';
+import { EXIT_CODES, UsageError } from '../../errors.js';
 import { createWarningPrinter } from '../output/file-warnings.js';
-import { stringListFlag, booleanFlag } from '../flags.js';
+import { stringListFlag, booleanFlag, stringFlag, type FlagDefinition } from '../flags.js';
 import type { Printer } from '../output/printer.js';
+import { formatTableCell } from '../output/table.js';
 import type { MetactlSession } from '../session/metactl-session.js';
-import { parseKindDeclarations, type KindDeclarationWithLocations } from './declaration-file.js';
-import { findPrerequisites, sortDeclarations } from './declaration-order.js';
-
-/** A kind declaration together with the name of its source file. */
-export interface KindSource extends KindDeclarationWithLocations {
-  readonly file: string;
-  readonly kind?: unknown;
-  readonly parent?: { readonly kind?: unknown } | undefined;
-}
+import { applyKind } from './apply-kind.js';
+import { parseKindDeclarations } from './declaration-file.js';
+import { sortDeclarations } from './declaration-order.js';
+import { KindReviewer, REVIEW_FLAGS, type ReviewOptions } from './kind-reviewer.js';
+import type { KindSource } from './kind-source.js';
+import { planKinds, type KindPlan, type ReviewedOutcome } from './plan-kinds.js';
+import type { RecordReport } from './record-check.js';
 
 /**
  * Default timeout for changing the declaration of a record kind. It is long because the cluster
@@ -34,7 +32,12 @@ const FILES = {
 const APPLY_FLAGS = {
   file: FILES,
   dryRun: booleanFlag('show what would change without changing it'),
+  ...REVIEW_FLAGS,
 };
+const RECORDS: FlagDefinition<string | true> = stringFlag(
+  '[export]',
+  "also check the cluster's records, or those in an export file; exits with code 4 if any stands in the way",
+);
 
 /**
  * `metactl kind apply -f gpu-pool.yaml` applies the declarations in the files. If one fails
@@ -42,18 +45,19 @@ const APPLY_FLAGS = {
  */
 export const applyKinds = subcommandWithRequestTimeout(
   APPLY_FLAGS,
-  async (session, { file: files = [], dryRun }) => {
-    const sources = await sortDeclarations(sourcesIn(files), session.kinds);
-    if (dryRun === true || sources.length > 1) {
-      const planned = await planKinds(session, sources);
-      if (dryRun === true) {
-        printKindOutcomes(session.printer, planned, 'would be ');
-        return;
-      }
+  async (session, { file: files = [], dryRun, ...options }) => {
+    const plans = await planFiles(session, files, options);
+    if (dryRun === true) {
+      printKindOutcomes(
+        session.printer,
+        plans.map(({ planned }) => planned),
+        'would be ',
+      );
+      return;
     }
     const done: KindOutcome[] = [];
     try {
-      for (const source of sources) done.push(await applyKind(session, source));
+      for (const plan of plans) done.push(await applyKind(session, plan));
     } finally {
       if (done.length > 0) printKindOutcomes(session.printer, done, '');
     }
@@ -62,15 +66,28 @@ export const applyKinds = subcommandWithRequestTimeout(
 );
 
 export const diffKinds = subcommandWithRequestTimeout(
-  { file: FILES },
-  async (session, { file: files = [] }) => {
-    const sources = await sortDeclarations(sourcesIn(files), session.kinds);
-    const planned = await planKinds(session, sources);
-    printKindOutcomes(session.printer, planned, 'would be ');
-    if (planned.some(({ outcome }) => outcome !== 'unchanged'))
+  { file: FILES, records: RECORDS },
+  async (session, { file: files = [], ...options }) => {
+    if (options.records === '-' && files.includes('-'))
+      throw new UsageError('--file and --records cannot both read stdin');
+    const plans = await planFiles(session, files, { ...options, noRecordCheck: true });
+    const outcomes = plans.map(({ planned }) => planned);
+    printKindOutcomes(session.printer, outcomes, 'would be ');
+    if (outcomes.some(({ records }) => records?.blockingCount))
+      process.exitCode = EXIT_CODES.rejected;
+    else if (outcomes.some(({ outcome }) => outcome !== 'unchanged'))
       process.exitCode = EXIT_CODES.degraded;
   },
 );
+
+async function planFiles(
+  session: MetactlSession,
+  files: readonly string[],
+  options: ReviewOptions,
+): Promise<readonly KindPlan[]> {
+  const sources = await sortDeclarations(sourcesIn(files), session.kinds);
+  return new KindReviewer(session, options).review(await planKinds(session, sources));
+}
 
 /** Reads the declarations from files. Throws a `UsageError` that lists every syntax error. */
 function sourcesIn(files: readonly string[]): readonly KindSource[] {
@@ -99,138 +116,45 @@ function textOf(path: string): string {
   }
 }
 
-/**
- * Performs a dry run of the kind declarations and returns the changes that they would make. If any
- * are invalid, throws one `CliRejectedError` that lists all their errors.
- */
-export async function planKinds(
-  session: MetactlSession,
-  sources: readonly KindSource[],
-): Promise<readonly KindOutcome[]> {
-  const planned: KindOutcome[] = [];
-  const faults: string[] = [];
-  /**
-   * Tracks the kinds in the input that cannot serve as a parent on the server yet, by name. The
-   * value is true if the kind is valid but not created yet, and false if its declaration is
-   * invalid.
-   */
-  const coming = new Map<unknown, boolean>();
-  const changing: KindSource[] = [];
-  for (const source of sources) {
-    const parent = coming.get(source.parent?.kind);
-    // Skip this kind, because the declaration of its parent kind is invalid and must be fixed
-    // first.
-    if (parent === false) {
-      coming.set(source.kind, false);
-      continue;
-    }
-    try {
-      const prerequisites = findPrerequisites(source, changing);
-      const one = await (parent === true && prerequisites.length === 0
-        ? validateLocally(session, source, sources)
-        : submit(session, source, true, prerequisites));
-      planned.push(one);
-      if (one.outcome !== 'unchanged') changing.push(source);
-      if (one.outcome === 'created') coming.set(source.kind, true);
-    } catch (error) {
-      faults.push(...formatValidationErrors(error, source));
-      coming.set(source.kind, false);
-    }
-  }
-  if (faults.length > 0) throw rejectionError(faults);
-  return planned;
-}
-
-/** Applies one declaration. Throws a `CliRejectedError` that locates each error in its file. */
-export const applyKind = (session: MetactlSession, source: KindSource): Promise<KindOutcome> =>
-  submitAndWait(session, source).catch((error: unknown) => {
-    throw rejectionError(formatValidationErrors(error, source));
-  });
-
-/** Waits for managed fields to be rewritten, which can take longer than one request. */
-async function submitAndWait(session: MetactlSession, source: KindSource): Promise<KindOutcome> {
-  const first = await submit(session, source, false);
-  if (first.usesManagedFields !== true) return first;
-  session.printer.note(`waiting until the records of ${first.kind} are checked and rewritten`);
-  let reply = first;
-  while (reply.outcome === 'changing') reply = await submit(session, source, false);
-  return { ...reply, outcome: 'changed', changes: first.changes };
-}
-
-const submit = (
-  session: MetactlSession,
-  { written }: KindSource,
-  dryRun: boolean,
-  prerequisites: readonly KindSource[] = [],
-): Promise<KindOutcome> =>
-  session.admin('_any', 'kind', 'apply', {
-    written,
-    dryRun,
-    ...(prerequisites.length > 0 && { assume: prerequisites.map((each) => each.written) }),
-  });
-
-/**
- * Validates a kind declaration in metactl instead of on the server. Used when the parent kind is
- * declared in the same input and does not exist yet, so a dry run on the server would fail.
- */
-async function validateLocally(
-  session: MetactlSession,
-  source: KindSource,
-  sources: readonly KindSource[],
-): Promise<KindOutcome> {
-  const { kind } = await parseKindSource(session, source, sources);
-  return { kind, outcome: 'created', changes: [] };
-}
-
-export async function parseKindSource(
-  session: MetactlSession,
-  { written, parent }: KindSource,
-  sources: readonly KindSource[],
-): Promise<KindDeclaration> {
-  const { parseNewKindDeclaration: readNewKind } = await import('@metad/kinds/rules');
-  if (parent === undefined) return readNewKind(written, BUILT_IN_DECLARATIONS);
-  const above = sources.find(({ kind }) => kind === parent.kind);
-  const of = above
-    ? await parseKindSource(session, above, sources)
-    : await session.kinds.find(String(parent.kind));
-  return readNewKind(written, of === null ? BUILT_IN_DECLARATIONS : [...BUILT_IN_DECLARATIONS, of]);
-}
-
-const rejectionError = (faults: readonly string[]): CliRejectedError =>
-  new CliRejectedError(['the kind declaration was rejected', ...faults].join('\n'));
-
-/**
- * Formats each validation error with its file, line, column and field. Rethrows errors that are not
- * about the declaration.
- */
-export function formatValidationErrors(error: unknown, source: KindSource): readonly string[] {
-  const faults = error instanceof MetadError ? error.details['faults'] : undefined;
-  if (!Array.isArray(faults)) throw error;
-  return (faults as readonly FieldError[]).map(({ field, reason }) => {
-    const path = field.replace(/^written\.?/, '');
-    return [`${source.file}:${source.placeOf(path)}`, path, reason].filter(Boolean).join('  ');
-  });
-}
-
 export function printKindOutcomes(
   printer: Printer,
-  all: readonly KindOutcome[],
+  all: readonly ReviewedOutcome[],
   outcomePrefix: string,
 ): void {
   if (printer.format !== 'table') {
     printer.value(all);
     return;
   }
-  for (const { kind, outcome, changes, checksRecords, silent = [] } of all) {
+  for (const { kind, outcome, changes, checksRecords, records, silent = [] } of all) {
     printer.text(`${kind} ${outcome === 'unchanged' ? 'unchanged' : `${outcomePrefix}${outcome}`}`);
     // Print the list of changed fields only for an existing kind. For a new kind, the list would
     // contain every field.
     if (outcome !== 'created') changes.forEach((change) => printer.text(`  ${changeText(change)}`));
-    if (outcomePrefix !== '' && checksRecords === true)
+    if (outcomePrefix !== '' && records !== undefined)
+      reportLines(records).forEach((line) => printer.text(`  ${line}`));
+    else if (outcomePrefix !== '' && checksRecords === true)
       printer.text('  provided that all existing records satisfy the new declaration');
     if (silent.length > 0)
       printer.note(`these nodes have not confirmed the change yet: ${silent.join(', ')}`);
   }
+}
+
+function reportLines({
+  checked,
+  rewritten,
+  dropped,
+  blocking,
+  blockingCount,
+}: RecordReport): string[] {
+  const hidden = blockingCount - blocking.length;
+  return [
+    `records: ${checked} checked, ${blockingCount} in the way, ${rewritten} to rewrite`,
+    ...Object.entries(dropped).map(([name, count]) => `values of ${name} to drop: ${count}`),
+    ...blocking.map(({ namespace, id, reason }) =>
+      formatTableCell(`! ${namespace}/${id}: ${reason}`),
+    ),
+    ...(hidden > 0 ? [`! and ${hidden} more`] : []),
+  ];
 }
 
 const changeText = ({ field, before, after }: KindOutcome['changes'][number]): string => {

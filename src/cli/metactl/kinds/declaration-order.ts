@@ -1,7 +1,7 @@
 // A child's `consumes` names a remainder of its parent, so the two declarations depend on each other.
 import { isObject } from '@metad/foundation';
 import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
-import type { KindSource } from './apply.js';
+import type { KindSource } from './kind-source.js';
 import { sortKindsParentsFirst } from './parents-first.js';
 
 /** Returns the values of a field option by field name. The declaration may be invalid. */

@@ -2,7 +2,7 @@ import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
 import { parseNewKindDeclaration } from '@metad/kinds/rules';
 import { CliRejectedError, UsageError } from '../../errors.js';
 import { formatProblem, formatProblems, readDocuments } from '../declarative/documents.js';
-import { formatValidationErrors } from './apply.js';
+import { formatValidationErrors } from './kind-source.js';
 import { sortKindsParentsFirst } from './parents-first.js';
 
 /**

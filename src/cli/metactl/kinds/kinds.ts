@@ -1,4 +1,4 @@
-import { MetadError } from '@metad/contract';
+import { MetadError, type KindStatus } from '@metad/contract';
 import { managedFieldNames, type KindDeclaration } from '@metad/kinds';
 import { CliRejectedError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
@@ -14,6 +14,7 @@ import {
 } from '../output/table.js';
 import { kindDeclarationChangeTimeoutMs } from './apply.js';
 import { formatDeclaration } from './declaration-text.js';
+import { formatProgress } from './kind-state.js';
 
 const reasonOf = (refused: unknown): string | undefined =>
   (refused as { readonly reason: string } | undefined)?.reason;
@@ -47,9 +48,22 @@ export const showKind = subcommandWithRequestTimeout({}, async (session, _values
   if (shown['next'] === null) printer.note('this kind is being removed');
   if (shown['next'])
     printer.note('this kind is being changed: --output json shows the pending declaration');
+  const progress = shown['progress'] as KindStatus['progress'];
+  if (progress !== undefined) printer.note(formatProgress(progress));
   const reason = reasonOf(shown['refused']);
   if (reason !== undefined) printer.note(`the last change to this kind was rejected: ${reason}`);
 });
+
+export const cancelKindChange = subcommandWithRequestTimeout(
+  {},
+  async (session, _values, kind) => {
+    const { printer } = session;
+    const reply = await session.admin('_any', 'kind', 'cancel', { kind });
+    if (printer.format !== 'table') printer.value(reply);
+    else printer.text(`the change of ${reply.kind} was cancelled`);
+  },
+  kindDeclarationChangeTimeoutMs,
+);
 
 const REMOVE_FLAGS = {
   ...BACKUP_BEFORE_CHANGE_FLAGS,

@@ -23,6 +23,7 @@ export class ProgressBar {
     this.saidAt = this.isTerminal ? -Infinity : this.startedAt;
   }
 
+  /** `total` is Infinity if it is unknown. */
   update(done: number, total: number, note = ''): void {
     const now = performance.now();
     this.latest = { done, total, note };
@@ -34,6 +35,7 @@ export class ProgressBar {
   private text(): string {
     if (this.latest === null) return '';
     const { done, total, note } = this.latest;
+    if (total === Infinity) return `${this.title} ${done} ${this.unit} ${note}`;
     const share = total === 0 ? 0 : Math.min(1, done / total);
     const filled = Math.floor(share * barCells);
     const bar = this.isTerminal ? `${'█'.repeat(filled)}${'░'.repeat(barCells - filled)} ` : '';
@@ -53,6 +55,11 @@ export class ProgressBar {
     if (!this.isTerminal || this.latest === null) return;
     this.draw();
     this.err.write('\n');
+  }
+
+  /** Removes the progress line, for an operation whose last count is not its result. */
+  erase(): void {
+    if (this.isTerminal && this.latest !== null) this.err.write('\r\u001b[K');
   }
 
   private draw(): void {

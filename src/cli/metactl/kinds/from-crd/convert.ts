@@ -71,6 +71,7 @@ function convertSchema(
   losses.push(...omitExcessFields(fields, '', previous));
   const declaration: DraftKind = {
     ...names,
+    ...(source.apiGroup !== undefined && { apiGroup: source.apiGroup }),
     about: summaryOf(converted.schema['description']) ?? `Records of the kind ${names.kind}`,
     key,
     ...(options.reconciled && { reconciled: true }),

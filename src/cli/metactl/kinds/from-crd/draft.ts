@@ -10,6 +10,7 @@ export interface DraftField {
 export interface DraftKind {
   kind: string;
   plural?: string;
+  apiGroup?: string;
   about: string;
   key: readonly string[];
   reconciled?: true;

@@ -1,5 +1,6 @@
 // Recognizes CRDs and JSON Schemas among the documents of a file, and describes both in one form.
 import { isObject } from '@metad/foundation';
+import { isApiGroup } from '@metad/kinds/rules';
 import { UsageError } from '../../../errors.js';
 import type { Loss } from './draft.js';
 import { listAt, objectAt, type Schema } from './schema-resolver.js';
@@ -12,6 +13,7 @@ export interface SchemaSource {
   /** The kind's name as it appears in the CRD or JSON Schema, such as `HTTPRoute`. */
   readonly name: string;
   readonly plural?: string;
+  readonly apiGroup?: string;
   /** Prefix for a name that is reserved or already used. */
   readonly qualifier: string;
   /** The paths that the document suggests indexing. */
@@ -81,6 +83,7 @@ export function crdSource(document: unknown, wantedVersion: string | undefined):
     hasStatusSubresource: objectAt(version['subresources'])['status'] !== undefined,
     name,
     ...(plural !== undefined && { plural }),
+    ...(isApiGroup(spec['group']) && { apiGroup: spec['group'] }),
     qualifier: textAt(spec['group'])?.split('.')[0] ?? 'custom',
     indexes: indexPaths(version),
     losses: crdLosses(spec, version, versions),

@@ -1,0 +1,85 @@
+import { expect, it } from '@jest/globals';
+import { parseNewKindDeclaration } from '@metad/kinds/rules';
+import { CliTimeoutError, NotPermitted } from '../../errors.js';
+import { applyKind } from './apply-kind.js';
+import { KindReviewer } from './kind-reviewer.js';
+
+const disk = (max) => ({
+  kind: 'disk',
+  about: 'A test',
+  key: ['name'],
+  fields: { size: { type: 'integer', max } },
+});
+const plan: any = {
+  source: { written: disk(5), kind: 'disk', file: 'disk.yaml' },
+  planned: { kind: 'disk', outcome: 'changed', changes: [], generation: 3, checksRecords: true },
+};
+const declaration = parseNewKindDeclaration(disk(9), []);
+const before = { state: 'ready', generation: 3, written: disk(9), declaration };
+
+/** A session that gives the replies in order, and throws those that are errors. */
+function sessionWith(...replies: object[]): any {
+  const [calls, notes]: [string[], string[]] = [[], []];
+  const answer = async (name) => {
+    calls.push(name);
+    const reply = replies.shift();
+    if (reply instanceof Error) throw reply;
+    return reply;
+  };
+  const printer = { note: (text) => notes.push(text) };
+  return {
+    calls,
+    notes,
+    printer,
+    kinds: { find: async () => declaration },
+    admin: (_node, _noun, verb) => answer(verb),
+    query: answer,
+  };
+}
+
+it('does not submit a cancelled change again', async () => {
+  const refused = { reason: 'the change was cancelled', count: 0, records: [] };
+  const session = sessionWith(
+    { outcome: 'changing', usesManagedFields: true },
+    { ...before, generation: 5, refused },
+  );
+  await expect(applyKind(session, plan)).rejects.toMatchObject({
+    exitCode: 4,
+    message: expect.stringContaining('cancelled'),
+  });
+  expect(session.calls).toEqual(['apply', 'show']);
+});
+
+it('keeps waiting while nodes lag or do not answer', async () => {
+  const after = { ...before, generation: 5, written: disk(5) };
+  const session = sessionWith({ outcome: 'changing' }, before, new CliTimeoutError(), after, {
+    silent: ['n2'],
+  });
+  expect(await applyKind(session, plan)).toMatchObject({ outcome: 'changed', silent: ['n2'] });
+});
+
+it.each([
+  ['records', [before], { records: true as const }],
+  ['change', [], { noLoosening: true as const }],
+])(
+  'warns if it may not check the %s, unless a flag requires that',
+  async (subject, replies, flags) => {
+    const denied = () => sessionWith(...replies, new NotPermitted('denied'));
+    const session = denied();
+    expect(await new KindReviewer(session, {}).review([plan])).toEqual([plan]);
+    expect(session.notes).toEqual([
+      expect.stringMatching(`^warning: the ${subject} of disk .*denied`),
+    ]);
+    await expect(new KindReviewer(denied(), flags).review([plan])).rejects.toThrow(NotPermitted);
+  },
+);
+
+it('does not refuse a change because of a record that has been corrected since', async () => {
+  const page = (size) => ({
+    items: [{ kind: 'disk', namespace: 'a', id: 'x', data: { name: 'x', size } }],
+  });
+  const reviewer = new KindReviewer(sessionWith(before, page(9), page(5)), {});
+  expect(await reviewer.review([plan])).toMatchObject([
+    { planned: { records: { checked: 1, blockingCount: 0 } } },
+  ]);
+});

@@ -1,0 +1,184 @@
+import { LEVEL_OF, MetadError } from '@metad/contract';
+import type { KindDeclaration } from '@metad/kinds';
+import {
+  changesCapacity,
+  changesUniqueInNamespace,
+  loosenedRules,
+  type RawKindDeclaration,
+} from '@metad/kinds/rules';
+import { CliError, CliRejectedError } from '../../errors.js';
+import { booleanFlag } from '../flags.js';
+import type { MetactlSession } from '../session/metactl-session.js';
+import { parseKindSource } from './kind-source.js';
+import { fetchKindState, type KindVersion } from './kind-state.js';
+import { describeRefusal } from './migration-hint.js';
+import type { KindPlan, ReviewedOutcome } from './plan-kinds.js';
+import type { KindChange, RecordReader, RecordReport } from './record-check.js';
+import { createClusterReader, createExportReader } from './record-readers.js';
+
+const reportedRecordsMax = 10;
+
+export const REVIEW_FLAGS = {
+  noLoosening: booleanFlag('refuse a declaration that removes or weakens a rule'),
+  noRecordCheck: booleanFlag(
+    'leave the check of existing records to the cluster, one kind at a time',
+  ),
+};
+
+export interface ReviewOptions {
+  readonly noLoosening?: true;
+  readonly noRecordCheck?: true;
+  /** Asks for a report on every kind, from the cluster's records or from an export file. */
+  readonly records?: string | true;
+}
+
+/**
+ * Finds the loosened rules and the blocking records of all declarations in an input, before the first
+ * one is submitted. A change that the cluster refuses in the end rejects valid writes until then.
+ */
+export class KindReviewer {
+  /** The declarations that precede the one under review, and so count as applied. */
+  private readonly assumed = new Map<string, KindDeclaration>();
+  private readonly read: RecordReader;
+
+  constructor(
+    private readonly session: MetactlSession,
+    private readonly options: ReviewOptions,
+  ) {
+    const { records } = options;
+    this.read =
+      typeof records === 'string'
+        ? createExportReader(session, records)
+        : createClusterReader(session);
+  }
+
+  /** Throws a `CliRejectedError` with all refusals, unless the option `records` asks for a report. */
+  async review(plans: readonly KindPlan[]): Promise<readonly KindPlan[]> {
+    const { noLoosening, records } = this.options;
+    if (records === undefined && plans.every(({ planned }) => planned.outcome !== 'changed'))
+      return plans;
+    const reviewed: KindPlan[] = [];
+    for (const plan of plans) {
+      const isRequired = noLoosening === true || records !== undefined;
+      const planned = await this.attempt(`the change of ${plan.planned.kind} was`, isRequired, () =>
+        this.reviewOne(plan, plans),
+      );
+      reviewed.push({ ...plan, planned: planned ?? plan.planned });
+    }
+    const loosened = reviewed.flatMap(({ planned: { kind, loosens = [] } }) =>
+      loosens.map(({ field, effect }) => `${kind} loosens ${field}: ${effect}`),
+    );
+    const refusals = records === undefined ? await this.describeBlockedKinds(reviewed) : [];
+    if (noLoosening && loosened.length > 0)
+      refusals.unshift('--no-loosening refuses the input; nothing was changed', ...loosened);
+    if (refusals.length > 0) throw new CliRejectedError(refusals.join('\n'));
+    for (const line of loosened) this.session.printer.note(`warning: ${line}`);
+    return reviewed;
+  }
+
+  private async reviewOne(
+    { source, planned }: KindPlan,
+    plans: readonly KindPlan[],
+  ): Promise<ReviewedOutcome> {
+    const { kind, outcome, checksRecords } = planned;
+    const isRequired = this.options.records !== undefined;
+    if (outcome === 'unchanged' && !isRequired) return planned;
+    const declaration = await parseKindSource(
+      this.session,
+      source,
+      plans.map((plan) => plan.source),
+    );
+    const after = { declaration, written: source.written as RawKindDeclaration };
+    const before = outcome === 'created' ? null : await fetchKindState(this.session, kind);
+    const loosens = before === null ? [] : loosenedRules(before.declaration, declaration);
+    const isUseful =
+      checksRecords === true && before?.state === 'ready' && !this.options.noRecordCheck;
+    const records =
+      isRequired || isUseful
+        ? await this.attempt(`the records of ${kind} were`, isRequired, () =>
+            this.checkRecords(before ?? after, after),
+          )
+        : null;
+    this.assumed.set(kind, declaration);
+    return { ...planned, ...(loosens.length > 0 && { loosens }), ...(records && { records }) };
+  }
+
+  /** Turns the failure of an optional check into a warning, because the cluster has the last word. */
+  private async attempt<Result>(
+    subject: string,
+    isRequired: boolean,
+    check: () => Promise<Result>,
+  ): Promise<Result | null> {
+    try {
+      return await check();
+    } catch (error) {
+      if (isRequired || !(error instanceof MetadError || error instanceof CliError)) throw error;
+      this.session.printer.note(`warning: ${subject} not checked in advance: ${error.message}`);
+      return null;
+    }
+  }
+
+  private async checkRecords(before: KindVersion, after: KindVersion): Promise<RecordReport> {
+    // The state machine takes long to load, and most inputs do not need it.
+    const { blockingRecordName, checkRecords } = await import('./record-check.js');
+    const change = await this.describeChange(before, after);
+    const first = await checkRecords(change, this.read);
+    if (first.blockingCount === 0 || this.options.records !== undefined) return first;
+    // The pages of a list are not one instant, so a value that moves can appear in two records.
+    const second = await checkRecords(change, this.read);
+    const names = new Set(first.blocking.map(blockingRecordName));
+    if (
+      second.blockingCount === 0 ||
+      second.blocking.some((one) => names.has(blockingRecordName(one)))
+    )
+      return second;
+    throw new CliRejectedError('the records that stand in the way keep changing');
+  }
+
+  private async describeChange(before: KindVersion, after: KindVersion): Promise<KindChange> {
+    const { session } = this;
+    const [was, is] = [before.declaration, after.declaration];
+    const find = async (name?: string): Promise<KindDeclaration | null> =>
+      name === undefined ? null : (this.assumed.get(name) ?? session.kinds.find(name));
+    const ancestors: KindDeclaration[] = [];
+    for (let one = await find(is.parent?.kind); one !== null; one = await find(one.parent?.kind))
+      ancestors.unshift(one);
+    const relatives: KindDeclaration[] = [];
+    for (const { kind } of changesCapacity(was, is) ? await session.kinds.list() : []) {
+      const one = kind === is.kind ? null : await find(String(kind));
+      if (one?.parent && [is.kind, is.parent?.kind].includes(one.parent.kind)) relatives.push(one);
+    }
+    const claimsExistingValues =
+      !changesUniqueInNamespace(was, is) ||
+      Number((await session.admin('_any', 'cluster', 'map'))['featureLevel']) >=
+        LEVEL_OF.claimHolders;
+    return { before, after, ancestors, relatives, claimsExistingValues };
+  }
+
+  /** Describes each kind as the cluster would refuse it. */
+  private async describeBlockedKinds(plans: readonly KindPlan[]): Promise<string[]> {
+    const refusals: string[] = [];
+    for (const {
+      source,
+      planned: { kind, records: report },
+    } of plans) {
+      if (report === undefined || report.blockingCount === 0) continue;
+      const count = report.blockingCount;
+      const message = `kind ${kind} was not changed: ${count} ${count === 1 ? 'record stands' : 'records stand'} in the way`;
+      const details = {
+        rule: 'records-fit',
+        kind,
+        records: report.blocking.slice(0, reportedRecordsMax),
+        count,
+      };
+      refusals.push(
+        await describeRefusal(
+          this.session,
+          source,
+          new MetadError('RULE_VIOLATED', message, details),
+        ),
+      );
+    }
+    return refusals;
+  }
+}

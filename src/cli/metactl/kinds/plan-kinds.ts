@@ -1,0 +1,110 @@
+import { LEVEL_OF, MetadError, type FieldError, type KindOutcome } from '@metad/contract';
+import { isObject } from '@metad/foundation';
+import { isApiGroup, type LoosenedRule } from '@metad/kinds/rules';
+import type { MetactlSession } from '../session/metactl-session.js';
+import { findPrerequisites } from './declaration-order.js';
+import { fetchMigrationHint } from './migration-hint.js';
+import {
+  formatValidationErrors,
+  parseKindSource,
+  rejectionError,
+  submitKind,
+  type KindSource,
+} from './kind-source.js';
+import type { RecordReport } from './record-check.js';
+
+/** The server's outcome, with what metactl has found out about the change. */
+export interface ReviewedOutcome extends KindOutcome {
+  readonly loosens?: readonly LoosenedRule[];
+  readonly records?: RecordReport;
+}
+
+export interface KindPlan {
+  readonly source: KindSource;
+  readonly planned: ReviewedOutcome;
+}
+
+/**
+ * Performs a dry run of the kind declarations and returns the changes that they would make. If any
+ * are invalid, throws one `CliRejectedError` that lists all their errors.
+ */
+export async function planKinds(
+  session: MetactlSession,
+  sources: readonly KindSource[],
+): Promise<readonly KindPlan[]> {
+  const plans: KindPlan[] = [];
+  const faults: string[] = [];
+  /**
+   * Tracks the kinds in the input that cannot serve as a parent on the server yet, by name. The
+   * value is true if the kind is valid but not created yet, and false if its declaration is
+   * invalid.
+   */
+  const coming = new Map<unknown, boolean>();
+  const changing: KindSource[] = [];
+  for (const source of sources) {
+    const parent = coming.get(source.parent?.kind);
+    // Skip this kind, because the declaration of its parent kind is invalid and must be fixed
+    // first.
+    if (parent === false) {
+      coming.set(source.kind, false);
+      continue;
+    }
+    try {
+      const prerequisites = findPrerequisites(source, changing);
+      const one = await (parent === true && prerequisites.length === 0
+        ? validateLocally(session, source, sources)
+        : dryRun(session, source, prerequisites));
+      plans.push(one);
+      if (one.planned.outcome !== 'unchanged') changing.push(one.source);
+      if (one.planned.outcome === 'created') coming.set(source.kind, true);
+    } catch (error) {
+      faults.push(
+        ...formatValidationErrors(error, source),
+        ...(await fetchMigrationHint(session, source, 'declaration')),
+      );
+      coming.set(source.kind, false);
+    }
+  }
+  if (faults.length > 0) throw rejectionError(faults);
+  return plans;
+}
+
+/** `from-crd` does not know the cluster, so its `apiGroup` is left out where it cannot be stored. */
+async function dryRun(
+  session: MetactlSession,
+  source: KindSource,
+  prerequisites: readonly KindSource[],
+): Promise<KindPlan> {
+  try {
+    return { source, planned: await submitKind(session, source, true, prerequisites) };
+  } catch (error) {
+    const { apiGroup, ...written } = isObject(source.written) ? source.written : {};
+    if (!isApiGroup(apiGroup) || !rejectsApiGroups(error)) throw error;
+    const plan = await dryRun(session, { ...source, written }, prerequisites);
+    session.printer.note(
+      `warning: the API group of ${plan.planned.kind} is not recorded, because that requires feature level ${LEVEL_OF.apiGroups}`,
+    );
+    return plan;
+  }
+}
+
+/** A node of release 0.4 or earlier rejects the option as an unknown field. */
+function rejectsApiGroups(error: unknown): boolean {
+  const { rule, faults = [] } = error instanceof MetadError ? error.details : {};
+  const isUnknown = ({ field, reason }: FieldError): boolean =>
+    field === 'written.apiGroup' && !reason.startsWith('cannot be changed');
+  return rule === 'feature-level' || (faults as readonly FieldError[]).some(isUnknown);
+}
+
+/**
+ * Validates a kind declaration in metactl instead of on the server. Used when the parent kind is
+ * declared in the same input and does not exist yet, so a dry run on the server would fail.
+ */
+async function validateLocally(
+  session: MetactlSession,
+  source: KindSource,
+  sources: readonly KindSource[],
+): Promise<KindPlan> {
+  const { kind } = await parseKindSource(session, source, sources);
+  return { source, planned: { kind, outcome: 'created', changes: [] } };
+}

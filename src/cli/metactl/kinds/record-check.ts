@@ -1,0 +1,200 @@
+// Checks records against a changed declaration with the server's own store and validators.
+import { isJsonEqual, type StoredRecord } from '@metad/eventsourcing';
+import { recordKeyOf, withoutManagedFields, type KindDeclaration } from '@metad/kinds';
+import {
+  ActiveKinds,
+  buildKindDefinition,
+  changesCapacity,
+  changesUniqueInNamespace,
+  consumingFields,
+  createFieldDefaultsApplier,
+  KindRegistry,
+  needsFinalRewrite,
+  withoutRemovedDefaults,
+  type KindDefinition,
+  type RawKindDeclaration,
+  type RecordBlockingKindChange,
+} from '@metad/kinds/rules';
+import {
+  DEFAULT_STATE_MACHINE_SETTINGS,
+  findBlockingRecords,
+  RecordStore,
+} from '@metad/state-machine';
+import { UsageError } from '../../errors.js';
+import { valueDemands } from '../../planner/demands.js';
+import { convertedData, droppedFieldsIn } from '../declarative/computed-data.js';
+import type { ImportRecord } from '../import/import-line.js';
+import type { KindVersion } from './kind-state.js';
+
+const checkedRecordsMax = 2_000_000;
+const checkedBytesMax = 2 ** 30;
+const listedRecordsMax = 1_000;
+
+export interface RecordReport {
+  readonly checked: number;
+  /** The number of records whose data the change alters, apart from remainders. */
+  readonly rewritten: number;
+  /** The number of values that each dropped field loses. */
+  readonly dropped: Readonly<Record<string, number>>;
+  readonly blockingCount: number;
+  /** The first of the blocking records. */
+  readonly blocking: readonly RecordBlockingKindChange[];
+}
+
+export interface KindChange {
+  readonly before: KindVersion;
+  readonly after: KindVersion;
+  /** The kind's ancestors, from the root down, as they are declared when the change begins. */
+  readonly ancestors: readonly KindDeclaration[];
+  /** The other children of the kind's parent, and its own. Only a change of capacity needs them. */
+  readonly relatives: readonly KindDeclaration[];
+  /** False if the cluster changes `uniqueInNamespace` only in a kind without records. */
+  readonly claimsExistingValues: boolean;
+}
+
+/** Yields the records of the given kinds in all namespaces. */
+export type RecordReader = (kinds: readonly KindDeclaration[]) => AsyncIterable<ImportRecord>;
+
+/** Throws `UsageError` if the records exceed the limits of the check. */
+export async function checkRecords(change: KindChange, read: RecordReader): Promise<RecordReport> {
+  const [was, is] = [change.before.declaration, change.after.declaration];
+  const { kind } = is;
+  const needsParent =
+    changesCapacity(was, is) || (is.parent?.required === true && was.parent?.required !== true);
+  const consumers = change.relatives.filter((one) => consumingFields(one).length > 0);
+  const [written, next] = [
+    locallyChecked(change.before, needsParent),
+    locallyChecked(change.after, needsParent),
+  ];
+  const kinds = ActiveKinds.only(
+    new KindRegistry(change.ancestors.map(passiveDefinitionOf)),
+  ).following({
+    generation: 1,
+    applied: [{ kind, since: 1, generation: 1, written, next }],
+  });
+  const registry = new KindRegistry([
+    ...kinds.registry.kinds,
+    ...consumers.map(passiveDefinitionOf),
+  ]);
+  const records = new RecordStore(registry);
+  for await (const record of read([
+    was,
+    ...consumers,
+    ...(needsParent ? change.ancestors.slice(-1) : []),
+  ])) {
+    const stored = toStoredRecord(
+      (registry.kind(record.kind) as KindDefinition).declaration,
+      record,
+    );
+    records.replace(records.get(stored.kind, stored.namespace, stored.key), stored);
+    if (records.size <= checkedRecordsMax && records.bytes.live <= checkedBytesMax) continue;
+    throw new UsageError(
+      `metactl checks at most ${checkedRecordsMax} records or ${checkedBytesMax / 2 ** 30} GiB`,
+    );
+  }
+  const machine = { records, kinds, settings: DEFAULT_STATE_MACHINE_SETTINGS };
+  const names = new Set<string>();
+  const blocking: RecordBlockingKindChange[] = [];
+  for (const scan of [
+    findBlockingRecords(machine, registry.kind(kind) as KindDefinition),
+    findUnclaimableRecords(records, change),
+  ]) {
+    for (const found of scan) {
+      if (found === null || names.has(blockingRecordName(found))) continue;
+      names.add(blockingRecordName(found));
+      if (blocking.length < listedRecordsMax) blocking.push(found);
+    }
+  }
+  return { ...countRewrites(records, was, is), blockingCount: names.size, blocking };
+}
+
+export const blockingRecordName = ({ kind, namespace, id }: RecordBlockingKindChange): string =>
+  `${kind === undefined ? '' : `${kind} `}${namespace}/${id}`;
+
+/** Removes the rules that the store cannot check: it has no claims, and may have no parents. */
+function locallyChecked(
+  { written, declaration: { parent } }: KindVersion,
+  hasParents: boolean,
+): RawKindDeclaration {
+  const { uniqueInNamespace: _uniqueInNamespace, ...rest } = written;
+  return parent === undefined || hasParents
+    ? rest
+    : { ...rest, parent: { ...parent, required: false } };
+}
+
+/** A related kind only holds records. Its commands may need code that only the server has. */
+const passiveDefinitionOf = (kind: KindDeclaration): KindDefinition =>
+  buildKindDefinition({ ...kind, commands: {}, events: {} });
+
+/** The validators read neither versions nor times. */
+const toStoredRecord = (
+  kind: KindDeclaration,
+  { namespace, data, owner }: ImportRecord,
+): StoredRecord =>
+  ({
+    kind: kind.kind,
+    namespace,
+    key: recordKeyOf(kind, data),
+    value: convertedData(kind, data),
+    ownership: owner === undefined ? null : { owner, fence: 1, lease: null },
+    lease: null,
+    version: 1,
+    index: 1,
+    createdAt: 0,
+    updatedAt: 0,
+  }) as StoredRecord;
+
+function* findUnclaimableRecords(
+  records: RecordStore,
+  { before, after, claimsExistingValues }: KindChange,
+): Generator<RecordBlockingKindChange> {
+  const kind = { ...after.declaration, unique: [] };
+  const mustBeEmpty = !claimsExistingValues && changesUniqueInNamespace(before.declaration, kind);
+  if (!mustBeEmpty && kind.uniqueInNamespace === undefined) return;
+  const holders = new Map<string, string>();
+  for (const { namespace, key: id, value } of records.records(kind.kind)) {
+    if (mustBeEmpty) {
+      yield {
+        namespace,
+        id,
+        reason:
+          'at this feature level, uniqueInNamespace can change only while the kind has no records',
+      };
+    }
+    for (const { resource, fields } of valueDemands({
+      kind,
+      namespace,
+      before: null,
+      after: value,
+    })) {
+      const holder = holders.get(resource);
+      if (holder === undefined) holders.set(resource, id);
+      else
+        yield {
+          namespace,
+          id,
+          reason: `${kind.kind} ${holder} has the same ${fields.join(' and ')}`,
+        };
+    }
+  }
+}
+
+function countRewrites(
+  records: RecordStore,
+  was: KindDeclaration,
+  is: KindDeclaration,
+): Pick<RecordReport, 'checked' | 'rewritten' | 'dropped'> {
+  const counts = { checked: 0, rewritten: 0, dropped: {} as Record<string, number> };
+  const rewrites = needsFinalRewrite(was, is);
+  const withDefaults = createFieldDefaultsApplier(is);
+  for (const { value } of records.records(is.kind)) {
+    counts.checked += 1;
+    if (!rewrites) continue;
+    const data = withoutManagedFields(was, value);
+    const rewritten = withDefaults(convertedData(is, withoutRemovedDefaults(data, was, is)));
+    if (was.reconciled !== is.reconciled || !isJsonEqual(data, rewritten)) counts.rewritten += 1;
+    for (const name of droppedFieldsIn(is, data))
+      counts.dropped[name] = (counts.dropped[name] ?? 0) + 1;
+  }
+  return counts;
+}
