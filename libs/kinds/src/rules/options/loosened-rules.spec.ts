@@ -31,7 +31,7 @@ it.each([
   ['fields.x.minLength', x(text), x(text, { minLength: 0 })],
   ['fields.x.maxLength', x(text, { maxLength: 5 }), x(text)],
   ['fields.x.from', x(text, { from: 'self.name' }), x(text)],
-  ['fields.x.consumes', x(integer, { consumes: 'free' }), x(integer)],
+  ['fields.x.consumes', x(integer, { min: 0, consumes: 'free' }), x(integer, { min: 0 })],
   ['fields.free.remainderOf', { fields: capacity }, { fields: { cpu: integer } }],
   [
     'fields.x.fields.x.immutable',
