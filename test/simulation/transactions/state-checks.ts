@@ -1,8 +1,11 @@
-// Checks of a cluster in which no transaction is open.
+// Checks of a cluster's state. Except for `checkLoginsClaimed`, they require that no part is open.
 import { isDeepStrictEqual } from 'node:util';
-import { encodeJsonLogEntry, type PartitionStateMachine } from '@metad/state-machine';
-import { claimChangesOf } from '../../../libs/state-machine/src/transactions/claims.js';
-import { MACHINE_CPU, nameOf, reservedCpu } from './model.js';
+import {
+  claimsOfRecord,
+  encodeJsonLogEntry,
+  type PartitionStateMachine,
+} from '@metad/state-machine';
+import { MACHINE_CPU, nameOf, NAMESPACE, reservedCpu } from './model.js';
 import { NODES, type SimulatedPartition } from './simulated-partition.js';
 import { check, type World } from './world.js';
 
@@ -19,20 +22,35 @@ export function checkCapacity(machines: readonly PartitionStateMachine[]) {
   }
 }
 
-export function checkClaims(machines: readonly PartitionStateMachine[]) {
-  const values = machines.flatMap((machine) =>
-    recordsOf([machine], 'account')
-      .filter(({ value }) => 'email' in value)
-      .map((after) => {
-        const creation = { ...after, type: '', data: after.value, before: null, after };
-        return claimChangesOf(machine.kinds.registry, [creation], [])[0]?.id;
-      }),
-  );
-  const claims = recordsOf(machines, '_unique').map(({ key }) => key);
+/** Checks that the claims and their holders are those of the values under the constraints in effect. */
+export function checkClaims(world: World, machines: readonly PartitionStateMachine[]) {
+  const values = machines
+    .flatMap(({ records, kinds }) =>
+      [...records.records()].flatMap((record) =>
+        claimsOfRecord(record, kinds.registry.kind(record.kind)!.declaration.uniqueInNamespace),
+      ),
+    )
+    .map(({ id, holder }) => [id, world.changesConstraints ? holder : undefined]);
+  const claims = recordsOf(machines, '_unique').map(({ key, value }) => [key, value['holder']]);
   check(isDeepStrictEqual(claims.sort(), values.sort()), 'claims: they differ from the values', {
     claims,
     values,
   });
+}
+
+/** Checks that each login has its claim, unless an open part locks the record or the claim. */
+export function checkLoginsClaimed(machines: readonly PartitionStateMachine[]) {
+  for (const user of recordsOf(machines, 'user')) {
+    for (const { id, holder } of claimsOfRecord(user, [['login']])) {
+      const isClaimed = machines.some(
+        ({ records, transactions }) =>
+          records.get('_unique', NAMESPACE, id)?.value['holder'] === holder ||
+          transactions.partLocking(NAMESPACE, id) !== null ||
+          transactions.partChanging('user', NAMESPACE, user.key) !== null,
+      );
+      check(isClaimed, 'claims: a value has none', user);
+    }
+  }
 }
 
 /** Checks that neither the log nor the state has a value that a step wrote to another partition. */
