@@ -27,6 +27,7 @@ export const AccountKind = {
   },
   parent: {"kind":"tenant","by":["tenantId"]},
   uniqueInNamespace: [["domain"]],
+  keepUnknownFields: true,
 } as const;
 
 /** What a tenant asked for */
@@ -62,6 +63,7 @@ export const WorkloadKind = {
   parent: {"kind":"account","by":["tenantId"],"required":true},
   reconciled: true,
   finalizers: ["placement"],
+  keepUnknownFields: true,
 } as const;
 
 /** A machine and its capacity */
@@ -87,6 +89,7 @@ export const MachineKind = {
     "MachineChanged": "put",
     "MachineDeleted": "delete",
   },
+  keepUnknownFields: true,
 } as const;
 
 /** The capacity that a workload holds on a machine */
@@ -110,6 +113,7 @@ export const ReservationKind = {
     "ReservationDeleted": "delete",
   },
   parent: {"kind":"machine","by":["machine"],"required":true},
+  keepUnknownFields: true,
 } as const;
 
 export const kinds = [AccountKind, WorkloadKind, MachineKind, ReservationKind] as const;

@@ -89,6 +89,8 @@ export interface CommandOptions {
    */
   readonly commandId?: string;
   readonly expect?: CommandPrecondition;
+  /** Only for a put: the top-level fields that it replaces. The others are kept. Needs feature level 5. */
+  readonly knownFields?: readonly string[] | undefined;
   /** The command is rejected if it reaches the partition's log later than this time. */
   readonly deadline?: Date;
   readonly meta?: CommandMeta;
@@ -102,7 +104,10 @@ export interface CommandOptions {
   readonly signal?: AbortSignal;
 }
 
-export interface UpdateOptions extends Omit<CommandOptions, 'commandId' | 'expect' | 'wait'> {
+export interface UpdateOptions extends Omit<
+  CommandOptions,
+  'commandId' | 'expect' | 'knownFields' | 'wait'
+> {
   /** The timeout of each read and write, and the time after which a conflict is not retried. */
   readonly timeoutMs?: number;
 }

@@ -68,8 +68,9 @@ import type { KindRecords, RecordOfKind } from './kinds/catalog.js';
 import type { BatchEntry } from './kinds/any-kind.js';
 import type { QueryReplyOf, CommandDataOf, QueryItemOf, QueryParamsOf } from './kinds/catalog.js';
 import { KindHandle, type UnlistedKindHandle } from './kinds/kind-handle.js';
-import { isParsedDeclaration } from './kinds/kind-names.js';
+import { isParsedDeclaration, kindNamesOf } from './kinds/kind-names.js';
 import { checkStepNamespaces } from './kinds/kind-steps.js';
+import { sendCommand } from './kinds/known-fields.js';
 import { updateRecord } from './kinds/update-record.js';
 import { ReconcilerInstance } from './reconcile/reconciler-instance.js';
 import type {
@@ -182,7 +183,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     const { dryRun } = options;
     let reply: ParsedReplyBody;
     try {
-      reply = await this.core.caller.run(call);
+      reply = await sendCommand(this.core, call, data);
     } catch (error) {
       throw withComparisonHint(error, call.payload);
     }
@@ -236,7 +237,11 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     const { core } = this;
     const timeoutMs = options.timeoutMs ?? core.options.timeoutMs ?? timeoutMsDefault;
     const declaration = core.findKind(kind) ?? (await this.fetchKind(kind, timeoutMs));
-    const update = { kind: declaration, id, change: change as (data: Fields) => unknown };
+    const update = {
+      kind: kindNamesOf(declaration),
+      id,
+      change: change as (data: Fields) => unknown,
+    };
     return updateRecord(core, this, update, options);
   }
 
@@ -524,7 +529,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
 
   private commandCall(name: string, data: Fields, options: CommandOptions): SerializedRequest {
     const { core, namespace } = this;
-    const { expect, deadline, dryRun, wait, brief = false } = options;
+    const { expect, knownFields, deadline, dryRun, wait, brief = false } = options;
     const commandId = options.commandId ?? uuidV7(core.clock.now());
     if (name === 'Batch' && isObject(data)) checkStepNamespaces(data['commands'], namespace);
     const { actor, user } = core.options;
@@ -536,6 +541,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       command: name,
       data,
       ...(expect !== undefined && { expect }),
+      ...(knownFields !== undefined && { knownFields }),
       ...(deadline !== undefined && { deadline }),
       ...(meta !== undefined && { meta }),
       ...(dryRun !== undefined && { dryRun }),

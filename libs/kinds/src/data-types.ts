@@ -42,17 +42,25 @@ type ItemOf<F> = F extends { readonly of: infer Of }
   : { readonly type: 'text' };
 /** The intersection with `{}` makes compiler errors show the members instead of the declaration. */
 type Flat<T> = { [N in keyof T]: T[N] } & {};
-type FieldsOf<K extends KindDeclaration> = K['fields'];
+/** The fields as they will be after the contraction: of a pair, only the newer one, and not computed. */
+type FieldsOf<K extends KindDeclaration> = K extends { readonly replacedFields: infer Replaced }
+  ? {
+      [N in Exclude<keyof K['fields'], keyof Replaced>]: N extends Replaced[keyof Replaced]
+        ? Omit<K['fields'][N], 'from'>
+        : K['fields'][N];
+    }
+  : K['fields'];
 
 type NamesOf<Fields, Shape> = {
   [N in keyof Fields]: Fields[N] extends Shape ? N : never;
 }[keyof Fields];
 /** Names of the fields that a record may lack. */
 type Optional<Fields> = NamesOf<Fields, { readonly optional: true }>;
-/** Names of the fields with a default, which includes labels and lists that may be empty. */
+/** Names of the fields that are computed or have a default, like labels and lists that may be empty. */
 type Defaulted<Fields> = NamesOf<
   Fields,
   | { readonly default: unknown }
+  | { readonly from: string }
   | { readonly type: 'labels' }
   | { readonly type: 'list'; readonly min?: 0 }
 >;

@@ -10,6 +10,10 @@ export interface AnyKindDeclaration {
   readonly plural?: string | undefined;
   readonly key: readonly string[];
   readonly fields?: Readonly<Record<string, { readonly type: string }>> | undefined;
+  /** Only for the client: its puts and reconcilers keep the fields that this declaration lacks. */
+  readonly keepUnknownFields?: boolean | undefined;
+  /** Only for the client: maps the older field of each pair, which its types hide, to the newer one. */
+  readonly replacedFields?: Readonly<Record<string, string>> | undefined;
 }
 
 /** The parsed form of the declaration `K`, which is `K` itself if it is already parsed. */

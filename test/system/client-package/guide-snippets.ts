@@ -65,6 +65,7 @@ const PAGES = [
   'docs/guides/reconcilers.md',
   'docs/guides/capacity.md',
   'docs/guides/transactions.md',
+  'docs/guides/changing-kinds.md',
 ];
 
 export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => string): void {

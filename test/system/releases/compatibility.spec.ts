@@ -117,6 +117,24 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
       await current.close();
     }
 
+    /** Below feature level 5, the current client must repeat a put without `knownFields`. */
+    async function expectWholeRecordPut(): Promise<void> {
+      const { declaration } = await oldClient.admin('kind.show', { kind: 'gpu-pool' });
+      const { price: _unknown, ...fields } = declaration.fields;
+      const pool = { region: 'eu-9', pool: 'p', size: 1, state: 'ready', price: 2 };
+      for (const isStep of [false, true]) {
+        const current = await cluster.connect(currentBuild);
+        const pools = current.kind({ ...declaration, fields, keepUnknownFields: true });
+        await pools.find(pool); // The client loads the partition map, and then calls the leader.
+        const options = { dryRun: true };
+        const put = () =>
+          isStep ? current.batch([pools.steps.put(pool)], options) : pools.put(pool, options);
+        for (const { events } of await Promise.all([put(), put(), put()]))
+          expect(events).toMatchObject([{ data: pool }]);
+        await current.close();
+      }
+    }
+
     async function expectCommandsRemembered(): Promise<void> {
       for (const { reply, ...command } of data.accepted) {
         const { version, fence } = reply;
@@ -141,6 +159,7 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
       oldClient = await cluster.connect(release);
       if (hasLevel3) await passLockToCurrentClient();
       data = await storeDataSet(cluster, release, oldClient, Number(featureLevel));
+      await expectWholeRecordPut();
     });
 
     beforeAll(async () => {
@@ -243,6 +262,8 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
           owner: 'worker-1',
         });
       });
+
+      it('takes puts with newly generated types before the level is raised', expectWholeRecordPut);
 
       it('still enforces leases, fences, quotas and the changed kind', async () => {
         const { item } = await client.query('GetResource', leased);

@@ -11,6 +11,8 @@ export interface BatchEntry {
   readonly command: string;
   readonly data: object;
   readonly expect?: CommandPrecondition;
+  /** See `CommandOptions.knownFields`. */
+  readonly knownFields?: readonly string[];
 }
 
 export interface CommandsForAllRecordKinds {

@@ -97,7 +97,7 @@ export interface KindStepOptions<K extends AnyKindDeclaration> {
 }
 
 export interface KindCommandOptions<K extends AnyKindDeclaration>
-  extends Omit<CommandOptions, 'expect'>, KindStepOptions<K> {}
+  extends Omit<CommandOptions, 'expect' | 'knownFields'>, KindStepOptions<K> {}
 
 export interface KindCacheOptions<K extends AnyKindDeclaration> extends Omit<
   CacheOptions<KindRecord<K>>,

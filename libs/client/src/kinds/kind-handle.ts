@@ -109,7 +109,10 @@ export class KindHandle<K extends AnyKindDeclaration> {
     )) as KindPage<K>;
   }
 
-  /** Creates or replaces a record. Tenants and resources keep the fields that `data` omits. */
+  /**
+   * Creates or replaces a record. Tenants and resources keep the fields that `data` omits. If the
+   * declaration has `keepUnknownFields`, the fields that it lacks are neither sent nor erased.
+   */
   async put(data: KindPutData<K>, options?: KindCommandOptions<K>): Promise<KindReply<K>> {
     return this.send(this.steps.put(data, options), options);
   }
@@ -166,12 +169,13 @@ export class KindHandle<K extends AnyKindDeclaration> {
   }
 
   private send(
-    { command, data, expect }: BatchEntry,
+    { command, data, expect, knownFields }: BatchEntry,
     options: Omit<CommandOptions, 'expect'> | undefined,
   ): Promise<KindReply<K>> {
     const reply = this.client.command(command, data as Data, {
       ...options,
       ...(expect && { expect }),
+      ...(knownFields && { knownFields }),
     });
     return reply as Promise<KindReply<K>>;
   }

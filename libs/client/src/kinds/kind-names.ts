@@ -1,6 +1,8 @@
 import { invalidFieldError, type RecordBody } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import {
+  DELETION_FIELDS,
+  GENERATION_FIELDS,
   keyFieldsOf,
   toPascalCase,
   type AnyKindDeclaration,
@@ -11,8 +13,16 @@ import { copyData } from '../copy.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** The part of a declaration that names a kind's commands, queries and records. */
-export type KindNames = Pick<KindDeclaration, 'kind' | 'plural' | 'key' | 'numbered' | 'commands'>;
+/** The part of a declaration that names a kind's commands, queries, records and fields. */
+export interface KindNames extends Pick<
+  KindDeclaration,
+  'kind' | 'plural' | 'key' | 'numbered' | 'commands'
+> {
+  /** The fields that a put replaces. Without this list, it replaces the whole record. */
+  readonly knownFields?: readonly string[];
+  /** The replaced and dropped fields, which a record may still have. */
+  readonly formerFields?: readonly string[];
+}
 
 /** Describes a change that is computed from a record's current data. */
 export interface RecordUpdate {
@@ -36,7 +46,8 @@ export function kindNamesOf(declaration: AnyKindDeclaration): KindNames {
       'must be a declaration, such as one that metactl kind types generates',
     );
   }
-  if (isParsedDeclaration(declaration)) return copyData(declaration);
+  if (isParsedDeclaration(declaration))
+    return { ...copyData(declaration), ...fieldNamesOf(declaration) };
   const { kind, plural, key, fields = {} } = declaration;
   const verbs: CommandVerb[] = ['put', 'patch', 'delete'];
   if (given['finalizers'] !== undefined) verbs.push('finalize');
@@ -47,6 +58,26 @@ export function kindNamesOf(declaration: AnyKindDeclaration): KindNames {
     key: copyData(key) as KindNames['key'],
     numbered: Object.fromEntries(integers.map((name) => [name, { type: 'integer', min: 0 }])),
     commands: Object.fromEntries(verbs.map((verb) => [toPascalCase(`${verb}-${kind}`), verb])),
+    ...fieldNamesOf(declaration),
+  };
+}
+
+function fieldNamesOf(
+  declaration: AnyKindDeclaration,
+): Pick<KindNames, 'knownFields' | 'formerFields'> {
+  const { keepUnknownFields, replacedFields = {}, fields = {} } = declaration;
+  if (keepUnknownFields !== true) return {};
+  const { dropped = [], reconciled, finalizers } = declaration as KindDeclaration;
+  const formerFields = [...Object.keys(replacedFields), ...dropped];
+  // A declaration that is not parsed lacks its managed fields.
+  const all = {
+    ...fields,
+    ...(reconciled && GENERATION_FIELDS),
+    ...(finalizers && DELETION_FIELDS),
+  };
+  return {
+    knownFields: Object.keys(all).filter((name) => !formerFields.includes(name)),
+    formerFields,
   };
 }
 

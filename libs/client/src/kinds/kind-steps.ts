@@ -17,6 +17,7 @@ import type {
   KindStepOptions,
 } from './handle-types.js';
 import { findCommand, toKeyFields, type KindNames, type RecordUpdate } from './kind-names.js';
+import { limitToKnownFields } from './known-fields.js';
 
 /** The namespace of the handle that built each step. The protocol's steps have no namespace. */
 const stepNamespaces = new WeakMap<object, string>();
@@ -103,7 +104,7 @@ export class KindSteps<K extends AnyKindDeclaration> {
     if (expect !== undefined) rejectUndefined({ expect });
     return this.inNamespace({
       command,
-      data,
+      ...limitToKnownFields(this.kind, command, data as Record<string, unknown>),
       ...(expect !== undefined && { expect }),
     } as BatchEntry);
   }

@@ -1,5 +1,5 @@
 import { invalidFieldError, MetadError, type RecordBody } from '@metad/contract';
-import { isObject } from '@metad/foundation';
+import { canonicalJson, isObject } from '@metad/foundation';
 import { createMergePatch, queryNames } from '@metad/kinds';
 import { retryBackoffMs } from '../call/backoff.js';
 import { waitOrAbort } from '../call/abort.js';
@@ -8,6 +8,7 @@ import type { CommandOptions, QueryOptions, UpdateOptions } from '../client-opti
 import type { CommandReply } from '../compat/record-types.js';
 import { copyRecord } from '../copy.js';
 import { findCommand, toKeyFields, type RecordUpdate } from './kind-names.js';
+import { limitToKnownFields } from './known-fields.js';
 
 type Data = Readonly<Record<string, unknown>>;
 
@@ -33,10 +34,10 @@ export async function updateRecord(
 ): Promise<CommandReply> {
   const waitForRetry = createRetryWait(core, options);
   for (;;) {
-    const { command, data, expect } = await planUpdate(core, client, update, options);
+    const { command, data, ...envelope } = await planUpdate(core, client, update, options);
     try {
       // The write has the full timeout, because a write that is cut short has an unknown outcome.
-      return await client.command(command, data, { ...options, expect });
+      return await client.command(command, data, { ...options, ...envelope });
     } catch (error) {
       if (!isVersionConflict(error) || !(await waitForRetry())) throw error;
     }
@@ -49,7 +50,12 @@ export async function planUpdate(
   client: RecordAccess,
   { kind, id, change }: RecordUpdate,
   { timeoutMs, signal }: UpdateOptions,
-): Promise<{ command: string; data: Data; expect: { version: number } }> {
+): Promise<{
+  command: string;
+  data: Data;
+  knownFields?: readonly string[];
+  expect: { version: number };
+}> {
   // A put is preferred, because it ignores managed fields and can store null inside a `json` field.
   const command = findCommand(kind, ['put', 'merge', 'patch'], 'writes a whole record');
   const key = toKeyFields(kind, id);
@@ -65,7 +71,16 @@ export async function planUpdate(
   // A `merge` command requires all of the new data, with null for each removal.
   const data =
     kind.commands[command] === 'put' ? sent : { ...sent, ...createMergePatch(record.data, sent) };
-  return { command, data, expect: { version: record.version } };
+  const limited = limitToKnownFields(kind, command, data);
+  for (const name of Object.keys(data)) {
+    if (name in limited.data || canonicalJson(data[name]) === canonicalJson(record.data[name]))
+      continue;
+    throw invalidFieldError(
+      `data.${name}`,
+      `is not among the fields of ${kind.kind} that this application knows, so an update must not change it`,
+    );
+  }
+  return { command, ...limited, expect: { version: record.version } };
 }
 
 export const isVersionConflict = (error: unknown): error is MetadError =>

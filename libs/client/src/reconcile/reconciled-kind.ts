@@ -50,7 +50,8 @@ export class ReconciledKind {
       'statusFields',
       `is set, but ${kind} has no field status`,
     );
-    this.statusPatcher = status && new StatusPatcher(status, statusFields);
+    const keepsUnknown = this.names.knownFields !== undefined;
+    this.statusPatcher = status && new StatusPatcher(status, statusFields, keepsUnknown);
   }
 
   /** Returns the record's generation. In a kind without generations, the version takes its place. */

@@ -21,6 +21,7 @@ export class StatusPatcher {
   constructor(
     private readonly field: FieldDeclaration,
     private readonly statusFields: readonly string[] | undefined,
+    private readonly keepsUnknown: boolean,
   ) {
     this.normalize = buildFieldConverter(field, {
       scalar: ({ type }) => (type === 'time' ? toUtc : null),
@@ -37,9 +38,11 @@ export class StatusPatcher {
   /** Returns the value of `status` in the patch, or undefined if the patch would change nothing. */
   patch(stored: unknown, returned: unknown): unknown {
     checkJsonValues({ status: returned });
-    const sent = withoutNulls(JSON.parse(JSON.stringify(returned)));
+    const known = (status: unknown): unknown =>
+      this.keepsUnknown ? withoutUnknownMembers(this.field, status, stored) : status;
+    const sent = known(withoutNulls(JSON.parse(JSON.stringify(returned))));
     this.checkOwnFields(sent);
-    const before = this.ownPart(stored);
+    const before = this.ownPart(known(stored));
     const after = this.ownPart(this.normalize?.(sent) ?? sent);
     if (canonicalJson(before) === canonicalJson(after)) return undefined;
     if (!isObject(after)) return after;
@@ -69,6 +72,20 @@ export class StatusPatcher {
     const removals = fields.flatMap(([name, { optional }]) => (optional ? [[name, null]] : []));
     return this.ownPart(Object.fromEntries(removals)) as Data;
   }
+}
+
+/**
+ * Drops the undeclared members of objects that `stored` has too, because a newer application wrote
+ * them. Any other undeclared member is a mistake, which the server reports.
+ */
+function withoutUnknownMembers(field: FieldDeclaration, value: unknown, stored: unknown): unknown {
+  if (field.type !== 'object' || !isObject(value) || !isObject(stored)) return value;
+  const members = Object.entries(value).flatMap(([name, member]) => {
+    const declared = field.fields[name];
+    if (declared) return [[name, withoutUnknownMembers(declared, member, stored[name])]];
+    return name in stored ? [] : [[name, member]];
+  });
+  return Object.fromEntries(members);
 }
 
 /** Drops the null members of objects, which a merge patch cannot store. */

@@ -1,5 +1,6 @@
 import { isObject } from '@metad/foundation';
-import { queryNames, type KindDeclaration } from '@metad/kinds';
+import { queryNames, type AnyKindDeclaration, type KindDeclaration } from '@metad/kinds';
+import { computedFieldsOf } from '@metad/kinds/rules';
 
 const HEAD = `// Declarations of custom kinds. Pass one to \`metad.kind()\` for typed access to its records.
 // This file also adds their commands, queries and records to the types of @metad/client.
@@ -41,11 +42,23 @@ const nameOf = (kind: KindDeclaration): string =>
 const constantOf = (kind: KindDeclaration): string => `${nameOf(kind)}Kind`;
 const property = (name: string): string => (name.includes('-') ? `'${name}'` : name);
 
+/** Returns the declaration as the generated module exports it. */
+export function withClientOptions(kind: KindDeclaration): KindDeclaration & AnyKindDeclaration {
+  const pairs = computedFieldsOf(kind).pairs.map(
+    ({ older, newer }) => [older.name, newer.name] as const,
+  );
+  return {
+    ...kind,
+    keepUnknownFields: true,
+    ...(pairs.length > 0 && { replacedFields: Object.fromEntries(pairs) }),
+  };
+}
+
 const declared = (kind: KindDeclaration, of: string): string => `
 /** ${kind.about.replaceAll('*/', '* /').replace(/\s+/g, ' ')} */
 export type ${nameOf(kind)} = RecordDataOf<${of}>;
 export const ${constantOf(kind)} = {
-${Object.entries(kind)
+${Object.entries(withClientOptions(kind))
   .map(
     ([name, value]) =>
       `  ${name}: ${LISTED.has(name) ? linesOf(value as object) : asValue(value)},`,

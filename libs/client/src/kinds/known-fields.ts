@@ -1,0 +1,113 @@
+// With `keepUnknownFields` in its declaration, a put sends only the fields that the application knows,
+// and names them in `knownFields`. The cluster then keeps or computes the others.
+import { MetadError, type FieldError } from '@metad/contract';
+import { isObject } from '@metad/foundation';
+import type { SerializedRequest } from '../call/call.js';
+import type { ClientCore } from '../client-core.js';
+import { copyData } from '../copy.js';
+import type { ParsedReplyBody } from '../wire/reply.js';
+import type { KindNames } from './kind-names.js';
+
+type Data = Readonly<Record<string, unknown>>;
+
+interface Put {
+  data: Data;
+  knownFields?: readonly string[];
+}
+
+/** The fields that `limitToKnownFields` has taken out of a put. */
+interface Omission {
+  readonly kind: KindNames;
+  readonly fields: Data;
+}
+
+/** Time after which a client sends `knownFields` again to a cluster that rejected it. */
+export const knownFieldsRetryMs = 5_000;
+
+/** The key is the remaining data of the put. */
+const omissions = new WeakMap<object, Omission>();
+/** The monotonic time at which the cluster last rejected the `knownFields` of each client. */
+const rejectedAt = new WeakMap<ClientCore, number>();
+
+/** Returns the `data` and `knownFields` of a command. Only a put is changed. */
+export function limitToKnownFields(kind: KindNames, command: string, given: Data): Put {
+  const { knownFields, key, commands } = kind;
+  if (knownFields === undefined || commands[command] !== 'put' || !isObject(given))
+    return { data: given };
+  const { toJSON } = given;
+  const entries = Object.entries(
+    typeof toJSON === 'function' ? (toJSON.call(given) as Data) : given,
+  );
+  const isKnown = ([name]: [string, unknown]): boolean =>
+    knownFields.includes(name) || key.includes(name) || name === 'ttlMs';
+  const data = Object.fromEntries(entries.filter(isKnown));
+  const unknown = entries.filter((entry) => !isKnown(entry) && entry[1] !== undefined);
+  omissions.set(data, { kind, fields: copyData(Object.fromEntries(unknown)) });
+  return { data, knownFields: [...knownFields] };
+}
+
+/** Sends a command. A cluster below feature level 5 receives its puts as the application gave them. */
+export function sendCommand(
+  core: ClientCore,
+  call: SerializedRequest,
+  data: Data,
+): Promise<ParsedReplyBody> {
+  const omitted = stepsOf(call, { data }).map((step) => omissions.get(step?.data));
+  return omitted.some(Boolean) ? sendWithFallback(core, call, omitted) : core.caller.run(call);
+}
+
+async function sendWithFallback(
+  core: ClientCore,
+  call: SerializedRequest,
+  omitted: readonly (Omission | undefined)[],
+): Promise<ParsedReplyBody> {
+  const { clock, caller } = core;
+  const startedAt = clock.monotonic();
+  if (startedAt - (rejectedAt.get(core) ?? -Infinity) >= knownFieldsRetryMs) {
+    try {
+      const reply = await caller.run(call);
+      for (const omission of omitted) if (omission) warnOfUndeclaredFields(core, omission);
+      return reply;
+    } catch (error) {
+      if (!(error instanceof MetadError)) throw error;
+      if (isUnsupported(error)) rejectedAt.set(core, clock.monotonic());
+      // The caller may be retrying a command that was sent before the level was raised.
+      else if (error.code !== 'COMMAND_ID_REUSED') throw error;
+    }
+  }
+  const request = JSON.parse(call.payload) as Put;
+  for (const [at, step] of stepsOf(call, request).entries()) {
+    if (omitted[at] === undefined) continue;
+    Object.assign(step.data, omitted[at].fields);
+    delete step.knownFields;
+  }
+  return caller.run({
+    ...call,
+    payload: core.requestSerializer.serialize(call.name, request),
+    timeoutMs: call.timeoutMs - (clock.monotonic() - startedAt),
+  });
+}
+
+/** Returns the steps of a request, which need not be valid, or the request as its only step. */
+function stepsOf({ name }: SerializedRequest, request: Put): Put[] {
+  const steps = (name === 'Batch' || name === 'Transaction') && request.data?.['commands'];
+  return Array.isArray(steps) ? (steps as Put[]) : [request];
+}
+
+/** Recognizes the answer to `knownFields` of a cluster below level 5, or of a node up to release 0.4. */
+function isUnsupported(error: MetadError): boolean {
+  const { rule, faults = [] } = error.details as { rule?: string; faults?: FieldError[] };
+  return (
+    rule === 'feature-level' ||
+    faults.some(({ field }) => /^(data\.commands\.\d+\.)?knownFields$/.test(field))
+  );
+}
+
+/** The client cannot tell a misspelled field from one that a newer application has stored. */
+function warnOfUndeclaredFields(core: ClientCore, { kind, fields }: Omission): void {
+  for (const name of Object.keys(fields)) {
+    if (kind.formerFields?.includes(name) === true) continue;
+    const message = `a put did not send the field ${name}, which this application's declaration of ${kind.kind} lacks`;
+    core.warnOnce({ code: 'UNKNOWN_FIELD', message }, message);
+  }
+}

@@ -1,0 +1,170 @@
+import { randomUUID } from 'node:crypto';
+import { afterEach, describe, expect, it } from '@jest/globals';
+import { MetadClient } from '@metad/client';
+import { MemoryMetad } from '@metad/client/testing';
+import { MetadError } from '@metad/contract';
+import { parseKindDeclaration } from '@metad/kinds/rules';
+import { knownFieldsRetryMs } from '../../libs/client/src/kinds/known-fields.js';
+import { ManualClock } from '../../libs/client/src/testing/manual-clock.js';
+import { withClientOptions } from '../../src/cli/metactl/kinds/typescript.js';
+
+// Applications with the generated declarations of different versions of a kind share its records.
+
+const text = { type: 'text', optional: true };
+const object = (fields) => ({ type: 'object', optional: true, fields });
+const declare = (fields, options = {}) => ({
+  kind: 'disk',
+  about: 'Disks',
+  key: ['name'],
+  reconciled: true,
+  fields,
+  ...options,
+});
+const generate = (written) => withClientOptions(parseKindDeclaration(written, []));
+
+const written = declare({
+  sizeGb: { type: 'integer' },
+  note: text,
+  status: object({ phase: text, reason: text, copy: object({ zone: text }) }),
+});
+const added = {
+  note: text,
+  protected: { type: 'boolean', default: false },
+  status: object({
+    phase: text,
+    reason: text,
+    bucket: text,
+    copy: object({ zone: text, rack: text }),
+  }),
+};
+const first = generate(written);
+const expanded = generate(
+  declare({
+    sizeGb: { type: 'integer', from: '(self.sizeMb + 1023) / 1024' },
+    sizeMb: { type: 'integer', from: 'self.sizeGb * 1024' },
+    ...added,
+  }),
+);
+const contracted = generate(
+  declare({ sizeMb: { type: 'integer' }, ...added }, { dropped: ['sizeGb'] }),
+);
+const name = 'a';
+
+let memory, metad, warnings;
+async function start(kind) {
+  memory = new MemoryMetad({ kinds: [kind] });
+  warnings = [];
+  const onWarning = (warning) => warnings.push(warning);
+  metad = await memory.client({ namespace: 'prod', kinds: [first], timeoutMs: 600_000, onWarning });
+  await metad.kind(kind).put({ name, sizeMb: 1_500, note: 'new', protected: true });
+}
+const stored = async () => (await metad.kind(first).get(name)).data;
+afterEach(() => memory.close());
+
+describe.each([
+  ['put', (disks, data) => disks.put(data)],
+  ['command', (disks, data) => disks.command('PutDisk', data)],
+  ['update', (disks, data) => disks.update(name, () => data)],
+  ['a put step', (disks, data) => metad.batch([{ ...disks.steps.put(data) }])],
+  ['an update step', (disks, data) => metad.transaction([disks.steps.update(name, () => data)])],
+])('%s', (_way, write) => {
+  it.each([
+    ['keeps unknown fields with generated types', first, true],
+    ['keeps unknown fields with the option', { ...written, keepUnknownFields: true }, true],
+    [
+      'resets unknown fields with the types of release 0.4',
+      parseKindDeclaration(written, []),
+      false,
+    ],
+  ])('%s', async (_title, kind, isKept) => {
+    await start(expanded);
+    await write(metad.kind(kind), { name, sizeGb: 2 });
+    expect(await stored()).toEqual({
+      name,
+      sizeGb: 2,
+      sizeMb: 1_500,
+      protected: isKept,
+      generation: expect.any(Number),
+    });
+  });
+});
+
+it("keeps unknown fields in the client's own update", async () => {
+  await start(expanded);
+  await metad.update('disk', name, () => ({ name, sizeGb: 3 }));
+  expect(await stored()).toMatchObject({ sizeMb: 3_072, protected: true });
+});
+
+it.each([
+  ['expanded', expanded],
+  ['contracted', contracted],
+])(
+  'puts a record that was read with both fields of a pair into the %s kind',
+  async (_title, kind) => {
+    await start(kind);
+    await metad.kind(expanded).put({ ...(await stored()), sizeGb: 2, sizeMb: 4_096 });
+    expect(await stored()).toMatchObject({ sizeMb: 4_096 });
+    expect(warnings).toEqual([]);
+  },
+);
+
+it('reports a misspelled field', async () => {
+  await start(expanded);
+  const disks = metad.kind(expanded);
+  await expect(disks.update(name, (data) => ({ ...data, noet: 'x' }))).rejects.toThrow('data.noet');
+  for (const sizeMb of [1, 2]) await disks.put({ name, sizeMb, noet: 'x' });
+  expect(warnings).toEqual([{ code: 'UNKNOWN_FIELD', message: expect.stringContaining('noet') }]);
+});
+
+it('recognizes the retry of a command that was first sent without knownFields', async () => {
+  await start(expanded);
+  const commandId = randomUUID();
+  const put = (kind, sizeGb) =>
+    metad.batch([metad.kind(kind).steps.put({ name, sizeGb })], { commandId });
+  await put(written, 3);
+  expect(await put(first, 3)).toMatchObject({ outcome: 'duplicate' });
+  await expect(put(first, 4)).rejects.toMatchObject({ code: 'COMMAND_ID_REUSED' });
+});
+
+it('sends whole records below feature level 5, until the level is raised', async () => {
+  await start(expanded);
+  const { connection } = memory.wire;
+  const publish = connection.publish.bind(connection);
+  const rejection = new MetadError('RULE_VIOLATED', 'level 4', { rule: 'feature-level' });
+  let rejections = 0;
+  connection.publish = (subject, payload, options) => {
+    if (!Buffer.from(payload).includes('knownFields')) return publish(subject, payload, options);
+    rejections += 1;
+    publish(options.reply, JSON.stringify(rejection.toBody()));
+  };
+  const clock = new ManualClock();
+  const client = await MetadClient.over(connection, { namespace: 'prod', routing: 'any', clock });
+  const disks = client.kind(first);
+  const grow = (data) => ({ ...data, sizeGb: data.sizeGb + 1 });
+  await client.transaction([disks.steps.update(name, grow)]);
+  await disks.put(grow(await stored()));
+  expect([await stored(), rejections]).toMatchObject([{ sizeGb: 4, protected: true }, 1]);
+
+  connection.publish = publish;
+  await clock.advance(knownFieldsRetryMs);
+  await disks.put({ name, sizeGb: 5 });
+  expect(await stored()).toMatchObject({ sizeGb: 5, protected: true });
+  await client.close();
+});
+
+describe('a reconciler', () => {
+  const own = { phase: 'ready', copy: { zone: 'b' } };
+  const both = { ...own, bucket: 'x', copy: { zone: 'b', rack: 'r' } };
+  it.each([
+    ['keeps unknown members of the status', first, () => own, both],
+    ['may return them', first, (status) => ({ ...status, ...own, reason: null }), both],
+    ['erases them without the option', written, () => own, own],
+  ])('%s', async (_title, kind, statusOf, wanted) => {
+    await start(expanded);
+    const status = { reason: 'slow', bucket: 'x', copy: { zone: 'a', rack: 'r' } };
+    await metad.kind(expanded).patch({ name, status });
+    const reconcile = ({ data }) => ({ status: statusOf(data.status) });
+    await metad.reconcile(kind, { name: 'disks' }, { reconcile }).idle();
+    expect((await stored()).status).toEqual(wanted);
+  });
+});
