@@ -119,7 +119,7 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
 
     /** Below feature level 5, the current client must repeat a put without `knownFields`. */
     async function expectWholeRecordPut(): Promise<void> {
-      const { declaration } = await oldClient.admin('kind.show', { kind: 'gpu-pool' });
+      const { declaration } = await cluster.nodes.admin('_any', 'kind.show', { kind: 'gpu-pool' });
       const { price: _unknown, ...fields } = declaration.fields;
       const pool = { region: 'eu-9', pool: 'p', size: 1, state: 'ready', price: 2 };
       for (const isStep of [false, true]) {

@@ -95,12 +95,12 @@ function stepsOf({ name }: SerializedRequest, request: Put): Put[] {
 }
 
 /** Recognizes the answer to `knownFields` of a cluster below level 5, or of a node up to release 0.4. */
-function isUnsupported(error: MetadError): boolean {
-  const { rule, faults = [] } = error.details as { rule?: string; faults?: FieldError[] };
-  return (
-    rule === 'feature-level' ||
-    faults.some(({ field }) => /^(data\.commands\.\d+\.)?knownFields$/.test(field))
-  );
+function isUnsupported({ code, message, details }: MetadError): boolean {
+  const { rule, faults } = details as { rule?: string; faults?: FieldError[] };
+  if (code !== 'INVALID_ARGUMENT') return rule === 'feature-level';
+  // A shortened error names its fields only in the message.
+  const fields = faults?.map(({ field }) => field) ?? message.split(/[:;]? /);
+  return fields.some((field) => /^(data\.commands\.\d+\.)?knownFields$/.test(field));
 }
 
 /** The client cannot tell a misspelled field from one that a newer application has stored. */
