@@ -4,6 +4,7 @@ import { recordKeyOf, withoutManagedFields, type KindDeclaration } from '@metad/
 import {
   ActiveKinds,
   buildKindDefinition,
+  canSyncClaims,
   changesCapacity,
   changesUniqueInNamespace,
   consumingFields,
@@ -149,7 +150,9 @@ function* findUnclaimableRecords(
   { before, after, claimsExistingValues }: KindChange,
 ): Generator<RecordBlockingKindChange> {
   const kind = { ...after.declaration, unique: [] };
-  const mustBeEmpty = !claimsExistingValues && changesUniqueInNamespace(before.declaration, kind);
+  const mustBeEmpty =
+    !(claimsExistingValues && canSyncClaims(before.declaration, kind)) &&
+    changesUniqueInNamespace(before.declaration, kind);
   if (!mustBeEmpty && kind.uniqueInNamespace === undefined) return;
   const holders = new Map<string, string>();
   for (const { namespace, key: id, value } of records.records(kind.kind)) {
@@ -157,8 +160,7 @@ function* findUnclaimableRecords(
       yield {
         namespace,
         id,
-        reason:
-          'at this feature level, uniqueInNamespace can change only while the kind has no records',
+        reason: `uniqueInNamespace can change only while the kind has no records, because ${claimsExistingValues ? 'a declaration has ttl or a default for a unique field' : 'the feature level is too low'}`,
       };
     }
     for (const { resource, fields } of valueDemands({

@@ -51,8 +51,13 @@ export const none = (): readonly never[] => [];
 export const CHANGES_FREELY = { isStricter: never, rewrites: never, permanent: none } as const;
 
 /** Returns an error if a permanent value has changed. */
-export function mustKeep(field: string, was: unknown, is: unknown): FieldError[] {
+export function mustKeep(
+  field: string,
+  was: unknown,
+  is: unknown,
+  advice = 'create a kind with another name',
+): FieldError[] {
   if (isJsonEqual(was ?? null, is ?? null)) return [];
-  const reason = `cannot be changed from ${JSON.stringify(was ?? null)}; create a kind with another name`;
+  const reason = `cannot be changed from ${JSON.stringify(was ?? null)}; ${advice}`;
   return [{ field, reason }];
 }

@@ -78,7 +78,9 @@ export const FIELD_OPTIONS: Readonly<Record<KeysOf<SubmittedField>, FieldOption>
     isStricter: (was, is) => was.type !== is.type,
     rewrites: never,
     permanent: (was, is) =>
-      storedTypeOf(was) === storedTypeOf(is) ? [] : mustKeep('type', typeOf(was), typeOf(is)),
+      storedTypeOf(was) === storedTypeOf(is)
+        ? []
+        : mustKeep('type', typeOf(was), typeOf(is), 'add a field with another name'),
     loosens: loosensIf(
       (was, is) => was.type === 'enum' && is.type === 'text',
       'values outside the enum are allowed',
