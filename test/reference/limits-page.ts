@@ -708,6 +708,8 @@ function fileRows(): Row[] {
   const rejected = 'The file is rejected';
   const ofApply = (name: string): number =>
     sourceConstant('src/cli/metactl/declarative/documents.ts', name);
+  const ofCheck = (name: string): number =>
+    sourceConstant('src/cli/metactl/kinds/record-check.ts', name);
   const ofImport = (file: string, name: string): number =>
     sourceConstant(`src/cli/metactl/import/${file}.ts`, name);
   return [
@@ -728,6 +730,11 @@ function fileRows(): Row[] {
       'Past versions of a record that `metactl apply` searches for the version in a file',
       count(sourceConstant('src/cli/metactl/declarative/stored-record.ts', 'pastVersionsMax')),
       'The version counts as stale',
+    ],
+    [
+      'Records that `metactl` checks against one changed declaration',
+      `${count(ofCheck('checkedRecordsMax'))} records, ${bytes(ofCheck('checkedBytesMax'))}`,
+      '`apply` warns and continues; `kind diff --records` fails',
     ],
     ['One file of `metactl apply`', bytes(ofApply('documentFileBytesMax')), rejected],
     [

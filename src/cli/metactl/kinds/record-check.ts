@@ -28,7 +28,7 @@ import type { ImportRecord } from '../import/import-line.js';
 import type { KindVersion } from './kind-state.js';
 
 const checkedRecordsMax = 2_000_000;
-const checkedBytesMax = 2 ** 30;
+const checkedBytesMax = 1024 * 1024 * 1024;
 const listedRecordsMax = 1_000;
 
 export interface RecordReport {
