@@ -4,7 +4,11 @@ import { immutablePropertyErrors, loosenedRules, parseNewKindDeclaration } from 
 const integer = { type: 'integer' };
 const text = { type: 'text' };
 const phase = { type: 'enum', values: ['a', 'b'] };
-const base = { about: 'A test', key: ['host', 'name'], parent: { kind: 'host', by: ['host'] } };
+const base = {
+  about: 'A test',
+  key: ['host', 'name'],
+  parent: { kind: 'host', by: ['host'], required: true },
+};
 const capacity = { cpu: integer, free: { ...integer, remainderOf: 'cpu' } };
 const host = parseNewKindDeclaration(
   { kind: 'host', about: 'A test', key: ['host'], fields: capacity },
@@ -39,7 +43,7 @@ it.each([
     x({ type: 'object' }, x(text)),
   ],
   ['key.name', { fields: { name: { type: 'id', pattern: 'a' } } }, {}],
-  ['parent', { parent: { ...base.parent, required: true } }, {}],
+  ['parent', {}, { parent: { ...base.parent, required: false } }],
   ['unique', { unique: [['x']] }, { unique: [['x', 'y']] }],
   ['uniqueInNamespace', { uniqueInNamespace: ['x'] }, { unique: [['x']] }],
   ['ttl', { ttl: 'required' }, { ttl: 'optional' }],
