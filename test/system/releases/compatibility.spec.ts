@@ -117,6 +117,36 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
       await current.close();
     }
 
+    /** Below feature level 5, the current client must repeat a put without `knownFields`. */
+    async function expectWholeRecordPut(): Promise<void> {
+      const { declaration } = await cluster.nodes.admin('_any', 'kind.show', { kind: 'gpu-pool' });
+      const { price: _unknown, ...fields } = declaration.fields;
+      const pool = { region: 'eu-9', pool: 'p', size: 1, state: 'ready', price: 2 };
+      for (const isStep of [false, true]) {
+        const current = await cluster.connect(currentBuild);
+        const pools = current.kind({ ...declaration, fields, keepUnknownFields: true });
+        await pools.find(pool); // The client loads the partition map, and then calls the leader.
+        const options = { dryRun: true };
+        const put = () =>
+          isStep ? current.batch([pools.steps.put(pool)], options) : pools.put(pool, options);
+        for (const { events } of await Promise.all([put(), put(), put()]))
+          expect(events).toMatchObject([{ data: pool }]);
+        await current.close();
+      }
+    }
+
+    /** The output of `from-crd` has an API group, which needs feature level 5. */
+    async function expectApiGroupLeftOut(): Promise<void> {
+      const kind = { kind: 'pond', apiGroup: 'example.org', about: 'Ponds', key: ['name'] };
+      writeFileSync(join(cluster.nodes.folder, 'pond.json'), JSON.stringify(kind));
+      expect(
+        await cluster.tryMetactl(currentBuild, 'kind apply -f pond.json --dry-run'),
+      ).toMatchObject({
+        code: 0,
+        err: expect.stringContaining('the API group of pond is not recorded'),
+      });
+    }
+
     async function expectCommandsRemembered(): Promise<void> {
       for (const { reply, ...command } of data.accepted) {
         const { version, fence } = reply;
@@ -140,7 +170,9 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
       await cluster.start(release);
       oldClient = await cluster.connect(release);
       if (hasLevel3) await passLockToCurrentClient();
+      await expectApiGroupLeftOut();
       data = await storeDataSet(cluster, release, oldClient, Number(featureLevel));
+      await expectWholeRecordPut();
     });
 
     beforeAll(async () => {
@@ -243,6 +275,8 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
           owner: 'worker-1',
         });
       });
+
+      it('takes puts with newly generated types before the level is raised', expectWholeRecordPut);
 
       it('still enforces leases, fences, quotas and the changed kind', async () => {
         const { item } = await client.query('GetResource', leased);
@@ -422,6 +456,8 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
           oldClient.command('PutBlade', { rack: 'a', name: 'second', units: 4 }),
         ).rejects.toMatchObject({ details: { rule: 'capacity' } });
       });
+
+    it('accepts a kind from a CRD before the feature level is raised', expectApiGroupLeftOut);
 
     if (!hasLevel4)
       it('rejects managed fields and key patterns before the feature level is raised', async () => {

@@ -18,7 +18,28 @@ export interface DeclarationOption<Declared> {
   readonly rewrites: (was: Declared, is: Declared) => boolean;
   /** Returns an error for each change that is never allowed. Its path is relative to `Declared`. */
   readonly permanent: (was: Declared, is: Declared) => readonly FieldError[];
+  /** Lists the rules that the change removes or weakens. */
+  readonly loosens: (was: Declared, is: Declared) => readonly LoosenedRule[];
 }
+
+export interface LoosenedRule {
+  /** The path of the rule. In a row of a table, it is relative to the option, and usually empty. */
+  readonly field: string;
+  /** A sentence that says what the change permits. */
+  readonly effect: string;
+}
+
+/** Builds `loosens` for an option that states one rule. */
+export const loosensIf =
+  <Declared>(
+    test: (was: Declared, is: Declared) => boolean,
+    effect: string,
+  ): DeclarationOption<Declared>['loosens'] =>
+  (was, is) =>
+    test(was, is) ? [{ field: '', effect }] : [];
+
+export const rulesUnder = (path: string, rules: readonly LoosenedRule[]): LoosenedRule[] =>
+  rules.map(({ field, effect }) => ({ field: field === '' ? path : `${path}.${field}`, effect }));
 
 /** A part of a submitted declaration, and the feature level that it needs. */
 export type LevelRequirement = readonly [path: string, level: number];
@@ -30,8 +51,13 @@ export const none = (): readonly never[] => [];
 export const CHANGES_FREELY = { isStricter: never, rewrites: never, permanent: none } as const;
 
 /** Returns an error if a permanent value has changed. */
-export function mustKeep(field: string, was: unknown, is: unknown): FieldError[] {
+export function mustKeep(
+  field: string,
+  was: unknown,
+  is: unknown,
+  advice = 'create a kind with another name',
+): FieldError[] {
   if (isJsonEqual(was ?? null, is ?? null)) return [];
-  const reason = `cannot be changed from ${JSON.stringify(was ?? null)}; create a kind with another name`;
+  const reason = `cannot be changed from ${JSON.stringify(was ?? null)}; ${advice}`;
   return [{ field, reason }];
 }
