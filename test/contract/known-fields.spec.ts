@@ -152,6 +152,22 @@ it('sends whole records below feature level 5, until the level is raised', async
   await client.close();
 });
 
+it('filters by a list that replaces a field, before and after the contraction', async () => {
+  const zone = { type: 'text', from: 'self.zones[0]' };
+  const zones = { type: 'list', from: '[self.zone]' };
+  expect(() => generate(declare({ zones, zone }))).toThrow('would have the same filter');
+  const both = generate(declare({ zone, zones }, { indexes: ['zone', 'zones'] }));
+  memory = new MemoryMetad({ kinds: [both] });
+  const disks = (await memory.client('prod')).kind(both);
+  const count = async (filter) => (await disks.list(filter)).length;
+  const { record } = await disks.put({ name, zones: ['a', 'b'] });
+  expect(await Promise.all([{ zone: 'a' }, { zone: 'b' }, { zones: 'b' }].map(count))).toEqual([1, 0, 1]);
+
+  await memory.applyKind(declare({ zones: { type: 'list' } }, { indexes: ['zones'], dropped: ['zone'] }));
+  await disks.put({ ...record.data, zones: ['a', 'c'] });
+  expect(await Promise.all([{ zones: 'b' }, { zones: 'c' }].map(count))).toEqual([0, 1]);
+});
+
 describe('a reconciler', () => {
   const own = { phase: 'ready', copy: { zone: 'b' } };
   const both = { ...own, bucket: 'x', copy: { zone: 'b', rack: 'r' } };

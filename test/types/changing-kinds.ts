@@ -10,20 +10,22 @@ const DatabaseKind = {
   fields: {
     sizeGb: { type: 'integer', from: 'self.sizeMb / 1024', index: true },
     sizeMb: { type: 'integer', from: 'self.sizeGb * 1024', index: true },
+    zone: { type: 'text', optional: true, from: 'self.zones[0]' },
+    zones: { type: 'list', max: 4, from: '[self.zone]', index: true },
     endpoint: { type: 'text', from: 'self.name' },
   },
   commands: { PutDatabase: 'put', PatchDatabase: 'patch' },
   events: { DatabaseChanged: 'put' },
   indexes: [['sizeGb', 'endpoint']],
   keepUnknownFields: true,
-  replacedFields: { sizeGb: 'sizeMb' },
+  replacedFields: { sizeGb: 'sizeMb', zone: 'zones' },
 } as const;
 
 export async function expandedKind(metad: MetadClient, name: string): Promise<[number, string]> {
   const databases = metad.kind(DatabaseKind);
   await databases.put({ name, sizeMb: 1 });
   await databases.update(name, (data) => ({ ...data, sizeMb: data.sizeMb + 1 }));
-  await databases.list({ sizeMb: { gt: 1 } });
+  await databases.list({ sizeMb: { gt: 1 }, zones: 'a' });
   // @ts-expect-error The newer field of a pair is required.
   await databases.put({ name });
   // @ts-expect-error The older field is hidden.

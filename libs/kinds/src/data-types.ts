@@ -251,10 +251,13 @@ type ByOwner<K extends KindDeclaration> = K extends { readonly owner: true } ? '
 type ScalarFilters<K extends KindDeclaration> =
   AllButLast<K['key']> | ByOwner<K> | Together<K> | Exclude<Indexed<K>, Collections<K>>;
 /** Names of the filters that look for an entry. The filter of a nested field is the field's path. */
-type CollectionFilters<K extends KindDeclaration> = CollectionFilter<
+type CollectionFilters<K extends KindDeclaration> = CollectionFilter<K,
   Extract<Indexed<K>, Collections<K>>
 >;
-type CollectionFilter<Path> = Path extends `${string}.${string}` ? Path : Singular<Path>;
+type CollectionFilter<K extends KindDeclaration, Path> = Path extends `${string}.${string}` | `${ComputedOrDropped<K>}s` ? Path : Singular<Path>;
+type ComputedOrDropped<K extends KindDeclaration> =
+  | (NamesOf<K['fields'], { readonly from: string }> & string)
+  | (K extends { readonly dropped: readonly (infer Name extends string)[] } ? Name : never);
 
 /** Type of the equality filters of a kind's list query, with every value written as a string. */
 export type ListQueryFiltersOf<K extends KindDeclaration> = {
@@ -313,7 +316,7 @@ type FieldFilter<F> = F extends { readonly type: 'labels' }
     : Operand<F> | ComparisonOf<Operand<F>>;
 
 type FieldFilters<K extends KindDeclaration, Path extends string> = {
-  readonly [P in Path as P extends Collections<K> ? CollectionFilter<P> : P]?: FieldFilter<
+  readonly [P in Path as P extends Collections<K> ? CollectionFilter<K, P> : P]?: FieldFilter<
     OperandAt<K, P>
   >;
 };

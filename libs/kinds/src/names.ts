@@ -76,10 +76,18 @@ const numberOf = (text: string): number | null =>
 /**
  * Returns the name of a field's filter parameter. The name is singular for top-level labels and
  * lists. The filter of a nested field is always named by the field's path.
+ *
+ * A list `zones` that replaces the field `zone` keeps its plural, because older applications still
+ * filter by `zone`. It does so after `zone` is dropped too, for the sake of the newer applications.
  */
-export function filterNameOf({ fields }: Pick<KindDeclaration, 'fields'>, field: string): string {
+export function filterNameOf({ fields, dropped }: Pick<KindDeclaration, 'fields' | 'dropped'>, field: string): string {
   const type = fields[field]?.type;
-  return type === 'labels' || type === 'list' ? field.replace(/s$/, '') : field;
+  if (type !== 'labels' && type !== 'list') return field;
+  const singular = field.replace(/s$/, '');
+  if (dropped?.includes(singular) === true) return field;
+  if (fields[singular]?.from === undefined) return singular;
+  const names = Object.keys(fields);
+  return names.indexOf(singular) < names.indexOf(field) ? field : singular;
 }
 
 /**
