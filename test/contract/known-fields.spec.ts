@@ -161,9 +161,13 @@ it('filters by a list that replaces a field, before and after the contraction', 
   const disks = (await memory.client('prod')).kind(both);
   const count = async (filter) => (await disks.list(filter)).length;
   const { record } = await disks.put({ name, zones: ['a', 'b'] });
-  expect(await Promise.all([{ zone: 'a' }, { zone: 'b' }, { zones: 'b' }].map(count))).toEqual([1, 0, 1]);
+  expect(await Promise.all([{ zone: 'a' }, { zone: 'b' }, { zones: 'b' }].map(count))).toEqual([
+    1, 0, 1,
+  ]);
 
-  await memory.applyKind(declare({ zones: { type: 'list' } }, { indexes: ['zones'], dropped: ['zone'] }));
+  await memory.applyKind(
+    declare({ zones: { type: 'list' } }, { indexes: ['zones'], dropped: ['zone'] }),
+  );
   await disks.put({ ...record.data, zones: ['a', 'c'] });
   expect(await Promise.all([{ zones: 'b' }, { zones: 'c' }].map(count))).toEqual([0, 1]);
 });

@@ -251,10 +251,14 @@ type ByOwner<K extends KindDeclaration> = K extends { readonly owner: true } ? '
 type ScalarFilters<K extends KindDeclaration> =
   AllButLast<K['key']> | ByOwner<K> | Together<K> | Exclude<Indexed<K>, Collections<K>>;
 /** Names of the filters that look for an entry. The filter of a nested field is the field's path. */
-type CollectionFilters<K extends KindDeclaration> = CollectionFilter<K,
+type CollectionFilters<K extends KindDeclaration> = CollectionFilter<
+  K,
   Extract<Indexed<K>, Collections<K>>
 >;
-type CollectionFilter<K extends KindDeclaration, Path> = Path extends `${string}.${string}` | `${ComputedOrDropped<K>}s` ? Path : Singular<Path>;
+type CollectionFilter<K extends KindDeclaration, Path> = Path extends
+  `${string}.${string}` | `${ComputedOrDropped<K>}s`
+  ? Path
+  : Singular<Path>;
 type ComputedOrDropped<K extends KindDeclaration> =
   | (NamesOf<K['fields'], { readonly from: string }> & string)
   | (K extends { readonly dropped: readonly (infer Name extends string)[] } ? Name : never);

@@ -80,7 +80,10 @@ const numberOf = (text: string): number | null =>
  * A list `zones` that replaces the field `zone` keeps its plural, because older applications still
  * filter by `zone`. It does so after `zone` is dropped too, for the sake of the newer applications.
  */
-export function filterNameOf({ fields, dropped }: Pick<KindDeclaration, 'fields' | 'dropped'>, field: string): string {
+export function filterNameOf(
+  { fields, dropped }: Pick<KindDeclaration, 'fields' | 'dropped'>,
+  field: string,
+): string {
   const type = fields[field]?.type;
   if (type !== 'labels' && type !== 'list') return field;
   const singular = field.replace(/s$/, '');
