@@ -325,6 +325,11 @@ function kindRows(): Row[] {
   return [
     ['Kinds applied at run time', count(kinds), error('TOO_LARGE', 'kindsMax')],
     [
+      'Commands in flight for a change to a kind, per node',
+      `${count(sourceConstant('libs/state-machine/src/kind-change/kind-change-job.ts', 'commandsPerSliceMax'))}, or ${bytes(sourceConstant('libs/state-machine/src/kind-change/kind-change-job.ts', 'bytesPerSliceMax'))} of records`,
+      'The job waits for them, and then pauses',
+    ],
+    [
       'Declarations applied between two writes to a partition',
       '1 MiB, only below feature level 4',
       `${error('UNKNOWN_COMMAND')} for these kinds, until the level is raised`,
