@@ -2,7 +2,7 @@ import { seededRandom, type Random } from '@metad/foundation';
 import { KEYS } from './model.js';
 import type { Step } from './step.js';
 import { CAPACITY_STEPS } from './steps/capacity.js';
-import { STEPS } from './steps/index.js';
+import { STEPS, VOLUME_STEPS } from './steps/index.js';
 
 /** The seeds that CI runs. Together they contain every step and every scenario. */
 export const CI_SEEDS = [584, 585, 586];
@@ -31,6 +31,16 @@ export const SCENARIOS = [
   'check rebuild:note write:KEY roll-back:note',
 ];
 
+/** Changes of a kind that has records. Every sequence ends with one of these. */
+export const KIND_CHANGE_SCENARIOS = [
+  // A field comes back after a rollback, and a restore interrupts the rewrite.
+  'expand write-volumes undo-expand write-volumes expand restore-mid-change:60 write-volumes',
+  // A claim that a cancelled or rejected change left behind would block its serial.
+  'cancel-change set-serial:v1=s5 reject-unique add-unique drop-unique',
+  // A restore finds only some of the claims.
+  'add-unique restore-mid-change:40 set-serial:v1=s5 add-unique contract write-volumes',
+];
+
 const rounds = 3;
 const randomStepsPerRound = 6;
 /** The probability that a random step is inserted before a step of a scenario. */
@@ -39,6 +49,8 @@ const insertionRate = 0.1;
 const overlapRate = 0.4;
 /** The probability that a capacity step follows a random step that is not in the background. */
 const capacityRate = 0.25;
+/** The same probability for a step that writes volumes or changes their kind. */
+const volumeRate = 0.15;
 
 /**
  * Generates rounds of random steps and a scenario. Each round runs beside transfers and ends with a
@@ -46,8 +58,9 @@ const capacityRate = 0.25;
  */
 export function generateSequence(seed: number): string {
   const random = seededRandom(seed);
-  // Capacity steps have their own random numbers, so that they do not displace any other step.
+  // Capacity and volume steps have their own random numbers, so that they displace no other step.
   const capacityRandom = seededRandom(seed + 6_000_000);
+  const volumeRandom = seededRandom(seed + 7_000_000);
   const words: string[] = [];
   for (let round = 0; round < rounds; round += 1) {
     words.push('transfer:3');
@@ -55,6 +68,9 @@ export function generateSequence(seed: number): string {
       words.push(word);
       if (!word.endsWith('&') && capacityRandom.fraction() < capacityRate) {
         words.push(randomStep(capacityRandom, CAPACITY_STEPS));
+      }
+      if (!word.endsWith('&') && volumeRandom.fraction() < volumeRate) {
+        words.push(randomStep(volumeRandom, VOLUME_STEPS));
       }
     }
     // The scenarios rotate, so that a few consecutive seeds contain all of them.
@@ -65,10 +81,11 @@ export function generateSequence(seed: number): string {
     }
     words.push('check');
   }
+  words.push(KIND_CHANGE_SCENARIOS[seed % KIND_CHANGE_SCENARIOS.length], 'check');
   return words.join(' ');
 }
 
-const MAIN_STEPS = STEPS.filter((step) => !CAPACITY_STEPS.includes(step));
+const MAIN_STEPS = STEPS.filter((step) => ![...CAPACITY_STEPS, ...VOLUME_STEPS].includes(step));
 
 function randomStep(random: Random, steps: readonly Step[] = MAIN_STEPS): string {
   const weighted = steps.flatMap((step) => Array.from({ length: step.weight }, () => step));

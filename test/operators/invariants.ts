@@ -15,6 +15,7 @@ import { allowedHistories, KEYS, recordsOf, splitKey } from './model.js';
 import { restoreInto } from './restore-into.js';
 import type { World } from './step.js';
 import { endJobs } from './steps/jobs.js';
+import { checkRestoredVolumes, checkVolumes } from './volumes.js';
 
 interface Invariant {
   readonly name: string;
@@ -50,6 +51,7 @@ const INVARIANTS: readonly Invariant[] = [
     },
   },
   { name: 'every remainder equals its capacity minus its children', check: checkRemainders },
+  { name: "the volumes and their declaration equal the model's", check: checkVolumes },
   { name: 'the accounts have their initial total', check: ({ bank }) => bank.checkTotal() },
   {
     name: "the retained history equals the model's",
@@ -89,6 +91,7 @@ const INVARIANTS: readonly Invariant[] = [
         expect({ [at]: Object.fromEntries(found) }).toEqual({ [at]: recordsOf(point.state) });
         checkRestoredRemainders(at, users, point.state.cpu);
         checkRestoredTotal(at, users);
+        checkRestoredVolumes(at, users, point.state.volumes);
         await rm(directory, { recursive: true });
       }
       deployment.changedBackups.clear();

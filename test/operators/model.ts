@@ -1,5 +1,6 @@
 import { pause } from '../fixtures/eventually.js';
 import { INITIAL_CPU, type CpuById } from './capacity.js';
+import { initialVolumes, type VolumeState } from './volumes.js';
 
 /** The records that the steps use, as `namespace/name`. All are of the custom kind `note`. */
 export const KEYS = ['prod/a', 'prod/b', 'prod/c', 'prod/d', 'staging/a', 'staging/b'];
@@ -29,6 +30,7 @@ export interface State {
   /** The optional fields that were added to the kind. */
   readonly addedFields: string[];
   cpu: CpuById;
+  readonly volumes: VolumeState;
 }
 
 /** A moment that a backup has reported as restorable. */
@@ -48,12 +50,20 @@ interface Period {
 
 /** What the cluster and its backups must contain. */
 export class Model {
-  state: State = { changes: [], erasedValues: [], addedFields: [], cpu: { ...INITIAL_CPU } };
+  state: State = {
+    changes: [],
+    erasedValues: [],
+    addedFields: [],
+    cpu: { ...INITIAL_CPU },
+    volumes: initialVolumes(),
+  };
   restorePoints: RestorePoint[] = [];
   /** The number of restores and recoveries so far. */
   incarnation = 0;
   /** The time at which the last restore or recovery had ended. */
   restoredAt = -Infinity;
+  /** The time during which the kind `volume` last changed. */
+  lastKindChange = { from: 0, until: 0 };
   /** The key of every value that was ever written, even if a restore has undone the write. */
   readonly keysByValue = new Map<string, string>();
   private periods: Period[] = [];

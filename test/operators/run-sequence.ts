@@ -10,6 +10,7 @@ import { parseSequence, type StepCall } from './sequence.js';
 import type { World } from './step.js';
 import { setUpCapacity } from './steps/capacity.js';
 import { applyKind } from './steps/records.js';
+import { setUpVolumes } from './steps/volume-writes.js';
 
 interface RunOptions {
   /** The script that the nodes run. */
@@ -46,6 +47,7 @@ export async function runSequence(sequence: string, options: RunOptions): Promis
     await perform('the setup', async () => {
       await deployment.startFounder(deployment.newName('n'));
       await setUpCapacity(world);
+      await setUpVolumes(world);
       await world.bank.open();
       await applyKind(world, []);
       await deployment.settled();

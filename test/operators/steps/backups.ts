@@ -2,14 +2,16 @@ import assert from 'node:assert/strict';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { HistoryCopies } from '@metad/contract';
-import { restorableTimeRange } from '../../../src/backup/manifest.js';
+import { restorableTimeRange, type BackupManifest } from '../../../src/backup/manifest.js';
 import { findBackedUpLogRange } from '../../../src/backup/read/history.js';
 import { readManifest } from '../../../src/backup/read/open-backup.js';
 import { pause } from '../../fixtures/eventually.js';
-import type { State } from '../model.js';
+import { readBackedUpEntries } from '../backed-up-entries.js';
+import type { RestorePoint, State } from '../model.js';
 import { restoreInto } from '../restore-into.js';
 import type { Step, World } from '../step.js';
 import { endJobs } from './jobs.js';
+import { adoptSchema, expand } from './kind-changes.js';
 import { growTo, untilReplicasArePlaced } from './members.js';
 import { findDecisionTimes } from './transfers.js';
 
@@ -47,9 +49,49 @@ export const BACKUP_STEPS: readonly Step[] = [
   { name: 'recover', lane: 'all', weight: 1, run: recover },
 ];
 
+/** Restores the moment at which the last change of `volume` had logged this percentage of its entries. */
+export const RESTORE_MID_CHANGE_STEP: Step = {
+  name: 'restore-mid-change',
+  lane: 'all',
+  weight: 1,
+  choices: ['20', '40', '60', '80'],
+  async run(world, percent) {
+    let points = await backUpLastChange(world);
+    while (points.length === 0) {
+      await expand(world);
+      points = await backUpLastChange(world);
+    }
+    await replaceCluster(world, points[Math.floor((points.length * Number(percent)) / 100)]);
+  },
+};
+
+const backupLocationOf = ({ deployment, model }: World): string =>
+  join(deployment.folder, `backup-${model.incarnation}`);
+
+/** Returns the moments of the last change's entries, unless a trim or restore has removed them. */
+async function backUpLastChange(world: World): Promise<RestorePoint[]> {
+  const { model } = world;
+  await backUp(world);
+  const location = backupLocationOf(world);
+  const manifest = await readManifest(location);
+  const range = restorableTimeRange(manifest);
+  const from = Math.max(model.lastKindChange.from, Date.parse(range.from));
+  const until = Math.min(model.lastKindChange.until, Date.parse(range.until));
+  const logs = await Promise.all([1, 2].map((one) => readBackedUpEntries(location, manifest, one)));
+  const points = logs
+    .flat()
+    .filter(({ time }) => from <= time && time <= until)
+    .sort((a, b) => a.time - b.time)
+    .flatMap(({ time }) => model.statesBetween(time, time))
+    .filter(({ state }) => state.volumes.schemas.length > 1);
+  for (const { state } of points) markUncopiedChanges(state, manifest);
+  return points.map((point) => ({ location, ...point }));
+}
+
 /** Updates this incarnation's backup, and adds the moments of its newest range to the model. */
-async function backUp({ deployment, model, bank }: World, keepMs?: number): Promise<void> {
-  const location = join(deployment.folder, `backup-${model.incarnation}`);
+async function backUp(world: World, keepMs?: number): Promise<void> {
+  const { deployment, model, bank } = world;
+  const location = backupLocationOf(world);
   const flags = keepMs === undefined ? [] : ['--keep', `${keepMs}ms`];
   await deployment.until('the backup succeeds', () =>
     bank.during(() => deployment.metactl('backup', 'create', location, ...flags)),
@@ -78,10 +120,14 @@ async function backUp({ deployment, model, bank }: World, keepMs?: number): Prom
   for (const point of model.restorePoints) {
     if (point.location !== location) continue;
     if (keepMs === undefined && point.moment < Date.parse(from)) continue;
-    for (const change of point.state.changes) {
-      const isCopied = change.index > findBackedUpLogRange(manifest, change.partition).after;
-      if (!isCopied && change.history === 'kept') change.history = 'optional';
-    }
+    markUncopiedChanges(point.state, manifest);
+  }
+}
+
+function markUncopiedChanges({ changes }: State, manifest: BackupManifest): void {
+  for (const change of changes) {
+    const isCopied = change.index > findBackedUpLogRange(manifest, change.partition).after;
+    if (!isCopied && change.history === 'kept') change.history = 'optional';
   }
 }
 
@@ -121,13 +167,16 @@ async function recover(world: World): Promise<void> {
 
 /** Loses all nodes, and restores a backup on one node beside the existing database. */
 async function replaceCluster(
-  { deployment, model }: World,
+  world: World,
   source: { location: string; moment?: number; state: State },
 ): Promise<void> {
+  const { deployment, model } = world;
   const { cluster, members, oldestMember } = deployment;
   await cluster.kill(...members);
   for (const name of members) await rm(cluster.disk(name), { recursive: true });
   await restoreInto(cluster.disk(oldestMember), oldestMember, source);
   await deployment.startFounder(oldestMember);
   model.beginIncarnation(source.state);
+  const { schemas } = model.state.volumes;
+  if (schemas.length > 1) await adoptSchema(world, schemas);
 }

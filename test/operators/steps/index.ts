@@ -1,17 +1,26 @@
 import { checkInvariants } from '../invariants.js';
 import type { Step } from '../step.js';
-import { BACKUP_STEPS } from './backups.js';
+import { BACKUP_STEPS, RESTORE_MID_CHANGE_STEP } from './backups.js';
 import { CAPACITY_STEPS } from './capacity.js';
 import { JOB_STEPS } from './jobs.js';
+import { KIND_CHANGE_STEPS } from './kind-changes.js';
 import { MEMBER_STEPS } from './members.js';
 import { OUTAGE_STEPS } from './outages.js';
 import { RECORD_STEPS } from './records.js';
 import { RETENTION_STEPS } from './retention.js';
 import { TRANSFER_STEP } from './transfers.js';
+import { VOLUME_WRITE_STEPS } from './volume-writes.js';
+
+export const VOLUME_STEPS: readonly Step[] = [
+  ...VOLUME_WRITE_STEPS,
+  ...KIND_CHANGE_STEPS,
+  RESTORE_MID_CHANGE_STEP,
+];
 
 export const STEPS: readonly Step[] = [
   ...RECORD_STEPS,
   ...CAPACITY_STEPS,
+  ...VOLUME_STEPS,
   TRANSFER_STEP,
   ...RETENTION_STEPS,
   ...BACKUP_STEPS,

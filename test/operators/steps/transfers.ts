@@ -1,8 +1,5 @@
-import { systemClock } from '@metad/client';
-import { decodeStateMachineEntry } from '@metad/state-machine';
 import type { BackupManifest } from '../../../src/backup/manifest.js';
-import { openBackedUpLog } from '../../../src/backup/read/backup-cut.js';
-import { entriesUpTo, openBackupStores } from '../../../src/backup/read/stores.js';
+import { readBackedUpEntries } from '../backed-up-entries.js';
 import type { Step } from '../step.js';
 
 /**
@@ -22,15 +19,7 @@ export const TRANSFER_STEP: Step = {
 
 /** Returns the times at which the home committed a transfer, before the other partition did. */
 export async function findDecisionTimes(directory: string, manifest: BackupManifest) {
-  const stores = openBackupStores({ directory, manifest }, systemClock);
-  const { after, last, read } = await openBackedUpLog(manifest, stores, 1, null);
-  const times: number[] = [];
-  if (after === last) return times;
-  for await (const batch of entriesUpTo(read(after + 1), last)) {
-    for (const { data } of batch.filter(({ kind }) => kind === 'command')) {
-      const { type, body, time } = decodeStateMachineEntry(data, false);
-      if (type === 'resolve' && JSON.parse(body).summary?.changed) times.push(time);
-    }
-  }
-  return times;
+  return (await readBackedUpEntries(directory, manifest, 1))
+    .filter(({ type, body }) => type === 'resolve' && JSON.parse(body).summary?.changed)
+    .map(({ time }) => time);
 }

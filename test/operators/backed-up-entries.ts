@@ -1,0 +1,23 @@
+import { systemClock } from '@metad/client';
+import { decodeStateMachineEntry } from '@metad/state-machine';
+import type { BackupManifest } from '../../src/backup/manifest.js';
+import { openBackedUpLog } from '../../src/backup/read/backup-cut.js';
+import { entriesUpTo, openBackupStores } from '../../src/backup/read/stores.js';
+
+/** Returns the decoded entries that a backup has of a user partition. */
+export async function readBackedUpEntries(
+  directory: string,
+  manifest: BackupManifest,
+  partition: number,
+) {
+  const stores = openBackupStores({ directory, manifest }, systemClock);
+  const { after, last, read } = await openBackedUpLog(manifest, stores, partition, null);
+  const entries = [];
+  if (after === last) return entries;
+  for await (const batch of entriesUpTo(read(after + 1), last)) {
+    for (const { kind, data } of batch) {
+      if (kind === 'command') entries.push(decodeStateMachineEntry(data, false));
+    }
+  }
+  return entries;
+}
