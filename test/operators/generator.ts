@@ -37,8 +37,8 @@ export const KIND_CHANGE_SCENARIOS = [
   'expand write-volumes undo-expand write-volumes expand restore-mid-change:60 write-volumes',
   // A claim that a cancelled or rejected change left behind would block its serial.
   'cancel-change set-serial:v1=s5 reject-unique add-unique drop-unique',
-  // A restore finds only some of the claims.
-  'add-unique restore-mid-change:40 set-serial:v1=s5 add-unique contract write-volumes',
+  // A restore finds only some of the claims. The next backup shows whether it has released them.
+  'add-unique restore-mid-change:40 back-up add-unique contract write-volumes',
 ];
 
 const rounds = 3;

@@ -68,7 +68,9 @@ async function rejectUnique(world: World): Promise<void> {
   const after = { ...before, isUnique: true };
   await runChange(world, [after], async () => {
     await submit(world, after);
-    expect((await untilReady(world)).refused?.reason).toContain('in the way');
+    await world.deployment.until('the change is rejected', async () =>
+      expect((await untilReady(world)).refused?.reason).toContain('in the way'),
+    );
     return before;
   });
 }
@@ -142,11 +144,15 @@ async function runChange(world: World, possible: Schema[], work: () => Promise<S
   if (outcome.sizes === before.sizes) expect(await readVolumes(world)).toEqual(records);
 }
 
-/** Waits until no change is pending. The kind must then have one of the allowed schemas. */
+/** Waits until no change is pending and the kind has one of the allowed schemas. */
 export async function adoptSchema(world: World, allowed: Schema[]): Promise<void> {
-  const { written, refused } = await untilReady(world);
-  const schema = allowed.find((one) => isJsonEqual(declarationOf(one), written));
-  assert(schema, `the kind is unexpected: ${JSON.stringify({ allowed, written, refused })}`);
+  // A node that has just started may still show an earlier declaration.
+  const schema = await world.deployment.until('the kind has an allowed schema', async () => {
+    const { written, refused } = await untilReady(world);
+    const found = allowed.find((one) => isJsonEqual(declarationOf(one), written));
+    assert(found, JSON.stringify({ allowed, written, refused }));
+    return found;
+  });
   await world.model.update(async ({ volumes }) => (volumes.schemas = [schema]));
   await checkVolumeLookups(world);
   await checkTakenSerials(world);
