@@ -50,6 +50,16 @@ it('does not submit a cancelled change again', async () => {
   expect(session.calls).toEqual(['apply', 'show']);
 });
 
+it('follows a change whose submission got no reply, if the change has begun', async () => {
+  const lost = new CliTimeoutError();
+  const changing = { ...before, state: 'changing', generation: 4 };
+  const after = { ...before, generation: 5, written: disk(5) };
+  expect(await applyKind(sessionWith(lost, changing, after, {}), plan)).toMatchObject({
+    outcome: 'changed',
+  });
+  await expect(applyKind(sessionWith(lost, before), plan)).rejects.toBe(lost);
+});
+
 it('keeps waiting while nodes lag or do not answer', async () => {
   const after = { ...before, generation: 5, written: disk(5) };
   const session = sessionWith({ outcome: 'changing' }, before, new CliTimeoutError(), after, {

@@ -46,7 +46,17 @@ async function submitAndWait(
 ): Promise<KindOutcome> {
   const { kind } = planned;
   // The node holds the request for several seconds if the change takes that long.
-  const request = submitKind(session, source, false);
+  const request = submitKind(session, source, false).catch(
+    async (error: unknown): Promise<KindOutcome> => {
+      // The change continues if that node dies.
+      const state =
+        planned.checksRecords === true && error instanceof CliTimeoutError
+          ? await fetchKindState(session, kind).catch(() => null)
+          : null;
+      if ((state?.generation ?? 0) <= (planned.generation ?? 0)) throw error;
+      return { ...planned, outcome: 'changing' };
+    },
+  );
   const pollOnce = async (): Promise<null> => {
     await sleep(pollMs, null, { ref: false });
     if (!progress.hasEnded) progress.update(await fetchKindState(session, kind).catch(() => null));
