@@ -15,7 +15,7 @@ import {
   parentWithRemainders,
   withCorrection,
 } from '../records/constraint-violations.js';
-import { needsClaimSync, syncClaims } from '../transactions/claim-sync.js';
+import { needsClaimSync, recordsPerCommandMax, syncClaims } from '../transactions/claim-sync.js';
 import { partsDelayingKindCheck } from '../transactions/read-waits.js';
 import { BlockingRecords, reportedRecordsMax } from './blocking-records.js';
 import type { KindChangePorts, KindChangeTarget, RejectedCommands } from './kind-change-ports.js';
@@ -155,8 +155,12 @@ export class KindChangeJob {
         this.blocking.add([{ ...found, reason }]);
       }
     };
-    for (const batch of this.inBatches(kind.kind, this.allRecords()))
-      yield* sendUntilCommitted([batch], sync);
+    for (const batch of this.inBatches(kind.kind, this.allRecords())) {
+      // A command visits the partitions of its claims one after another, so several run at once.
+      const groups: RecordName[][] = [];
+      while (batch.length > 0) groups.push(batch.splice(0, recordsPerCommandMax));
+      yield* sendUntilCommitted(groups, sync);
+    }
   }
 
   private *allRecords(): Generator<RecordName> {

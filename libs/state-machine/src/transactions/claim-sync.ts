@@ -6,7 +6,7 @@ import { SYNC_CLAIMS_COMMAND_NAME, type SyncClaimsData } from './claims.js';
 import type { TransactionDriver } from './driver/transaction-driver.js';
 import { TRANSACTION_LIMITS } from './transaction-limits.js';
 
-const recordsPerCommandMax = 64;
+export const recordsPerCommandMax = 64;
 
 export interface ClaimSyncContext {
   readonly driver: Pick<TransactionDriver, 'execute'>;
