@@ -27,7 +27,7 @@ class Partition {
     { has: () => true, user: () => this.log.machine } as never,
     { propagate: () => null } as never,
     { cluster: () => ({ featureLevel: 3 }) } as never,
-    { after: () => () => undefined, now: () => this.log.now, monotonic: () => 0 } as never,
+    { after: () => () => undefined, now: () => this.log.now, monotonic: () => 0 },
     { warn: () => undefined } as never,
     createSinglePartitionDriver(this.log, 3),
   );

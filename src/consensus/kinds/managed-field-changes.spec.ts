@@ -43,7 +43,7 @@ function start(kinds: RawKindDeclaration[], registry = BUILT_IN_KINDS): void {
     { has: () => true, user: () => log.machine } as never,
     { propagate: () => null } as never,
     { cluster: () => ({ featureLevel: 4 }) } as never,
-    { after: () => () => undefined, now: () => log.now, monotonic: () => log.now } as never,
+    { after: () => () => undefined, now: () => log.now, monotonic: () => log.now },
     { warn: (about: object) => warnings.push(about) } as never,
     createSinglePartitionDriver(log, 4),
   );

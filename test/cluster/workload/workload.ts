@@ -135,7 +135,7 @@ export class Workload {
   /** Each kind keeps one slot, because a short run with random kinds can miss a kind entirely. */
   private fresh(slot: number): Active {
     const { kinds, map } = this.options;
-    const kind = kinds[slot] ?? (kinds[this.random.below(kinds.length)] as Kind);
+    const kind = kinds[slot] ?? kinds[this.random.below(kinds.length)];
     this.serial += 1;
     const subject = createWorkloadRecord(kind, this.serial, map);
     return { subject, remembered: { version: 0, owner: null }, operations: 0, unknowns: 0 };
