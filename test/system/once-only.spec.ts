@@ -73,9 +73,10 @@ async function killLeaders(isOver: () => boolean): Promise<void> {
   } while (!isOver());
 }
 
-/** The part of an answer that all repetitions must share. */
+/** The part of an answer that all repetitions must share. `outcome` and `resent` describe an attempt. */
 function story(answer: Record<string, unknown>): unknown {
-  const { outcome: _first, ...rest } = answer;
+  const { outcome, resent, ...rest } = answer;
+  if (resent !== undefined) expect(outcome).toBe('duplicate');
   return rest;
 }
 

@@ -85,5 +85,5 @@ export const sameBehaviour: Tolerance = (field, earlier, later) => {
   if (circumstantialFields.has(field)) return typeof earlier === typeof later;
   // A command that was sent again after a leader change is answered as a duplicate.
   if (field === 'outcome' && (earlier === 'duplicate' || later === 'duplicate')) return true;
-  return field === 'duplicate' || sameData(field, earlier, later);
+  return field === 'duplicate' || field === 'resent' || sameData(field, earlier, later);
 };
