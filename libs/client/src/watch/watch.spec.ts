@@ -208,6 +208,18 @@ describe('a watch', () => {
     expect(ids(messages)).toEqual(['snapshot', 'restart']);
   });
 
+  it('backs off if its snapshots keep losing records', async () => {
+    collect(client.watch({}, { from: 'snapshot' }));
+    for (let loss = 0; loss < 2; loss += 1) {
+      await clock.advance(1);
+      node.say({ event: 'snapshot-end', position: 'm1.aa.1.40', messages: 1 });
+    }
+    await clock.advance(1);
+    expect(node.opened).toHaveLength(2);
+    await clock.advance(50);
+    expect(node.opened).toHaveLength(3);
+  });
+
   it('reopens with its first filter, although the caller has modified that object', async () => {
     const filter = { kind: 'tenant', label: ['a'] };
     collect(client.watch(filter));

@@ -94,6 +94,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private opening = false;
   private inSnapshot = false;
   private received = 0;
+  /** Number of consecutive streams that lost a message before the watch made any progress. */
+  private losses = 0;
   /**
    * Number of consecutive attempts to resume the watch that failed because the node had already
    * compacted the requested log entries (POSITION_COMPACTED).
@@ -223,7 +225,14 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.start(node);
   }
 
+  private recoverLoss(): void {
+    this.losses += 1;
+    this.reopen();
+  }
+
   private async openUntilDone(node: string | undefined): Promise<void> {
+    // A connection that keeps losing messages must not request one snapshot after another.
+    if (this.losses > 1) await this.ports.backoff(this.losses - 1);
     let liveness: LivenessFields = { heartbeat: true, node };
     for (let attempt = 1; !this.ended; attempt += 1) {
       if (this.choosesNode && liveness.heartbeat && liveness.node === undefined) {
@@ -314,7 +323,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.heardAt = now;
     // If the node has counted other messages than the client, one was lost.
     const { messages } = wire;
-    if (typeof messages === 'number' && messages !== this.received) return this.reopen();
+    if (typeof messages === 'number' && messages !== this.received) return this.recoverLoss();
+    if (typeof messages === 'number') this.losses = 0;
     addRecordGetters(wire['record']);
     addRecordGetters(wire['before']);
     this.received += 1;
@@ -347,8 +357,9 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private onChange(change: ChangeMessage, reply: string): void {
     const { position, previous, more, ordinal } = change;
     const verdict = this.cursor.accept(position, previous, more === true, ordinal);
-    if (verdict === 'gap') this.reopen();
+    if (verdict === 'gap') this.recoverLoss();
     else if (verdict === 'new') {
+      this.losses = 0;
       this.compactedErrors = 0;
       this.blockedSince = null;
       this.push(change, reply);
