@@ -205,9 +205,14 @@ describe('a database that returns from a copy older than a kind and a rebuild', 
     await other.connect();
     await other.query(`SET search_path = ${node.schema}; BEGIN; LOCK projection_checkpoint`);
     await eventually('the processor waits for the lock', async () => {
-      const waiting = await node.sql(`SELECT FROM pg_stat_activity
-        WHERE wait_event_type = 'Lock' AND query LIKE 'SELECT v.projection, v.version%'`);
-      return waiting.length > 0;
+      const waiting = await node.sql(
+        `SELECT query FROM pg_stat_activity WHERE wait_event_type = 'Lock'`,
+      );
+      if (waiting.some(({ query }) => String(query).startsWith('SELECT v.projection, v.version')))
+        return true;
+      // The lock came in the middle of an attempt. Let that attempt fail, and catch the next one.
+      if (waiting.length > 0) await other.query('COMMIT; BEGIN; LOCK projection_checkpoint');
+      return false;
     });
     const exclusive = jest.spyOn(ProjectionProcessor.prototype, 'exclusive');
     await node.sql(`CREATE OR REPLACE VIEW resource AS SELECT * FROM resource_v1;
