@@ -114,6 +114,25 @@ export const SECTIONS: readonly Section[] = [
     figures: [['applied, of built-in', 'Throughput, relative to a built-in kind', '']],
   },
   {
+    what: 'kind-change',
+    title: 'Changing a kind that has records',
+    method:
+      'A computed field is added to a kind, which checks and rewrites every record. Meanwhile another ' +
+      'kind receives puts at the highest rate.',
+    figures: [100_000, 1_000_000].flatMap((records) => {
+      const size = `${records.toLocaleString('en-US')} records`;
+      return [
+        [`duration, ${records} records`, `Duration, ${size}`, 's'],
+        [`elections, ${records} records`, `Elections, ${size}`, ''],
+        [
+          `other writes during, of before, ${records} records`,
+          `Relative rate of the other writes, ${size}`,
+          '',
+        ],
+      ] as const;
+    }),
+  },
+  {
     what: 'capacity',
     title: 'Reservations',
     method:
