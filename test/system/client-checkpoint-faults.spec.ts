@@ -135,7 +135,8 @@ describeWith(missingPgBouncer() ?? (await missingPostgres()), 'a TypeORM checkpo
       await eventually('the server is frozen', () => frozen.length > 0);
       await logged('did not provide a connection within 600 ms');
     } finally {
-      for (const pid of frozen) process.kill(pid, 'SIGCONT');
+      // The postmaster continues last, because it would reap a child that has exited.
+      for (const pid of [...frozen].reverse()) process.kill(pid, 'SIGCONT');
     }
     await handled;
   });
