@@ -1,6 +1,3 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { fileURLToPath } from 'node:url';
 import { setTimeout as pause } from 'node:timers/promises';
 import { createNatsSubjectBuilders } from '@metad/contract';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
@@ -21,6 +18,7 @@ import { FakeWatchLog } from '../../src/watch/testing/fake-watch-log.js';
 import { WatchMessageEncoder } from '../../src/watch/watch-message-encoder.js';
 import { WatchService } from '../../src/watch/watch.service.js';
 import { createStubKindsRefresher } from '../../src/consensus/kinds/testing/applied.js';
+import { Watchers } from './watchers.js';
 
 /**
  * Measures the CPU cost of watch delivery in isolation. This process writes a log and runs one
@@ -32,7 +30,6 @@ const namespace = 'bench-watch';
 const partitions = 4;
 const perTick = 10;
 const tickMs = 10;
-const watcherProgram = fileURLToPath(new URL('./watcher-process.js', import.meta.url));
 
 const QUOTA = { ...DEFAULT_NAMESPACE_QUOTA, watches: 4_096 };
 
@@ -128,16 +125,12 @@ const idle = await stage.write(changes);
 stage.leads = true;
 await stage.write(changes / 2);
 const fed = await stage.write(changes);
-const arguments_ = [watcherProgram, servers, namespace, String(watchers)];
-const child = spawn(process.execPath, arguments_, { stdio: ['pipe', 'pipe', 'inherit'] });
-await once(child.stdout, 'data');
+const watches = await Watchers.open(servers, namespace, watchers);
 const warmUp = Math.round(changes / 10);
 await stage.write(warmUp);
 const watched = await stage.write(changes);
-await pause(1_000);
-child.stdin.write('stop\n');
-const [said] = (await once(child.stdout, 'data')) as [Buffer];
-const { delivered } = JSON.parse(said.toString()) as { delivered: number };
+const { delivered } = await watches.collect(changes + warmUp);
+watches.close();
 console.log(`writing the log        ${idle.toFixed(1)} µs a change`);
 console.log(`event feed             ${(fed - idle).toFixed(1)} µs a change`);
 console.log(`watchers               ${((watched - fed) / watchers).toFixed(2)} µs a message`);

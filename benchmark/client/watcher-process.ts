@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '@nats-io/transport-node';
 import { Histogram } from '../load/histogram.js';
+import type { Arrivals } from './watchers.js';
 
 /**
- * A process that opens many raw watches, each with its own inbox, and acknowledges every message
- * that asks for a reply. It prints `ready` once they are open. On `begin` it discards the samples
- * taken during JIT warm-up. On `stop` it prints the event latencies, measured from the log time
- * that the leader assigned.
+ * The child process of `Watchers`. It opens many raw watches, each with its own inbox, and
+ * acknowledges every message that asks for a reply.
  */
 const [, , servers = '', namespace = '', count = '1'] = process.argv;
 const connection = await connect({ servers });
@@ -17,6 +17,7 @@ const CHANGE = Buffer.from('{"event":"change"');
 const TIME = '"time":"';
 /** Only every nth message is timed; timing all of them would make this process the bottleneck. */
 const timedEvery = 7;
+const drainMsMax = 2_000;
 
 function arrived(data: Uint8Array): void {
   const bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
@@ -40,16 +41,16 @@ for (let at = 0; at < Number(count); at += 1) {
   const request = JSON.stringify({ watchId, inbox, from: 'now' });
   await connection.request(`metad.v1.watch.${namespace}`, request, { timeout: 5_000 });
 }
-process.stdout.write('ready\n');
-process.stdin.on('data', (said: Buffer) => {
-  if (said.toString().startsWith('begin')) {
-    times = new Histogram();
-    delivered = 0;
-    process.stdout.write('begun\n');
-    return;
-  }
+process.send?.('ready');
+
+async function report(expected: number): Promise<void> {
+  const deadline = performance.now() + drainMsMax;
+  while (delivered < expected && performance.now() < deadline) await pause(10);
   const [p50, p90, p99] = [times.quantile(0.5), times.quantile(0.9), times.quantile(0.99)];
-  process.stdout.write(`${JSON.stringify({ delivered, p50, p90, p99 })}\n`);
-  void connection.close();
-  process.stdin.destroy();
-});
+  process.send?.({ delivered, p50, p90, p99 } satisfies Arrivals);
+  times = new Histogram();
+  delivered = 0;
+}
+
+process.on('message', (expected: number) => void report(expected));
+process.on('disconnect', () => void connection.close());
