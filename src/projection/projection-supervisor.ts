@@ -1,7 +1,7 @@
 import { MetadError } from '@metad/contract';
 import { PeriodicTask, type PartitionId } from '@metad/foundation';
 import {
-  listProjectionVersions,
+  liveProjectionVersions,
   describeFailure,
   areProjectionTablesWritable,
   sqlStateOf,
@@ -224,21 +224,24 @@ export class ProjectionSupervisor {
     this.ports.onTrouble('the periodic check of the projection tables failed', error);
   }
 
-  /** Switches this node to any new projection tables that another node has made live. */
+  /**
+   * Switches this node to any new projection tables that another node has made live. Returns the
+   * numbers of the live versions, by projection name.
+   */
   private async follow(
     { versions }: ProjectionProcessor,
     definitions: readonly ProjectionDefinition[],
     open: (definition: ProjectionDefinition) => Promise<void>,
-  ): Promise<void> {
-    const catalogued = await listProjectionVersions(this.database);
-    const inUse = catalogued.filter(({ state }) => state === 'live');
+  ): Promise<ReadonlyMap<string, number>> {
+    const live = await liveProjectionVersions(this.database);
     for (const definition of definitions) {
       const { name } = definition;
-      const found = inUse.find(({ projection }) => projection === name)?.version;
+      const found = live.get(name);
       const known = versions.find((version) => version.name === name)?.version;
       if (found === undefined || found === known) continue;
       await open(definition).catch((error: unknown) => this.refused(name, error));
     }
+    return live;
   }
 
   private needsRebuild(
@@ -263,9 +266,10 @@ export class ProjectionSupervisor {
   ): Promise<void> {
     if (!this.needsRebuild(definition, processor, jobs)) return;
     // Before rebuilding, switch to any new tables that another node has built in the meantime.
-    await this.follow(processor, [definition], open);
+    const live = await this.follow(processor, [definition], open);
     if (isCompiledInProjection(definition) && this.membership.isKept) return;
-    if (this.needsRebuild(definition, processor, jobs)) await this.rebuild(definition, jobs);
+    if (this.needsRebuild(definition, processor, jobs))
+      await this.rebuild(definition, jobs, live.get(definition.name) ?? null);
   }
 
   private refused(name: string, error: unknown): void {
@@ -377,6 +381,7 @@ export class ProjectionSupervisor {
   private async rebuild(
     definition: ProjectionDefinition,
     jobs: ProjectionJobRunner,
+    liveVersion: number | null,
   ): Promise<void> {
     const previous = this.building.get(definition.name)?.job;
     // Another attempt would lose the same history rows, so wait for an operator's decision.
@@ -396,10 +401,10 @@ export class ProjectionSupervisor {
     } as const;
     try {
       const before = this.buildFailure(definition.name);
-      const job = await jobs.rebuild(definition.name, options);
+      const job = await jobs.rebuild(definition.name, options, liveVersion);
       this.building.set(definition.name, { job, before });
     } catch (error) {
-      // Another node is already rebuilding the projection.
+      // Another node is rebuilding the projection, or has just rebuilt it.
       if (error instanceof MetadError) return;
       throw error;
     }

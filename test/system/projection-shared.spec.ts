@@ -1,4 +1,13 @@
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  it,
+  jest,
+} from '@jest/globals';
 import { formatMultiPartitionPosition, parseLogPosition } from '@metad/contract';
 import { seededRandom, type PartitionId } from '@metad/foundation';
 import type { SharedTableChangeHint, SharedTableHintBroadcaster } from '@metad/projection';
@@ -179,6 +188,35 @@ describe(`one schema for three nodes (METAD_SEED=${testSeed})`, () => {
       const shown = nodes.map((node) => node.projections.shows({ generation }, patienceMs));
       expect(await Promise.all(shown)).toEqual([true, true, true]);
     }
+  });
+
+  it('builds the table of a kind once, even if a node is slow to start its own build', async () => {
+    await Promise.all(nodes.map((node) => node.settled()));
+    const delayedBuilds: (() => Promise<unknown>)[] = [];
+    for (const node of nodes) {
+      const { jobs } = node.projections;
+      const rebuild = jobs.rebuild.bind(jobs);
+      jest.spyOn(jobs, 'rebuild').mockImplementationOnce(
+        (...args) =>
+          new Promise((resolve) => {
+            delayedBuilds.push(async () => {
+              const started = rebuild(...args);
+              resolve(started);
+              return node.finished(await started);
+            });
+          }),
+      );
+    }
+    const applied = [{ kind: pool.kind, written: pool, generation: 1, since: 1 }];
+    kinds.learn({ kinds: { generation: 1, applied } });
+    await eventually('every node has decided to build', () => delayedBuilds.length === 3);
+    for (const build of delayedBuilds) await Promise.allSettled([build()]);
+    for (const node of nodes) await node.becomes('gpu_pool', { state: 'live' });
+    expect(
+      await nodes[0]?.sql(
+        `SELECT version, state FROM projection_job WHERE projection = 'gpu_pool'`,
+      ),
+    ).toEqual([{ version: 1, state: 'done' }]);
   });
 
   it('is rebuilt by one node, while the others write', async () => {

@@ -86,6 +86,7 @@ export { verifyProjectionVersion } from './rebuild/verification.js';
 export type { VerificationReport, PartitionRecordsAtLogIndex } from './rebuild/verification.js';
 export {
   listProjectionVersions,
+  liveProjectionVersions,
   createProjectionVersion,
   dropProjectionVersion,
   dropUnknownProjections,

@@ -2,6 +2,7 @@ import { PeriodicTask, type PartitionId } from '@metad/foundation';
 import { MetadError } from '@metad/contract';
 import {
   listProjectionVersions,
+  liveProjectionVersions,
   DatabaseWentBack,
   describeFailure,
   createProjectionVersion,
@@ -53,6 +54,17 @@ const refreshMs = 15_000;
 const COPIED_DAMAGE =
   'the new table does not match the checkpoint of the old one; rows older than the log were copied, and may be wrong';
 const fromLog = { source: 'log', throttle: null, compareWithLive: true } as const;
+
+async function assertLiveVersion(
+  session: SqlSession,
+  projection: string,
+  expected: number | null,
+): Promise<void> {
+  const live = (await liveProjectionVersions(session)).get(projection) ?? null;
+  if (live === expected) return;
+  const message = `another node has just replaced the tables of ${projection}`;
+  throw new MetadError('RULE_VIOLATED', message, { rule: 'one-job-per-projection' });
+}
 
 /**
  * Runs this node's projection jobs (rebuilds, rollbacks and verifications), at most one per
@@ -217,14 +229,22 @@ export class ProjectionJobRunner {
   /**
    * Starts a job that builds new tables for a projection while the live tables stay in use. Throws
    * NOT_FOUND for an unknown projection, or RULE_VIOLATED if a job is already running for it.
+   *
+   * @param expectedLive The live version that the caller has found to need a rebuild, or null if it
+   * has found none. If another node has replaced that version since, RULE_VIOLATED is thrown.
    */
-  rebuild(projection: string, wanted: ProjectionJobOptions): Promise<Job> {
+  rebuild(
+    projection: string,
+    wanted: ProjectionJobOptions,
+    expectedLive?: number | null,
+  ): Promise<Job> {
     return this.startExclusiveJob(projection, async (definition) => {
       await this.versions.dropAbandoned(projection);
       const live = this.find(projection);
       const isAlike = live?.matchesDeclaration === true && live.fault?.kind !== 'foreign';
       const options = { ...wanted, compareWithLive: wanted.compareWithLive && isAlike };
       return this.withBuildLock(projection, async (session) => {
+        if (expectedLive !== undefined) await assertLiveVersion(session, projection, expectedLive);
         // CREATE INDEX cannot keep to a rate limit, so a throttled job maintains its indexes instead.
         const version = await createProjectionVersion(session, definition, options.source, {
           defersIndexes: options.throttle === null && this.ports.mayDeferIndexes?.() !== false,

@@ -43,6 +43,14 @@ export async function listProjectionVersions(
   });
 }
 
+/** Returns the number of each projection's live version, by projection name. */
+export async function liveProjectionVersions(
+  session: SqlSession,
+): Promise<ReadonlyMap<string, number>> {
+  const live = (await listProjectionVersions(session)).filter(({ state }) => state === 'live');
+  return new Map(live.map(({ projection, version }) => [projection, version]));
+}
+
 /** The properties of tables and columns that can change without a rebuild. */
 const UNSERIALIZED = new Set(['about', 'missing', 'functions', 'isPending', 'keepsRemovedColumns']);
 
