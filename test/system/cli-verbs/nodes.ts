@@ -88,6 +88,13 @@ export function nodesChapter(operator: () => Operator): void {
       await comes('applied', 'another');
     });
 
+    it('plans no move for a replication factor that keeps every replica', async () => {
+      expect(await metactl('cluster', 'replicas', '3', '--dry-run')).toMatchObject({
+        code: 0,
+        out: 'replication factor 3 would move no replica; nothing was changed\n',
+      });
+    });
+
     it('moves leadership whichever node is asked', async () => {
       const { cluster } = operator();
       const { leader } = (await cluster.partitions('n1'))[1] ?? {};

@@ -35,7 +35,10 @@ export function projectionsChapter(operator: () => Operator): void {
           return found.length === 3 && found.every(({ version }) => version === wanted);
         });
       await allHave(2);
-      await stateOf(await begin('rollback', 'resource'), 'done');
+      expect(await metactl('projection', 'rollback', 'resource', '--node', 'n2')).toMatchObject({
+        code: 0,
+        out: expect.stringMatching(/state +done\n.*in use +the earlier version\n/s),
+      });
       await allHave(1);
       const verified = await stateOf(await begin('verify', 'resource'), 'done');
       expect(verified['report']).toMatchObject({ verification: { equal: true } });

@@ -365,7 +365,8 @@ const proofOf = (job: JobRow): string | null => {
 const equality = (equal: boolean): string => (equal ? 'equal' : 'DIFFERS');
 
 function verdictOf(facts: JobRow): OutputTableRow {
-  const { state, reason } = facts;
+  const { kind, state, reason } = facts;
+  const switchedTo = kind === 'rollback' ? 'the earlier version' : 'the new version';
   const {
     activated,
     equalsLive,
@@ -393,7 +394,7 @@ function verdictOf(facts: JobRow): OutputTableRow {
       [activated ? 'history rows lost' : 'history rows to lose']: lostHistoryRows,
     }),
     ...(activated !== undefined && {
-      'in use': activated ? 'the new version' : 'still the version before',
+      'in use': activated ? switchedTo : 'still the version before',
     }),
   };
 }

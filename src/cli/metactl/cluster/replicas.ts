@@ -1,4 +1,5 @@
 import type { ClusterReplicasReply } from '@metad/contract';
+import { describeMoveChange, type ReplicaMoveView } from '@metad/contract/status';
 import { CliRejectedError, EXIT_CODES, isTransientError, UsageError } from '../../errors.js';
 import { subcommandWithRequestTimeout } from '../action.js';
 import { booleanFlag } from '../flags.js';
@@ -32,6 +33,9 @@ function parseFactor(given: string): Factor {
 
 const movesOf = ({ items }: ClusterReplicasReply) => items.filter(({ moving }) => moving);
 
+/** A cluster's first replication factor marks every partition as moving, even if its nodes stay. */
+const changesNodes = (move: ReplicaMoveView): boolean => describeMoveChange(move) !== '';
+
 /** Implements `metactl cluster replicas`, which shows or sets the replication factor. */
 export const showOrSetReplicationFactor = subcommandWithRequestTimeout(
   FLAGS,
@@ -46,7 +50,7 @@ export const showOrSetReplicationFactor = subcommandWithRequestTimeout(
     if (wait) reply = await waitUntilSettled(session, factor);
     reply ??= await placementOrLastKnown(session);
     if (printer.format !== 'table') return printer.value(reply);
-    const moves = movesOf(reply);
+    const moves = dryRun ? movesOf(reply).filter(changesNodes) : movesOf(reply);
     if (dryRun) {
       const outcome =
         moves.length === 0 ? 'no replica' : `replicas of ${formatPartitionCount(moves.length)}`;
