@@ -57,7 +57,10 @@ export interface KindChange {
   readonly ancestors: readonly KindDeclaration[];
   /** The other kinds that consume a remainder which the change affects. */
   readonly consumers: readonly KindDeclaration[];
-  /** The kinds between those consumers and their ancestors. Their records are not needed. */
+  /**
+   * The kinds in the hierarchy between each kind in `consumers` and the ancestor whose remainder it
+   * consumes. The check needs their declarations, but not their records.
+   */
   readonly intermediates: readonly KindDeclaration[];
   /** The references to check, and the kinds of their targets. */
   readonly references: readonly ReferenceDeclaration[];

@@ -16,7 +16,7 @@ import { formatDuration } from '../output/progress-bar.js';
 import { formatChangeHeading } from '../output/record-text.js';
 import type { OutputTableRow } from '../output/table.js';
 
-/** Limits of the text form. JSON and YAML have every value in full. */
+/** `describe` shortens its text output to these limits. Its JSON and YAML output is complete. */
 const valuesMax = 100;
 const changedValuesMax = 5;
 const valueCharsMax = 200;

@@ -284,7 +284,10 @@ function unchecked(keywords: Keywords, cause: string, detail?: string): DraftFie
 const isImmutableRule = (validation: unknown): boolean =>
   IMMUTABLE_RULE.test(String(objectAt(validation)['rule']));
 
-/** Takes the properties in which a list's items must differ: none for whole items, or null if they may repeat. */
+/**
+ * Consumes the keywords that make a list's items unique, and returns the properties in which the
+ * items must differ. The result is empty if whole items must differ, and null if items may repeat.
+ */
 function takeUniqueKeys(keywords: Keywords): string[] | null {
   const listType = keywords.take('x-kubernetes-list-type');
   const keys = listAt(keywords.take('x-kubernetes-list-map-keys')).map(String);
