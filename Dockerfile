@@ -16,6 +16,8 @@ RUN npm run -s build \
 
 FROM node:24-bookworm-slim
 ENV NODE_ENV=production METAD_DATA_DIR=/data METAD_HTTP_HOST=0.0.0.0
+# With one malloc arena, a node keeps less freed memory.
+ENV MALLOC_ARENA_MAX=1
 WORKDIR /metad
 RUN mkdir /data && chown node:node /data \
  && ln -s /metad/src/cli/bin/metad.mjs /usr/local/bin/metad \

@@ -8,6 +8,7 @@ import { composeFile } from './compose-file.js';
 import { requiredPermissionOf, hasPermission } from '../../src/http/access/route-access.js';
 import { parseTokensFile } from '../../src/auth/tokens/tokens-file.js';
 import { environmentSchema, readConfiguration } from '../../src/config/configuration.js';
+import { NODE_PROCESS_ENVIRONMENT } from '../../tools/dev-cluster/launcher/node-process.js';
 
 // Static checks of the deployment files: every setting must exist and be valid, and every reference
 // must resolve.
@@ -133,6 +134,14 @@ describe('Dockerfile', () => {
     const settings = [...text.matchAll(/\b(METAD_\w+)=/g)].map(([, name = '']) => name);
     expect(settings.filter((name) => !known.has(name))).toEqual([]);
   });
+});
+
+it.each([
+  ['Dockerfile', 'ENV '],
+  ['deploy/systemd/metad@.service', 'Environment='],
+])('%s repeats the default environment of a node process', (file, prefix) => {
+  const lines = Object.entries(NODE_PROCESS_ENVIRONMENT).map((pair) => prefix + pair.join('='));
+  expect(read(file).split('\n')).toEqual(expect.arrayContaining(lines));
 });
 
 describe('deploy/systemd', () => {

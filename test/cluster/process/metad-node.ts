@@ -1,6 +1,9 @@
 import { existsSync, mkdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { NODE_PROCESS_V8_FLAGS } from '../../../tools/dev-cluster/launcher/node-process.js';
+import {
+  NODE_PROCESS_ENVIRONMENT,
+  NODE_PROCESS_V8_FLAGS,
+} from '../../../tools/dev-cluster/launcher/node-process.js';
 import { Child, eventually } from './child.js';
 
 export interface MetadNodeOptions {
@@ -19,7 +22,10 @@ export interface MetadNodeOptions {
   readonly binary?: string | undefined;
   /** The script to run; the default is this build's `dist/src/main.js`. */
   readonly program?: string | undefined;
-  /** The V8 flags of the build that `program` belongs to. The default is those of this build. */
+  /**
+   * The V8 flags of the build that `program` belongs to. Without them, the node gets the flags and
+   * the default environment of this build.
+   */
   readonly v8Flags?: readonly string[];
   /** Further flags of `node` itself, such as `--cpu-prof`. */
   readonly nodeFlags?: readonly string[];
@@ -133,6 +139,7 @@ export class MetadNode {
       DATABASE_URL: databaseUrl ?? '',
       DATABASE_SCHEMA: `metad_${name}`,
       NODE_ENV: 'production',
+      ...(this.options.v8Flags === undefined && NODE_PROCESS_ENVIRONMENT),
       ...this.options.environment,
     };
   }

@@ -38,6 +38,14 @@ export const NODE_PROCESS_V8_FLAGS = [
   '--heap-growing-percent=100',
 ];
 
+/**
+ * Default environment of a node process. The Dockerfile and the systemd unit repeat it.
+ *
+ * glibc gives each thread its own `malloc` arena, and a block that is freed in one arena cannot be
+ * reused in another. Under load, V8's compiler and collector threads leave many such blocks behind.
+ */
+export const NODE_PROCESS_ENVIRONMENT = { MALLOC_ARENA_MAX: '1' };
+
 /** One node process, from spawn to exit. A restart creates a new instance. */
 export class NodeProcess {
   readonly pid: number;
@@ -107,7 +115,7 @@ function start(plan: NodeLaunchConfig): ChildProcess {
   const command = [process.execPath, ...NODE_PROCESS_V8_FLAGS, plan.program];
   const [file = '', ...args] = withParentDeathSignal('TERM', command);
   return spawn(file, args, {
-    env: plan.env,
+    env: { ...NODE_PROCESS_ENVIRONMENT, ...plan.env },
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: process.platform !== 'win32',
   });
