@@ -45,7 +45,16 @@ afterAll(() => postgres.close());
 
 beforeEach(async () => {
   model = await openTestReadModel(postgres.url);
-  log = new AppliedLog(partitionsUpTo(3));
+  startProcessor(3);
+});
+afterEach(async () => {
+  await processor.stop();
+  await model.close();
+});
+
+/** Begins an empty log, and a processor that writes it to the live tables. */
+function startProcessor(partitions: number): void {
+  log = new AppliedLog(partitionsUpTo(partitions));
   replayed = new ReplayedLog(log);
   const limits = { entriesMax: 500, bytesMax: 1e9, entriesMin: 500 };
   entrySource = new LocalEntrySource(replayed.ports(), limits);
@@ -54,11 +63,7 @@ beforeEach(async () => {
     model.versions,
   );
   processor.start();
-});
-afterEach(async () => {
-  await processor.stop();
-  await model.close();
-});
+}
 
 const ports = () => ({
   database: model.database,
@@ -236,6 +241,25 @@ describe('a rebuild', () => {
     await applying;
     await caughtUp();
     expect((await verified(live('history'))).equal).toBe(true);
+  });
+
+  it('ends although many partitions receive entries during each pass over them', async () => {
+    await processor.stop();
+    startProcessor(32);
+    work(1, 500);
+    const throttle = new ProjectionJobThrottle(systemClock, null);
+    // Each write of the rebuild takes as long as 50 commands, so a pass is followed by 1,600.
+    let remainingWrites = 32 * 20;
+    jest.spyOn(throttle, 'spend').mockImplementation(() => {
+      if (remainingWrites > 0) work((remainingWrites -= 1), 50);
+    });
+    const run = await begin('resource', { source: 'log', compareWithLive: false }, throttle);
+    await run.build();
+    await run.verify();
+    await run.activate();
+    expect(remainingWrites).toBeGreaterThan(0);
+    await caughtUp();
+    expect(await verified(live('resource'))).toMatchObject({ version: 2, equal: true });
   });
 
   it('writes the last entries during the switch, also after a failed attempt', async () => {

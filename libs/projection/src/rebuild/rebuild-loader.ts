@@ -19,6 +19,11 @@ import type { PartitionRecordsAtLogIndex } from './verification.js';
  */
 export const nearEntries = 1_000;
 /**
+ * A pass takes one transaction for each partition that has new entries, however few they are. With
+ * many partitions, more than `nearEntries` therefore arrive during every pass.
+ */
+const nearEntriesPerPartition = 125;
+/**
  * Number of times that the horizon may overtake a rebuild in one partition before the rebuild starts
  * that partition from the newest snapshot instead of the base.
  */
@@ -121,9 +126,10 @@ export class RebuildLoader {
       await this.catchUp(partition);
     }
     // The log grows during the rebuild, so repeat until a pass applies only a few new entries.
+    const near = Math.max(nearEntries, nearEntriesPerPartition * this.ports.partitions().length);
     let applied: number;
     do applied = await this.catchUpAll();
-    while (applied > nearEntries);
+    while (applied > near);
   }
 
   /** Replaces a partition's rows in the new tables with the rows from which its replay starts. */
