@@ -22,10 +22,7 @@ export interface MetadNodeOptions {
   readonly binary?: string | undefined;
   /** The script to run; the default is this build's `dist/src/main.js`. */
   readonly program?: string | undefined;
-  /**
-   * The V8 flags of the build that `program` belongs to. Without them, the node gets the flags and
-   * the default environment of this build.
-   */
+  /** The V8 flags of the build that `program` belongs to. The default is those of this build. */
   readonly v8Flags?: readonly string[];
   /** Further flags of `node` itself, such as `--cpu-prof`. */
   readonly nodeFlags?: readonly string[];
@@ -139,7 +136,7 @@ export class MetadNode {
       DATABASE_URL: databaseUrl ?? '',
       DATABASE_SCHEMA: `metad_${name}`,
       NODE_ENV: 'production',
-      ...(this.options.v8Flags === undefined && NODE_PROCESS_ENVIRONMENT),
+      ...NODE_PROCESS_ENVIRONMENT,
       ...this.options.environment,
     };
   }
