@@ -82,7 +82,10 @@ export const SECTIONS: readonly Section[] = [
     title: 'More partitions',
     method:
       'Two clusters without tables take eight turns of 3 s, with 256 updates outstanding. The ' +
-      'relative throughput is the median of the ratios of the turns.',
+      'relative throughput is the median of the ratios of the turns.\n\n' +
+      'With 1,024 partitions, few of the outstanding updates share a partition. Almost every update ' +
+      'therefore takes its own Raft append, log record and apply step, as in [Raft alone](#raft-alone). ' +
+      "No function takes more than 6% of the nodes' time.",
     figures: [
       ['relative rate', 'Throughput with 1,024 partitions, relative to 8', ''],
       ['8 partitions: CPU', 'CPU time per write, 8 partitions', 'µs'],
@@ -264,7 +267,8 @@ export const SECTIONS: readonly Section[] = [
       'limits the rate: a placement is usually five log entries that change four records, and all ' +
       'three replicas apply them on the same two cores. The changes also go to the tables, the ' +
       "history and three watches. No function takes more than a tenth of the nodes' time. The " +
-      'processes are not warmed up, so the rate includes their JIT compilation.\n\n' +
+      "processes are not warmed up, and V8's compiler and collector threads take about a seventh of " +
+      'all CPU time.\n\n' +
       'A second run creates and deletes the workloads in the order of the trace, while an instance and ' +
       'a node are killed. It fails unless SQL then shows no overcommitted machine, and reservations, ' +
       'resources, statuses and provisioned items match one to one.',
