@@ -14,13 +14,14 @@ import { loadPartitionRows, type RebuildStart } from './snapshot-load.js';
 import type { PartitionRecordsAtLogIndex } from './verification.js';
 
 /**
- * A rebuild repeats catch-up passes over the log until one pass applies at most this many entries.
- * The new tables are then nearly up to date and can be activated.
+ * The new tables of a rebuild are nearly up to date once a catch-up pass over all partitions applies
+ * at most this many entries.
  */
 export const nearEntries = 1_000;
 /**
- * A pass takes one transaction for each partition that has new entries, however few they are. With
- * many partitions, more than `nearEntries` therefore arrive during every pass.
+ * The load also ends once a catch-up pass applies at most this many entries per partition, on
+ * average. A pass takes one transaction for each partition that has new entries, so with many busy
+ * partitions more than `nearEntries` arrive during every pass.
  */
 const nearEntriesPerPartition = 125;
 /**

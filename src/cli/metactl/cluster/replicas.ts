@@ -33,7 +33,10 @@ function parseFactor(given: string): Factor {
 
 const movesOf = ({ items }: ClusterReplicasReply) => items.filter(({ moving }) => moving);
 
-/** A cluster's first replication factor marks every partition as moving, even if its nodes stay. */
+/**
+ * Returns true if a move adds or removes a replica. `moving` alone does not show that: when a cluster
+ * gets its first replication factor, it is also set for partitions that keep all their replicas.
+ */
 const changesNodes = (move: ReplicaMoveView): boolean => describeMoveChange(move) !== '';
 
 /** Implements `metactl cluster replicas`, which shows or sets the replication factor. */
