@@ -4,10 +4,12 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { asLogIndex, asPartitionId, asRaftTerm, type Clock } from '@metad/foundation';
 import { SimulatedDisk } from '@metad/raft/testing';
+import { ManualClock } from '../../libs/client/src/testing/manual-clock.js';
 import { verifyLog } from '../../libs/raft/src/storage/wal/inspect/verify-log.js';
 import { dumpLog } from '../../libs/raft/src/storage/wal/inspect/dump-log.js';
 import { openNodeLog, type NodeLogOptions } from '../../libs/raft/src/storage/wal/open-node-log.js';
 import { LogFailure, type NodeWriteAheadLog } from '../../libs/raft/src/storage/log-port.js';
+import { pause } from '../fixtures/eventually.js';
 import { entry, everything, snapshotAt, write } from './log-material.js';
 import { stillClock } from './still-clock.js';
 
@@ -309,6 +311,66 @@ describe('a log that cannot be written', () => {
     now += 1000;
     expect(log.isStorageFull()).toBe(false);
     await log.close();
+  });
+
+  describe('with an idle partition that fills an old segment', () => {
+    const segmentBytes = 8192;
+    const text = 'x'.repeat(400);
+    const idle = Array.from({ length: 11 }, (_, at) => entry(at + 1, 1, text));
+
+    /** Returns a log that must copy the entries of p2 as soon as p1 is compacted up to `last`. */
+    async function crowded(fillers: number) {
+      const disk = new SimulatedDisk({ clock: stillClock, seed: 1 });
+      const clock = new ManualClock();
+      const log = await open(disk, { segmentBytes, clock });
+      for (const partition of [p1, p2]) log.create(partition, snapshotAt(0, 0));
+      for (const one of idle) await log.append([write(p2, [one])], true);
+      let last = 0;
+      const append = () => log.append([write(p1, [entry((last += 1), 1, text)])], true);
+      while (log.stats().segments < 9) await append();
+      await pause(0);
+      disk.capacityBytes = disk.usedBytes();
+      while (log.stats().segments < 10) await append();
+      for (let left = fillers; left > 0; left -= 1) await append();
+      const compact = async () => {
+        log.compact(p1, snapshotAt(last, 1), asLogIndex(last));
+        await pause(0);
+      };
+      const wait = () => clock.advance(1_000);
+      return { disk, log, append, compact, wait };
+    }
+
+    it('postpones the copy while the disk has no room for it', async () => {
+      const { disk, log, append, compact, wait } = await crowded(9);
+      await compact();
+      await append();
+      expect([disk.paths().includes(segment(1)), log.stats().cleaningFault]).toEqual([true, null]);
+      disk.capacityBytes = Infinity;
+      await wait();
+      expect(disk.paths()).not.toContain(segment(1));
+      expect(everything(log.partition(p2)).entries).toEqual(idle);
+      await log.close();
+    });
+
+    it('leaves reserved space to the commands', async () => {
+      const { disk, log, compact, wait } = await crowded(0);
+      const commands = Array.from({ length: 10 }, () => Buffer.from(text));
+      expect([log.reserve(commands, false), log.diskSpace()]).toEqual([true, 'low']);
+      await compact();
+      expect(disk.paths()).toContain(segment(1));
+      log.releaseReserved();
+      await wait();
+      expect(disk.paths()).not.toContain(segment(1));
+      await log.close();
+    });
+
+    it('stops the copy when other writes take its space', async () => {
+      const { log, append, compact } = await crowded(0);
+      await Promise.all([compact(), ...Array.from({ length: 10 }, append)]);
+      await append();
+      expect(everything(log.partition(p2)).entries).toEqual(idle);
+      await log.close();
+    });
   });
 
   it('does not let one idle partition retain old segments forever', async () => {

@@ -1,14 +1,14 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { asNodeName, asPartitionId, type NodeName } from '@metad/foundation';
+import { asNodeName, asPartitionId, type NodeName, type PartitionId } from '@metad/foundation';
 import { openNodeLog } from '@metad/raft';
 import { MemoryNetwork, SimulatedDisk } from '@metad/raft/testing';
 import { stillClock } from '../contract/still-clock.js';
-import { RaftCluster } from './raft/raft-cluster.js';
+import { RaftCluster, type Outcome } from './raft/raft-cluster.js';
 import { VirtualTime } from './raft/test-time.js';
 
 const segmentBytes = 64 * 1024;
 const freeBytesMin = 4 * segmentBytes;
-const p1 = asPartitionId(1);
+const [p1, p2, urgent] = [1, 2, 3].map(asPartitionId);
 const [n1, n2, n3] = ['n1', 'n2', 'n3'].map(asNodeName) as [NodeName, NodeName, NodeName];
 
 describe('a cluster whose disks fill up, in virtual time', () => {
@@ -24,7 +24,7 @@ describe('a cluster whose disks fill up, in virtual time', () => {
     );
     written = [];
     cluster = new RaftCluster({
-      partitions: 1,
+      partitions: 3,
       time,
       limits: { spreadMs: 2_000 },
       transport: async (self) => memoryNetwork.transport(self),
@@ -40,25 +40,33 @@ describe('a cluster whose disks fill up, in virtual time', () => {
         }),
     });
     await cluster.startAll();
-    await cluster.until(nodeOf(await cluster.leader(p1)).transferLeadership(p1, n1));
+    for (const name of cluster.running) {
+      Object.assign(cluster.member(name).machines.get(urgent)!, { isUrgent: true });
+    }
+    await lead(p1);
     await write(1);
   });
 
   afterEach(async () => {
-    const fatal = cluster.running.flatMap((name) => cluster.member(name).fatal);
+    const fatal = fatalErrors();
     await cluster.until(cluster.stopAll());
     expect(fatal).toEqual([]);
   });
 
   const nodeOf = (name: NodeName) => cluster.member(name).node;
+  const fatalErrors = () => cluster.running.flatMap((name) => cluster.member(name).fatal);
+  const lead = async (partition: PartitionId) =>
+    cluster.until(nodeOf(await cluster.leader(partition)).transferLeadership(partition, n1));
+
+  function resize(name: NodeName, freeBytes: number) {
+    const disk = disks.get(name) as SimulatedDisk;
+    disk.capacityBytes = 2 ** 40;
+    disk.capacityBytes += freeBytes - disk.freeBytes('/data');
+  }
 
   /** Resizes the disks so that each has `bytes` free, and lets the nodes notice. */
   async function leave(bytes: number, ...names: NodeName[]) {
-    for (const name of names) {
-      const disk = disks.get(name) as SimulatedDisk;
-      disk.capacityBytes = 2 ** 40;
-      disk.capacityBytes += bytes - disk.freeBytes('/data');
-    }
+    for (const name of names) resize(name, bytes);
     await cluster.pass(3_000);
   }
 
@@ -132,6 +140,59 @@ describe('a cluster whose disks fill up, in virtual time', () => {
     await leave(100 * segmentBytes, ...full);
     await write(1);
     await cluster.agreed(p1, written);
+  });
+
+  describe.each([
+    ['a follower', [n3]],
+    ['the leader', [n1]],
+    ['all nodes', [n1, n2, n3]],
+  ])('with no free space on %s', (_who, full) => {
+    it.each([
+      [12, 'one partition', [p1]],
+      [100, 'one partition', [p1]],
+      [6, 'each of three partitions', [p1, p2, urgent]],
+      [12, 'an urgent partition', [urgent]],
+    ])('survives bursts of %i commands to %s', async (count, _what, partitions) => {
+      for (const partition of partitions) await lead(partition);
+      for (const name of full) resize(name, 0);
+      const sent: { partition: PartitionId; command: string; outcome: Promise<Outcome> }[] = [];
+      for (let burst = 0; burst < 12; burst += 1) {
+        for (const partition of partitions) {
+          for (let at = 0; at < count; at += 1) {
+            const command = `${burst}/${at}`.padEnd(2_000, 'x');
+            sent.push({ partition, command, outcome: cluster.proposeOnly(n1, partition, command) });
+          }
+        }
+        await cluster.pass(20);
+      }
+      await cluster.pass(500);
+      expect(fatalErrors()).toEqual([]);
+
+      await leave(1_000 * segmentBytes, ...full);
+      const outcomes = await cluster.until(Promise.all(sent.map(({ outcome }) => outcome)));
+      expect(outcomes.map(({ kind }) => kind)).not.toContain('unknown');
+      for (const partition of partitions) {
+        const applied = sent
+          .filter((one, at) => one.partition === partition && outcomes[at]?.kind === 'applied')
+          .map(({ command }) => command);
+        await cluster.write(partition, 'last');
+        await cluster.agreed(partition, [...(partition === p1 ? written : []), ...applied, 'last']);
+      }
+    });
+  });
+
+  it('keeps space for an urgent partition after the others have run out', async () => {
+    await leave(0, n1, n2, n3);
+    while ((await cluster.propose(n1, p1, text())).kind === 'applied');
+    await cluster.write(urgent, text());
+    await cluster.agreed(urgent, [text()]);
+  });
+
+  it('reports a follower as left behind if the rest of its log is too small for a command', async () => {
+    await leave(0, n3);
+    for (const at of [1, 2, 3]) await cluster.write(p1, `${at}`.padEnd(0.6 * segmentBytes, 'x'));
+    await cluster.pass(1_000);
+    expect(nodeOf(n3).isLeftBehind()).toBe(true);
   });
 
   it('leaves space that is too small for a segment to snapshots and the archive', async () => {

@@ -160,7 +160,7 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   METAD_SEGMENT_BYTES: {
     meaning:
-      'Size of new files of the write-ahead log, from 4 to 64 MiB. A node in a test starts faster with small files. Keep the default in production, where it leaves a reserve on a full disk.',
+      'Size of new files of the write-ahead log, from 4 to 64 MiB. A node in a test starts faster with small files. Keep the default in production, where it leaves a larger reserve on a full disk.',
   },
   METAD_REPLAY_ENTRIES: {
     meaning:

@@ -8,6 +8,7 @@ import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 const MIB = 1024 * 1024;
 const NODES = ['n1', 'n2', 'n3'];
+const FATAL = '"level":"fatal"';
 
 /** Makes each node read its free disk space from a file in `folder` that has the node's name. */
 const freeSpaceFrom = (folder: string) => `
@@ -74,6 +75,7 @@ describe('a cluster whose disks fill up', () => {
     const text = await (await fetch(`${cluster.httpOf(node)}/metrics`)).text();
     return Number(new RegExp(`^${name}(?:\\{.*\\})? (\\S+)$`, 'm').exec(text)?.[1]);
   };
+  const hasFailed = (node: string) => cluster.node(node).text.includes(FATAL);
   const readiness = async (node: string) =>
     (await fetch(`${cluster.httpOf(node)}/readyz?verbose`)).text();
 
@@ -126,9 +128,11 @@ describe('a cluster whose disks fill up', () => {
   it('drains a node whose log cannot grow, and returns it to service with all data', async () => {
     leave(0, 'n3');
     await eventually('n3 is drained', async () => {
-      await Promise.all(Array.from({ length: 16 }, () => place(250_000)));
-      return (await readiness('n3')).includes('[-] serving: drain');
+      // Each burst is larger than a log segment.
+      await Promise.all(Array.from({ length: 24 }, () => place(250_000)));
+      return hasFailed('n3') || (await readiness('n3')).includes('[-] serving: drain');
     });
+    expect(cluster.node('n3').text).not.toContain(FATAL);
     await untilAccepted();
     await eventually('a record is written', async () => {
       return (await send('PlaceTenant', { tenantId: 'late', cell: 'eu' })).outcome;

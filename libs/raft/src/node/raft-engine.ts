@@ -114,6 +114,7 @@ export class RaftEngine {
       partition: (id) => this.partitions.get(id) ?? null,
       onSuspended: (partition) => this.onSuspended(partition),
       onTakingPart: (partition) => this.onTakingPart(partition),
+      reserveSpace: (partition, commands) => this.disks.reserve(partition, commands),
       onAsked: (partition) => this.activity.wake(partition),
       onLogFailed: (error) => this.onLogFailed(error),
       onFailed: (partition, error) => this.fail(partition, error),
@@ -245,6 +246,7 @@ export class RaftEngine {
       proposalBytesPerRoundMax: this.limits.uncommittedBytesMax >> 2,
       nextReadContext: () => this.nextReadContext(),
       readRetryAt: () => clock.monotonic() + this.retryMs,
+      reserveSpace: (partition, commands) => this.disks.reserve(partition, commands),
       post: (partition, messages) => this.post(partition, messages),
       endTurn: (batch) => this.peers.endTurn(batch),
       flush: () => this.peers.flush(),
@@ -365,12 +367,12 @@ export class RaftEngine {
   private post(partition: Partition, messages: Ready['messages']): void {
     for (const message of messages) {
       if (message.kind === 'installSnapshot') this.snapshots.send(partition, message);
-      else if (!this.disks.mustDrop(partition, message)) this.peers.post(partition.id, message);
+      else if (this.disks.maySend(partition, message)) this.peers.post(partition.id, message);
     }
   }
 
   private onMessage(partition: Partition, message: Message): void {
-    if (!partition.isLive || this.stopped || this.disks.mustDrop(partition, message)) return;
+    if (!partition.isLive || this.stopped || !this.disks.admit(partition, message)) return;
     this.activity.onMessage(partition, message);
     try {
       const refusal = partition.replica.step(message);

@@ -179,6 +179,14 @@ export interface NodeWriteAheadLog {
    */
   append(writes: readonly PartitionLogWrite[], sync: boolean): Promise<void>;
   /**
+   * Reserves disk space for commands that the caller is about to append. Returns false, and
+   * reserves nothing, if their write could fail for lack of space. A failed write stops the node.
+   * Urgent commands may use more of the last segment than others.
+   */
+  reserve(commands: readonly Uint8Array[], isUrgent: boolean): boolean;
+  /** Ends all reservations. The caller must have appended or discarded the commands. */
+  releaseReserved(): void;
+  /**
    * Allows the log to discard the entries up to `upTo`, which a durable snapshot covers. The
    * entries are archived first, so `firstIndex` may advance only later. A pending compaction is not
    * persisted, so the caller must repeat it after a restart.
@@ -211,8 +219,8 @@ export interface NodeWriteAheadLog {
  * - `enough`: there is no restriction.
  * - `low`: free space is below the reserve, or the log exceeds its size limit. The remaining space
  *   is kept for commands that add no data.
- * - `exhausted`: the log is near the end of its last segment and cannot create another. The node
- *   must append no further commands, because a failed write would stop it.
+ * - `exhausted`: the log cannot create another segment, and its last one is nearly used up or had
+ *   no room for a reservation. The node must append no further commands.
  */
 export type DiskSpace = 'enough' | 'low' | 'exhausted';
 

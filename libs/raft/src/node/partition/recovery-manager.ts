@@ -32,6 +32,7 @@ interface RecoveryManagerHost {
    * peer receives heartbeats.
    */
   onAsked(partition: Partition): void;
+  reserveSpace(partition: Partition, commands: readonly Uint8Array[]): boolean;
   onFailed(partition: Partition, error: unknown): void;
   onLogFailed(error: unknown): void;
 }
@@ -62,6 +63,7 @@ export class RecoveryManager {
         partition.term = hardState.term;
         this.host.onTakingPart(partition);
       },
+      reserveSpace: (commands) => this.host.reserveSpace(partition, commands),
       onHealed: () => this.onHealed(partition),
       onLogFailed: (error) => this.host.onLogFailed(error),
       onFailed: (error) => this.host.onFailed(partition, error),

@@ -146,6 +146,7 @@ describe('replica recovery', () => {
       },
     } as unknown as RaftNodeOptions;
     host = {
+      reserveSpace: () => true,
       restart: (from, floor) => {
         at = from.term;
         restarts.push({ term: from.term, floor });
@@ -248,6 +249,16 @@ describe('replica recovery', () => {
     await step(2);
     expect(own.damageOf(p1)).toBeNull();
     expect(failures).toEqual([]);
+  });
+
+  it('postpones copying entries until the disk has room for them', async () => {
+    peers.set(n2, { log: await logOf(9), conf: conf([n1, n3], [n2]) });
+    host.reserveSpace = () => false;
+    await step(2);
+    expect([endOf(own).index, restarts]).toEqual([2, []]);
+    host.reserveSpace = () => true;
+    await step();
+    expect([endOf(own).index, restarts.length]).toEqual([9, 1]);
   });
 
   it('prefers a voter as the holder of the most up-to-date log', async () => {

@@ -15,6 +15,8 @@ export interface ReplicaRecoveryCallbacks {
    * candidates whose log reaches the position `floor`.
    */
   restart(from: HardState, floor: LogPosition): void;
+  /** Returns false if the log has no room for the commands. */
+  reserveSpace(commands: readonly Uint8Array[]): boolean;
   /** Called when the replica has fully recovered. */
   onHealed(): void;
   /** Called when a write to the log fails. */
@@ -157,6 +159,8 @@ export class ReplicaRecovery {
     }
     const { tail, commit } = isStuck ? await this.tailOf(forgotten) : this.ownPart();
     if (this.isStopped) return;
+    // Without disk space for the copied entries, a later step tries again.
+    if (tail.length > 0 && !this.host.reserveSpace(tail.map(({ data }) => data))) return;
     const hardState = { ...this.termAndVoteAfter(forgotten.term), commit };
     const write = { partition: this.partition.id, hardState, snapshot: null, entries: tail };
     await this.options.log.append([write], true);

@@ -12,6 +12,9 @@ const UNREACHABLE = 0;
 /** Maximum number of entries by which a follower may lag and still take over a partition. */
 const lagEntriesMax = 1_024;
 
+const hasCommands = (message: Message): message is Extract<Message, { kind: 'append' }> =>
+  message.kind === 'append' && message.entries.some(({ kind }) => kind === 'command');
+
 /**
  * Tracks the disk space of this node and of its peers, which report theirs in every frame. An entry
  * must be written by the leader and by a quorum, so a partition has as much space as the leader or
@@ -26,7 +29,7 @@ export class ClusterDiskSpace {
   private readonly shortages = new Map<PartitionId, DiskShortage | null>();
 
   constructor(
-    private readonly log: Pick<NodeWriteAheadLog, 'diskSpace'>,
+    private readonly log: Pick<NodeWriteAheadLog, 'diskSpace' | 'reserve'>,
     private readonly peers: PeerLinks,
   ) {}
 
@@ -49,17 +52,28 @@ export class ClusterDiskSpace {
   }
 
   /**
-   * Returns true if `message` carries commands that its receiver has no space for. Such a message
+   * Returns false if `message` carries commands that its receiver has no space for. Such a message
    * is dropped. To Raft that is a lossy network, so the leader sends the entries again later.
    */
-  mustDrop(partition: Partition, message: Message): boolean {
-    if (!this.isAnyShort || message.kind !== 'append' || partition.machine.isUrgent === true) {
-      return false;
-    }
-    // Ask the log for its current disk space, because the disk can fill up between two ticks.
-    const isIncoming = message.to === this.peers.self;
-    const rank = isIncoming ? RANK[this.log.diskSpace()] : this.rankOf(message.to);
-    return rank === RANK.exhausted && message.entries.some(({ kind }) => kind === 'command');
+  maySend(partition: Partition, message: Message): boolean {
+    if (!this.isAnyShort || this.rankOf(message.to) !== RANK.exhausted) return true;
+    return partition.machine.isUrgent === true || !hasCommands(message);
+  }
+
+  /** Like `maySend`, but for a message to this node. Reserves the space for its entries. */
+  admit(partition: Partition, message: Message): boolean {
+    if (!hasCommands(message)) return true;
+    const commands = message.entries.map(({ data }) => data);
+    return this.reserve(partition, commands);
+  }
+
+  /** Reserves space in this node's log. Returns false if the commands must not be appended. */
+  reserve(partition: Partition, commands: readonly Uint8Array[]): boolean {
+    const { isUrgent = false } = partition.machine;
+    if (this.own === 'exhausted' && !isUrgent) return false;
+    if (this.log.reserve(commands, isUrgent)) return true;
+    this.tick(); // A failed reservation can change the state of the disk.
+    return false;
   }
 
   /** Returns true if a quorum of the partition has more space than this node. */

@@ -14,6 +14,8 @@ interface RoundHost {
   readonly proposalBytesPerRoundMax: number;
   nextReadContext(): number;
   readRetryAt(): number;
+  /** Returns false if the log has no room for the commands. See `NodeWriteAheadLog.reserve`. */
+  reserveSpace(partition: Partition, commands: readonly Uint8Array[]): boolean;
   /**
    * Queues a partition's outgoing Raft messages. They are sent at the end of the current event loop
    * turn.
@@ -144,6 +146,7 @@ export class RaftLoop {
     const batch = this.gathering.items.length > 0 ? this.gathering : null;
     this.host.endTurn(batch);
     if (this.writing === null && batch !== null) this.write(batch);
+    if (this.gathering.items.length === 0) this.parts.log.releaseReserved();
     if (this.dirty.length > 0 || !this.parts.applier.isIdle) this.schedule();
   };
 
@@ -162,6 +165,10 @@ export class RaftLoop {
     const { proposalsPerRoundMax, proposalBytesPerRoundMax } = this.host;
     const datas = proposals.peek(proposalsPerRoundMax, proposalBytesPerRoundMax);
     if (datas.length === 0) return;
+    if (!this.host.reserveSpace(partition, datas)) {
+      proposals.dropQueued('storageFull', partition.leader);
+      return;
+    }
     try {
       const result = replica.propose(datas);
       if (result.accepted) {

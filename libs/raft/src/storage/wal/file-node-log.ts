@@ -25,7 +25,7 @@ import type { DiskSpaceMonitor } from './disk-space-monitor.js';
 import type { PeerDurabilityMarkStore } from './peer-durability-mark-store.js';
 import type { DiskRollbackDetector } from './disk-rollback-detector.js';
 import { PartitionLog } from './partition/partition-log.js';
-import type { RecordEncoder } from './write/record-encoder.js';
+import { ENTRY_EXTRA_BYTES, type RecordEncoder } from './write/record-encoder.js';
 import type { RecordReader } from './record-reader.js';
 import type { SegmentCleaner } from './segment-cleaner.js';
 import type { SegmentUsageTracker } from './partition/segment-usage-tracker.js';
@@ -232,6 +232,16 @@ export class FileNodeLog implements NodeWriteAheadLog {
     }
     budget.evict(writer.writtenBatch);
     return writer.flushed(sync);
+  }
+
+  reserve(commands: readonly Uint8Array[], isUrgent: boolean): boolean {
+    let bytes = 0;
+    for (const command of commands) bytes += command.length + ENTRY_EXTRA_BYTES;
+    return this.parts.disk.reserve(bytes, isUrgent);
+  }
+
+  releaseReserved(): void {
+    this.parts.disk.releaseReserved();
   }
 
   compact(partition: PartitionId, snapshot: SnapshotMeta, upTo: LogIndex): void {

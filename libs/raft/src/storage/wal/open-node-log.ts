@@ -145,8 +145,11 @@ async function openLocked(
   const { logs, unattributed } = finishRecovery(found.values(), lost, encoder);
   const purged = readPurgedSessions(fileSystem, options.directory);
   const marks = new DiskRollbackDetector(stamp.salt, life, result.past, purged);
+  const limits = { logBytesMax: 0, freeBytesMin: FREE_BYTES_MIN, ...options.disk };
+  const disk = new DiskSpaceMonitor(fileSystem, segments, writer, options.clock, limits);
   const cleaner = new SegmentCleaner(segments, segmentUsage, writer, encoder, reader, logs, {
     clock: options.clock,
+    disk,
     saveSessions: () =>
       writePurgedSessions(
         fileSystem,
@@ -161,8 +164,6 @@ async function openLocked(
     await writer.confirm();
     truncateLastSegment(result, segments);
   }
-  const limits = { logBytesMax: 0, freeBytesMin: FREE_BYTES_MIN, ...options.disk };
-  const disk = new DiskSpaceMonitor(fileSystem, segments, options.clock, limits);
   const report = {
     fresh: isNew,
     segments: result.segments.length,

@@ -1,5 +1,6 @@
 import { asLogIndex, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { BatchWriter } from './write/batch-writer.js';
+import type { DiskSpaceMonitor } from './disk-space-monitor.js';
 import type { PartitionLog } from './partition/partition-log.js';
 import type { RecordEncoder } from './write/record-encoder.js';
 import type { RecordReader } from './record-reader.js';
@@ -14,6 +15,8 @@ import type { Segments } from './segments.js';
  */
 const SLACK_SEGMENTS = 4;
 const MOVE_BYTES = 1024 * 1024;
+/** Time in milliseconds after which a copy that found no space is attempted again. */
+const COPY_RETRY_MS = 1_000;
 /** Shortest pause in milliseconds between two rewrites of the log for a purge. */
 const PURGE_PAUSE_MS_MIN = 500;
 /** Longest pause in milliseconds between two rewrites of the log for a purge. */
@@ -21,8 +24,16 @@ const PURGE_PAUSE_MS_MAX = 10_000;
 /** The pause after a purge grows by one millisecond each time this number of bytes is copied. */
 const PURGE_BYTES_PER_PAUSE_MS = 512;
 
-interface PurgeServices {
+/** The log has no space for the needed records of an old segment. A later attempt may succeed. */
+class NoSpaceToCopy extends Error {
+  constructor(bytes: number) {
+    super(`ENOSPC: no space left to copy ${bytes} bytes out of a log segment`);
+  }
+}
+
+interface CleanerServices {
   readonly clock: Clock;
+  readonly disk: Pick<DiskSpaceMonitor, 'hasRoomToCopyRecord' | 'hasRoomToCopySegment'>;
   /** Durably records which log sessions wrote the batches that have been fsynced so far. */
   saveSessions(): Promise<void>;
 }
@@ -61,6 +72,7 @@ export class SegmentCleaner {
   purgeFault: string | null = null;
   private requests: PurgeRequest[] = [];
   private cancelPause: (() => void) | null = null;
+  private cancelRetry: (() => void) | null = null;
   private closed = false;
 
   constructor(
@@ -70,7 +82,7 @@ export class SegmentCleaner {
     private readonly encoder: RecordEncoder,
     private readonly reader: RecordReader,
     private readonly partitions: ReadonlyMap<PartitionId, PartitionLog>,
-    private readonly services: PurgeServices,
+    private readonly services: CleanerServices,
   ) {}
 
   /** Resolves when no log file holds the entries up to `through`, which must be compacted. */
@@ -96,6 +108,7 @@ export class SegmentCleaner {
     this.wake();
     while (this.running !== null) await this.running;
     this.cancelPause?.();
+    this.cancelRetry?.();
   }
 
   private async run(): Promise<void> {
@@ -110,8 +123,17 @@ export class SegmentCleaner {
     try {
       while (this.oldestCanGo()) await this.cleanOldest();
     } catch (fault) {
-      this.fault = fault instanceof Error ? fault.message : String(fault);
+      if (fault instanceof NoSpaceToCopy) this.retryLater();
+      else this.fault = fault instanceof Error ? fault.message : String(fault);
     }
+  }
+
+  /** A full log takes no commands, so neither a new segment nor a compaction may wake the cleaner. */
+  private retryLater(): void {
+    this.cancelRetry ??= this.services.clock.after(COPY_RETRY_MS, () => {
+      this.cancelRetry = null;
+      this.wake();
+    });
   }
 
   /** Settles the purge requests, except those that need a rewrite while rewrites are paused. */
@@ -155,11 +177,6 @@ export class SegmentCleaner {
       await this.services.saveSessions();
       while (segments.oldestSequence() <= newest) {
         const bytes = use.liveBytesIn(segments.oldestSequence());
-        // Running out of space while copying would stop the node, so the copy is not begun unless
-        // half a segment remains for other writes.
-        if (bytes > 0 && !segments.hasRoomFor(bytes + segments.bytesPerSegment / 2)) {
-          throw new Error(`ENOSPC: no space left to copy ${bytes} bytes out of a log segment`);
-        }
         await this.cleanOldest();
         copiedBytes += bytes;
       }
@@ -184,6 +201,10 @@ export class SegmentCleaner {
 
   private async cleanOldest(): Promise<void> {
     const oldest = this.segments.oldestSequence();
+    const bytes = this.segmentUsage.liveBytesIn(oldest);
+    // A copy that cannot be finished would use up the last space without freeing any.
+    if (bytes > 0 && !this.services.disk.hasRoomToCopySegment(bytes))
+      throw new NoSpaceToCopy(bytes);
     for (const log of [...this.partitions.values()]) await this.moveOut(log, oldest);
     // Before deleting the segment, fsync the records that were copied out of it. Also fsync a batch
     // header that marks the segment as no longer needed, so that recovery does not report it as
@@ -215,7 +236,9 @@ export class SegmentCleaner {
       const position = log.slots.firstInSegment(segment, from);
       if (position < 0) return;
       log.slots.get(position, this.slot);
-      this.unflushedBytes += this.slot.length;
+      const { length } = this.slot;
+      if (!this.services.disk.hasRoomToCopyRecord(length)) throw new NoSpaceToCopy(length);
+      this.unflushedBytes += length;
       this.moveRecord(log);
       this.writer.start();
       if (this.unflushedBytes < MOVE_BYTES) continue;

@@ -112,6 +112,8 @@ export class Segments {
   private readonly spares: SpareFile[] = [];
   private sparesMade = 0;
   private zeroesSpares = false;
+  /** The state of the prepared file. A preparation that fails at once never has a file. */
+  private preparedFile: 'none' | 'allocating' | 'allocated' = 'none';
   /** Number of the newest segment whose file was reused without being zeroed, or 0. */
   private newestUnzeroed = 0;
 
@@ -145,7 +147,25 @@ export class Segments {
 
   /** Total size of the files that are ready to become segments. */
   private get bytesAhead(): number {
-    return (this.spares.length + (this.prepared === null ? 0 : 1)) * this.bytesPerSegment;
+    return this.filesAhead * this.bytesPerSegment;
+  }
+
+  private get filesAhead(): number {
+    return this.spares.length + (this.preparedFile === 'none' ? 0 : 1);
+  }
+
+  /**
+   * Returns the number of files that are ready to become segments after segment `sequence`. The
+   * result is negative if files are still missing for the segments up to `sequence`.
+   */
+  filesReadyAfter(sequence: number): number {
+    return this.filesAhead - (sequence - (this.newest?.sequence ?? 0));
+  }
+
+  /** Returns the number of further files that fit into `freeBytes` of the file system. */
+  filesFittingInto(freeBytes: number): number {
+    const count = Math.floor(freeBytes / this.bytesPerSegment);
+    return this.preparedFile === 'allocating' ? Math.max(0, count - 1) : count;
   }
 
   pathOf(sequence: number): string {
@@ -180,14 +200,20 @@ export class Segments {
     done.catch(() => {
       // Failing to preallocate the next segment file is not fatal. `take` tries again when the
       // segment is needed, and throws if the error persists.
-      if (this.prepared?.done === done) this.prepared = null;
+      if (this.prepared?.done === done) this.forgetPrepared();
     });
     return done;
+  }
+
+  private forgetPrepared(): void {
+    this.prepared = null;
+    this.preparedFile = 'none';
   }
 
   private async makeFile(sequence: number): Promise<DiskFile> {
     const spare = this.spares.pop();
     if (spare !== undefined) {
+      this.preparedFile = 'allocated';
       if (!spare.isZeroed) this.newestUnzeroed = sequence;
       this.fileSystem.rename(spare.path, this.pathOf(sequence));
       await this.fileSystem.syncDirectory(this.directory);
@@ -202,7 +228,9 @@ export class Segments {
     const temporary = `${this.directory}/prepared.tmp`;
     const file = this.fileSystem.open(temporary, 'create');
     try {
+      this.preparedFile = 'allocating';
       await file.allocate(this.bytesPerSegment);
+      this.preparedFile = 'allocated';
       this.fileSystem.rename(temporary, this.pathOf(sequence));
       await this.fileSystem.syncDirectory(this.directory);
       return file;
@@ -216,7 +244,7 @@ export class Segments {
   /** Writes the header of the next segment and returns the segment, ready for its first batch. */
   async take(sequence: number): Promise<Segment> {
     const file = await this.prepare(sequence);
-    this.prepared = null;
+    this.forgetPrepared();
     file.write(writeSegmentHeader({ version: LOG_FORMAT_VERSION, sequence, salt: this.salt }), 0);
     const hasUnknownContent = sequence <= this.newestUnzeroed;
     const segment = { sequence, file, end: SEGMENT_HEADER_BYTES, hasUnknownContent };
@@ -244,14 +272,6 @@ export class Segments {
     const segment = [...this.all()].findLast(({ hasUnknownContent }) => hasUnknownContent);
     const newest = Math.max(segment?.sequence ?? 0, this.newestUnzeroed);
     return newest >= this.oldest ? newest : 0;
-  }
-
-  /** Returns true if `bytes` more bytes can be appended without running out of disk space. */
-  hasRoomFor(bytes: number): boolean {
-    const freeSegments = Math.floor(
-      this.fileSystem.freeBytes(this.directory) / this.bytesPerSegment,
-    );
-    return bytes <= this.unwrittenBytes + freeSegments * this.bytesPerSegment;
   }
 
   /** Durably removes the oldest segment. The records that make it obsolete must be durable. */

@@ -290,6 +290,14 @@ export class MemoryNodeLog implements NodeWriteAheadLog {
     };
   }
 
+  reserve(): boolean {
+    return true;
+  }
+
+  releaseReserved(): void {
+    // An in-memory log reserves nothing.
+  }
+
   isStorageFull(): boolean {
     return false;
   }

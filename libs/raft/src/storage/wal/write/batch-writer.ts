@@ -176,6 +176,11 @@ export class BatchWriter {
     return this.nextSegment;
   }
 
+  /** Returns the number of bytes that still fit into the segment that receives the next record. */
+  get bytesLeftInSegment(): number {
+    return this.segments.bytesPerSegment - (this.open?.end ?? this.nextOffset);
+  }
+
   /**
    * Ends the current segment before it is full, and continues in the next segment. If the file of
    * the next segment cannot be created, the promise rejects and the current segment stays in use.

@@ -23,7 +23,7 @@ import { writePartitionLogState, writeVote } from '../format/partition-log-state
 const RECORD_BYTES_MAX = 128 * 1024;
 const RECORD_ENTRIES_MAX = 4096;
 /** Upper bounds on the encoding overhead, used to reserve space in a batch. */
-const ENTRY_EXTRA_BYTES = 24;
+export const ENTRY_EXTRA_BYTES = 24;
 const STANDING_BYTES = 512;
 const NAME_BYTES = 256;
 
