@@ -225,7 +225,8 @@ export class SimulatedDisk implements FileSystem {
     this.step('sync directory', path);
     await this.pass();
     if (boot !== this.boot) throw new PowerLoss('the machine went down during a sync');
-    for (const change of covered) change.apply(this.durableNames);
+    // An overlapping sync may have made some of the changes durable, and later ones as well.
+    for (const change of this.nameChanges) if (covered.has(change)) change.apply(this.durableNames);
     this.nameChanges = this.nameChanges.filter((change) => !covered.has(change));
   }
 

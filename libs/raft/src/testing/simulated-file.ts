@@ -40,8 +40,10 @@ export class SimulatedFile {
    * the start become durable.
    */
   beginSync(): () => void {
-    const covered = this.pending.length;
+    const last = this.pending.at(-1);
     return () => {
+      // An overlapping sync may have made some of the writes durable already.
+      const covered = last === undefined ? 0 : this.pending.indexOf(last) + 1;
       for (const write of this.pending.splice(0, covered)) this.settle(write);
     };
   }
