@@ -15,7 +15,7 @@ export interface ReplicaRecoveryCallbacks {
    * candidates whose log reaches the position `floor`.
    */
   restart(from: HardState, floor: LogPosition): void;
-  /** Returns false if the log has no room for the commands. */
+  /** Reserves log space for the commands. Returns false if they do not fit. */
   reserveSpace(commands: readonly Uint8Array[]): boolean;
   /** Called when the replica has fully recovered. */
   onHealed(): void;
@@ -159,7 +159,7 @@ export class ReplicaRecovery {
     }
     const { tail, commit } = isStuck ? await this.tailOf(forgotten) : this.ownPart();
     if (this.isStopped) return;
-    // Without disk space for the copied entries, a later step tries again.
+    // If the entries fetched from the peer do not fit on disk, a later recovery step tries again.
     if (tail.length > 0 && !this.host.reserveSpace(tail.map(({ data }) => data))) return;
     const hardState = { ...this.termAndVoteAfter(forgotten.term), commit };
     const write = { partition: this.partition.id, hardState, snapshot: null, entries: tail };

@@ -60,7 +60,7 @@ export class ClusterDiskSpace {
     return partition.machine.isUrgent === true || !hasCommands(message);
   }
 
-  /** Like `maySend`, but for a message to this node. Reserves the space for its entries. */
+  /** Reserves log space for an incoming message's commands. Returns false if it must be dropped. */
   admit(partition: Partition, message: Message): boolean {
     if (!hasCommands(message)) return true;
     const commands = message.entries.map(({ data }) => data);

@@ -14,7 +14,7 @@ interface RoundHost {
   readonly proposalBytesPerRoundMax: number;
   nextReadContext(): number;
   readRetryAt(): number;
-  /** Returns false if the log has no room for the commands. See `NodeWriteAheadLog.reserve`. */
+  /** Reserves log space for the commands. Returns false if they do not fit. */
   reserveSpace(partition: Partition, commands: readonly Uint8Array[]): boolean;
   /**
    * Queues a partition's outgoing Raft messages. They are sent at the end of the current event loop

@@ -27,7 +27,7 @@ const RESUME_FRACTION = 0.9;
  * and the copies that let the log remove an old segment.
  */
 const COMMAND_MARGIN_SEGMENTS = 1 / 4;
-/** The part that urgent writes may not use either. It is kept for votes and membership changes. */
+/** The part of the last segment that only votes and membership changes may use. */
 const URGENT_MARGIN_SEGMENTS = 1 / 8;
 
 /**
@@ -41,7 +41,7 @@ export class DiskSpaceMonitor {
   private measuredLogBytes = 0;
   /** The size of the commands that were accepted, but have not reached the writer yet. */
   private reservedBytes = 0;
-  /** True if a reservation has failed since the log last had a further segment in prospect. */
+  /** True if a reservation has failed since the log last had space for another segment. */
   private hasRejected = false;
 
   constructor(
@@ -84,7 +84,7 @@ export class DiskSpaceMonitor {
     return this.hasRoomFor(bytes, URGENT_MARGIN_SEGMENTS);
   }
 
-  /** Returns true if the space suffices for many small copies, unless other writes take it. */
+  /** Returns true if an old segment's needed records fit into the log. Reserves nothing. */
   hasRoomToCopySegment(liveBytes: number): boolean {
     const { segments } = this;
     const { bytesPerSegment, unwrittenBytes } = segments;

@@ -15,7 +15,7 @@ import type { Segments } from './segments.js';
  */
 const SLACK_SEGMENTS = 4;
 const MOVE_BYTES = 1024 * 1024;
-/** Time in milliseconds after which a copy that found no space is attempted again. */
+/** Time in milliseconds after which cleaning is attempted again if it found no disk space. */
 const COPY_RETRY_MS = 1_000;
 /** Shortest pause in milliseconds between two rewrites of the log for a purge. */
 const PURGE_PAUSE_MS_MIN = 500;
@@ -128,7 +128,7 @@ export class SegmentCleaner {
     }
   }
 
-  /** A full log takes no commands, so neither a new segment nor a compaction may wake the cleaner. */
+  /** Schedules another cleaning pass. Writes normally trigger one, but a full log gets no writes. */
   private retryLater(): void {
     this.cancelRetry ??= this.services.clock.after(COPY_RETRY_MS, () => {
       this.cancelRetry = null;
@@ -202,7 +202,7 @@ export class SegmentCleaner {
   private async cleanOldest(): Promise<void> {
     const oldest = this.segments.oldestSequence();
     const bytes = this.segmentUsage.liveBytesIn(oldest);
-    // A copy that cannot be finished would use up the last space without freeing any.
+    // The segment is freed only after all its needed records are copied, so they must all fit.
     if (bytes > 0 && !this.services.disk.hasRoomToCopySegment(bytes))
       throw new NoSpaceToCopy(bytes);
     for (const log of [...this.partitions.values()]) await this.moveOut(log, oldest);

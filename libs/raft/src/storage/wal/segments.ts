@@ -112,7 +112,7 @@ export class Segments {
   private readonly spares: SpareFile[] = [];
   private sparesMade = 0;
   private zeroesSpares = false;
-  /** The state of the prepared file. A preparation that fails at once never has a file. */
+  /** How much disk space the next segment's file holds. It is `none` if `prepare` found no space. */
   private preparedFile: 'none' | 'allocating' | 'allocated' = 'none';
   /** Number of the newest segment whose file was reused without being zeroed, or 0. */
   private newestUnzeroed = 0;
