@@ -15,7 +15,7 @@ import { RetryingCaller } from './call/retrying-caller.js';
 import type { ClientStatistics } from './call/call-statistics.js';
 import type { ClientOptions } from './client-options.js';
 import { OpenHandles } from './coordination/open-handles.js';
-import { copyData } from './copy.js';
+import { copyData, copyOptions } from './copy.js';
 import { PartitionMapCache } from './routing/partition-map-cache.js';
 import { PartitionKeyHashResolver } from './routing/partition-key-hash-resolver.js';
 import { ConnectionStatusTracker } from './wire/connection-status-tracker.js';
@@ -63,7 +63,7 @@ export class ClientCore {
     this.handles = new OpenHandles(this.clock, options.closeTimeoutMs);
     this.subjects = createNatsSubjectBuilders(options.subjectPrefix ?? 'metad.v1');
     this.requester = new NatsRequester(connection, this.clock, this.newInboxToken(), options);
-    this.backoff = copyData(options.backoff ?? backoffDefault);
+    this.backoff = copyOptions(options.backoff ?? backoffDefault);
     this.kinds = copyData([
       ...BUILT_IN_DECLARATIONS,
       lockKindDeclaration,

@@ -28,6 +28,107 @@ beforeEach(async () => {
 });
 afterEach(() => memory.close());
 
+describe('an option with a getter is read each time that it is needed', () => {
+  const place = (own, cell) => own.command('PlaceTenant', { tenantId: 't', cell });
+  async function connect(options) {
+    const { connection, clock } = memory.wire;
+    return MetadClient.over(connection, Object.assign(options, { clock, namespace: 'prod' }));
+  }
+
+  const users = new WeakMap();
+  const getActor = function () {
+    return users.get(this);
+  };
+  it.each([
+    ['a getter', () => Object.defineProperty({}, 'actor', { get: getActor, enumerable: true })],
+    [
+      'a getter that is not enumerable',
+      () => Object.defineProperty({}, 'actor', { get: getActor }),
+    ],
+    [
+      'an inherited getter',
+      () => Object.create(Object.defineProperty({}, 'actor', { get: getActor })),
+    ],
+    [
+      'a proxy',
+      () =>
+        new Proxy(
+          {},
+          { get: (all, name, self) => (name === 'actor' ? users.get(self) : all[name]) },
+        ),
+    ],
+  ])('the actor, from %s', async (_, createOptions) => {
+    const options = createOptions();
+    const own = await connect(options);
+    const watch = client.watch({ kind: 'tenant' }, { from: 'snapshot' })[Symbol.asyncIterator]();
+    await watch.next();
+    for (const actor of ['first', 'second']) {
+      users.set(options, actor);
+      await place(own, actor);
+      expect((await watch.next()).value).toMatchObject({ actor });
+    }
+    await own.close();
+  });
+
+  it('without exposing the other options to later modifications', async () => {
+    const options = {
+      get actor() {
+        return 'first';
+      },
+    };
+    const own = await connect(options);
+    Object.assign(options, { user: 'not a name', timeoutMs: -1 });
+    expect(await place(own, 'c')).toMatchObject({ outcome: 'applied' });
+    await own.close();
+  });
+
+  it('the delay between attempts', async () => {
+    let capMs = 100;
+    const backoff = {
+      baseMs: 20,
+      get capMs() {
+        return capMs;
+      },
+    };
+    const own = await connect({ backoff });
+    [capMs, backoff.baseMs] = [200, 30];
+    expect(own.core.backoff).toEqual({ baseMs: 20, capMs: 200 });
+    await own.close();
+  });
+
+  it("a registration's error handler", async () => {
+    const failed = [];
+    let onError = () => failed.push('first');
+    const instance = { service: 's', instanceId: 'a', address: '10.0.0.1', port: 80 };
+    await client.register({
+      ...instance,
+      get onError() {
+        return onError;
+      },
+    });
+    onError = () => failed.push('second');
+    await client.command('RegisterInstance', { ...instance, port: 81, ttlMs: 60_000 });
+    await memory.advance(20_000);
+    expect(failed).toEqual(['second']);
+  });
+
+  it("a reconciler's error handler", async () => {
+    const failed = [];
+    let onError = () => failed.push('first');
+    const options = {
+      name: 'notes',
+      get onError() {
+        return onError;
+      },
+    };
+    client.reconcile(note, options, { reconcile: () => Promise.reject(new Error('failed')) });
+    onError = () => failed.push('second');
+    await client.kind(note).put({ name: 'n', body: 1 });
+    await eventually('the error is reported', () => failed.length > 0);
+    expect(failed[0]).toBe('second');
+  });
+});
+
 describe('the application may modify', () => {
   it('options, declarations, replies and statistics', async () => {
     const { connection, ...wire } = memory.wire;

@@ -1,5 +1,6 @@
 // The client copies the objects that it would otherwise share with the application. Freezing them
 // instead would make a program throw that modifies one harmlessly.
+import { types } from 'node:util';
 import type { RecordBody } from '@metad/contract';
 import { addRecordGetters } from './compat/record-getters.js';
 
@@ -19,9 +20,32 @@ export function copyData<Value>(value: Value): Value {
   return copy as Value;
 }
 
-/** Copies the top level of options. A class instance stays shared, because its methods need it. */
-export const copyOptions = <Options>(options: Options): Options =>
-  isPlainObject(options) ? { ...options } : options;
+/**
+ * Copies the top level of options. A getter is still called on the original at every read, because
+ * the application wrote it to supply a value that changes. A proxy stays shared for the same
+ * reason, and a class instance because its methods need it.
+ */
+export function copyOptions<Options>(
+  options: Options,
+  copyValue: (value: unknown) => unknown = (value) => value,
+): Options {
+  if (!isPlainObject(options) || types.isProxy(options)) return options;
+  const prototype = Object.getPrototypeOf(options) as object | null;
+  const copy = Object.create(prototype) as Options;
+  for (const [name, property] of Object.entries(Object.getOwnPropertyDescriptors(options))) {
+    const source = property.get
+      ? { get: () => copyValue(options[name]) }
+      : { value: copyValue(property.value) };
+    Object.defineProperty(copy, name, { ...property, ...source });
+  }
+  return copy;
+}
+
+/** Like `copyOptions`, but also copies the arrays and plain objects within the options. */
+export const copyOptionsDeeply = <Options>(options: Options): Options =>
+  Array.isArray(options)
+    ? (options.map(copyOptionsDeeply) as Options)
+    : copyOptions(options, copyOptionsDeeply);
 
 export function copyRecord(record: RecordBody): RecordBody {
   const copy = copyData(record);

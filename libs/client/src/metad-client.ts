@@ -63,7 +63,7 @@ import {
   type ShardWorkerOptions,
 } from './coordination/shard-worker.js';
 import { checkCloseTimeout } from './coordination/open-handles.js';
-import { copyData, copyOptions } from './copy.js';
+import { copyData, copyOptions, copyOptionsDeeply } from './copy.js';
 import type { KindRecords, RecordOfKind } from './kinds/catalog.js';
 import type { BatchEntry } from './kinds/any-kind.js';
 import type { QueryReplyOf, CommandDataOf, QueryItemOf, QueryParamsOf } from './kinds/catalog.js';
@@ -429,7 +429,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     return new ReconcilerInstance(
       { ...this.coordination(), fetchKind: (name) => this.fetchKind(name, timeoutMs) },
       copyData(kind),
-      copyData(options) as unknown as ReconcilerOptions,
+      copyOptionsDeeply(options) as unknown as ReconcilerOptions,
       handler,
     );
   }
