@@ -8,6 +8,7 @@ import {
   type FieldError,
   type KindCancelOutcome,
   type KindChangeProgress,
+  type KindConfirmation,
   type KindList,
   type KindOutcome,
   type KindStatus,
@@ -107,7 +108,23 @@ export class KindAdministration {
     @Inject(ClusterRecords) private readonly records: Pick<ClusterRecords, 'existing'>,
   ) {}
 
+  /**
+   * Catches up with the leader of partition 0, because a node that has just started or was stalled
+   * has outdated kinds. If that fails, the node still reports the kinds that it knows, with a mark:
+   * reads with the consistency `any` need the declarations during an outage.
+   */
+  private async confirmKinds(): Promise<KindConfirmation> {
+    try {
+      await this.leader.caughtUp();
+      return {};
+    } catch (error) {
+      if (!(error instanceof MetadError)) throw error;
+      return { unconfirmed: true };
+    }
+  }
+
   async list(): Promise<KindList> {
+    const confirmation = await this.confirmKinds();
     const { generation } = this.kinds.now;
     const items = this.kinds.declarations.map(async ({ kind, about, fields, history }) => ({
       kind,
@@ -116,7 +133,7 @@ export class KindAdministration {
       ...(history === false && { history }),
       ...(await this.statusOf(this.kinds.now.find(kind))),
     }));
-    return { generation, items: await Promise.all(items) };
+    return { generation, items: await Promise.all(items), ...confirmation };
   }
 
   /** Finds a kind by its singular or plural name. Throws UNKNOWN_KIND. */
@@ -132,6 +149,7 @@ export class KindAdministration {
   }
 
   async show(name: string): Promise<object> {
+    const confirmation = await this.confirmKinds();
     const declaration = this.declarationOf(name);
     const { kind } = declaration;
     const applied = this.kinds.now.find(kind);
@@ -141,6 +159,7 @@ export class KindAdministration {
       written: applied?.written ?? null,
       ...(await this.statusOf(applied)),
       ...(applied?.next !== undefined && { next: applied.next }),
+      ...confirmation,
     };
   }
 

@@ -216,17 +216,40 @@ describe('a node that was stalled while a kind changed', () => {
     isChecking = false;
     const narrowed = administration.apply(asked(narrow)).catch((error) => error);
     await cluster.eventually(() => kinds.now.find('gpu-pool').next ?? null);
-    const { progress } = await of(leader).administration.show('gpu-pool');
+    const { progress } = await cluster.until(of(leader).administration.show('gpu-pool'));
     expect(progress).toMatchObject({ step: 'check', awaitedPartitions: [1] });
     expect([await cancel(), await cancel()]).toMatchObject(Array(2).fill({ outcome: 'cancelled' }));
     expect((await cluster.until(narrowed)).message).toContain('the change was cancelled');
-    expect(await administration.show('gpu-pool')).toMatchObject({ state: 'ready', written: wide });
+    const shown = await cluster.until(administration.show('gpu-pool'));
+    expect(shown).toMatchObject({ state: 'ready', written: wide });
     isChecking = true;
     await cluster.until(administration.apply(asked(narrow)));
     expect((await cancel()).details.rule).toBe('change-cancellable');
   });
 
   describe.each(['follower', 'leader'] as const)('as a %s', (role) => {
+    it('shows the current declaration', async () => {
+      const shown = await cluster.until((await late(role)).show('gpu-pool'));
+      expect(shown).toMatchObject({ state: 'ready', written: narrow });
+      expect(shown).not.toHaveProperty('unconfirmed');
+    });
+
+    it('lists the current state', async () => {
+      const list = await cluster.until((await late(role)).list());
+      expect(list.items.at(-1)).toMatchObject({ kind: 'gpu-pool', state: 'ready' });
+      expect(list).not.toHaveProperty('unconfirmed');
+    });
+
+    it('marks what it knows as unconfirmed while it reaches no majority', async () => {
+      const administration = await late(role);
+      hub.route = () => [];
+      expect(await cluster.until(administration.show('gpu-pool'))).toMatchObject({
+        written: wide,
+        unconfirmed: true,
+      });
+      expect(await cluster.until(administration.list())).toMatchObject({ unconfirmed: true });
+    });
+
     it('can change the kind again', async () => {
       const administration = await late(role);
       const changed = await cluster.until(administration.apply(asked(wide)));

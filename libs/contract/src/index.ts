@@ -76,6 +76,7 @@ export type {
 } from './admin/cluster-replies.js';
 export type {
   KindCancelOutcome,
+  KindConfirmation,
   KindChangeProgress,
   KindStatus,
   KindSummary,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { expect } from '@jest/globals';
 import { Client } from 'pg';
-import type { KindStatus } from '@metad/contract';
+import type { KindConfirmation, KindStatus } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import { tolerate } from '../deployment.js';
 import type { Step, World } from '../step.js';
@@ -13,6 +13,8 @@ import {
   type Schema,
 } from '../volumes.js';
 import { removeDuplicates, setSerial } from './volume-writes.js';
+
+type ShownKind = KindStatus & KindConfirmation & { written: object };
 
 const KIND = { kind: 'volume' };
 
@@ -68,9 +70,7 @@ async function rejectUnique(world: World): Promise<void> {
   const after = { ...before, isUnique: true };
   await runChange(world, [after], async () => {
     await submit(world, after);
-    await world.deployment.until('the change is rejected', async () =>
-      expect((await untilReady(world)).refused?.reason).toContain('in the way'),
-    );
+    expect((await untilReady(world)).refused?.reason).toContain('in the way');
     return before;
   });
 }
@@ -144,15 +144,11 @@ async function runChange(world: World, possible: Schema[], work: () => Promise<S
   if (outcome.sizes === before.sizes) expect(await readVolumes(world)).toEqual(records);
 }
 
-/** Waits until no change is pending and the kind has one of the allowed schemas. */
+/** Waits until no change is pending. The kind must then have one of the allowed schemas. */
 export async function adoptSchema(world: World, allowed: Schema[]): Promise<void> {
-  // A node that has just started may still show an earlier declaration.
-  const schema = await world.deployment.until('the kind has an allowed schema', async () => {
-    const { written, refused } = await untilReady(world);
-    const found = allowed.find((one) => isJsonEqual(declarationOf(one), written));
-    assert(found, JSON.stringify({ allowed, written, refused }));
-    return found;
-  });
+  const { written, refused } = await untilReady(world);
+  const schema = allowed.find((one) => isJsonEqual(declarationOf(one), written));
+  assert(schema, `the kind is unexpected: ${JSON.stringify({ allowed, written, refused })}`);
   await world.model.update(async ({ volumes }) => (volumes.schemas = [schema]));
   await checkVolumeLookups(world);
   await checkTakenSerials(world);
@@ -160,8 +156,8 @@ export async function adoptSchema(world: World, allowed: Schema[]): Promise<void
 
 function untilReady({ deployment }: World) {
   return deployment.until('no change of the kind is pending', async () => {
-    const status = await deployment.admin<KindStatus & { written: object }>('kind.show', KIND);
-    assert(status.state === 'ready', JSON.stringify(status));
+    const status = await deployment.admin<ShownKind>('kind.show', KIND);
+    assert(status.state === 'ready' && !status.unconfirmed, JSON.stringify(status));
     return status;
   });
 }

@@ -36,7 +36,13 @@ export interface KindSummary extends KindStatus {
   readonly fields: number;
 }
 
-export interface KindList {
+/** Part of the replies of `kind.show` and `kind.list`. */
+export interface KindConfirmation {
+  /** Present if the node could not catch up with a majority, so that the reply may be outdated. */
+  readonly unconfirmed?: true;
+}
+
+export interface KindList extends KindConfirmation {
   /** Increases with every change of a kind. */
   readonly generation: number;
   readonly items: readonly KindSummary[];

@@ -52,6 +52,7 @@ export class MetactlSession {
   readonly kinds = new KindDeclarationResolver((verb, body) =>
     this.admin('_any', 'kind', verb, body),
   );
+  private hasWarnedOfKinds = false;
   private readonly prefix = process.env['METAD_SUBJECT_PREFIX'] || 'metad.v1';
   private readonly subjects = createNatsSubjectBuilders(this.prefix);
   /** Codes of the warnings that have been printed. Each code is printed once. */
@@ -119,16 +120,24 @@ export class MetactlSession {
     body: object = {},
   ): Promise<PrintableReply<Noun, Verb>> {
     try {
-      return (await this.request(
-        this.subjects.admin(validateSubjectToken('node', node), noun, verb),
-        body,
-      )) as PrintableReply<Noun, Verb>;
+      const subject = this.subjects.admin(validateSubjectToken('node', node), noun, verb);
+      const reply = await this.request(subject, body);
+      if (noun === 'kind' && reply['unconfirmed'] === true) this.warnOfUnconfirmedKinds();
+      return reply as PrintableReply<Noun, Verb>;
     } catch (error) {
       if (node === '_any' || !(error instanceof NoRespondersError)) throw error;
       throw new NoRespondersError(
         `node ${node} does not respond; metactl node list shows which nodes are up`,
       );
     }
+  }
+
+  private warnOfUnconfirmedKinds(): void {
+    if (this.hasWarnedOfKinds) return;
+    this.hasWarnedOfKinds = true;
+    this.printer.note(
+      'warning: the node that answered could not catch up with a majority, so its kinds may be outdated',
+    );
   }
 
   /**
