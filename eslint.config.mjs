@@ -88,6 +88,20 @@ export default defineConfig(
     },
   },
   {
+    // The metadata of a decorated method refers to its parameter types by name. `Request` and
+    // `Response` would then be the global classes, which make Node load its HTTP client at startup.
+    files: ['src/**/*.controller.ts'],
+    rules: {
+      'no-restricted-syntax': [
+        'error',
+        {
+          selector: 'ImportSpecifier[local.name=/^(Request|Response)$/]',
+          message: "Use `import type * as express from 'express'`.",
+        },
+      ],
+    },
+  },
+  {
     // Tests and JavaScript files need no type annotations, so the rules that need them are off.
     files: [...TESTS, ...JAVASCRIPT],
     rules: {

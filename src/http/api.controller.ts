@@ -1,6 +1,6 @@
 import { Controller, Get, HttpCode, Post, Req } from '@nestjs/common';
 import { CommandBus, QueryBus } from '@nestjs/cqrs';
-import type { Request } from 'express';
+import type * as express from 'express';
 import { AdminRequestHandler } from '../admin/admin-request-handler.js';
 import { AdminRouter } from '../admin/admin-router.js';
 import { AcceptsCommands } from '../command/accepts-commands.decorator.js';
@@ -47,7 +47,7 @@ export class ApiController {
 
   /** Returns what the sender of this request is allowed to do. */
   @Get('access')
-  access(@Req() request: Request): CallerPermissions {
+  access(@Req() request: express.Request): CallerPermissions {
     return callerPermissions(request);
   }
 }

@@ -1,5 +1,5 @@
 import { Controller, Get, Optional, Param, Query, Req, Res } from '@nestjs/common';
-import type { Request, Response } from 'express';
+import type * as express from 'express';
 import { invalidFieldError, MetadError } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import { isWatchFilterName, parseWatchConsistency } from '@metad/kinds/queries';
@@ -33,8 +33,8 @@ export class WatchStreamController {
   async watch(
     @Param('namespace') namespace: string,
     @Query() query: Readonly<Record<string, unknown>>,
-    @Req() request: Request,
-    @Res() response: Response,
+    @Req() request: express.Request,
+    @Res() response: express.Response,
   ): Promise<void> {
     const stream = new EventStream(response, this.adapter);
     const { from: start = 'now', filter, 'read-consistency': consistency, ...fields } = query;

@@ -1,5 +1,5 @@
 import { Controller, Get, Res } from '@nestjs/common';
-import type { Response } from 'express';
+import type * as express from 'express';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 
 @Controller()
@@ -7,7 +7,7 @@ export class MetricsController {
   constructor(private readonly metrics: MetricsRegistry) {}
 
   @Get('metrics')
-  async show(@Res() response: Response): Promise<void> {
+  async show(@Res() response: express.Response): Promise<void> {
     response.type(this.metrics.registry.contentType).send(await this.metrics.registry.metrics());
   }
 }

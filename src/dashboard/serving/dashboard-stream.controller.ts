@@ -1,5 +1,5 @@
 import { Controller, Get, Inject, Res, type OnModuleDestroy } from '@nestjs/common';
-import type { Response } from 'express';
+import type * as express from 'express';
 import { MetadError } from '@metad/contract';
 import { delay, type Clock } from '@metad/foundation';
 import { asMetadError } from '../../transport/incoming-request.js';
@@ -34,7 +34,7 @@ const NOTHING: LastSentClusterStatus = new Map();
  */
 @Controller('api/v1/admin/dashboard')
 export class DashboardStreamController implements OnModuleDestroy {
-  private readonly viewers = new Map<Response, LastSentClusterStatus>();
+  private readonly viewers = new Map<express.Response, LastSentClusterStatus>();
   private last: {
     readonly snapshot: ClusterStatusSnapshot;
     readonly told: LastSentClusterStatus;
@@ -50,7 +50,7 @@ export class DashboardStreamController implements OnModuleDestroy {
   ) {}
 
   @Get('stream')
-  stream(@Res() response: Response): void {
+  stream(@Res() response: express.Response): void {
     try {
       this.add(response);
     } catch (error) {
@@ -62,7 +62,7 @@ export class DashboardStreamController implements OnModuleDestroy {
    * Starts streaming the cluster status to a newly connected dashboard. Throws OVERLOADED if the
    * node is stopping or already serves the maximum number of dashboards.
    */
-  add(response: Response): void {
+  add(response: express.Response): void {
     if (this.closed || this.viewers.size >= dashboardConnectionsMax) {
       const message = this.closed
         ? 'this node is stopping'
@@ -105,7 +105,7 @@ export class DashboardStreamController implements OnModuleDestroy {
     this.watch.forget();
   }
 
-  private sendUpdates(responses: Iterable<Response>): void {
+  private sendUpdates(responses: Iterable<express.Response>): void {
     if (this.last === null) return;
     const { snapshot, told } = this.last;
     /**

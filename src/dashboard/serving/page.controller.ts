@@ -3,7 +3,7 @@ import { extname } from 'node:path';
 import { Controller, Get, Inject, Req, Res } from '@nestjs/common';
 import { OpenIdProvider } from '../../auth/oidc/open-id-provider.js';
 import type { SignInOptions } from '../../auth/browser/sign-in.js';
-import type { Request, Response } from 'express';
+import type * as express from 'express';
 import { routeNotFoundError } from '../../http/http-answer.js';
 import { HTML_FILES_BY_URL_PATH, readDashboardStaticFiles } from './page-files.js';
 
@@ -48,7 +48,7 @@ export class PageController {
   }
 
   @Get(['/', 'docs', 'dashboard/*path', 'auth/browser/*path', 'libs/:lib/src/*path'])
-  file(@Req() request: Request, @Res() response: Response): void {
+  file(@Req() request: express.Request, @Res() response: express.Response): void {
     const { files, importMap } = this.page;
     const name = HTML_FILES_BY_URL_PATH[request.path] ?? request.path;
     const body = files.get(name);

@@ -2,7 +2,7 @@ import { invalidFieldError } from '@metad/contract';
 import { memoizeByObject } from '@metad/foundation';
 import type { ActiveKinds } from '@metad/kinds/rules';
 import { Controller, Get, Query, Res } from '@nestjs/common';
-import type { Response } from 'express';
+import type * as express from 'express';
 import { AdminRouter } from '../../admin/admin-router.js';
 import { KnownKinds } from '../../consensus/known-kinds.js';
 import { LocalNodeInfo } from '../../common/local-node-info.js';
@@ -20,7 +20,7 @@ export class OpenApiController {
 
   /** `?unions=false` is for the generators of languages that have no union types. */
   @Get('openapi.json')
-  document(@Res() response: Response, @Query('unions') unions: unknown = 'true'): void {
+  document(@Res() response: express.Response, @Query('unions') unions: unknown = 'true'): void {
     if (unions !== 'true' && unions !== 'false') {
       throw invalidFieldError('unions', 'must be true or false');
     }

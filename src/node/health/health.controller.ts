@@ -1,5 +1,5 @@
 import { Controller, Get, Query, Res } from '@nestjs/common';
-import type { Response } from 'express';
+import type * as express from 'express';
 import { HealthChecks, type HealthProbe } from './health-checks.js';
 
 /**
@@ -11,21 +11,25 @@ export class HealthController {
   constructor(private readonly checks: HealthChecks) {}
 
   @Get('livez')
-  live(@Query('verbose') verbose: string | undefined, @Res() response: Response): void {
+  live(@Query('verbose') verbose: string | undefined, @Res() response: express.Response): void {
     this.answer('live', verbose, response);
   }
 
   @Get('readyz')
-  ready(@Query('verbose') verbose: string | undefined, @Res() response: Response): void {
+  ready(@Query('verbose') verbose: string | undefined, @Res() response: express.Response): void {
     this.answer('ready', verbose, response);
   }
 
   @Get('startupz')
-  startup(@Query('verbose') verbose: string | undefined, @Res() response: Response): void {
+  startup(@Query('verbose') verbose: string | undefined, @Res() response: express.Response): void {
     this.answer('startup', verbose, response);
   }
 
-  private answer(probe: HealthProbe, verbose: string | undefined, response: Response): void {
+  private answer(
+    probe: HealthProbe,
+    verbose: string | undefined,
+    response: express.Response,
+  ): void {
     const { ok, checks } = this.checks.report(probe);
     response.status(ok ? 200 : 503).type('text/plain');
     if (verbose === undefined && ok) {
