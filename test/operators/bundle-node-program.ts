@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { packageRoot } from '../cluster/process/metad-node.js';
 
-/** Bundles `node-program.mjs` into a folder, which halves the cost of a start. Returns the script. */
+/** Bundles `node-program.mjs` into a folder, which makes a start much cheaper. Returns the script. */
 export async function bundleNodeProgram(folder: string): Promise<string> {
   await symlink(join(packageRoot(), 'node_modules'), join(folder, 'node_modules'));
   await writeFile(join(folder, 'package.json'), '{ "type": "module" }');

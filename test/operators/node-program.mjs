@@ -22,4 +22,5 @@ EventsHandler(CommittedEvent)(RecordEvents);
 class ApplicationModule {}
 Module({ providers: [RecordEvents] })(ApplicationModule);
 
-await serve({ imports: [ApplicationModule] });
+// The bundle of this program cannot have a top-level `await`.
+void serve({ imports: [ApplicationModule] });

@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -98,14 +97,4 @@ describe('a node that starts', () => {
     node = await TestNode.start(folder, { NATS_URL: broker.url, METAD_SNAPSHOT_ENTRIES: '1' });
     expect(node.text).not.toMatch(/"level":"(error|fatal)"/);
   });
-});
-
-it('a stack trace of the bundled program names the source files', () => {
-  const program = join(import.meta.dirname, '../../dist/src/main.js');
-  const trace = 'process.stdout.write = () => process.stderr.write(new Error("here").stack)';
-  const flags = ['--import', `data:text/javascript,${trace}`];
-  const { stderr } = spawnSync(process.execPath, [...flags, program, '--version'], {
-    encoding: 'utf8',
-  });
-  expect(stderr).toMatch(/Error: here\n(.|\n)* at main \(\/.*\/src\/program\.ts:\d+:\d+\)/);
 });

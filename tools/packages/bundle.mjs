@@ -1,46 +1,63 @@
 /**
- * Last step of the build: bundles the server and its dependencies into a few files, which load in
- * half the time of the original two thousand and use less memory. `dist/src/main.js` starts the
- * bundle. Applications import `dist/src/index.js`, which is not bundled, because they must share
- * one copy of NestJS with metad.
+ * Last step of the build: bundles the server and its dependencies into one script, which loads in
+ * a third of the time of the original two thousand files and uses less memory. `dist/src/main.js`
+ * starts the bundle. Applications import `dist/src/index.js`, which is not bundled, because they
+ * must share one copy of NestJS with metad.
  *
- * `bundle.mjs <program> <folder>` bundles a test's own server into `<folder>/main.js` instead.
+ * `bundle.mjs <program> <folder>` bundles a test's own server into `<folder>/main.js` instead. That
+ * program must not use `await` at its top level.
  */
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { build } from 'esbuild';
 import { collectLicences } from './licences.mjs';
 import { repository } from './package.mjs';
+import { omitUnusedCode } from './unused-code.mjs';
 
 const built = join(repository, 'dist/src');
 const [program, folder = built] = process.argv.slice(2);
 const target = join(folder, 'bundled');
+const bundleFile = join(target, 'bundle.cjs');
 
-/** Entry point of the bundle, equivalent to `src/main.ts`. */
-const MAIN = `import { enableSourceMappedTraces } from '${join(repository, 'tools/packages/traces.mjs')}';
-import { serve } from './serve.js';
-enableSourceMappedTraces();
-await serve();`;
+/**
+ * The exports that `load-bundle.mjs` calls. `run` is equivalent to `src/main.ts`. `warmUp` runs as
+ * much of a node's start as needs no broker, database or data directory.
+ */
+const ENTRY = `import { serve } from './serve.js';
+export const run = ${program ? `() => import(${JSON.stringify(program)})` : 'serve'};
+export async function warmUp() {
+  const { main } = await import('./program.js');
+  await main(['config', 'print'], {});
+  await main(['schema', 'print'], {});
+  const { NestFactory } = await import('@nestjs/core');
+  const application = await NestFactory.create(class EmptyModule {}, { logger: false });
+  await application.init();
+  await application.close();
+}`;
 
 /**
  * Packages that are not bundled: `@node-rs/crc32` has native code, `reflect-metadata` must be
- * loaded only once, TypeORM loads `pg` itself, and OpenTelemetry and the AWS SDK are rarely used.
+ * loaded only once, TypeORM loads `pg` itself, and the SDKs of OpenTelemetry and AWS are rarely used.
  */
 const EXTERNAL_PACKAGES = [
   '@node-rs/crc32',
   'reflect-metadata',
   'pg',
-  '@opentelemetry/*',
+  '@opentelemetry/exporter-trace-otlp-http',
+  '@opentelemetry/resources',
+  '@opentelemetry/sdk-trace-base',
   '@aws-sdk/*',
 ];
-
-const BANNER = `import { createRequire as requireFrom } from 'node:module';
-const require = requireFrom(import.meta.url);`;
 
 /**
  * An empty source map for third-party code, so that stack traces show its positions in the bundle.
  */
 const UNMAPPED = Buffer.from('{"version":3,"sources":["others"],"mappings":"AAAA"}');
+
+/** esbuild writes ASCII except in regular expressions, and one dependency has such a character. */
+const escapeControlCharacters = (text) =>
+  text.replace(/[\x80-\x9f]/g, (character) => `\\x${character.charCodeAt(0).toString(16)}`);
 
 const parts = {
   name: 'parts',
@@ -53,7 +70,7 @@ const parts = {
       return errors.length > 0 ? { path, external: true } : undefined;
     });
     onLoad({ filter: /node_modules.*\.[cm]?js$/ }, ({ path }) => ({
-      contents: `${readFileSync(path, 'utf8')}
+      contents: `${escapeControlCharacters(readFileSync(path, 'utf8'))}
 //# sourceMappingURL=data:application/json;base64,${UNMAPPED.toString('base64')}`,
     }));
     // Rewrite `import.meta` so that paths relative to a module still resolve from the bundle's
@@ -72,31 +89,42 @@ const parts = {
 };
 
 /**
- * With `keepNames`, esbuild calls this helper for every class and every named function. Nest and
- * TypeORM need the names of classes. Naming an arrow function, however, is a slow property
- * definition each time the closure is created, which happens several times per request.
+ * With `keepNames`, esbuild calls its helper `__name` for every class and every named function. Nest
+ * and TypeORM need the names of classes. Naming a function, however, is a slow property definition
+ * each time the closure is created, which happens several times per request. This replacement skips
+ * arrow and async functions, which have no `prototype`, and functions that have kept their name.
  */
-const NAME_HELPER = 'var __name=(target,value)=>__defProp(';
+const NAME_HELPER = `const __name = (target, value) => !target.prototype || target.name === value
+  ? target : Object.defineProperty(target, 'name', { value, configurable: true });`;
 
-/** Makes the naming helper skip arrow and async functions, which have no `prototype`. */
-function skipNamingOfClosures({ outputs }) {
-  const files = Object.keys(outputs).map((path) => join(repository, path));
-  const file = files.find((path) => readFileSync(path, 'utf8').includes(NAME_HELPER));
-  if (file === undefined) throw new Error(`no file of the bundle contains "${NAME_HELPER}"`);
-  const skipping = NAME_HELPER.replace('=>', '=>!target.prototype?target:');
-  writeFileSync(file, readFileSync(file, 'utf8').replace(NAME_HELPER, skipping));
+/** Renames esbuild's own helper. The new name has the same length, so the source map still holds. */
+function disableOwnNameHelper() {
+  const text = readFileSync(bundleFile, 'utf8');
+  if (!text.includes('var __name=')) throw new Error('the bundle lacks the helper __name');
+  writeFileSync(bundleFile, text.replace('var __name=', 'var __skip='));
+}
+
+/** Saves the bundle's bytecode for this version of Node and the V8 flags of the `metad` program. */
+function saveBytecode() {
+  const [shebang] = readFileSync(join(repository, 'src/cli/bin/metad.mjs'), 'utf8').split('\n');
+  const flags = shebang.split(' ').filter((word) => word.startsWith('--'));
+  const script = `import('./load-bundle.mjs').then(({ saveBytecode }) => saveBytecode())`;
+  // The environment is empty, so that the settings of whoever builds cannot affect the warm-up.
+  const options = { cwd: target, env: {}, stdio: ['ignore', 'ignore', 'pipe'] };
+  execFileSync(process.execPath, [...flags, '--eval', script], options);
 }
 
 rmSync(target, { recursive: true, force: true });
 const { metafile } = await build({
-  stdin: program
-    ? { contents: readFileSync(program), resolveDir: dirname(program) }
-    : { contents: MAIN, resolveDir: built },
-  outdir: target,
-  entryNames: 'main',
+  stdin: { contents: ENTRY, resolveDir: built },
+  outfile: bundleFile,
   bundle: true,
-  splitting: true,
-  format: 'esm',
+  // V8 saves the bytecode of functions only for a script, which can neither import nor export.
+  format: 'cjs',
+  supported: { 'dynamic-import': false },
+  define: { 'import.meta': 'importMeta' },
+  banner: { js: `(function (module, require, importMeta) { 'use strict'; ${NAME_HELPER}` },
+  footer: { js: '})' },
   platform: 'node',
   target: 'node20.15',
   absWorkingDir: repository,
@@ -108,9 +136,15 @@ const { metafile } = await build({
   logLevel: 'error',
   sourcemap: 'external',
   sourcesContent: false,
-  banner: { js: BANNER },
-  plugins: [parts],
+  plugins: [omitUnusedCode, parts],
 });
-skipNamingOfClosures(metafile);
+disableOwnNameHelper();
+for (const name of ['load-bundle.mjs', 'traces.mjs', 'source-map.mjs']) {
+  cpSync(join(import.meta.dirname, name), join(target, name));
+}
 writeFileSync(join(target, 'THIRD-PARTY.txt'), collectLicences(metafile));
-writeFileSync(join(folder, 'main.js'), `import 'reflect-metadata';\nimport './bundled/main.js';\n`);
+writeFileSync(
+  join(folder, 'main.js'),
+  `import { runBundle } from './bundled/load-bundle.mjs';\nawait runBundle();\n`,
+);
+saveBytecode();

@@ -1,41 +1,38 @@
 import { readFileSync } from 'node:fs';
-import { SourceMap } from 'node:module';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { findOrigins } from './source-map.mjs';
 
-const PLACE = /(file:\/\/[^\s():]+):(\d+):(\d+)/g;
-
-/** Cache of source maps by file. It is held weakly, so the next garbage collection frees it. */
-let maps = new WeakRef(new Map());
-
-function mapOf(file) {
-  const known = maps.deref() ?? new Map();
-  if (!known.has(file)) {
-    maps = new WeakRef(known);
-    known.set(file, new SourceMap(JSON.parse(readFileSync(`${file}.map`, 'utf8'))));
-  }
-  return known.get(file);
-}
-
-function inSources(place, url, line, column) {
-  try {
-    const file = fileURLToPath(url);
-    const { fileName, lineNumber, columnNumber } = mapOf(file).findOrigin(+line, +column);
-    if (fileName === undefined) return place;
-    return `${join(dirname(file), fileName)}:${lineNumber}:${columnNumber}`;
-  } catch {
-    // The source map is missing, or the process has no free file descriptor to read it. Keep the
-    // position in the bundle, so that the stack trace is still produced.
-    return place;
-  }
-}
+/** At this size, the cache of places is emptied. */
+const cachedPlacesMax = 2_000;
 
 /**
- * Makes stack traces of the bundled program refer to the original sources. Source maps are read
- * only when a trace is formatted; `--enable-source-maps` would keep 18 MiB of them in memory from
- * the start.
+ * Makes stack traces refer to the original sources instead of the script `name`, which was loaded
+ * from `file`. The source map is read only for a trace with a place that has not occurred before.
+ * `--enable-source-maps` would keep 18 MiB in memory from the start.
  */
-export function enableSourceMappedTraces() {
-  Error.prepareStackTrace = (error, calls) =>
-    [String(error), ...calls.map((call) => `    at ${call}`)].join('\n').replace(PLACE, inSources);
+export function enableSourceMappedTraces(name, file) {
+  const pattern = new RegExp(`${name}:(\\d+):(\\d+)`, 'g');
+  const cache = new Map();
+
+  function addToCache(matches) {
+    const places = matches.map(([, line, column]) => ({ line: +line, column: +column }));
+    const origins = findOrigins(JSON.parse(readFileSync(`${file}.map`, 'utf8')), places);
+    for (const [at, [text]] of matches.entries()) {
+      const { source, line, column } = origins[at] ?? {};
+      cache.set(text, source && `${join(dirname(file), source)}:${line}:${column}`);
+    }
+  }
+
+  Error.prepareStackTrace = (error, calls) => {
+    const trace = [String(error), ...calls.map((call) => `    at ${call}`)].join('\n');
+    if (cache.size >= cachedPlacesMax) cache.clear();
+    const unknown = [...trace.matchAll(pattern)].filter(([text]) => !cache.has(text));
+    try {
+      if (unknown.length > 0) addToCache(unknown);
+    } catch {
+      // The source map is missing, or the process has no free file descriptor to read it. The trace
+      // then keeps the places in the bundle.
+    }
+    return trace.replace(pattern, (text) => cache.get(text) ?? text.replace(name, () => file));
+  };
 }

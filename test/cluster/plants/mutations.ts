@@ -3,16 +3,13 @@
  * detects the bug. If the `find` string is no longer in the module, the run fails.
  */
 export interface Mutation {
-  /**
-   * Suffix of the URL of the module to rewrite, or `BUNDLE` for the file of the bundled program that
-   * contains `find`.
-   */
+  /** Suffix of the URL of the module to rewrite, or `BUNDLE` for the bundled program. */
   readonly module: string;
   readonly find: string;
   readonly replace: string;
 }
 
-export const BUNDLE = 'src/bundled';
+export const BUNDLE = 'src/bundled/bundle.cjs';
 
 export type PlantName =
   'double-apply' | 'early-preconditions' | 'unlocked-lookups' | 'unclaimed-values' | 'next-level';
@@ -25,8 +22,8 @@ export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
   'next-level': [
     {
       module: BUNDLE,
-      find: 'var FEATURE_LEVELS=[',
-      replace: `var FEATURE_LEVELS=['what comes next',`,
+      find: 'FEATURE_LEVELS=[',
+      replace: `FEATURE_LEVELS=['what comes next',`,
     },
   ],
   /** Disables deduplication by command id, so that a retried command is applied twice. */
@@ -83,3 +80,9 @@ export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
     { module: executor, find: 'return claimChangesOf(', replace: 'return [] ?? claimChangesOf(' },
   ],
 };
+
+export function mutate(source: string, { module, find, replace }: Mutation): string {
+  if (!source.includes(find))
+    throw new Error(`cannot apply the mutation; ${module} no longer contains: ${find}`);
+  return source.replace(find, replace);
+}
