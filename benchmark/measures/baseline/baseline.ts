@@ -9,6 +9,7 @@ import { compareLists } from './lists.js';
 import { compareReadsAfterWrites } from './read-after-write.js';
 import { compareTrimming } from './trimming.js';
 import { compareRebuilds } from './rebuild.js';
+import { compareStarts } from './start.js';
 import { compareWatches } from './watches.js';
 
 /** Runs a load on both builds, and returns the lines of the result. */
@@ -23,6 +24,7 @@ const LOADS = new Map<string, CompareBuilds>([
   ['import', compareImports],
   ['rebuild', compareRebuilds],
   ['failover', compareFailovers],
+  ['start', compareStarts],
 ]);
 
 export const BASELINE_LOADS = [...LOADS.keys()];
