@@ -9,7 +9,7 @@ const set = process.env.METAD_TEST_SET;
 const suitesIn = (path) => `<rootDir>/${path}${path.endsWith('/') ? '**/*.spec.ts' : ''}`;
 
 export default {
-  testEnvironment: 'node',
+  testEnvironment: '<rootDir>/test/jest/cpu-time-environment.mjs',
   extensionsToTreatAsEsm: ['.ts'],
   roots: ROOTS.map((folder) => `<rootDir>/${folder}`),
   testMatch: set === 'system' ? [...SYSTEM_ONLY, ...SHARED].map(suitesIn) : ['**/*.spec.ts'],

@@ -1,6 +1,7 @@
 /** The files that Jest loads for this repository's libraries and for bundled packages. */
 const { createHash } = require('node:crypto');
 const { readFileSync } = require('node:fs');
+const { createRequire } = require('node:module');
 const { join } = require('node:path');
 const { paths } = require('../../tsconfig.json').compilerOptions;
 
@@ -34,4 +35,7 @@ for (const input of ['../../package-lock.json', 'bundle-packages.mjs', 'seeded-f
 }
 const bundleFolder = join(root, 'node_modules/.cache/metad-jest', hash.digest('hex').slice(0, 16));
 
-module.exports = { BUNDLED, bundleFolder, isInBundledPackage, libraries, root };
+/** Loads one of Jest's own packages, which are not direct dependencies of this repository. */
+const fromJest = createRequire(createRequire(require.resolve('jest')).resolve('@jest/core'));
+
+module.exports = { BUNDLED, bundleFolder, fromJest, isInBundledPackage, libraries, root };

@@ -4,12 +4,9 @@
  */
 import { createRequire } from 'node:module';
 import { relative } from 'node:path';
-import { root } from './modules.cjs';
+import { fromJest, root } from './modules.cjs';
 
-// The base class is not a direct dependency, so it is resolved from Jest's own location.
-const fromJest = createRequire(import.meta.resolve('jest'));
-const fromCore = createRequire(fromJest.resolve('@jest/core'));
-const { default: Sequencer } = fromCore('@jest/test-sequencer');
+const { default: Sequencer } = fromJest('@jest/test-sequencer');
 
 const durations = createRequire(import.meta.url)('../run/durations.json');
 const recorded = durations[process.env.METAD_TEST_SET ?? 'system'];

@@ -16,8 +16,7 @@ function runStandIn(results: string | null, ending: string) {
   const write = `require('fs').writeFileSync(
     process.argv.at(-1).replace('--outputFile=', ''), ${JSON.stringify(results)});`;
   writeFileSync(program, `${results === null ? '' : write}${ending}`);
-  const resultsFile = join(folder, 'results.json');
-  return runJest({ program, args: [], cwd: folder, env: {}, resultsFile });
+  return runJest({ program, args: [], cwd: folder, env: {}, folder });
 }
 
 const resultsWith = (status: string) => JSON.stringify({ testResults: [{ status }] });
@@ -28,9 +27,18 @@ describe('a run of Jest', () => {
     ['failed', 1],
   ])('returns a suite that %s without an error of its own', async (status, code) => {
     expect(await runStandIn(resultsWith(status), `process.exit(${code})`)).toEqual({
-      suites: [{ status }],
+      suites: [{ status, cpuSeconds: 0 }],
       error: null,
     });
+  });
+
+  it("adds each suite's CPU time to its result", async () => {
+    const results = JSON.stringify({ testResults: [{ name: 'a' }, { name: 'b' }] });
+    const record = `require('fs').writeFileSync(process.env.METAD_TEST_CPU_FILE, '["b",2]\\n["a",1.5]\\n')`;
+    expect((await runStandIn(results, record)).suites).toEqual([
+      { name: 'a', cpuSeconds: 1.5 },
+      { name: 'b', cpuSeconds: 2 },
+    ]);
   });
 
   it.each([

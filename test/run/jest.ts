@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { withParentDeathSignal } from '../../tools/dev-cluster/process/death-signal.js';
 import type { RunSummary, SuiteResult } from './summary.js';
 
@@ -11,12 +12,14 @@ export interface JestRun {
   readonly cwd: string;
   /** Variables that are added to the environment of this process. */
   readonly env: NodeJS.ProcessEnv;
-  /** The file to which Jest writes its results. It must not exist yet. */
-  readonly resultsFile: string;
+  /** A folder for the results of this run alone. */
+  readonly folder: string;
 }
 
 /** Runs Jest once and returns its results, with an error if Jest itself failed. */
 export async function runJest(run: JestRun): Promise<Pick<RunSummary, 'suites' | 'error'>> {
+  const resultsFile = join(run.folder, 'results.json');
+  const cpuFile = join(run.folder, 'cpu-seconds.ndjson');
   const [command = '', ...args] = withParentDeathSignal('TERM', [
     process.execPath,
     '--experimental-vm-modules',
@@ -27,17 +30,22 @@ export async function runJest(run: JestRun): Promise<Pick<RunSummary, 'suites' |
     run.program,
     ...run.args,
     '--json',
-    `--outputFile=${run.resultsFile}`,
+    `--outputFile=${resultsFile}`,
   ]);
   const child = spawn(command, args, {
     cwd: run.cwd,
-    env: { ...process.env, ...run.env },
+    env: { ...process.env, ...run.env, METAD_TEST_CPU_FILE: cpuFile },
     stdio: ['ignore', 'ignore', 'inherit'],
   });
   const [code, signal] = (await once(child, 'close')) as [number | null, NodeJS.Signals | null];
   const ended = signal === null ? `Jest exited with code ${code}` : `Jest was killed by ${signal}`;
-  const suites = readResults(run.resultsFile);
-  if (suites === null) return { suites: [], error: `${ended} and wrote no results` };
+  const results = readResults(resultsFile);
+  if (results === null) return { suites: [], error: `${ended} and wrote no results` };
+  const cpuSeconds = readCpuSeconds(cpuFile);
+  const suites = results.map((suite) => ({
+    ...suite,
+    cpuSeconds: cpuSeconds.get(suite.name) ?? 0,
+  }));
   const isExplained = code === 0 || suites.some(({ status }) => status === 'failed');
   return { suites, error: isExplained ? null : `${ended}, but reported no failed suite` };
 }
@@ -49,4 +57,10 @@ function readResults(file: string): readonly SuiteResult[] | null {
   } catch {
     return null;
   }
+}
+
+/** Reads the lines that `test/jest/cpu-time-environment.mjs` has written, one for each suite. */
+function readCpuSeconds(file: string): ReadonlyMap<string, number> {
+  const lines = existsSync(file) ? readFileSync(file, 'utf8').trim().split('\n') : [];
+  return new Map(lines.map((line) => JSON.parse(line) as [path: string, seconds: number]));
 }

@@ -3,6 +3,7 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { seededRandom } from '@metad/foundation';
+import { totalCpuSeconds } from '../../benchmark/load/processor-use.js';
 import { packageRoot } from '../cluster/process/metad-node.js';
 import { recordDurations } from './durations.js';
 import { runJest } from './jest.js';
@@ -20,6 +21,7 @@ import { summarize, type RunSummary } from './summary.js';
  *
  *     --stall [seed]    suspends random test processes for a few seconds at a time
  *     --no-skips        counts a skipped test as a failure
+ *     --all             adds the tests that only a release has to pass
  *     --keep <file>     saves the results for `main.js report`
  *     --record          saves the time of each suite, by which later runs are scheduled
  *
@@ -37,7 +39,7 @@ function report(runs: readonly RunSummary[]): void {
 
 async function run(args: readonly string[]): Promise<RunSummary> {
   const randomSeed = randomInt(1, 1_000_000);
-  const { set, stallSeed, keep, allowsSkips, recordsDurations, jest } = readOptions(
+  const { set, stallSeed, keep, allowsSkips, isFull, recordsDurations, jest } = readOptions(
     args,
     randomSeed,
   );
@@ -51,6 +53,7 @@ async function run(args: readonly string[]): Promise<RunSummary> {
     METAD_SEED: String(seed),
     METAD_TEST_SET: set,
     METAD_TEST_RUN_DIR: folder,
+    ...(isFull && { METAD_TEST_ALL: '1' }),
   };
   const startedAt = performance.now();
   const staller = stallSeed === null ? null : new Staller(seededRandom(stallSeed));
@@ -60,10 +63,11 @@ async function run(args: readonly string[]): Promise<RunSummary> {
       args: jest,
       cwd: root,
       env,
-      resultsFile: join(folder, 'results.json'),
+      folder,
     });
     const seconds = (performance.now() - startedAt) / 1_000;
-    const summary = { set, seed, seconds, suites, error, allowsSkips };
+    const cpuSeconds = process.platform === 'linux' ? totalCpuSeconds([process.pid]) : null;
+    const summary = { set, seed, seconds, cpuSeconds, suites, error, allowsSkips };
     if (keep !== null) writeFileSync(keep, JSON.stringify(summary));
     if (recordsDurations) recordDurations(summary);
     return summary;
@@ -81,7 +85,15 @@ function readSavedRun(file: string): RunSummary {
     return JSON.parse(readFileSync(file, 'utf8')) as RunSummary;
   } catch (cause) {
     const error = `the run saved no results (${String(cause)})`;
-    return { set: file, seed: 0, seconds: 0, suites: [], error, allowsSkips: false };
+    return {
+      set: file,
+      seed: 0,
+      seconds: 0,
+      cpuSeconds: null,
+      suites: [],
+      error,
+      allowsSkips: false,
+    };
   }
 }
 

@@ -3,6 +3,8 @@ export interface RunOptions {
   /** The seed that decides which processes are suspended and for how long, or null for none. */
   readonly stallSeed: number | null;
   readonly allowsSkips: boolean;
+  /** If true, the suites also run the tests that only a release has to pass. */
+  readonly isFull: boolean;
   /** The file in which the results are saved, or null. */
   readonly keep: string | null;
   /** If true, the times of the suites are saved in `durations.json`. */
@@ -27,6 +29,7 @@ export function readOptions([set, ...args]: readonly string[], randomSeed: numbe
     set,
     stallSeed: stall === null ? null : Number(stall || randomSeed),
     allowsSkips: take('--no-skips') === null,
+    isFull: take('--all') !== null,
     keep: take('--keep', /./),
     recordsDurations: take('--record') !== null,
     jest,

@@ -6,6 +6,7 @@ const suite = (name: string, ...statuses: string[]): SuiteResult => ({
   name: `${process.cwd()}/test/${name}.spec.ts`,
   startTime: 0,
   endTime: 1_500,
+  cpuSeconds: 1,
   status: statuses.includes('failed') ? 'failed' : 'passed',
   assertionResults: statuses.map((status, at) => ({ status, fullName: `test ${at}` })),
 });
@@ -13,6 +14,7 @@ const run = (more: Partial<RunSummary>): RunSummary => ({
   set: 'system',
   seed: 7,
   seconds: 9,
+  cpuSeconds: null,
   suites: [],
   error: null,
   allowsSkips: true,
@@ -28,6 +30,20 @@ describe('the summary of test runs', () => {
     expect(isGreen).toBe(false);
     expect(lines).toContain('  METAD_SEED=7 npm run test:system -- test/a.spec.ts');
     expect(lines.at(-1)).toBe('3 passed, 1 failed');
+  });
+
+  it('lists the ten suites with the most CPU time in all runs, and the total', () => {
+    const costing = (cpuSeconds) => ({ ...suite(`s${cpuSeconds}`, 'passed'), cpuSeconds });
+    const { lines } = summarize([
+      run({ suites: [1, 3, 5, 7, 9, 11].map(costing), cpuSeconds: 40 }),
+      run({ suites: [2, 4, 6, 8, 10, 12].map(costing), cpuSeconds: 60 }),
+    ]);
+    expect(lines.slice(4, -2).map((line) => line.trim())).toEqual([
+      ...[12, 11, 10, 9, 8, 7, 6, 5, 4, 3].map((cost) => `${cost} s  test/s${cost}.spec.ts`),
+      '3 s  2 other suites',
+      '22 s  Jest and the shared servers',
+      '100 s  in all',
+    ]);
   });
 
   it('is red when a suite fails in one run and passes in another', () => {
@@ -65,11 +81,12 @@ describe('the summary of test runs', () => {
 
 describe('the options of a test run', () => {
   it('are removed from the arguments for Jest', () => {
-    const args = ['system', '--stall', '--no-skips', 'test/a', '--keep', 'f', '-t', 'one'];
+    const args = ['system', '--stall', '--no-skips', '--all', 'test/a', '--keep', 'f', '-t', 'one'];
     expect(readOptions(args, 42)).toEqual({
       set: 'system',
       stallSeed: 42,
       allowsSkips: false,
+      isFull: true,
       keep: 'f',
       recordsDurations: false,
       jest: ['test/a', '-t', 'one'],

@@ -1,11 +1,13 @@
 import { relative } from 'node:path';
 
-/** The fields of Jest's JSON result for one suite that the summary uses. */
+/** The fields of Jest's JSON result for one suite that the summary uses, and its CPU time. */
 export interface SuiteResult {
   readonly name: string;
   readonly status: string;
   readonly startTime: number;
   readonly endTime: number;
+  /** The CPU time of the suite and of the processes that it started. */
+  readonly cpuSeconds: number;
   readonly assertionResults: readonly {
     readonly status: string;
     readonly fullName: string;
@@ -17,13 +19,15 @@ export interface RunSummary {
   readonly set: string;
   readonly seed: number;
   readonly seconds: number;
+  /** The CPU time of all suites, Jest and the shared servers. Only Linux reports it. */
+  readonly cpuSeconds: number | null;
   readonly suites: readonly SuiteResult[];
   /** A failure that belongs to no suite, such as a crash of Jest, or null. */
   readonly error: string | null;
   readonly allowsSkips: boolean;
 }
 
-const slowestShown = 10;
+const costliestShown = 10;
 
 const countOf = ({ assertionResults }: SuiteResult, status: string): number =>
   assertionResults.filter((test) => test.status === status).length;
@@ -45,11 +49,7 @@ export function summarize(runs: readonly RunSummary[]): { lines: string[]; isGre
   };
   const suites = runs.flatMap((run) => run.suites);
 
-  const slowest = suites.toSorted((a, b) => secondsOf(b) - secondsOf(a)).slice(0, slowestShown);
-  addSection(
-    'slowest suites:',
-    slowest.map((suite) => `${secondsOf(suite).toFixed(1).padStart(5)} s  ${nameOf(suite)}`),
-  );
+  addSection('CPU time of the most expensive suites, with their processes:', listCpuTimes(runs));
   addSection('skipped:', suites.flatMap(skippedTests));
   addSection('failed suites, each with the command that repeats it:', runs.flatMap(repeatCommands));
   const errors = runs.flatMap(errorsOf);
@@ -63,6 +63,21 @@ export function summarize(runs: readonly RunSummary[]): { lines: string[]; isGre
   const failed = sum(suites.map(failuresOf)) + forbiddenSkips + errors.length;
   lines.push('', `${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`);
   return { lines, isGreen: failed === 0 && passed > 0 };
+}
+
+function listCpuTimes(runs: readonly RunSummary[]): string[] {
+  const line = (seconds: number, name: string): string =>
+    `${seconds.toFixed(0).padStart(5)} s  ${name}`;
+  const cpuOf = (some: readonly SuiteResult[]): number => sum(some.map((one) => one.cpuSeconds));
+  const suites = runs.flatMap((run) => run.suites).sort((a, b) => b.cpuSeconds - a.cpuSeconds);
+  const others = suites.slice(costliestShown);
+  const total = sum(runs.map((run) => run.cpuSeconds ?? cpuOf(run.suites)));
+  return [
+    ...suites.slice(0, costliestShown).map((suite) => line(suite.cpuSeconds, nameOf(suite))),
+    ...(others.length > 0 ? [line(cpuOf(others), `${others.length} other suites`)] : []),
+    line(total - cpuOf(suites), 'Jest and the shared servers'),
+    line(total, 'in all'),
+  ];
 }
 
 function skippedTests(suite: SuiteResult): string[] {
