@@ -10,8 +10,8 @@ import { describeWith } from '../fixtures/needs.js';
 import {
   buildRelease,
   buildTimeoutMs,
-  inPlaceReleases,
   missingHistory,
+  testedReleases,
 } from '../fixtures/releases.js';
 import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { RelationsUpgrade } from './releases/relations-upgrade.js';
@@ -154,7 +154,7 @@ function testUpgradeFrom(commit: string, featureLevel: number): void {
   });
 }
 
-for (const { name, commit, featureLevel } of inPlaceReleases) {
+for (const { name, commit, featureLevel } of testedReleases) {
   describeWith(missingHistory(commit), `a rolling upgrade from release ${name}`, () =>
     testUpgradeFrom(commit, Number(featureLevel)),
   );

@@ -9,8 +9,8 @@ import {
   buildRelease,
   buildTimeoutMs,
   currentBuild,
-  inPlaceReleases,
   missingHistory,
+  testedReleases,
   type Build,
 } from '../../fixtures/releases.js';
 import { Cluster, members, type Row } from './cluster.js';
@@ -79,9 +79,10 @@ async function readUntil(watch: Watch, event: string): Promise<WatchMessage[]> {
   return messages;
 }
 
-for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
+for (const { name: releaseName, commit, featureLevel } of testedReleases) {
   const hasLevel3 = Number(featureLevel) >= 3;
   const hasLevel4 = Number(featureLevel) >= 4;
+  const hasLevel5 = Number(featureLevel) >= 5;
   const missing = missingHistory(commit) ?? missingServers;
 
   describeWith(missing, `after an upgrade from release ${releaseName}`, () => {
@@ -190,10 +191,10 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
       await cluster.start(release);
       oldClient = await cluster.connect(release);
       if (hasLevel3) await passLockToCurrentClient();
-      await expectApiGroupLeftOut();
+      if (!hasLevel5) await expectApiGroupLeftOut();
       data = await storeDataSet(cluster, release, oldClient, Number(featureLevel));
       await expectWholeRecordPut();
-      await expectNewOptionsRejected();
+      if (!hasLevel5) await expectNewOptionsRejected();
     });
 
     beforeAll(async () => {
@@ -478,7 +479,22 @@ for (const { name: releaseName, commit, featureLevel } of inPlaceReleases) {
         ).rejects.toMatchObject({ details: { rule: 'capacity' } });
       });
 
-    it('accepts a kind from a CRD before the feature level is raised', expectApiGroupLeftOut);
+    if (hasLevel5)
+      it('still enforces the references, checks, pairs and cascades of the release', async () => {
+        const patchSite = (data) => oldClient.command('PatchSite', { site: 'shop', ...data });
+        await expect(patchSite({ rack: 'none' })).rejects.toMatchObject({
+          details: { rule: 'reference-exists' },
+        });
+        await expect(patchSite({ gb: 1 })).rejects.toThrow('a site cannot shrink');
+        expect(await patchSite({ gb: 3 })).toMatchObject({ record: { data: { mb: 3072 } } });
+
+        const deleteRack = () => oldClient.command('DeleteRack', { rack: 'c' });
+        await expect(deleteRack()).rejects.toMatchObject({ details: { rule: 'in-use' } });
+        const page = { site: 'closing', name: 'index', finalizer: 'cache' };
+        await oldClient.command('FinalizePage', page);
+        await eventually('the cascade ends and releases the rack', deleteRack);
+      });
+    else it('accepts a kind from a CRD before the feature level is raised', expectApiGroupLeftOut);
 
     if (!hasLevel4)
       it('rejects managed fields and key patterns before the feature level is raised', async () => {

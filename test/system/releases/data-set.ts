@@ -117,6 +117,29 @@ const bladeKind = {
   fields: { units: { type: 'integer', min: 0, consumes: 'freeUnits' } },
 };
 
+const siteKind = {
+  kind: 'site',
+  about: 'Sites, whose size is being renamed',
+  key: ['site'],
+  cascade: true,
+  fields: {
+    rack: { type: 'id' },
+    gb: { type: 'integer', default: 1, from: 'self.mb / 1024' },
+    mb: { type: 'integer', default: 1024, from: 'self.gb * 1024' },
+  },
+  references: [{ kind: 'rack', by: ['rack'] }],
+  checks: { growing: { rule: 'self.mb >= oldSelf.mb', message: 'a site cannot shrink' } },
+};
+
+const pageKind = {
+  kind: 'page',
+  about: 'Pages of a site',
+  key: ['site', 'name'],
+  parent: { kind: 'site', by: ['site'], required: true },
+  reconciled: true,
+  finalizers: ['cache'],
+};
+
 export const heldLock = { group: 'nightly', name: 'held', owner: 'worker-1', ttlMs: dayMs };
 
 /**
@@ -155,6 +178,11 @@ export async function storeDataSet(
     for (const kind of [rackKind, bladeKind]) await applyKind(kind);
     await cluster.nodes.settled();
     await storeLevel4Records(prod);
+  }
+  if (featureLevel >= 5) {
+    for (const kind of [siteKind, pageKind]) await applyKind(kind);
+    await cluster.nodes.settled();
+    await storeLevel5Records(prod);
   }
   await applyKind(firstGpuPool);
   await cluster.metactl(release, 'quota set small --records 1 --watches 7');
@@ -321,6 +349,14 @@ async function storeLevel4Records(send: Send): Promise<void> {
   expect(parseLogPosition(position).indexes.size).toBe(2);
   await send('PutBlade', { rack: 'a', name: 'first', units: 5 });
   await send('DeleteRack', { rack: 'retired' });
+}
+
+/** Leaves references, a computed pair, and a cascade that waits for the finalizer of a child. */
+async function storeLevel5Records(send: Send): Promise<void> {
+  await send('PutSite', { site: 'shop', rack: 'b', gb: 2 });
+  await send('PutSite', { site: 'closing', rack: 'c', mb: 4096 });
+  await send('PutPage', { site: 'closing', name: 'index' });
+  await send('DeleteSite', { site: 'closing' });
 }
 
 /** Writes until every partition, including partition 0, has a snapshot and an archive everywhere. */

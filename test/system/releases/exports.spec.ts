@@ -10,9 +10,11 @@ import {
   buildTimeoutMs,
   currentBuild,
   missingHistory,
+  newestRelease,
   releases,
   type Build,
 } from '../../fixtures/releases.js';
+import { isFullRun } from '../../fixtures/share.js';
 
 /** Returns the import specifiers of the published packages. */
 function entryPoints({ root }: Build, paths: object): string[] {
@@ -79,7 +81,8 @@ function exportedValues(files: readonly string[]): string[][] {
 
 let currentNames: Set<string>;
 
-for (const { name, commit, upgrade } of releases) {
+// The newest release has passed this test, so it exports the names of all earlier ones.
+for (const { name, commit, upgrade } of isFullRun ? releases : [newestRelease]) {
   describeWith(missingHistory(commit), `the exports of release ${name}`, () => {
     let release: Build;
 

@@ -65,6 +65,12 @@ const level4Lists: typeof lists = [
   ['Browse', { kind: 'rack', awaits: 'cleanup' }],
 ];
 
+const level5Lists: typeof lists = [
+  ['ListSites', {}],
+  ['ListPages', {}],
+  ['GetHistory', { kind: 'site', id: 'closing' }],
+];
+
 /** Reads the records, their history and the lists of every namespace through a client. */
 export async function observeQueries(root: MetadClient, data: DataSet): Promise<Observations> {
   const seen: Observations = {};
@@ -90,6 +96,8 @@ export async function observeQueries(root: MetadClient, data: DataSet): Promise<
       for (const [query, params] of level3Lists) await list(query, params);
     if (data.featureLevel >= 4)
       for (const [query, params] of level4Lists) await list(query, params);
+    if (data.featureLevel >= 5)
+      for (const [query, params] of level5Lists) await list(query, params);
     await list('ChangedSince', { since: data.midpoint, actor: `deployer-${namespace}` });
   }
   return seen;
@@ -99,6 +107,7 @@ export async function observeQueries(root: MetadClient, data: DataSet): Promise<
 export async function observeSql(cluster: Cluster, data: DataSet): Promise<Observations> {
   const recordViews = ['tenant', 'resource', 'instance', 'shard', 'route', 'gpu_pool'];
   if (data.featureLevel >= 4) recordViews.push('rack', 'blade');
+  if (data.featureLevel >= 5) recordViews.push('site', 'page');
   const rowsOf = (source: string) => cluster.sql(`SELECT * FROM ${source} v ORDER BY v::text`);
   const seen: Observations = {};
   const level3Views = data.featureLevel >= 3 ? ['cert', '_lock', 'history_horizon'] : [];
