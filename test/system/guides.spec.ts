@@ -29,7 +29,7 @@ const EXAMPLE_KINDS = 'examples/managed-databases/kinds';
 const folder = new GuideFolder();
 cpSync(join(repository, EXAMPLE_KINDS), join(folder.path, EXAMPLE_KINDS), { recursive: true });
 
-// The published metactl is bundled, so it starts faster than that of the checkout.
+// The guides run the published metactl, as their readers do.
 beforeAll(async () => {
   runIn(folder.path, 'tar', ['-xzf', await tarballOf('metactl'), '-C', 'bin']);
   folder.putOnPath('metactl', join(folder.path, 'bin/package/metactl.mjs'));

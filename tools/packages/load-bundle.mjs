@@ -20,7 +20,8 @@ const file = join(import.meta.dirname, 'bundle.cjs');
 /** The bytecode includes this name, so it must not depend on where the bundle is installed. */
 const scriptName = 'metad-bundle';
 
-function load() {
+/** Returns the exports of the bundle. */
+export function loadBundle() {
   const text = readFileSync(file);
   const { version, platform, arch } = process;
   const key = [version, platform, arch, cachedDataVersionTag(), crc32(text)].join('-');
@@ -36,11 +37,9 @@ function load() {
   return { ...module.exports, script, bytecodeFile };
 }
 
-export const runBundle = () => load().run();
-
 /** `warmUp` must not change a V8 flag, or V8 would reject the bytecode in a new process. */
 export async function saveBytecode() {
-  const { warmUp, script, bytecodeFile } = load();
+  const { warmUp, script, bytecodeFile } = loadBundle();
   await warmUp();
   writeFileSync(bytecodeFile, script.createCachedData());
 }

@@ -1,6 +1,6 @@
 /**
- * An esbuild plugin that keeps code out of the server's bundle if a node never runs it. A node reads
- * the whole bundle at each start, and keeps its text in memory.
+ * An esbuild plugin that keeps code out of a bundle if metad never runs it. A program reads
+ * its whole bundle at each start, and keeps its text in memory.
  */
 import { readFileSync, statSync } from 'node:fs';
 

@@ -1,6 +1,16 @@
 import { CommanderError, type Command } from 'commander';
 import { createMetactlProgram, printArgumentHelp } from './program.js';
 
+/** Runs metactl as the program of this process. */
+export function main(): Promise<void> {
+  // A closed pipe, as in `metactl … | head`, is not an error.
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code === 'EPIPE') process.exit(0);
+    throw error;
+  });
+  return metactl();
+}
+
 /**
  * Runs metactl with the arguments of this process and sets the exit code.
  *

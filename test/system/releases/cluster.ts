@@ -1,6 +1,5 @@
 import { pathToFileURL } from 'node:url';
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import type * as ClientModule from '@metad/client';
 import {
   isRetryableFailure,
@@ -104,7 +103,7 @@ export class Cluster {
   }
 
   private runMetactl({ root, metactl }: Build, args: readonly string[]): Promise<MetactlRun> {
-    if (!existsSync(metactlModuleOf(root))) return this.run(metactl, args);
+    if (metactlModuleOf(root) === undefined) return this.run(metactl, args);
     const host = this.metactlHosts.get(root) ?? new MetactlHost(root, this.nodes.folder);
     this.metactlHosts.set(root, host);
     return host.run(args, this.env);
