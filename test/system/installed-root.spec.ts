@@ -18,6 +18,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { patienceFor } from '../fixtures/eventually.js';
 import { testPort } from '../fixtures/ports.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
+import { isFullRun } from '../fixtures/share.js';
 
 const repository = fileURLToPath(new URL('../..', import.meta.url));
 const scratch = mkdtempSync(join(tmpdir(), 'metad-installed-root-'));
@@ -68,12 +69,16 @@ beforeAll(async () => {
 });
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
+// Each installation from git installs and builds a clone. The global one takes every step that the
+// local one takes, and the tarball has the local layout.
+const LOCAL_FROM_GIT = {
+  method: 'npm install <git URL>',
+  isGlobal: false,
+  install: (folder: string) => npm(folder, 'install', gitUrl),
+};
+
 describe.each([
-  {
-    method: 'npm install <git URL>',
-    isGlobal: false,
-    install: (folder: string) => npm(folder, 'install', gitUrl),
-  },
+  ...(isFullRun ? [LOCAL_FROM_GIT] : []),
   {
     method: 'npm install --global <git URL>',
     isGlobal: true,

@@ -1,10 +1,8 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, it } from '@jest/globals';
+import { bundleNodeProgram, type BundledProgram } from '../fixtures/bundle-node-program.js';
 import { patienceFor, patienceMs } from '../fixtures/eventually.js';
 import { describeWith, missingNatsServer, missingPostgres } from '../fixtures/needs.js';
-import { bundleNodeProgram } from '../operators/bundle-node-program.js';
 import { CI_SEEDS, generateSequence } from '../operators/generator.js';
 import { runSequence } from '../operators/run-sequence.js';
 
@@ -22,18 +20,16 @@ const missing = missingNatsServer() ?? (await missingPostgres());
 if (options && missing) throw new Error(missing);
 
 describeWith(missing, "an operator's sequence", () => {
-  let folder: string;
-  let program: string;
+  let program: BundledProgram;
 
   beforeAll(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'metad-program-'));
-    program = await bundleNodeProgram(folder);
+    program = await bundleNodeProgram(join(import.meta.dirname, '../operators/node-program.mjs'));
   });
-  afterAll(() => rm(folder, { recursive: true }));
+  afterAll(() => program.remove());
 
   it.each(cases)(
     'keeps every invariant with %s',
-    (_, steps) => runSequence(steps, { program, stepMsMax, isVerbose: verbose }),
+    (_, steps) => runSequence(steps, { program: program.path, stepMsMax, isVerbose: verbose }),
     patienceFor(60),
   );
 });

@@ -1,18 +1,22 @@
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { afterAll, afterEach, describe, expect, it } from '@jest/globals';
+import { bundleNodeProgram } from '../fixtures/bundle-node-program.js';
 import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { SMALL_SEGMENTS } from '../fixtures/cluster/test-node.js';
 import { buildRelease, buildTimeoutMs, releaseNamed } from '../fixtures/releases.js';
+import { isFullRun } from '../fixtures/share.js';
 
-const program = join(import.meta.dirname, '../fixtures/rules-node.mjs');
+const source = join(import.meta.dirname, '../fixtures/rules-node.mjs');
+const { path: program, remove } = await bundleNodeProgram(source);
 const options = { program, partitions: 1, env: { ...SMALL_SEGMENTS, RULES: 'first' } };
 let cluster: TestCluster;
 
 afterEach(() => cluster.close());
+afterAll(remove);
 
 const launch = (node, RULES, env = {}) => cluster.launch(node, { env: { RULES, ...env } });
 const send = (command, name, data = {}) =>
@@ -42,15 +46,32 @@ async function refusalOf(name, rules) {
   return node.text;
 }
 
-describe('new TypeScript rules', () => {
-  it(
-    'are refused on data of release 0.4 until both remedies have been followed',
-    async () => {
+/** Leaves a history without the journal of its decisions. */
+const WAYS_TO_HAVE_NO_JOURNAL = {
+  async 'data whose journal is lost'() {
+    await launch('n1', 'first').ready();
+    await writeHistory();
+    await cluster.stop('n1');
+    rmSync(join(cluster.disk('n1'), 'decisions'), { recursive: true });
+  },
+  ...(isFullRun && {
+    async 'data of release 0.4'() {
       const { root } = await buildRelease(releaseNamed('0.4').commit);
-      cluster = await TestCluster.open(options);
-      await launch('n1', 'first', { SERVER_LIBRARY: join(root, 'dist/src/index.js') }).ready();
+      const released = join(cluster.folder, 'released.mjs');
+      writeFileSync(released, readFileSync(source, 'utf8').replace('../..', root));
+      await cluster.launch('n1', { program: released }).ready();
       await writeHistory();
       await cluster.stop('n1');
+    },
+  }),
+};
+
+describe('new TypeScript rules', () => {
+  it.each(Object.entries(WAYS_TO_HAVE_NO_JOURNAL))(
+    'are refused on %s until both remedies have been followed',
+    async (_, writeData) => {
+      cluster = await TestCluster.open(options);
+      await writeData();
       expect(await refusalOf('n1', 'check')).toMatch(/pool eu\/b in namespace prod.*\(fits/);
 
       await launch('n1', 'first').ready();

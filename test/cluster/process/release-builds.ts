@@ -96,10 +96,27 @@ async function build(repository: string, commit: string, staging: string): Promi
   await run(repository, 'git', ['archive', '--output', archive, commit]);
   await run(staging, 'tar', ['-xf', archive]);
   await rm(archive);
+  await linkInstalledPackages(repository, staging);
   // From release 0.3 on, the `prepare` script would also build. No dependency needs its script.
   const flags = ['--ignore-scripts', '--include=dev', '--prefer-offline', '--no-audit'];
-  await run(staging, 'npm', ['ci', ...flags]);
+  await run(staging, 'npm', ['install', '--no-save', ...flags]);
   await run(staging, 'npm', ['run', 'build']);
+}
+
+/**
+ * Starts from hard links to the repository's packages, so that npm installs only those for which the
+ * release's lock file has another version. Without the links, npm installs all of them.
+ */
+async function linkInstalledPackages(repository: string, staging: string): Promise<void> {
+  const target = join(staging, 'node_modules');
+  const remove = (path: string): Promise<void> => rm(path, { recursive: true, force: true });
+  try {
+    await run(repository, 'cp', ['-al', 'node_modules/.', target]);
+    // These files are rewritten in place, so two projects cannot share them.
+    for (const name of ['.package-lock.json', '.cache']) await remove(join(target, name));
+  } catch {
+    await remove(target); // The cache may be on another file system.
+  }
 }
 
 async function run(cwd: string, program: string, args: readonly string[]): Promise<void> {
