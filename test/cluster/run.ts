@@ -173,7 +173,7 @@ async function exercise(
   }
   for (const one of watches) {
     if (violations.length === 0) violations.push(...(await checkWatches(cluster, one)));
-    const counts = one.logs.map(({ changes }) => changes.length);
+    const counts = [...one.logs, one.filtered].map(({ changes }) => changes.length);
     say(`changes received by each watch of ${one.namespace} ${counts.join(', ')}`);
     await one.stop();
   }

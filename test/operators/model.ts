@@ -67,6 +67,8 @@ export class Model {
   restoredAt = -Infinity;
   /** The time during which the kind `volume` last changed. */
   lastKindChange = { from: 0, until: 0 };
+  /** The highest fence that any history has given, including those that were lost. */
+  highestFence = 0;
   /** The key of every value that was ever written, even if a restore has undone the write. */
   readonly keysByValue = new Map<string, string>();
   private periods: Period[] = [];

@@ -20,7 +20,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'src/application/': /application|event-handlers|operators/,
   'src/audit/': /audit|proved-identity/,
   'src/auth/': /secured|sign-in|two-tenants/,
-  'src/backup/': /backup|restore|recover\.|disasters|placed-history|migrate|operators/,
+  'src/backup/': /backup|restore|recover\.|placed-history|migrate|operators/,
   'src/cli/': /cli-|import|export|mirror|undo|guides|closed-output|image-health/,
   'src/command/':
     /once-only|transactions|leader-moves|busy-cluster|coordination|conformance\/contract/,

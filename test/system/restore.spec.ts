@@ -15,10 +15,8 @@ import { execute } from '../fixtures/test-database.js';
 import { WrittenHistory } from './written-history.js';
 
 // A cluster is backed up under load and then lost. What is restored from that is compared with what
-// its clients were told, at random moments; some of these go on as clusters.
+// its clients were told. The operators' sequences restore many more moments, without starting nodes.
 
-const groups = Array.from({ length: 10 }, (_, at) => at + 1);
-const momentsPerGroup = 10;
 const writers = 8;
 const members = ['n1', 'n2', 'n3'];
 const main = fileURLToPath(new URL('../../dist/src/main.js', import.meta.url));
@@ -69,14 +67,6 @@ const randomMoment = (): number => {
 };
 
 describe('a backup made under load', () => {
-  it.each(groups)('is restored to random moments as clients saw them (group %i)', async () => {
-    for (let round = 0; round < momentsPerGroup; round += 1) {
-      const moment = randomMoment();
-      expect(await tenantsIn(backup, moment)).toEqual(history.at(moment));
-    }
-  });
-
-  // Loses the cluster.
   it('goes on as a cluster of three, in another history than the one that was lost', async () => {
     const { client } = cluster;
     const lost = await client.command('TransferOwnership', { ...db, from: 'a', to: 'b' });

@@ -9,14 +9,16 @@ const catchUpMsMax = 60_000;
 /** Compares every watch with the history table, which must already have been checked. */
 export async function checkWatches(
   cluster: Cluster,
-  { namespace, logs }: WatchWorkload,
+  { namespace, logs, filtered }: WatchWorkload,
 ): Promise<string[]> {
   const expected = await readHistory(cluster, namespace);
+  const passing = (): WatchedChange[] => logs[0].changes.filter((one) => one.passesFilter);
   const haveCaughtUp = async (): Promise<boolean> =>
-    logs.every(({ changes }) => changes.length >= expected.length);
+    logs.every(({ changes }) => changes.length >= expected.length) &&
+    filtered.changes.length >= passing().length;
   // After a timeout, the comparison names the first change that is missing.
   await eventually('the watches to catch up', haveCaughtUp, catchUpMsMax).catch(() => undefined);
-  return logs.flatMap((log) => checkWatch(log, expected));
+  return [...logs.flatMap((log) => checkWatch(log, expected)), ...checkWatch(filtered, passing())];
 }
 
 async function readHistory(cluster: Cluster, namespace: string): Promise<WatchedChange[]> {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { rm, writeFile } from 'node:fs/promises';
+import { rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { HistoryCopies } from '@metad/contract';
 import { restorableTimeRange, type BackupManifest } from '../../../src/backup/manifest.js';
@@ -43,6 +43,7 @@ export const BACKUP_STEPS: readonly Step[] = [
       const points = preferred.length > 0 ? preferred : all;
       const point = points.at({ newest: -1, middle: points.length >> 1 }[which] ?? 0);
       assert(point, 'a backup of an idle cluster must be able to restore some moment');
+      await takeHigherFence(world);
       await world.bank.during(() => replaceCluster(world, point));
     },
   },
@@ -61,6 +62,7 @@ export const RESTORE_MID_CHANGE_STEP: Step = {
       await expand(world);
       points = await backUpLastChange(world);
     }
+    await takeHigherFence(world);
     await replaceCluster(world, points[Math.floor((points.length * Number(percent)) / 100)]);
   },
 };
@@ -136,6 +138,7 @@ async function recover(world: World): Promise<void> {
   const { deployment, model } = world;
   const { cluster, folder } = deployment;
   await growTo(world, 2);
+  await takeHigherFence(world);
   // A recovery may lose what only the lost nodes had. After these waits, it can lose only transfers.
   await untilReplicasArePlaced(world);
   await deployment.until('the jobs have ended', () => endJobs(world));
@@ -173,10 +176,35 @@ async function replaceCluster(
   const { deployment, model } = world;
   const { cluster, members, oldestMember } = deployment;
   await cluster.kill(...members);
-  for (const name of members) await rm(cluster.disk(name), { recursive: true });
+  const oldDisk = join(deployment.folder, deployment.newName('old-disk-'));
+  const returning = members.length > 1 ? members.at(-1) : undefined;
+  if (returning) await rename(cluster.disk(returning), oldDisk);
+  for (const name of members) await rm(cluster.disk(name), { recursive: true, force: true });
   await restoreInto(cluster.disk(oldestMember), oldestMember, source);
   await deployment.startFounder(oldestMember);
   model.beginIncarnation(source.state);
   const { schemas } = model.state.volumes;
   if (schemas.length > 1) await adoptSchema(world, schemas);
+  if (returning) await expectDiskKeptOut(world, returning, oldDisk);
+  await takeHigherFence(world);
+}
+
+/** Starts a node from its disk of the previous incarnation. The node must stop by itself. */
+async function expectDiskKeptOut({ deployment }: World, name: string, disk: string): Promise<void> {
+  const node = deployment.cluster.launch(name, { env: { METAD_DATA_DIR: disk } });
+  await node.says(/restored or recovered/);
+  assert.equal(await node.exited(), 1);
+  await deployment.cluster.kill(name);
+}
+
+/** Fences are versions, so neither may ever repeat, whatever a restore has lost. */
+async function takeHigherFence({ deployment, model }: World): Promise<void> {
+  const client = deployment.cluster.client.in('fences');
+  const lock = await deployment.until('the lock is acquired', () =>
+    client.lock('probe', { ttlMs: 2_000 }),
+  );
+  const { fence } = lock;
+  await lock.release();
+  assert(fence > model.highestFence, `the fence ${fence} follows ${model.highestFence}`);
+  model.highestFence = fence;
 }

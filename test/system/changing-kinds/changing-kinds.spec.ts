@@ -11,7 +11,7 @@ import {
   buildRelease,
   buildTimeoutMs,
   missingHistory,
-  releaseNamed,
+  newestRelease,
 } from '../../fixtures/releases.js';
 import { Load } from './load.js';
 import {
@@ -23,9 +23,9 @@ import {
   type Expected,
 } from './versions.js';
 
-// A kind is expanded, rolled back, expanded and contracted on three nodes. Meanwhile a writer on the
-// client of release 0.4 and a current one take turns at the same records, beside a reconciler, a list
-// and a user's SQL view. The tests of a run are its steps, in order.
+// A kind is expanded, rolled back, expanded and contracted on three nodes, and a node dies in each
+// change. Meanwhile a writer on the client of the newest release and a current one take turns at the
+// same records, beside a reconciler, a list and a user's SQL view. The tests are the steps, in order.
 
 /** The number of records that only the changes of the kind rewrite. */
 const recordCount = Number(process.env['METAD_CHANGED_RECORDS'] ?? 600);
@@ -35,7 +35,7 @@ const projectSize = 20;
 const hourMs = 3_600_000;
 jest.setTimeout(patienceFor(recordCount / 5_000));
 
-const { commit } = releaseNamed('0.4');
+const { commit } = newestRelease;
 const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());
 
 describeWith(missing, 'a kind that changes under old and new applications', () => {
@@ -66,10 +66,8 @@ describeWith(missing, 'a kind that changes under old and new applications', () =
     return out;
   }
 
-  describe.each([
-    ['without faults', 'calm', false],
-    ['with kills', 'shaken', true],
-  ])('%s', (_title, kind, hasKills) => {
+  describe('with kills', () => {
+    const kind = 'shaken';
     const { first, expanded, rolledBack, contracted } = declarationsOf(kind);
     const load = new Load();
     const records = new Map<string, Expected>();
@@ -113,15 +111,10 @@ describeWith(missing, 'a kind that changes under old and new applications', () =
     const startNewWriter = () =>
       startWriter('the new writer', cluster.client, newHandle, newerData);
 
-    /** In the run with kills, the busiest node dies in the given step, or else right after the change. */
-    async function apply(declaration: object, killStep?: 'check' | 'rewrite'): Promise<void> {
-      if (hasKills && killStep) return applyAndKill(declaration, killStep);
-      const file = join(cluster.folder, `${kind}.json`);
-      writeFileSync(file, JSON.stringify(declaration));
-      await metactl('kind', 'apply', '-f', file);
-    }
-
-    /** Asks a node that survives, because a request of metactl to the victim would have to time out. */
+    /**
+     * The busiest node dies in the given step, or else right after the change. The function asks a
+     * node that survives, because a request of metactl to the victim would have to time out.
+     */
     async function applyAndKill(written: object, killStep: string): Promise<void> {
       const victim = await cluster.busiest();
       const survivor = cluster.nodes.find((node) => node !== victim)!;
@@ -178,7 +171,9 @@ describeWith(missing, 'a kind that changes under old and new applications', () =
     }
 
     beforeAll(async () => {
-      await apply(first);
+      const file = join(cluster.folder, `${kind}.json`);
+      writeFileSync(file, JSON.stringify(first));
+      await metactl('kind', 'apply', '-f', file);
       oldHandle = oldClient.kind(parseKindDeclaration(first, []));
       newHandle = cluster.client.kind(withClientOptions(parseKindDeclaration(expanded, [])));
       const unwritten = records.values();
@@ -229,7 +224,7 @@ describeWith(missing, 'a kind that changes under old and new applications', () =
     });
 
     it('expands', async () => {
-      await apply(expanded, 'check');
+      await applyAndKill(expanded, 'check');
       startNewWriter();
       await expectRecords(expandedData);
       await expectHostnamesTaken(resting.slice(-3));
@@ -237,14 +232,14 @@ describeWith(missing, 'a kind that changes under old and new applications', () =
 
     it('rolls back', async () => {
       await load.stop(['the new writer']);
-      await apply(rolledBack, 'rewrite');
+      await applyAndKill(rolledBack, 'rewrite');
       await expectRecords(olderData);
       const twin = { ...olderData(resting[0]), project: 'other', name: 'twin' };
       await oldHandle.put(twin, { dryRun: true });
     });
 
     it('expands again', async () => {
-      await apply(expanded, 'rewrite');
+      await applyAndKill(expanded, 'rewrite');
       startNewWriter();
       await expectRecords(expandedData);
     });
@@ -253,7 +248,7 @@ describeWith(missing, 'a kind that changes under old and new applications', () =
       await load.stop(['the old writer']);
       const { data } = await newHandle.get(spanning);
       expect(data).toMatchObject(expandedData(spanning));
-      await apply(contracted, 'rewrite');
+      await applyAndKill(contracted, 'rewrite');
       spanning.writes += 1;
       await newHandle.put({ ...data, ...newerData(spanning) });
       await expect(oldHandle.patch(olderData(spanning))).rejects.toMatchObject({
