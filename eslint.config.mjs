@@ -9,31 +9,17 @@ const TESTS = ['**/*.{spec,test}.ts', 'test/**'];
 export default defineConfig(
   globalIgnores(['**/dist/', 'coverage/', 'data/', 'benchmark/out/']),
   js.configs.recommended,
-  tseslint.configs.recommendedTypeChecked,
+  // The rules that need type information are in .oxlintrc.jsonc.
+  tseslint.configs.recommended,
   {
     languageOptions: {
-      // An example's own tsconfig.json needs the installed package; the root one uses the source.
-      parserOptions: { project: 'tsconfig.json', tsconfigRootDir: import.meta.dirname },
+      parserOptions: { emitDecoratorMetadata: true, experimentalDecorators: true },
     },
     rules: {
-      // Every promise is awaited, or marked with `void` where that is deliberately not done.
-      '@typescript-eslint/no-floating-promises': [
-        'error',
-        {
-          ignoreVoid: true,
-          // Node's test runner awaits its tests itself.
-          allowForKnownSafeCalls: [{ from: 'package', package: 'node:test', name: 'test' }],
-        },
-      ],
       '@typescript-eslint/consistent-type-imports': 'error',
       '@typescript-eslint/no-unused-vars': [
         'error',
         { argsIgnorePattern: '^_', varsIgnorePattern: '^_', ignoreRestSiblings: true },
-      ],
-      '@typescript-eslint/require-await': 'off',
-      '@typescript-eslint/switch-exhaustiveness-check': [
-        'error',
-        { considerDefaultExhaustiveForUnions: true },
       ],
       eqeqeq: 'error',
       'no-console': 'error',
@@ -43,21 +29,33 @@ export default defineConfig(
   },
   {
     files: JAVASCRIPT,
-    languageOptions: {
-      globals: globals.nodeBuiltin,
-      parserOptions: { project: 'tsconfig.scripts.json' },
-    },
+    languageOptions: { globals: globals.nodeBuiltin },
   },
   {
     files: ['**/*.cjs'],
     languageOptions: { sourceType: 'commonjs', globals: globals.node },
     rules: { '@typescript-eslint/no-require-imports': 'off' },
   },
-  // This code runs in a browser, and has the types of the DOM.
-  ...['src/dashboard/page', 'test/system/browser'].map((folder) => ({
-    files: [`${folder}/**/*.{ts,tsx}`],
-    languageOptions: { parserOptions: { project: `${folder}/tsconfig.json` } },
-  })),
+  {
+    // Oxlint would use an example's own tsconfig.json, which needs the installed packages.
+    files: ['examples/**/*.{ts,js,mjs}'],
+    extends: [tseslint.configs.recommendedTypeCheckedOnly],
+    languageOptions: {
+      parserOptions: { project: 'examples/tsconfig.json', tsconfigRootDir: import.meta.dirname },
+    },
+    rules: {
+      '@typescript-eslint/no-floating-promises': [
+        'error',
+        // Node's test runner awaits its tests itself.
+        { allowForKnownSafeCalls: [{ from: 'package', package: 'node:test', name: 'test' }] },
+      ],
+      '@typescript-eslint/require-await': 'off',
+      '@typescript-eslint/switch-exhaustiveness-check': [
+        'error',
+        { considerDefaultExhaustiveForUnions: true },
+      ],
+    },
+  },
   {
     // Every replica must compute the same result, so this code may not depend on the clock,
     // randomness, promises or the locale.
@@ -114,11 +112,8 @@ export default defineConfig(
       '@typescript-eslint/no-unsafe-return': 'off',
       '@typescript-eslint/restrict-plus-operands': 'off',
       '@typescript-eslint/restrict-template-expressions': 'off',
+      '@typescript-eslint/unbound-method': 'off',
     },
-  },
-  {
-    files: [...TESTS, ...JAVASCRIPT, 'libs/*/src/testing/**/*.ts'],
-    rules: { '@typescript-eslint/unbound-method': 'off' },
   },
   {
     // Command-line programs print to the console.

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { format, resolveConfig } from 'prettier';
+import { format } from 'oxfmt';
 import { packageRoot } from '../../test/cluster/process/metad-node.js';
 import { renderFigures, replaceFigures } from './figures.js';
 import type { FigureReport, Report } from './report.js';
@@ -17,7 +17,6 @@ export async function writePage(): Promise<void> {
     .map((name) => JSON.parse(readFileSync(join(results, name), 'utf8')) as Report | FigureReport);
   const path = join(packageRoot(), PAGE);
   const page = replaceFigures(readFileSync(path, 'utf8'), renderFigures(reports, SECTIONS));
-  const style = await resolveConfig(path);
-  writeFileSync(path, await format(page, { ...style, parser: 'markdown' }));
+  writeFileSync(path, (await format(PAGE, page, { singleQuote: true })).code);
   console.log(`updated the figures in ${PAGE}`);
 }

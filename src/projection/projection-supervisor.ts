@@ -40,8 +40,10 @@ const isFixedByRebuild = (fault: ProjectionStopReason | null): boolean =>
 const NOT_ALLOWED = '42501';
 const HINT = "the node's role needs CREATE in the schema";
 
-const wouldLoseHistory = ({ report }: Job): boolean =>
-  ((report as { readonly lostHistoryRows?: number } | null)?.lostHistoryRows ?? 0) > 0;
+function wouldLoseHistory(job: Job): boolean {
+  const report: { readonly lostHistoryRows?: number } | null = job.report;
+  return (report?.lostHistoryRows ?? 0) > 0;
+}
 
 /** The stop reason that is set on a projection while an operator has paused it. */
 export const OPERATOR_PAUSE_STOP_REASON: ProjectionStopReason = {

@@ -1,4 +1,4 @@
-import { format, resolveConfig } from 'prettier';
+import { format } from 'oxfmt';
 import { commandsPage } from './commands-page.js';
 import { configurationPage } from './configuration-page.js';
 import { errorsPage } from './errors-page.js';
@@ -16,9 +16,8 @@ export async function referencePages(): Promise<ReadonlyMap<string, string>> {
     ['reference/metactl.md', await metactlPage()],
     ['reference/metrics.md', metricsPage()],
   ];
-  const style = (await resolveConfig(`${process.cwd()}/docs/reference/x.md`)) ?? {};
   const formatted = pages.map(
-    async ([name, text]) => [name, await format(text, { ...style, parser: 'markdown' })] as const,
+    async ([name, text]) => [name, (await format(name, text, { singleQuote: true })).code] as const,
   );
   return new Map(await Promise.all(formatted));
 }

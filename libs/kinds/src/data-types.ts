@@ -67,7 +67,8 @@ type Defaulted<Fields> = NamesOf<
 >;
 type Managed<Fields> = NamesOf<Fields, { readonly managed: true }>;
 type Omissible<Fields, U extends Usage> =
-  Optional<Fields> | (U extends 'record' ? never : Defaulted<Fields> | Managed<Fields>);
+  | Optional<Fields>
+  | (U extends 'record' ? never : Defaulted<Fields> | Managed<Fields>);
 
 /** The type of a managed field in a patch. No value has this type. */
 export interface ManagedByMetad {
@@ -257,14 +258,18 @@ type ByOwner<K extends KindDeclaration> = K extends { readonly owner: true } ? '
 
 /** Names of the filters that compare a single value. */
 type ScalarFilters<K extends KindDeclaration> =
-  AllButLast<K['key']> | ByOwner<K> | Together<K> | Exclude<Indexed<K>, Collections<K>>;
+  | AllButLast<K['key']>
+  | ByOwner<K>
+  | Together<K>
+  | Exclude<Indexed<K>, Collections<K>>;
 /** Names of the filters that look for an entry. The filter of a nested field is the field's path. */
 type CollectionFilters<K extends KindDeclaration> = CollectionFilter<
   K,
   Extract<Indexed<K>, Collections<K>>
 >;
 type CollectionFilter<K extends KindDeclaration, Path> = Path extends
-  `${string}.${string}` | `${ComputedOrDropped<K>}s`
+  | `${string}.${string}`
+  | `${ComputedOrDropped<K>}s`
   ? Path
   : Singular<Path>;
 type ComputedOrDropped<K extends KindDeclaration> =
@@ -294,7 +299,8 @@ type FilterComparison<T> = ComparisonOf<T> & {
 
 /** A filter accepts a string for a field of any type. */
 type FilterValue<K extends KindDeclaration, N> =
-  string | (N extends NumberedOf<K> ? number : Extract<ValueOf<FieldAt<K, N>>, number | boolean>);
+  | string
+  | (N extends NumberedOf<K> ? number : Extract<ValueOf<FieldAt<K, N>>, number | boolean>);
 
 type SortOrder<K extends KindDeclaration> = `${'' | '-'}${ScalarFilters<K> | 'createdAt'}`;
 
@@ -354,7 +360,10 @@ type Selector<K extends KindDeclaration> = [
     : { readonly selector?: string };
 
 type Sortable<K extends KindDeclaration> =
-  'createdAt' | AllButLast<K['key']> | ByOwner<K> | Exclude<Indexed<K>, Collections<K>>;
+  | 'createdAt'
+  | AllButLast<K['key']>
+  | ByOwner<K>
+  | Exclude<Indexed<K>, Collections<K>>;
 
 /** The filters of a list on indexed fields, its label selector and its order. */
 export type ListFilterOf<K extends KindDeclaration> = Flat<

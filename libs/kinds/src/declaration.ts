@@ -151,7 +151,15 @@ export interface IntegerKeyField {
  * - `rule` is implemented in code, which also defines the schema of the command's data.
  */
 export type CommandVerb =
-  'merge' | 'patch' | 'put' | 'delete' | 'finalize' | 'claim' | 'transfer' | 'release' | 'rule';
+  | 'merge'
+  | 'patch'
+  | 'put'
+  | 'delete'
+  | 'finalize'
+  | 'claim'
+  | 'transfer'
+  | 'release'
+  | 'rule';
 
 /**
  * The effect of an event on a record. `put` carries all of the record's data. `delete` and `expire`
@@ -160,7 +168,15 @@ export type CommandVerb =
  * implemented in code.
  */
 export type EventEffectOnRecord =
-  'put' | 'delete' | 'expire' | 'claim' | 'renew' | 'transfer' | 'release' | 'lapse' | 'rule';
+  | 'put'
+  | 'delete'
+  | 'expire'
+  | 'claim'
+  | 'renew'
+  | 'transfer'
+  | 'release'
+  | 'lapse'
+  | 'rule';
 
 /**
  * Declares a kind of record as data. Validation, routing, types, tables and indexes, lookups,

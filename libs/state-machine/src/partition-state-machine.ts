@@ -661,4 +661,8 @@ interface Rules {
 }
 
 type EntryResult =
-  CommandResult | readonly CommandResult[] | EraseResult | ResolveResult | undefined;
+  | CommandResult
+  | readonly CommandResult[]
+  | EraseResult
+  | ResolveResult
+  | undefined;

@@ -23,6 +23,6 @@ export function summarizeProjection(status: ProjectionStatus) {
 }
 
 export function summarizeJob(job: Job) {
-  const report = job.report as { verification?: VerificationReport } | null;
+  const report: { verification?: VerificationReport } | null = job.report;
   return { ...job, equal: report?.verification?.equal ?? null };
 }

@@ -12,7 +12,11 @@ export interface Mutation {
 export const BUNDLE = 'src/bundled/bundle.cjs';
 
 export type PlantName =
-  'double-apply' | 'early-preconditions' | 'unlocked-lookups' | 'unclaimed-values' | 'next-level';
+  | 'double-apply'
+  | 'early-preconditions'
+  | 'unlocked-lookups'
+  | 'unclaimed-values'
+  | 'next-level';
 
 const machine = 'libs/state-machine/src/partition-state-machine.js';
 const executor = 'libs/state-machine/src/request-executor.js';

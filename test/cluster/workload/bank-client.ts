@@ -92,7 +92,8 @@ export class BankClient {
     const reply = last?.kind === 'answer' ? last.body : undefined;
     const status = statusOf(attempts);
     const reads = (reply?.['item'] ? [reply['item']] : reply?.['reads']) as
-      (RecordBody | null)[] | undefined;
+      | (RecordBody | null)[]
+      | undefined;
     this.history.count(reply?.error ? `${name} refused` : name, status);
     return {
       status,

@@ -37,7 +37,8 @@ type PluralOf<K extends KindDeclaration> = K extends {
 
 /** The names of the `Get…` and `List…` queries that every kind has. */
 export type DynamicKindQueryName<K extends KindDeclaration> =
-  `Get${Pascal<K['kind']>}` | `List${PluralOf<K>}`;
+  | `Get${Pascal<K['kind']>}`
+  | `List${PluralOf<K>}`;
 
 /** The parameter and result types of a `Get…` or `List…` query of one of the kinds `K`. */
 export type DynamicKindQuery<Name extends string, K extends KindDeclaration> = K extends unknown

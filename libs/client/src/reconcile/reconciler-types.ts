@@ -82,7 +82,8 @@ export interface ReconcilerOptions<
   readonly indexes?: CacheOptions<RecordFor<Kind, K>>['indexes'];
   // Without the empty tuple, TypeScript 5.1 does not infer the kind of each watch.
   readonly watches?:
-    readonly [] | { readonly [At in keyof Watched]: ReconcilerWatch<Kind, Watched[At], K> };
+    | readonly []
+    | { readonly [At in keyof Watched]: ReconcilerWatch<Kind, Watched[At], K> };
   /** Receives errors, each with the id of its record if it has one. Default: a process warning. */
   readonly onError?: ((error: Error, id?: string) => void) | undefined;
 }
@@ -109,7 +110,9 @@ export interface ReconcileResult<Kind = string, K extends KindDeclaration = Kind
 }
 
 export type HandlerResult<Kind, K extends KindDeclaration> =
-  ReconcileResult<Kind, K> | void | Promise<ReconcileResult<Kind, K> | void>;
+  | ReconcileResult<Kind, K>
+  | void
+  | Promise<ReconcileResult<Kind, K> | void>;
 
 /** The application's part of a reconciler. Both methods must be idempotent. */
 export interface ReconcileHandler<

@@ -151,7 +151,8 @@ interface CellTypes extends Readonly<Record<ViewColumn['type'], unknown>> {
 }
 type RowOf<Columns extends readonly ViewColumn[]> = {
   readonly [C in Columns[number] as Camel<C['name']>]:
-    CellTypes[C['type']] | (C extends { readonly optional: true } ? null : never);
+    | CellTypes[C['type']]
+    | (C extends { readonly optional: true } ? null : never);
 };
 
 export type ShardRow = RowOf<typeof SHARD_COLUMNS>;

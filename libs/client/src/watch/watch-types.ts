@@ -84,7 +84,11 @@ export interface RestartMessage {
 }
 
 export type WatchMessage =
-  SnapshotMessage | SnapshotEndMessage | ChangeMessage | ProgressMessage | RestartMessage;
+  | SnapshotMessage
+  | SnapshotEndMessage
+  | ChangeMessage
+  | ProgressMessage
+  | RestartMessage;
 
 export interface WatchOptions {
   /**

@@ -51,7 +51,8 @@ type OwnData<K extends CustomKind, C extends CustomCommands> = {
  * that the application defines.
  */
 export type CommandOf<K extends CustomKind, C extends CustomCommands = Record<never, never>> =
-  Named<CommandDataByName<DeclarationOf<K>>> | Named<OwnData<K, C>>;
+  | Named<CommandDataByName<DeclarationOf<K>>>
+  | Named<OwnData<K, C>>;
 
 type Happened<T> = { [N in keyof T & string]: DomainEvent<N, As<T[N], JsonRecordData>> }[keyof T &
   string];

@@ -11,7 +11,14 @@ import { filterableFields } from '../names.js';
 export interface ViewColumn {
   readonly name: string;
   readonly type:
-    'text' | 'integer' | 'bigint' | 'number' | 'boolean' | 'timestamp' | 'json' | 'textArray';
+    | 'text'
+    | 'integer'
+    | 'bigint'
+    | 'number'
+    | 'boolean'
+    | 'timestamp'
+    | 'json'
+    | 'textArray';
   readonly about?: string;
   /** True if the column can be null. */
   readonly optional?: boolean;

@@ -9,7 +9,8 @@ export interface RecordColumn extends Column {
 }
 
 type CellName =
-  (typeof OWNER_COLUMNS | typeof RECORD_METADATA_COLUMNS)[number]['name'] | 'expires_at';
+  | (typeof OWNER_COLUMNS | typeof RECORD_METADATA_COLUMNS)[number]['name']
+  | 'expires_at';
 
 /** Functions that compute the metadata columns, which do not come from the record's data. */
 const CELLS: Readonly<Record<CellName | 'namespace', RecordColumn['cell']>> = {

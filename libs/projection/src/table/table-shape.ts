@@ -142,10 +142,7 @@ export const hasColumn = (
 ): boolean => held.some((column) => column.name === name && column.type === type);
 
 /** Returns the SQL expression that computes a column from the columns `held`, or null if none does. */
-export const derivedColumnSql = (
-  held: readonly Column[],
-  { derivedFrom }: Column,
-): string | null =>
+export const derivedColumnSql = (held: readonly Column[], { derivedFrom }: Column): string | null =>
   derivedFrom && hasColumn(held, { name: derivedFrom.column, type: 'json' })
     ? derivedFrom.sql
     : null;

@@ -33,7 +33,14 @@ interface NameChange {
 
 /** The operations that modify the simulated disk. Power can be cut during any of them. */
 export type DiskOperation =
-  'mkdir' | 'create' | 'rename' | 'remove' | 'sync directory' | 'write' | 'truncate' | 'sync';
+  | 'mkdir'
+  | 'create'
+  | 'rename'
+  | 'remove'
+  | 'sync directory'
+  | 'write'
+  | 'truncate'
+  | 'sync';
 
 const RANDOM_CRASH_OUTCOME: UnsyncedDataCrashPolicy = { data: 'chance', names: 'chance' };
 

@@ -42,10 +42,7 @@ export function lockKeysOfCommand(
   return lockKeysOfSteps(registry, namespace, steps);
 }
 
-export const lockKeysOfPrepare = (
-  registry: KindRegistry,
-  payload: PrepareEntryPayload,
-): string[] =>
+export const lockKeysOfPrepare = (registry: KindRegistry, payload: PrepareEntryPayload): string[] =>
   'claims' in payload
     ? [...new Set(payload.claims.map((claim) => claimRouting(claim).key))]
     : lockKeysOfSteps(registry, payload.namespace, payload.commands);

@@ -66,7 +66,8 @@ const removeRoute = z.strictObject({ table: idSchema, routeId: idSchema });
 export type PutRoute = z.infer<typeof putRoute>;
 export type RemoveRoute = z.infer<typeof removeRoute>;
 export type RoutingTableCommand =
-  RecordCommand<'PutRoute', PutRoute> | RecordCommand<'RemoveRoute', RemoveRoute>;
+  | RecordCommand<'PutRoute', PutRoute>
+  | RecordCommand<'RemoveRoute', RemoveRoute>;
 
 const about = commandRoutingForKind(routingTableKindDeclaration);
 
