@@ -80,6 +80,7 @@ export const SHARED = [
   'test/property/restored.spec.ts',
   'test/property/undo.spec.ts',
   'test/property/write-planner.spec.ts',
+  'test/simulation/queue-groups/queue-groups.spec.ts',
   'test/simulation/seeds.spec.ts',
 ];
 

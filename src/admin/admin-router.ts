@@ -74,6 +74,11 @@ export class AdminRouter {
     return [...this.operations.values()];
   }
 
+  /** Returns false only for an operation that exists and changes something. */
+  changesNothing(noun: string, verb: string): boolean {
+    return this.operations.get(`${noun}.${verb}`)?.changes !== true;
+  }
+
   /**
    * Returns true if the reader role may call the operation: it exists, changes nothing and is not
    * private.

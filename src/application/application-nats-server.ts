@@ -49,6 +49,7 @@ export class ApplicationNatsServer extends ServerNats {
     const subscriptions = [...this.getHandlers()].map(([subject, { extras }]) => ({
       subject,
       queue: (extras?.['queue'] as string | undefined) ?? this.configuration.cluster,
+      changesQueue: extras?.['changesQueue'] === true,
       receive: (message: Msg) => this.receive(subject, message),
     }));
     this.natsServerStrategy.serveApplication({ subscriptions, pending: () => this.inFlight });

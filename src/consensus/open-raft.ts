@@ -23,6 +23,7 @@ import {
   realFileSystem,
   ReplayThread,
   type DiskIdsByNode,
+  type FrameHandler,
   type NodeWriteAheadLog,
   type BackgroundLogReplayer,
   type SnapshotStore,
@@ -120,6 +121,7 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
     inbox: createNodeInboxPrefix(),
     peersJoinFragments: () => (machines.system.state()?.featureLevel ?? 1) >= LEVEL_OF.splitFrames,
   });
+  let serviceFrameHandler: FrameHandler | undefined;
   const node = createRaftNode({
     self,
     log,
@@ -135,6 +137,7 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
     coreUse: coreUseOf(options),
     leaderPlacement: createLeaderPlacementReader(() => machines.system.state()),
     onFatal,
+    onServiceFrame: (...request) => serviceFrameHandler?.(...request),
     onPartitionStopped: (partition, error) => handlePartitionStop(options, partition, error),
     onForgotten: (partitions, reason) =>
       logger.error(
@@ -191,6 +194,7 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
     peerLog,
     source,
     isMemberSource,
+    onServiceFrame: (handler) => void (serviceFrameHandler = handler),
     close,
   };
 }

@@ -1,6 +1,7 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import type {
   Entry,
+  FrameHandler,
   LogEntryArchive,
   NodeWriteAheadLog,
   RaftNode,
@@ -38,6 +39,8 @@ export abstract class RaftNodeResources {
   abstract readonly source: () => LogSource;
   /** Returns true if a reply came from the peer's registered disk, in this node's incarnation. */
   abstract readonly isMemberSource: (peer: string, source: LogSource) => boolean;
+  /** Sets the handler of the frames that are not for Raft. */
+  abstract onServiceFrame(handler: FrameHandler): void;
   abstract close(): Promise<void>;
 }
 

@@ -4,13 +4,14 @@ import { ConsensusModule } from '../consensus/consensus.module.js';
 import { DrainOperations } from './drain.operations.js';
 import { FullDiskDrain } from './full-disk-drain.js';
 import { NodeLifecycle } from './node-lifecycle.js';
+import { QueueGroupKeeper } from './queue-group/queue-group-keeper.js';
 import { ServiceDiscovery } from './service-discovery.js';
 
 /** Provides the start, drain and shutdown of this node. */
 @Global()
 @Module({
   imports: [ConsensusModule],
-  providers: [NodeLifecycle, DrainOperations, FullDiskDrain, ServiceDiscovery],
+  providers: [NodeLifecycle, DrainOperations, FullDiskDrain, QueueGroupKeeper, ServiceDiscovery],
   exports: [NodeLifecycle],
 })
 export class LifecycleModule implements OnModuleInit {

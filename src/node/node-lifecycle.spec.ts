@@ -21,6 +21,7 @@ async function linesOfOneLife(level: string): Promise<string[]> {
   const strategy = {
     openAdmin: () => undefined,
     openShared: () => setImmediate(() => lifecycle.fail(new Error('enough'))),
+    groups: { hasJoined: true },
     close: done,
   };
   const monitor = {

@@ -31,6 +31,8 @@ const hookTimeoutMs = 5_000;
  */
 const hookGraceMs = 1_000;
 const pendingPollMs = 20;
+/** A starting node waits this long for the lease with which it joins a numbered queue group. */
+const queueGroupWaitMs = 5_000;
 const neededAfterMs = 3_000;
 
 /** The URLs on which the node serves the HTTP API and the health probes. */
@@ -164,6 +166,7 @@ export class NodeLifecycle {
       );
     });
     // A request that follows the `ready` line must find this node's subscriptions at the broker.
+    await this.untilInQueueGroup();
     await this.natsConnectionMonitor.waitForBroker();
     if (this.isStopping) return;
     // Log the `ready` line regardless of the configured log level, because the programs that launch
@@ -206,6 +209,13 @@ export class NodeLifecycle {
       } catch (error) {
         this.logger.warn({ stage: hook.name, err: error }, 'a component did not stop cleanly');
       }
+    }
+  }
+
+  private async untilInQueueGroup(): Promise<void> {
+    const giveUpAt = systemClock.monotonic() + queueGroupWaitMs;
+    while (!this.strategy.groups.hasJoined && systemClock.monotonic() < giveUpAt) {
+      await delay(systemClock, pendingPollMs);
     }
   }
 

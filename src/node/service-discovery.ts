@@ -17,7 +17,6 @@ import type { MessagePatternName } from '../transport/patterns.js';
 type DiscoveryFacts = Pick<LocalNodeInfo, 'node' | 'cluster' | 'version' | 'startedAt'>;
 
 const NAME = 'metad';
-const QUEUE = 'metad';
 const nanosPerMs = 1_000_000;
 const typeOf = (kind: string): string => `io.nats.micro.v1.${kind}_response`;
 
@@ -37,7 +36,10 @@ export class ServiceDiscovery {
     @Inject(NATS_CONNECTION) private readonly connection: NatsConnection,
     @Inject(NATS_SUBJECTS_TOKEN) private readonly subjects: NatsSubjectBuilders,
     @Inject(LocalNodeInfo) private readonly facts: DiscoveryFacts,
-    @Inject(NatsServerStrategy) private readonly transport: Pick<NatsServerStrategy, 'statistics'>,
+    @Inject(NatsServerStrategy) private readonly transport: Pick<
+      NatsServerStrategy,
+      'statistics' | 'queue'
+    >,
     @Inject(NODE_CONFIGURATION_TOKEN) { nats }: Pick<Configuration, 'nats'>,
   ) {
     this.inboxes = new ReplySubjectPolicy(nats.inboxPrefix);
@@ -119,7 +121,7 @@ export class ServiceDiscovery {
    */
   private endpoints() {
     const { commands, queries, watches, prefix } = this.subjects;
-    const shared = { queue_group: QUEUE };
+    const shared = { queue_group: this.transport.queue };
     return [
       { name: 'command', subject: commands, ...shared },
       { name: 'query', subject: queries, ...shared },

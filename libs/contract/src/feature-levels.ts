@@ -93,4 +93,7 @@ export const LEVEL_OF = {
   reconcilerErrors: 5,
   /** A delete may accept a missing record. */
   deleteIfExists: 5,
+
+  /** The nodes act on requests only under a lease, and move to a new queue group without a silent node. */
+  queueGroups: 6,
 } as const;

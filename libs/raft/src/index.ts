@@ -30,6 +30,8 @@ export type { DiskIdentity, DiskIdsByNode } from './storage/identity-port.js';
 export { toDirectoryError } from './storage/disk/directory-error.js';
 export { LockedError, readWholeFile, writeFileAtomically } from './storage/file-system-port.js';
 export type { FileSystem } from './storage/file-system-port.js';
+export { FRAME_KIND } from './node/frame/round-frame.js';
+export type { FrameHandler } from './transport/transport-port.js';
 export { realFileSystem } from './storage/disk/real-file-system.js';
 export type { SnapshotStore, StoredSnapshot } from './storage/snapshot-port.js';
 export { verifyDirectory } from './storage/wal/inspect/verify-directory.js';

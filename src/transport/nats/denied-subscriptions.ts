@@ -10,6 +10,8 @@ import type { Logger } from '../../common/logger.js';
 const retryMs = 1_000;
 /** Stands for all subjects when the broker does not say which subscription it has rejected. */
 export const UNKNOWN_SUBJECT = '>';
+/** Marks a subject to which no client sends, and to which a node subscribes only to test a permission. */
+export const PROBE_TOKEN = '$probe';
 const TOO_MANY_SUBSCRIPTIONS = /maximum subscriptions exceeded/i;
 
 /** The internals of the NATS client that this module uses. The client's version is pinned. */
@@ -37,6 +39,7 @@ export class DeniedSubscriptions {
   /** The subjects of the running retry, for which the broker's answer has not arrived yet. */
   private retried = new Set<string>();
   private isRetrying = false;
+  private readonly deniedProbes = new Set<string>();
 
   constructor(
     private readonly connection: NatsConnection,
@@ -60,12 +63,36 @@ export class DeniedSubscriptions {
     const isDenied = isDeniedSubscription(error);
     if (!isDenied && !TOO_MANY_SUBSCRIPTIONS.test(error.message)) return false;
     const subject = isDenied ? error.subject : UNKNOWN_SUBJECT;
+    if (subject.includes(PROBE_TOKEN)) {
+      this.deniedProbes.add(subject);
+      return true;
+    }
     if (!this.denied.has(subject) && !this.retried.has(subject)) {
       this.logger.warn({ subject, error: error.message }, 'subscription failed');
     }
     this.denied.add(subject);
     if (!this.isRetrying) void this.retryUntilAccepted();
     return true;
+  }
+
+  /**
+   * Returns those `subjects` to which this node may not subscribe in `queue`. Each must contain
+   * `PROBE_TOKEN`. Throws if the connection is lost meanwhile.
+   */
+  async probe(subjects: readonly string[], queue: string): Promise<string[]> {
+    this.deniedProbes.clear();
+    for (const subject of subjects) this.connection.subscribe(subject, { queue }).unsubscribe();
+    await this.receiveErrors();
+    return [...this.deniedProbes];
+  }
+
+  /**
+   * The broker sends its errors before it answers the flush. The status iterator delivers them to
+   * `onError` within the same turn of the event loop.
+   */
+  private async receiveErrors(): Promise<void> {
+    await this.connection.flush();
+    await new Promise((resolve) => setImmediate(resolve));
   }
 
   private async retryUntilAccepted(): Promise<void> {
@@ -86,10 +113,7 @@ export class DeniedSubscriptions {
       if (isDenied && !subscription.isDraining()) this.protocol._sub(subscription);
     }
     try {
-      // The broker sends its errors before it answers the flush. The status iterator delivers them
-      // to `onError` within the same turn of the event loop.
-      await this.connection.flush();
-      await new Promise((resolve) => setImmediate(resolve));
+      await this.receiveErrors();
     } catch {
       // The connection is down, so nothing is known about these subjects yet.
       for (const subject of retried) this.denied.add(subject);

@@ -150,6 +150,7 @@ function connectionOptions(
  */
 export class NatsConnectionMonitor {
   private isConnected = true;
+  private readonly createdAt = performance.now();
   private reconnectedAt = -Infinity;
   /** When the broker began to reject the login, or null if the last login succeeded. */
   private rejectedSince: number | null = null;
@@ -170,6 +171,11 @@ export class NatsConnectionMonitor {
     return this.isConnected && !this.connection.isClosed();
   }
 
+  /** When the node last connected to the broker, on the `performance.now()` clock. */
+  get connectedAt(): number {
+    return Math.max(this.createdAt, this.reconnectedAt);
+  }
+
   /** For how long the broker has been rejecting the node's login. Zero if it is not. */
   get loginRejectedMs(): number {
     return this.rejectedSince === null ? 0 : performance.now() - this.rejectedSince;
@@ -178,6 +184,11 @@ export class NatsConnectionMonitor {
   /** The subjects that the broker currently does not let the node subscribe to. */
   get deniedSubjects(): readonly string[] {
     return this.subscriptions.subjects;
+  }
+
+  /** See `DeniedSubscriptions.probe`. */
+  findDeniedSubjects(subjects: readonly string[], queue: string): Promise<string[]> {
+    return this.subscriptions.probe(subjects, queue);
   }
 
   /** Calls `listener` if the NATS client closes the connection for good because of an error. */

@@ -1,4 +1,10 @@
-import { invalidFieldError, DEFAULT_API_LIMITS, splitJsonArray, MetadError } from '@metad/contract';
+import {
+  invalidFieldError,
+  DEFAULT_API_LIMITS,
+  ERROR_CODES,
+  splitJsonArray,
+  MetadError,
+} from '@metad/contract';
 import type { Msg } from '@nats-io/transport-node';
 import {
   IncomingRequest,
@@ -33,6 +39,8 @@ export interface NatsEndpoint {
   readonly takesLists: boolean;
   /** True if the requests change no stored data, so that an error may replace their replies. */
   readonly isReadOnly: boolean;
+  /** True if another node may have received the same requests, and may act on them. */
+  readonly mayHaveCopies?: boolean;
   /** Returns the broker's current size limit for a message. */
   readonly payloadBytesMax: () => number;
   readonly statistics: EndpointStatistics;
@@ -91,7 +99,10 @@ export class NatsRequest extends IncomingRequest {
 
   /** Sends an error reply to this request. */
   reject(exception: unknown): void {
-    const { error, body: whole } = this.formatError(exception);
+    const isUncertain = this.endpoint.mayHaveCopies === true && isTemporaryRefusal(exception);
+    const { error, body: whole } = this.formatError(
+      isUncertain ? copiedError(exception) : exception,
+    );
     const fits = this.fits(whole, failureHeaderBytesMax);
     const body = fits ? whole : this.formatError(shortenError(error)).body;
     // The error text is sent in a NATS header, so replace everything but printable ASCII with
@@ -116,6 +127,17 @@ export class NatsRequest extends IncomingRequest {
     throw replyTooLargeError(endpoint, whole, 'max_payload');
   }
 }
+
+const isTemporaryRefusal = (exception: unknown): exception is MetadError =>
+  exception instanceof MetadError && ERROR_CODES[exception.code].retryable;
+
+/** Replaces an error that would state that the request had no effect. */
+const copiedError = ({ message, details }: MetadError): MetadError =>
+  new MetadError(
+    'OUTCOME_UNKNOWN',
+    `${message}; another node may have received the request`,
+    details,
+  );
 
 /**
  * Returns the error that replaces a reply which the broker cannot carry. TOO_LARGE states that the

@@ -1,5 +1,6 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import { Server, type CustomTransportStrategy, type MessageHandler } from '@nestjs/microservices';
+import { systemClock } from '@metad/client';
 import { startsWithJsonArray, MetadError, type NatsSubjectBuilders } from '@metad/contract';
 import { invariant } from '@metad/foundation';
 import { headers, type Msg, type NatsConnection, type Subscription } from '@nats-io/transport-node';
@@ -29,10 +30,14 @@ import {
   type NatsEndpoint,
   type NatsRequest,
 } from './nats-request.js';
+import { QUEUE, queueNameOf } from './queue-group/group-status.js';
+import {
+  QueueGroupSubscriptions,
+  type GroupReceiver,
+} from './queue-group/queue-group-subscriptions.js';
 import { createSubjectParser } from './subject-reader.js';
 import { recipientOfWatchRequest } from './watch-recipient.js';
 
-const QUEUE = 'metad';
 /** How long to wait for the broker to confirm an unsubscribe or a flush. It may be unreachable. */
 const confirmMsMax = 1_000;
 
@@ -63,21 +68,25 @@ export class ReservedPatternError extends Error {
   }
 }
 
-interface Receiver {
-  readonly queue: string | null;
-  readonly receive: (message: Msg) => void;
-}
-
 /** The subscriptions of an application's own controllers. */
 interface ApplicationEndpoints {
   readonly subscriptions: readonly {
     readonly subject: string;
     readonly queue: string;
+    /** If true, the subscription leaves a silent node behind, as metad's own do. */
+    readonly changesQueue: boolean;
     readonly receive: (message: Msg) => void;
   }[];
   /** Returns the number of messages that are being handled. */
   pending(): number;
 }
+
+/**
+ * Closes a NATS subscription after handling the requests already received, so that their senders do
+ * not time out. Errors are ignored, because they mean that the connection is closed anyway.
+ */
+const drain = (subscription: Subscription): Promise<unknown> =>
+  waitForPromiseOrTimeout(confirmMsMax, subscription.drain()).catch(() => undefined);
 
 /** A minimal Nest transport that only stores the controllers' message handlers and does no I/O. */
 class HandlerRegistry extends Server implements CustomTransportStrategy {
@@ -120,7 +129,15 @@ export class NatsServerStrategy extends HandlerRegistry {
   readonly statistics = new Map<MessagePatternName, EndpointStatistics>();
   /** Number of requests that were ignored because their reply subject is not allowed. */
   unanswerable = 0;
-  private readonly subscriptions = new Map<string, readonly Subscription[]>();
+  /** The subscriptions that follow the agreed queue group. */
+  readonly groups = new QueueGroupSubscriptions<Msg>((subject, queue, receive) => {
+    const subscription = this.subscribeAtBroker(subject, queue, receive);
+    return { drain: () => drain(subscription) };
+  }, systemClock);
+  /** Tells whether a node without a lease may run an administrative operation. */
+  isReadOnlyOperation: (noun: string, verb: string) => boolean = () => false;
+  /** The subscriptions without a queue, or with one that never changes. */
+  private readonly subscriptions = new Map<string, Subscription>();
   private application: ApplicationEndpoints = { subscriptions: [], pending: () => 0 };
   /** True once the node has stopped serving. No new NATS subscription is created afterwards. */
   private isShut = false;
@@ -140,6 +157,11 @@ export class NatsServerStrategy extends HandlerRegistry {
     this.inboxes = new ReplySubjectPolicy(configuration.nats.inboxPrefix);
   }
 
+  /** The name of the queue in which the nodes currently subscribe. */
+  get queue(): string {
+    return queueNameOf(QUEUE, this.groups.lease.group);
+  }
+
   /** Adds an application's subjects to those that `openShared` subscribes to. */
   serveApplication(endpoints: ApplicationEndpoints): void {
     this.application = endpoints;
@@ -147,13 +169,22 @@ export class NatsServerStrategy extends HandlerRegistry {
 
   /** Subscribes to the subjects that any node answers. Called when the node is ready to serve. */
   openShared(): void {
-    this.subscribe(this.subjects.commands, QUEUE, MESSAGE_PATTERNS.command);
-    this.subscribe(this.subjects.commandsBy, QUEUE, MESSAGE_PATTERNS.command);
-    this.subscribe(this.subjects.queries, QUEUE, MESSAGE_PATTERNS.query);
+    this.subscribeInGroup(this.subjects.commands, MESSAGE_PATTERNS.command);
+    this.subscribeInGroup(this.subjects.commandsBy, MESSAGE_PATTERNS.command);
+    this.subscribeInGroup(this.subjects.queries, MESSAGE_PATTERNS.query);
     this.subscribeToWatches();
-    this.subscribe(this.subjects.adminOf('_any'), QUEUE, MESSAGE_PATTERNS.admin);
-    for (const { subject, queue, receive } of this.application.subscriptions) {
-      this.openSubscriptions(subject, [{ queue, receive }]);
+    this.subscribeInGroup(this.subjects.adminOf('_any'), MESSAGE_PATTERNS.admin);
+    for (const { subject, queue, changesQueue, receive } of this.application.subscriptions) {
+      if (changesQueue) {
+        const refuse = (): void => undefined;
+        this.addToGroup(subject, {
+          queue,
+          isOfLeader: false,
+          typeOf: () => 'other',
+          receive,
+          refuse,
+        });
+      } else this.subscribe(subject, queue, receive);
     }
   }
 
@@ -163,14 +194,18 @@ export class NatsServerStrategy extends HandlerRegistry {
    */
   openAdmin(): void {
     const { node } = this.configuration;
-    this.subscribe(this.subjects.adminOf(node), null, MESSAGE_PATTERNS.admin);
-    this.subscribe(this.subjects.peerOf(node), null, MESSAGE_PATTERNS.peer);
+    for (const [subject, pattern] of [
+      [this.subjects.adminOf(node), MESSAGE_PATTERNS.admin],
+      [this.subjects.peerOf(node), MESSAGE_PATTERNS.peer],
+    ] as const) {
+      this.subscribe(subject, null, this.receive.bind(this, this.createEndpoint(subject, pattern)));
+    }
   }
 
   openLeader(partition: number): void {
-    this.subscribe(this.subjects.leaderCommand(partition), QUEUE, MESSAGE_PATTERNS.leaderCommand);
-    this.subscribe(this.subjects.provedCommands(partition), QUEUE, MESSAGE_PATTERNS.leaderCommand);
-    this.subscribe(this.subjects.leaderQuery(partition), QUEUE, MESSAGE_PATTERNS.leaderQuery);
+    this.subscribeInGroup(this.subjects.leaderCommand(partition), MESSAGE_PATTERNS.leaderCommand);
+    this.subscribeInGroup(this.subjects.provedCommands(partition), MESSAGE_PATTERNS.leaderCommand);
+    this.subscribeInGroup(this.subjects.leaderQuery(partition), MESSAGE_PATTERNS.leaderQuery);
   }
 
   closeLeader(partition: number): void {
@@ -191,7 +226,7 @@ export class NatsServerStrategy extends HandlerRegistry {
    * them may be the drain that is waiting for this number to reach zero.
    */
   pending(): number {
-    let pending = this.application.pending();
+    let pending = this.application.pending() + this.groups.pending;
     for (const [pattern, { inFlight }] of this.statistics) {
       if (pattern !== MESSAGE_PATTERNS.admin && pattern !== MESSAGE_PATTERNS.peer)
         pending += inFlight;
@@ -201,7 +236,7 @@ export class NatsServerStrategy extends HandlerRegistry {
 
   /** Handles the messages that the broker has already sent, then flushes the replies. */
   override async close(): Promise<void> {
-    await Promise.all([...this.subscriptions.keys()].map((subject) => this.unsubscribe(subject)));
+    await this.unsubscribeAll();
     this.isShut = true;
     await waitForPromiseOrTimeout(confirmMsMax, this.connection.flush()).catch(() => undefined);
   }
@@ -212,7 +247,7 @@ export class NatsServerStrategy extends HandlerRegistry {
    */
   rejectRequests(): void {
     this.isShut = true;
-    for (const subject of [...this.subscriptions.keys()]) void this.unsubscribe(subject);
+    void this.unsubscribeAll();
   }
 
   override unwrap<T>(): T {
@@ -248,37 +283,71 @@ export class NatsServerStrategy extends HandlerRegistry {
     }
   }
 
-  private subscribe(subject: string, queue: string | null, pattern: MessagePatternName): void {
-    const endpoint = this.createEndpoint(subject, pattern);
-    this.openSubscriptions(subject, [{ queue, receive: this.receive.bind(this, endpoint) }]);
+  private subscribeInGroup(subject: string, pattern: MessagePatternName): void {
+    this.addToGroup(subject, this.createReceiver(this.createEndpoint(subject, pattern), pattern));
   }
 
   private subscribeToWatches(): void {
     const subject = this.subjects.watches;
     const endpoint = this.createEndpoint(subject, MESSAGE_PATTERNS.watch);
-    const receiveFor =
-      (recipient: 'queue-group' | 'this-node') =>
-      (message: Msg): void => {
-        if (recipientOfWatchRequest(message, this.configuration.node) !== recipient) return;
-        this.receive(endpoint, message);
-      };
-    this.openSubscriptions(subject, [
-      { queue: QUEUE, receive: receiveFor('queue-group') },
-      { queue: null, receive: receiveFor('this-node') },
-    ]);
+    const receiver = this.createReceiver(endpoint, MESSAGE_PATTERNS.watch);
+    const isFor = (recipient: 'queue-group' | 'this-node', message: Msg): boolean =>
+      recipientOfWatchRequest(message, this.configuration.node) === recipient;
+    this.addToGroup(subject, {
+      ...receiver,
+      receive: (message) => void (isFor('queue-group', message) && this.receive(endpoint, message)),
+      refuse: (message) => void (isFor('queue-group', message) && receiver.refuse(message)),
+    });
+    this.subscribe(subject, null, (message) => {
+      if (isFor('this-node', message)) this.receive(endpoint, message);
+    });
   }
 
-  private openSubscriptions(subject: string, receivers: readonly Receiver[]): void {
+  private createReceiver(endpoint: NatsEndpoint, pattern: MessagePatternName): GroupReceiver<Msg> {
+    const typeOf: GroupReceiver<Msg>['typeOf'] = ({ subject }) => {
+      if (pattern === MESSAGE_PATTERNS.watch) return 'other';
+      if (pattern !== MESSAGE_PATTERNS.admin) return endpoint.isReadOnly ? 'read' : 'command';
+      const [, noun = '', verb = ''] = endpoint.addressOf(subject).names;
+      return this.isReadOnlyOperation(noun, verb) ? 'read' : 'other';
+    };
+    const withCopies = (message: Msg): NatsEndpoint =>
+      endpoint.isReadOnly || typeOf(message) === 'read'
+        ? endpoint
+        : { ...endpoint, mayHaveCopies: true };
+    return {
+      queue: QUEUE,
+      isOfLeader: LEADER_PATTERNS.includes(pattern),
+      typeOf,
+      receive: (message, mayHaveCopy) =>
+        this.receive(mayHaveCopy ? withCopies(message) : endpoint, message),
+      refuse: (message) => {
+        if (!this.isAnswerable(endpoint, message)) return;
+        const error = new MetadError('NO_LEADER', 'this node has had no contact with a majority');
+        createUnbatchedNatsRequest(withCopies(message), message).reject(error);
+      },
+    };
+  }
+
+  private addToGroup(subject: string, receiver: GroupReceiver<Msg>): void {
+    if (!this.isShut) this.groups.add(subject, receiver);
+  }
+
+  private subscribe(subject: string, queue: string | null, receive: (message: Msg) => void): void {
     if (this.isShut || this.subscriptions.has(subject)) return;
-    const subscriptions = receivers.map(({ queue, receive }) =>
-      this.connection.subscribe(subject, {
-        ...(queue !== null && { queue }),
-        callback: (error, message) => {
-          if (!error) receive(message);
-        },
-      }),
-    );
-    this.subscriptions.set(subject, subscriptions);
+    this.subscriptions.set(subject, this.subscribeAtBroker(subject, queue, receive));
+  }
+
+  private subscribeAtBroker(
+    subject: string,
+    queue: string | null,
+    receive: (message: Msg) => void,
+  ): Subscription {
+    return this.connection.subscribe(subject, {
+      ...(queue !== null && { queue }),
+      callback: (error, message) => {
+        if (!error) receive(message);
+      },
+    });
   }
 
   private createEndpoint(subject: string, pattern: MessagePatternName): NatsEndpoint {
@@ -310,16 +379,15 @@ export class NatsServerStrategy extends HandlerRegistry {
     };
   }
 
-  /**
-   * Closes a NATS subscription after handling the requests already received, so that their senders
-   * do not time out. Errors are ignored, because they mean that the connection is closed anyway.
-   */
   private async unsubscribe(subject: string): Promise<void> {
-    const subscriptions = this.subscriptions.get(subject);
+    const subscription = this.subscriptions.get(subject);
     this.subscriptions.delete(subject);
-    if (subscriptions === undefined) return;
-    const drained = Promise.all(subscriptions.map((subscription) => subscription.drain()));
-    await waitForPromiseOrTimeout(confirmMsMax, drained).catch(() => undefined);
+    await Promise.all([subscription && drain(subscription), this.groups.remove(subject)]);
+  }
+
+  private async unsubscribeAll(): Promise<void> {
+    const subjects = [...this.subscriptions.keys(), ...this.groups.subjects];
+    await Promise.all(subjects.map((subject) => this.unsubscribe(subject)));
   }
 
   /** Returns whether the reply subject is one that the sender is allowed to receive replies on. */

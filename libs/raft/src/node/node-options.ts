@@ -2,7 +2,7 @@ import type { Clock, NodeName, PartitionId, Random } from '@metad/foundation';
 import type { LogEntryArchive } from '../storage/archive-port.js';
 import type { NodeWriteAheadLog } from '../storage/log-port.js';
 import type { SnapshotStore } from '../storage/snapshot-port.js';
-import type { Transport } from '../transport/transport-port.js';
+import type { FrameHandler, Transport } from '../transport/transport-port.js';
 import type { BackgroundLogReplayer } from '../replay/replayer-port.js';
 import type { LeaderPlacement } from './leadership/preferred-leaders.js';
 import type { StateMachineFactory } from './state-machine-port.js';
@@ -28,6 +28,8 @@ export interface RaftNodeOptions {
    * applying an entry failed. The node's other partitions keep running.
    */
   readonly onPartitionStopped?: (partition: PartitionId, error: Error) => void;
+  /** Receives the frames of the kind `service`, which the program sends through `transport`. */
+  readonly onServiceFrame?: FrameHandler;
   /**
    * Called when the node detects that its disk has lost data of one partition or of all partitions.
    * The node then recovers the data from its peers.

@@ -283,6 +283,8 @@ export class RaftEngine {
       onSideFrame: (from, frame, respond) => {
         if (frame[0] === FRAME_KIND.snapshot) this.snapshots.onFrame(from, frame, respond);
         else if (frame[0] === FRAME_KIND.base) this.baseTransfer.onFrame(frame, respond);
+        else if (frame[0] === FRAME_KIND.service)
+          this.options.onServiceFrame?.(from, frame, respond);
         else this.refills.onFrame(frame, respond);
       },
       onMalformed: () => void (this.stats.malformedFrames += 1),

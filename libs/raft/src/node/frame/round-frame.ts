@@ -17,8 +17,15 @@ import type { FrameSenderAndReceiver } from './message-codec.js';
  */
 export const FRAME_VERSION = 1;
 
-/** Values of a frame's first byte, which identifies the frame's type. */
-export const FRAME_KIND = { round: 1, snapshot: 2, inquiry: 3, tail: 4, base: 5 } as const;
+/** Values of a frame's first byte. A `service` frame is not for Raft, but for the program around it. */
+export const FRAME_KIND = {
+  round: 1,
+  snapshot: 2,
+  inquiry: 3,
+  tail: 4,
+  base: 5,
+  service: 6,
+} as const;
 
 /**
  * The status that a node reports about itself at the start of every batch of Raft messages that it

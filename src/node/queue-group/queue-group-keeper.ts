@@ -1,0 +1,180 @@
+import { Inject, Injectable } from '@nestjs/common';
+import type { NatsConnection } from '@nats-io/transport-node';
+import { systemClock } from '@metad/client';
+import { LEVEL_OF, type NatsSubjectBuilders } from '@metad/contract';
+import { asNodeName, PeriodicTask } from '@metad/foundation';
+import { AdminRouter } from '../../admin/admin-router.js';
+import type { Logger } from '../../common/logger.js';
+import {
+  LOGGER,
+  NATS_CONNECTION,
+  NATS_SUBJECTS_TOKEN,
+  NODE_CONFIGURATION_TOKEN,
+} from '../../common/tokens.js';
+import { waitForPromiseOrTimeout } from '../../common/wait-at-most.js';
+import type { Configuration } from '../../config/configuration.js';
+import { RunsInBackground, type BackgroundTask } from '../../consensus/background-tasks.js';
+import { PartitionDirectory } from '../../consensus/partition-directory.js';
+import { RaftNodeResources } from '../../consensus/raft-node-resources.js';
+import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
+import { NatsConnectionMonitor } from '../../transport/nats/nats-connection-monitor.js';
+import { NatsServerStrategy } from '../../transport/nats/nats-server.strategy.js';
+import { isNumbered, QUEUE, queueNameOf } from '../../transport/nats/queue-group/group-status.js';
+import {
+  QueueGroupAgreement,
+  ticksPerLease,
+  type QueueGroupPorts,
+} from '../../transport/nats/queue-group/queue-group-agreement.js';
+import { mayUseNumberedGroups } from '../../transport/nats/queue-group/queue-name-probe.js';
+import { readQueueGroup, writeQueueGroup } from './group-file.js';
+import { decodeGroupFrame, encodeGroupFrame } from './group-frame.js';
+
+const leaseMsMin = 1_000;
+/** A slow or full disk delays a change of the group by at most this long. */
+const saveMsMax = 250;
+const probeEveryMs = 5_000;
+
+/**
+ * Runs the `QueueGroupAgreement` of this node. Its messages use the Raft transport, so they are
+ * signed, come only from members and need no further permission at the broker.
+ *
+ * A node of an earlier release would act on requests without a lease, so the agreement begins only
+ * when the cluster's feature level keeps such nodes out.
+ */
+@Injectable()
+@RunsInBackground()
+export class QueueGroupKeeper implements BackgroundTask {
+  private readonly agreement: QueueGroupAgreement;
+  private readonly ticks: PeriodicTask;
+  private readonly leaseMs: number;
+  private isActive = false;
+  private mayMove: boolean | null = null;
+  private probedAt = -Infinity;
+  private hasWarnedOfLevel = false;
+
+  constructor(
+    @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Configuration,
+    @Inject(NATS_CONNECTION) private readonly connection: NatsConnection,
+    @Inject(NATS_SUBJECTS_TOKEN) private readonly subjects: NatsSubjectBuilders,
+    @Inject(LOGGER) private readonly logger: Logger,
+    private readonly monitor: NatsConnectionMonitor,
+    private readonly strategy: NatsServerStrategy,
+    private readonly raft: RaftNodeResources,
+    private readonly directory: PartitionDirectory,
+    router: AdminRouter,
+  ) {
+    this.leaseMs = Math.max(leaseMsMin, configuration.electionMs);
+    this.agreement = new QueueGroupAgreement(this.ports(), readQueueGroup(configuration.dataDir));
+    this.ticks = new PeriodicTask(systemClock, this.leaseMs / ticksPerLease, () => this.tick());
+    strategy.isReadOnlyOperation = (noun, verb) => router.changesNothing(noun, verb);
+    if (this.agreement.group > 0) {
+      void strategy.groups.leave();
+      this.activate();
+    }
+    raft.onServiceFrame((from, frame, respond) => {
+      const status = decodeGroupFrame(frame);
+      if (status === null) return;
+      this.activate(); // The peer has seen the feature level, which this node may not have applied.
+      respond(encodeGroupFrame(this.agreement.answer(from, status)));
+    });
+  }
+
+  start(): void {
+    this.ticks.start(0);
+  }
+
+  stop(): Promise<void> {
+    return this.ticks.stop();
+  }
+
+  private activate(): void {
+    if (this.isActive) return;
+    this.isActive = true;
+    this.strategy.groups.lease = this.agreement;
+    this.strategy.groups.onListeningChange = () => void this.agreement.update();
+  }
+
+  private tick(): void {
+    if (!this.directory.known) return;
+    if (this.directory.cluster().featureLevel >= LEVEL_OF.queueGroups) this.activate();
+    if (!this.isActive) return this.warnOfLevel();
+    this.probeIfDue();
+    this.agreement.tick();
+  }
+
+  /** A level is known to be current only once the node serves. */
+  private warnOfLevel(): void {
+    if (this.hasWarnedOfLevel || !this.strategy.groups.isListening) return;
+    if (this.directory.members().length < 3) return;
+    this.hasWarnedOfLevel = true;
+    this.logger.warn(
+      `below feature level ${LEVEL_OF.queueGroups}, a silent node keeps its share of the requests; ` +
+        'when all nodes are upgraded, run metactl cluster level --raise',
+    );
+  }
+
+  /** The broker logs every denial, so the permissions are probed again only if they matter. */
+  private probeIfDue(): void {
+    const { agreement, monitor, mayMove } = this;
+    const isNeeded = mayMove === false && agreement.silentPeers.length > 0;
+    const isDoubtful = isNumbered(agreement.group) && monitor.deniedSubjects.length > 0;
+    const now = systemClock.monotonic();
+    if (!(mayMove === null || isNeeded || isDoubtful) || now < this.probedAt + probeEveryMs) return;
+    if (this.directory.members().length < 2 && agreement.group === 0) return;
+    this.probedAt = now;
+    mayUseNumberedGroups(monitor, this.subjects).then(
+      (isAllowed) => this.notePermission(isAllowed),
+      () => undefined, // The connection is down. The probe is repeated later.
+    );
+  }
+
+  private notePermission(isAllowed: boolean): void {
+    if (!isAllowed && this.mayMove !== false) {
+      this.logger.warn(
+        `the broker's permissions name the queue ${QUEUE}, so a silent node keeps its share of the ` +
+          'requests; let the nodes subscribe in any queue',
+      );
+    }
+    this.mayMove = isAllowed;
+  }
+
+  private async leave(next: number): Promise<void> {
+    const saving = writeQueueGroup(this.configuration.dataDir, next).catch((err: unknown) =>
+      this.logger.warn({ err }, 'failed to store the number of the queue group'),
+    );
+    const queue = queueNameOf(QUEUE, next);
+    this.logger.warn({ queue, silent: this.agreement.silentPeers }, 'changing the queue group');
+    await waitForPromiseOrTimeout(saveMsMax, saving);
+    await this.strategy.groups.leave();
+  }
+
+  private ports(): QueueGroupPorts {
+    const { raft, directory, strategy, leaseMs } = this;
+    return {
+      self: this.configuration.node,
+      clock: systemClock,
+      leaseMs,
+      members: () => (directory.known ? directory.members() : []),
+      voterSets: () => {
+        const { voters = [], votersOutgoing = [] } =
+          raft.node.status(SYSTEM_PARTITION)?.confInForce ?? {};
+        return [voters, votersOutgoing].filter((set) => set.length > 0);
+      },
+      ask: (peer, status, onReply) =>
+        raft.transport.request(
+          asNodeName(peer),
+          encodeGroupFrame(status),
+          leaseMs,
+          (failure, reply) =>
+            onReply(failure === 'gone' ? 'gone' : reply && decodeGroupFrame(reply)),
+        ),
+      connectedAt: () => this.monitor.connectedAt,
+      isBrokerAlone: () => this.connection.info?.cluster === undefined,
+      mayMove: () => this.mayMove,
+      isListening: () => strategy.groups.isListening,
+      leave: (next) => this.leave(next),
+      join: (group) => strategy.groups.join(group),
+      onLease: (coversThePast) => strategy.groups.onLease(coversThePast),
+    };
+  }
+}

@@ -1,0 +1,207 @@
+import type { Clock } from '@metad/foundation';
+import { queueNameOf } from './group-status.js';
+
+/** A request without a lease waits this long, so that its reply does not beat the majority's. */
+const replyDelayMs = 400;
+/** A request that must not run twice waits this long for a lease. */
+const leaseWaitMs = 2_000;
+const reviewEveryMs = 50;
+/** Further requests that arrive without a lease get no reply. */
+const waitingMax = 16_384;
+const waitingBytesMax = 64 * 1024 ** 2;
+
+interface SizedMessage {
+  readonly data: Uint8Array;
+}
+
+/** Handles the messages of one subject. */
+export interface GroupReceiver<Message> {
+  /** The name of the queue in group 0. */
+  readonly queue: string;
+  /** True if a node subscribes to the subject only while it leads a partition. */
+  readonly isOfLeader: boolean;
+  /** A `read` changes nothing. A `command` takes effect only in a partition that has a majority. */
+  typeOf(message: Message): 'read' | 'command' | 'other';
+  /** If another node `mayHaveCopy` of the request, the reply must not say that it had no effect. */
+  receive(message: Message, mayHaveCopy: boolean): void;
+  /** Answers a request on which this node does not act, although another node may. */
+  refuse(message: Message): void;
+}
+
+export interface GroupSubscription {
+  /** Unsubscribes, and resolves when the messages that were on their way have been delivered. */
+  drain(): Promise<unknown>;
+}
+
+/** See `QueueGroupAgreement`. */
+export interface GroupLease {
+  readonly group: number;
+  readonly hasLease: boolean;
+  readonly isIsolated: boolean;
+}
+
+type Subscribe<Message> = (
+  subject: string,
+  queue: string,
+  onMessage: (message: Message) => void,
+) => GroupSubscription;
+
+interface Entry<Message> {
+  readonly receiver: GroupReceiver<Message>;
+  subscription: GroupSubscription | null;
+}
+
+interface Waiting<Message> {
+  readonly receiver: GroupReceiver<Message>;
+  readonly message: Message;
+  readonly group: number;
+  readonly since: number;
+}
+
+/**
+ * Keeps a node's queue subscriptions in the agreed group, and passes a request on only under a lease
+ * for the group in which it arrived. Other requests wait for a lease, and are refused once the node
+ * has left their group.
+ *
+ * A leader's subscriptions stay open while the node changes groups, so that its clients notice
+ * nothing. Only a later leader can have a copy of their requests, and then this node commits none.
+ */
+export class QueueGroupSubscriptions<Message extends SizedMessage> {
+  /** Until the nodes use leases, there is only group 0. */
+  lease: GroupLease = { group: 0, hasLease: true, isIsolated: false };
+  /** Called when the first subject has been added, or the last one removed. */
+  onListeningChange = (): void => undefined;
+  private readonly entries = new Map<string, Entry<Message>>();
+  /** The group in which the node subscribes, or null between two groups. */
+  private joined: number | null = 0;
+  /** The last group that the node left while it still had its lease. */
+  private leftWithLease: number | null = null;
+  private waiting: Waiting<Message>[] = [];
+  private waitingBytes = 0;
+  private cancelReview: (() => void) | null = null;
+
+  constructor(
+    private readonly subscribe: Subscribe<Message>,
+    private readonly clock: Pick<Clock, 'monotonic' | 'after'>,
+  ) {}
+
+  get subjects(): string[] {
+    return [...this.entries.keys()];
+  }
+
+  get isListening(): boolean {
+    return this.entries.size > 0;
+  }
+
+  get hasJoined(): boolean {
+    return this.joined !== null;
+  }
+
+  /** The number of requests that are waiting for a lease. */
+  get pending(): number {
+    return this.waiting.length;
+  }
+
+  add(subject: string, receiver: GroupReceiver<Message>): void {
+    if (this.entries.has(subject)) return;
+    const entry = { receiver, subscription: null };
+    this.entries.set(subject, entry);
+    if (this.joined !== null) this.open(subject, entry, this.joined);
+    if (this.entries.size === 1) this.onListeningChange();
+  }
+
+  async remove(subject: string): Promise<void> {
+    const entry = this.entries.get(subject);
+    if (entry === undefined) return;
+    this.entries.delete(subject);
+    await this.close(entry);
+    if (this.entries.size === 0) this.onListeningChange();
+  }
+
+  /** Closes the subscriptions that all nodes share. */
+  async leave(): Promise<void> {
+    const group = this.joined;
+    this.joined = null;
+    const shared = [...this.entries.values()].filter(({ receiver }) => !receiver.isOfLeader);
+    await Promise.all(shared.map((entry) => this.close(entry)));
+    this.leftWithLease = this.lease.hasLease ? group : null;
+  }
+
+  join(group: number): void {
+    this.joined = group;
+    for (const [subject, entry] of this.entries) {
+      void this.close(entry);
+      this.open(subject, entry, group);
+    }
+    this.review();
+  }
+
+  /** Passes on the requests that a new lease covers, or else refuses them. */
+  onLease(coversThePast: boolean): void {
+    if (coversThePast) return this.review();
+    for (const { receiver, message } of this.takeWaiting()) receiver.refuse(message);
+  }
+
+  private open(subject: string, entry: Entry<Message>, group: number): void {
+    const { receiver } = entry;
+    entry.subscription = this.subscribe(subject, queueNameOf(receiver.queue, group), (message) => {
+      const { lease } = this;
+      if (lease.group === group && lease.hasLease) return receiver.receive(message, false);
+      const request = { receiver, message, group, since: this.clock.monotonic() };
+      if (!this.tryToEnd(request, false)) this.wait(request);
+    });
+  }
+
+  private async close(entry: Entry<Message>): Promise<void> {
+    const { subscription } = entry;
+    entry.subscription = null;
+    await subscription?.drain();
+  }
+
+  private wait(request: Waiting<Message>): void {
+    const bytes = this.waitingBytes + request.message.data.length;
+    if (this.waiting.length >= waitingMax || bytes > waitingBytesMax) return;
+    this.waiting.push(request);
+    this.waitingBytes = bytes;
+    this.cancelReview ??= this.clock.after(reviewEveryMs, () => this.review());
+  }
+
+  private takeWaiting(): Waiting<Message>[] {
+    this.cancelReview?.();
+    this.cancelReview = null;
+    this.waitingBytes = 0;
+    return this.waiting.splice(0);
+  }
+
+  private review(): void {
+    const { isIsolated } = this.lease;
+    for (const request of this.takeWaiting()) {
+      if (!this.tryToEnd(request, isIsolated)) this.wait(request);
+    }
+  }
+
+  /** Passes a request on or refuses it. Returns false if it must wait. */
+  private tryToEnd(request: Waiting<Message>, isIsolated: boolean): boolean {
+    const { receiver, message, group, since } = request;
+    const { lease } = this;
+    const isCurrent = group === lease.group;
+    const isKept = isCurrent || (receiver.isOfLeader && group === this.leftWithLease);
+    if (isKept && lease.hasLease) {
+      receiver.receive(message, !isCurrent);
+      return true;
+    }
+    if (isKept) {
+      const waitedMs = this.clock.monotonic() - since;
+      if (waitedMs < replyDelayMs) return false;
+      // A majority that an isolated node cannot reach has no leader in common with that node.
+      const type = receiver.typeOf(message);
+      if (type === 'read' || (type === 'command' && isIsolated)) {
+        receiver.receive(message, true);
+        return true;
+      }
+      if (waitedMs < leaseWaitMs && !isIsolated) return false;
+    }
+    receiver.refuse(message);
+    return true;
+  }
+}
