@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { judge } from './check/verdict.js';
 import { PLANTS, readRunOptions, usage } from './run-options.js';
-import type { RunOptions } from './run-options.js';
+import type { Plant, RunOptions } from './run-options.js';
 import { runCluster } from './run.js';
 
 /**
@@ -13,6 +13,12 @@ import { runCluster } from './run.js';
 const EXIT = { PASS: 0, FAIL: 1, 'NO PASS': 2 } as const;
 const shownMax = 12;
 const teethMinutes = 0.3;
+/** The faults without which a planted bug has no effect. */
+const FAULTS_FOR_PLANT: Partial<Record<Plant, Partial<RunOptions>>> = {
+  'no-fsync': { faults: ['power-loss'] },
+  'executed-backlog': { silences: ['frozen-node'] },
+  'two-groups': { silences: ['frozen-node'] },
+};
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
@@ -52,8 +58,8 @@ async function runOnce(options: RunOptions): Promise<keyof typeof EXIT> {
 async function detectsPlantedBugs(options: RunOptions): Promise<boolean> {
   const missed: string[] = [];
   for (const plant of PLANTS.filter((name) => name !== 'none')) {
-    const faults: RunOptions['faults'] = plant === 'no-fsync' ? ['power-loss'] : [];
-    const verdict = await runOnce({ ...options, minutes: teethMinutes, plant, faults });
+    const faultless = { ...options, minutes: teethMinutes, plant, faults: [], silences: [] };
+    const verdict = await runOnce({ ...faultless, ...FAULTS_FOR_PLANT[plant] });
     if (verdict !== 'FAIL') missed.push(plant);
   }
   say(missed.length === 0 ? 'all plants were found' : `not found: ${missed.join(', ')}`);

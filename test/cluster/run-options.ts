@@ -1,5 +1,6 @@
 import { parseArgs } from 'node:util';
 import { BASIC_FAULT_KINDS, FAULT_KINDS, type FaultKind } from './nemesis/fault.js';
+import { isOfZone, SILENCES, type Silence } from './nemesis/silence.js';
 
 export const NODES_MAX = 8;
 export const PLANTS = [
@@ -9,6 +10,8 @@ export const PLANTS = [
   'early-preconditions',
   'unlocked-lookups',
   'unclaimed-values',
+  'executed-backlog',
+  'two-groups',
 ] as const;
 export type Plant = (typeof PLANTS)[number];
 
@@ -27,17 +30,23 @@ export interface RunOptions {
   readonly teeth: boolean;
   /** The kinds of fault to inject. Those that the machine does not support are skipped. */
   readonly faults: readonly FaultKind[];
+  /** The faults that close no connection. They are injected one at a time, after the others. */
+  readonly silences: readonly Silence[];
+  readonly hasOneBroker: boolean;
 }
 
 /** Run profiles. `ci` is short enough for every change; `nightly` has pauses of up to a minute. */
 const PROFILES = {
-  ci: { minutes: 1.25, faultMsMax: 8_000, faults: BASIC_FAULT_KINDS },
-  nightly: { minutes: 30, faultMsMax: 60_000, faults: FAULT_KINDS },
+  ci: { nodes: '5', minutes: 1.25, faultMsMax: 8_000, faults: BASIC_FAULT_KINDS },
+  silent: { nodes: '3', minutes: 0.05, faultMsMax: 0, faults: SILENCES },
+  nightly: { nodes: '5', minutes: 30, faultMsMax: 60_000, faults: [...FAULT_KINDS, ...SILENCES] },
 } as const;
 
 export const usage = `usage: npm run test:cluster -- [options]
   --seed N             the same seed generates the same faults and operations (default: random)
   --profile ci|nightly 75 seconds and faults up to 8 s, or 30 minutes and up to 60 s
+  --profile silent     three nodes, and each fault that closes no connection once
+  --one-broker         connect all nodes to one broker; the faults of a zone are then left out
   --minutes N          override the profile's duration
   --nodes N (5)        3 to ${NODES_MAX}
   --partitions N (8)
@@ -57,7 +66,8 @@ export function readRunOptions(args: readonly string[]): RunOptions {
       seed: { type: 'string' },
       profile: { type: 'string', default: 'ci' },
       minutes: { type: 'string' },
-      nodes: { type: 'string', default: '5' },
+      nodes: { type: 'string' },
+      'one-broker': { type: 'boolean', default: false },
       replicas: { type: 'string', default: '3' },
       'change-members': { type: 'boolean', default: false },
       partitions: { type: 'string', default: '8' },
@@ -67,17 +77,19 @@ export function readRunOptions(args: readonly string[]): RunOptions {
     },
   });
   const profile = PROFILES[values.profile as keyof typeof PROFILES];
-  if (!profile) throw new Error('--profile must be ci or nightly');
+  if (!profile) throw new Error('--profile must be ci, silent or nightly');
   if (!PLANTS.includes(values.plant as Plant))
     throw new Error(`--plant must be one of: ${PLANTS.join(', ')}`);
   const changeMembers = values['change-members'];
-  const nodes = parseInteger('--nodes', values.nodes, changeMembers ? 4 : 3);
+  const nodes = parseInteger('--nodes', values.nodes ?? profile.nodes, changeMembers ? 4 : 3);
   if (nodes > NODES_MAX) throw new Error(`--nodes must be at most ${NODES_MAX}`);
   const replicas = (['all', 3, 5] as const).find((factor) => String(factor) === values.replicas);
   if (replicas === undefined) throw new Error('--replicas must be all, 3 or 5');
   const minutes = Number(values.minutes ?? profile.minutes);
   if (!Number.isFinite(minutes) || minutes <= 0)
     throw new Error('--minutes must be a positive number');
+  const hasOneBroker = values['one-broker'];
+  const faults: readonly string[] = values.faults?.split(',').map(checkFault) ?? profile.faults;
   return {
     seed:
       values.seed === undefined
@@ -91,7 +103,9 @@ export function readRunOptions(args: readonly string[]): RunOptions {
     partitions: parseInteger('--partitions', values.partitions, 1),
     plant: values.plant as Plant,
     teeth: values.teeth,
-    faults: values.faults?.split(',').map(parseFaultKind) ?? profile.faults,
+    faults: FAULT_KINDS.filter((kind) => faults.includes(kind)),
+    silences: SILENCES.filter((one) => faults.includes(one) && !(hasOneBroker && isOfZone(one))),
+    hasOneBroker,
   };
 }
 
@@ -100,8 +114,8 @@ function parseInteger(option: string, text: string, minimum: number): number {
   throw new Error(`${option} must be an integer of at least ${minimum}`);
 }
 
-function parseFaultKind(name: string): FaultKind {
-  const kind = FAULT_KINDS.find((known) => known === name);
-  if (kind) return kind;
-  throw new Error(`unknown fault "${name}": --faults accepts ${FAULT_KINDS.join(', ')}`);
+function checkFault(name: string): string {
+  const known: readonly string[] = [...FAULT_KINDS, ...SILENCES];
+  if (known.includes(name)) return name;
+  throw new Error(`unknown fault "${name}": --faults accepts ${known.join(', ')}`);
 }

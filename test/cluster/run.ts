@@ -1,6 +1,5 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { pathToFileURL } from 'node:url';
 import { seededRandom } from '@metad/foundation';
 import { loadKeyHashFunction, PartitionMap } from '@metad/contract';
 import { checkLeases } from './check/leases.js';
@@ -10,10 +9,11 @@ import { MemberChanges } from './nemesis/member-changes.js';
 import { Nemesis, unsupportedFaults } from './nemesis/nemesis.js';
 import { planFaults } from './nemesis/plan.js';
 import { ReplicaMoves } from './nemesis/replica-moves.js';
+import { injectSilences } from './nemesis/silences.js';
 import type { RunOptions } from './run-options.js';
 import { MUTATIONS } from './plants/mutations.js';
 import { packageRoot } from './process/metad-node.js';
-import { Cluster } from './topology/cluster.js';
+import { Cluster, plantModule } from './topology/cluster.js';
 import { Administration } from './verify/administration.js';
 import { checkBank } from './verify/bank.js';
 import { checkHistory, checkLogs, type LogCheckResult } from './verify/check-history.js';
@@ -55,7 +55,9 @@ export async function runCluster(
     replicas: options.replicas,
     partitions: options.partitions,
     directory,
-    imports: ['power-loss', 'mutate'].map(plantModule),
+    hasOneBroker: options.hasOneBroker,
+    hasLinkProxies: options.silences.length > 0,
+    imports: ['power-loss', 'slow-disk', 'mutate'].map(plantModule),
     // Mutations rewrite individual modules, so they need the unbundled program.
     program:
       options.plant in MUTATIONS
@@ -64,8 +66,7 @@ export async function runCluster(
     environment: { METAD_PLANT: options.plant, METAD_SNAPSHOT_ENTRIES: '300' },
   });
   try {
-    const urls = cluster.brokers.map((broker) => broker.url);
-    const administration = await Administration.connect(urls, options.partitions);
+    const administration = await Administration.connect(cluster.brokerUrls, options.partitions);
     const findings = await exercise(cluster, administration, options, say);
     await administration.close();
     return findings;
@@ -81,7 +82,7 @@ async function exercise(
   say: (line: string) => void,
 ): Promise<Findings> {
   const { seed, partitions } = options;
-  const brokerUrls = cluster.brokers.map((broker) => broker.url);
+  const { brokerUrls } = cluster;
   const workload = new Workload({
     seed,
     brokerUrls,
@@ -121,6 +122,12 @@ async function exercise(
   await Promise.all([faults, sleep(options.minutes * 60_000)]);
   const violations = await members.stop();
   if (options.changeMembers) say(`members removed and added again ${members.completed}`);
+  if (options.silences.length > 0) {
+    await cluster.heal();
+    violations.push(
+      ...(await injectSilences(cluster, options.silences, seededRandom(seed + 4), say)),
+    );
+  }
   const measure = (): Progress => ({
     counts: Object.fromEntries(workload.history.tally()),
     coverage: {
@@ -248,6 +255,3 @@ function plan(cluster: Cluster, options: RunOptions, say: (line: string) => void
   const { nodes, faultMsMax } = options;
   return planFaults(seededRandom(options.seed), { nodes, durationMs, kinds: wanted, faultMsMax });
 }
-
-const plantModule = (name: string): string =>
-  pathToFileURL(join(import.meta.dirname, 'plants', `${name}.js`)).href;

@@ -16,10 +16,13 @@ export type PlantName =
   | 'early-preconditions'
   | 'unlocked-lookups'
   | 'unclaimed-values'
+  | 'executed-backlog'
+  | 'two-groups'
   | 'next-level';
 
 const machine = 'libs/state-machine/src/partition-state-machine.js';
 const executor = 'libs/state-machine/src/request-executor.js';
+const subscriptions = 'src/transport/nats/queue-group/queue-group-subscriptions.js';
 
 export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
   /** Simulates a future release with one more feature level. This mutation is not a bug. */
@@ -82,6 +85,19 @@ export const MUTATIONS: { readonly [P in PlantName]: readonly Mutation[] } = {
   /** Writes unique values without claiming them. */
   'unclaimed-values': [
     { module: executor, find: 'return claimChangesOf(', replace: 'return [] ?? claimChangesOf(' },
+  ],
+  /** Lets a node that wakes up act on the requests that arrived while it had no lease. */
+  'executed-backlog': [
+    {
+      module: subscriptions,
+      find: 'lease.group === group && lease.hasLease',
+      replace: 'lease.group === group',
+    },
+  ],
+  /** Lets a node stay in its earlier groups, and act on their requests too. */
+  'two-groups': [
+    { module: subscriptions, find: 'lease.group === group && ', replace: '' },
+    { module: subscriptions, find: 'await subscription?.drain();', replace: '' },
   ],
 };
 

@@ -1,5 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { MetadNode } from '../process/metad-node.js';
 import { NatsServer } from '../process/nats-server.js';
 import { PostgresServer } from '../process/postgres-server.js';
@@ -19,6 +20,10 @@ export interface ClusterOptions {
   readonly replicas: RunOptions['replicas'];
   readonly partitions: number;
   readonly directory: string;
+  /** If true, all nodes connect to the same broker. */
+  readonly hasOneBroker: boolean;
+  /** If true, each node reaches its broker and the database through proxies of its own. */
+  readonly hasLinkProxies: boolean;
   /** Modules loaded into every node with `--import`: planted bugs and the power-loss simulation. */
   readonly imports: readonly string[];
   /** The script that the nodes run, if it is not the bundle. */
@@ -32,11 +37,20 @@ interface Route {
   readonly proxy: LinkProxy;
 }
 
+export interface NodeLinks {
+  readonly broker: LinkProxy;
+  readonly database: LinkProxy;
+}
+
+/** Returns the URL of a module of the folder `plants`, for `ClusterOptions.imports`. */
+export const plantModule = (name: string): string =>
+  pathToFileURL(join(import.meta.dirname, '../plants', `${name}.js`)).href;
+
 /**
  * The topology of the cluster test: real nodes with one nats-server each, proxied routes between
- * the servers, and one PostgreSQL, with a schema per node unless replicas are placed. Node i connects only to server i, so
- * cutting routes partitions the nodes. If mounting is permitted, the last node stores its data on a
- * small disk.
+ * the servers, and one PostgreSQL, with a schema per node unless replicas are placed. Node i
+ * connects only to server i, so cutting routes partitions the nodes. If mounting is permitted, the
+ * last node stores its data on a small disk.
  */
 export class Cluster {
   /** The nodes that are being removed from the cluster, and that may therefore exit. */
@@ -46,6 +60,7 @@ export class Cluster {
     readonly nodes: readonly MetadNode[],
     readonly brokers: readonly NatsServer[],
     readonly routes: readonly Route[],
+    readonly links: readonly NodeLinks[],
     readonly database: PostgresServer,
     readonly clocks: readonly SteppedClock[],
     readonly disk: SmallDisk | null,
@@ -56,8 +71,10 @@ export class Cluster {
     const { directory, nodes: count } = options;
     mkdirSync(directory, { recursive: true });
     const ports = portsOf(count);
-    const routes = await openRoutes(count, ports);
-    const brokers = await startBrokers(directory, ports, routes);
+    const routes = options.hasOneBroker ? [] : await openRoutes(count, ports);
+    const brokers = options.hasOneBroker
+      ? [await NatsServer.start({ name: 'b1', directory, clientPort: basePort })]
+      : await startBrokers(directory, ports, routes);
     const database = await PostgresServer.start({
       directory: join(directory, 'pg'),
       port: ports.database,
@@ -66,8 +83,9 @@ export class Cluster {
       ? ports.clients.map((_, at) => new SteppedClock(join(directory, `clock-${at}`)))
       : [];
     const disk = SmallDisk.mount(join(directory, 'small-disk'), smallDiskMegabytes);
-    const nodes = makeNodes(options, brokers, database, clocks, disk);
-    const cluster = new Cluster(nodes, brokers, routes, database, clocks, disk, options);
+    const links = options.hasLinkProxies ? await openLinks(count, brokers, ports) : [];
+    const nodes = makeNodes(options, brokers, database, links, clocks, disk);
+    const cluster = new Cluster(nodes, brokers, routes, links, database, clocks, disk, options);
     try {
       await Promise.all(nodes.map((node) => node.start()));
     } catch (error) {
@@ -75,6 +93,11 @@ export class Cluster {
       throw error;
     }
     return cluster;
+  }
+
+  /** The URL of each node's broker. */
+  get brokerUrls(): string[] {
+    return this.nodes.map((_, at) => brokerOf(this.brokers, at).url);
   }
 
   /** Returns the schema that holds the tables of a node, which is numbered from 0. */
@@ -99,12 +122,20 @@ export class Cluster {
     await this.database.stop();
     await Promise.all(this.brokers.map((broker) => broker.stop()));
     await Promise.all(this.routes.map(({ proxy }) => proxy.close()));
+    await Promise.all(this.links.flatMap((one) => [one.broker.close(), one.database.close()]));
     this.disk?.unmount();
   }
 }
 
 const schemaOf = ({ replicas }: ClusterOptions, node: number): string =>
   replicas === 'all' ? `metad_n${node + 1}` : 'metad';
+
+const brokerOf = (brokers: readonly NatsServer[], node: number): NatsServer =>
+  brokers[node % brokers.length] as NatsServer;
+
+function withPortOf(proxy: LinkProxy | undefined, url: string): string {
+  return proxy ? Object.assign(new URL(url), { port: String(proxy.port) }).href : url;
+}
 
 interface Ports {
   readonly clients: readonly number[];
@@ -141,6 +172,18 @@ async function openRoutes(count: number, ports: Ports): Promise<Route[]> {
   return routes;
 }
 
+function openLinks(
+  count: number,
+  brokers: readonly NatsServer[],
+  ports: Ports,
+): Promise<NodeLinks[]> {
+  const open = async (_: unknown, at: number): Promise<NodeLinks> => ({
+    broker: await LinkProxy.listen(0, brokerOf(brokers, at).port),
+    database: await LinkProxy.listen(0, ports.database),
+  });
+  return Promise.all(Array.from({ length: count }, open));
+}
+
 function startBrokers(
   directory: string,
   ports: Ports,
@@ -167,10 +210,11 @@ function makeNodes(
   options: ClusterOptions,
   brokers: readonly NatsServer[],
   database: PostgresServer,
+  links: readonly NodeLinks[],
   clocks: readonly SteppedClock[],
   disk: SmallDisk | null,
 ): MetadNode[] {
-  const members = brokers.map((_, at) => `n${at + 1}`);
+  const members = Array.from({ length: options.nodes }, (_, at) => `n${at + 1}`);
   const { http } = portsOf(options.nodes);
   return members.map((name, at) => {
     const onSmallDisk = disk !== null && at === members.length - 1;
@@ -178,8 +222,8 @@ function makeNodes(
       name,
       members,
       directory: options.directory,
-      natsUrl: (brokers[at] as NatsServer).url,
-      databaseUrl: database.url,
+      natsUrl: withPortOf(links[at]?.broker, brokerOf(brokers, at).url),
+      databaseUrl: withPortOf(links[at]?.database, database.url),
       partitions: options.partitions,
       httpPort: http[at] as number,
       environment: {
