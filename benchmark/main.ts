@@ -31,6 +31,7 @@ import { backup } from './measures/lifecycle/backup.js';
 import { recovery } from './measures/lifecycle/recovery.js';
 import { restart } from './measures/lifecycle/restart.js';
 import { members } from './measures/lifecycle/members.js';
+import { silence } from './measures/silence.js';
 import { tenants } from './measures/tenants.js';
 import { transactions } from './measures/transactions.js';
 import { takeOver } from './projection/take-over.js';
@@ -51,6 +52,7 @@ const usage = `usage: npm run bench -- <what> [options]
   commands | reads        metad alone: closed and open loops, with and without projections
   watch | look-ups | projection | rebuild | failover | idle | recovery | growth
   partitions [release]    writes with 1,024 partitions compared with 8; a release's are not saved
+  silence                 slow calls while a node or a zone is frozen, cut off or slow
   cache-failover          time until 100 caches are current after a node is killed or frozen
   idle-watches <release>  CPU time and messages of 1,000 idle watches, against a release
   tables                  command throughput with no tables, shared tables and per-node tables
@@ -114,6 +116,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   selectors,
   rebuild,
   failover,
+  silence,
   idle,
   growth,
   partitions: (options, release) =>

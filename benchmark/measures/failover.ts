@@ -6,10 +6,11 @@ import { startEtcd } from '../peers/etcd/servers.js';
 import { partitionOfRecord } from '../peers/metad/client.js';
 import { startMetad } from '../peers/metad/servers.js';
 import type { MetadServers } from '../peers/metad/servers.js';
-import type { PeerClient } from '../peers/peer.js';
+import type { PeerAddress, PeerClient } from '../peers/peer.js';
 import { describeMachine } from '../report/machine.js';
 import type { FigureReport } from '../report/report.js';
 import { median } from '../load/rounds.js';
+import { countSlow, findSlowCalls } from '../load/slow-calls.js';
 import type { VersusOptions } from './versus.js';
 import { ensureFolder } from '../load/system-under-test.js';
 
@@ -19,24 +20,30 @@ const heartbeatMs = 100;
 const settleMs = 3_000;
 const gapMsMax = 20_000;
 const killsWanted = 20;
+const frozenSeconds = 8;
 
 /**
  * Measures how long writes are unavailable after a leader is killed with SIGKILL. Sends a write
  * every 10 ms to each group that the killed node led, and reports the longest gap between two
- * acknowledgements from the same group.
+ * acknowledgements from the same group. Then freezes the leader half as often, and counts slow calls.
  */
 export async function failover(options: VersusOptions): Promise<FigureReport> {
   const { rounds = killsWanted } = options;
   const metad = await metadGaps(options, rounds);
   const etcd = await etcdGaps(options, rounds);
+  const freezes = Math.ceil(rounds / 2);
+  const metadSlow = await metadSlowCalls(options, freezes);
+  const etcdSlow = await etcdSlowCalls(options, freezes);
   const rows = [
     { name: 'metad, a partition', unit: 'ms', value: median(metad.flat()) },
     { name: 'metad, the slowest partition', unit: 'ms', value: median(metad.map(largest)) },
     { name: 'etcd', unit: 'ms', value: median(etcd) },
     { name: 'metad, the worst of all', unit: 'ms', value: largest(metad.flat()) },
     { name: 'etcd, the worst of all', unit: 'ms', value: largest(etcd) },
+    { name: 'metad, frozen leader', unit: 'calls', value: median(metadSlow) },
+    { name: 'etcd, frozen leader', unit: 'calls', value: median(etcdSlow) },
   ];
-  const note = `median of ${rounds} kills each; etcd and metad with their default timing`;
+  const note = `median of ${rounds} kills and ${freezes} freezes each; etcd and metad with their default timing`;
   return { what: 'failover', machine: describeMachine(), note, rows };
 }
 
@@ -115,6 +122,68 @@ async function etcdGaps(options: VersusOptions, rounds: number): Promise<number[
     await servers.stop();
   }
   return gaps;
+}
+
+async function metadSlowCalls(options: VersusOptions, rounds: number): Promise<number[]> {
+  const servers = await startMetad({
+    ...options,
+    directory: ensureFolder(options, 'metad-frozen'),
+  });
+  const counts: number[] = [];
+  try {
+    for (let round = 0; round < rounds; round += 1) {
+      const { victim, records } = await chooseVictim(servers, options.partitions);
+      const address = { ...servers.address, client: 'library' } as const;
+      counts.push(await countWhileFrozen(address, records, servers.nodePids()[victim] as number));
+      console.log(`  metad freeze ${round + 1}: ${counts.at(-1)} slow calls`);
+    }
+  } finally {
+    await servers.stop();
+  }
+  return counts;
+}
+
+/** The client connects only to the followers, which is the best case for etcd. */
+async function etcdSlowCalls(options: VersusOptions, rounds: number): Promise<number[]> {
+  const servers = await startEtcd({ directory: ensureFolder(options, 'etcd-frozen') });
+  const counts: number[] = [];
+  try {
+    for (let round = 0; round < rounds; round += 1) {
+      const victim = (await servers.leader()) - 1;
+      const endpoints = servers.address.endpoints.filter((_, at) => at !== victim);
+      const address = { ...servers.address, endpoints, client: 'library' } as const;
+      counts.push(await countWhileFrozen(address, [1], servers.pids()[victim] as number));
+      console.log(`  etcd freeze ${round + 1}: ${counts.at(-1)} slow calls`);
+    }
+  } finally {
+    await servers.stop();
+  }
+  return counts;
+}
+
+/** Counts the slow calls while a process is stopped. Writes and reads of `records` alternate. */
+async function countWhileFrozen(
+  address: PeerAddress,
+  records: readonly number[],
+  pid: number,
+): Promise<number> {
+  const client = await connectPeer(address);
+  const call = (number: number): Promise<boolean> =>
+    new Promise((resolve) => {
+      const record = records[(number >> 1) % records.length] as number;
+      const done = (error: Error | null): void => resolve(error === null);
+      if (number % 2 === 0) client.put(record, `v${number}`, done);
+      else client.get(record, done);
+    });
+  await findSlowCalls(call, 1 + (Math.random() * heartbeatMs) / 1_000);
+  process.kill(pid, 'SIGSTOP');
+  try {
+    return countSlow(await findSlowCalls(call, frozenSeconds));
+  } finally {
+    process.kill(pid, 'SIGCONT');
+    await sleep(settleMs);
+    await client.close();
+  }
 }
 
 /** Calls `strike` while writing. Returns each record's longest gap between acknowledged writes. */

@@ -21,12 +21,37 @@ export const SECTIONS: readonly Section[] = [
     title: 'Failover',
     method:
       'The leader is killed with SIGKILL 20 times while a client writes every 10 ms. The result ' +
-      'is the longest gap between two acknowledged writes. Both stores use their default timeouts.',
+      'is the longest gap between two acknowledged writes. Both stores use their default timeouts.\n\n' +
+      'The leader is then frozen with SIGSTOP 10 times for 8 seconds, while a client library writes or ' +
+      'reads one of its records every 20 ms. A call is slow if it fails or takes more than 250 ms. ' +
+      "etcd's client connects only to the followers.",
     figures: [
       ['metad, a partition', 'metad, median', 'ms'],
       ['metad, the worst of all', 'metad, worst', 'ms'],
       ['etcd', 'etcd, median', 'ms'],
       ['etcd, the worst of all', 'etcd, worst', 'ms'],
+      ['metad, frozen leader', 'metad, frozen leader, median', 'slow calls of 400'],
+      ['etcd, frozen leader', 'etcd, frozen leader, median', 'slow calls of 400'],
+    ],
+  },
+  {
+    what: 'silence',
+    title: 'Silent, slow and cut-off nodes',
+    method:
+      'One of three nodes has a fault that closes no connection. A zone is a node and its broker; ' +
+      'the other faults use one broker. Plain NATS clients outside the zone send a command, a ' +
+      'lookup or a list every 20 ms, without retries. The result is the share of calls that fail or ' +
+      'take more than 250 ms, in the 8 seconds that begin 5 seconds after the fault.',
+    figures: [
+      ['frozen-node, leader', 'The leader is frozen', '%'],
+      ['frozen-node, follower', 'A follower is frozen', '%'],
+      ['cannot-send, leader', 'The leader can receive but not send', '%'],
+      ['cannot-receive, leader', 'The leader can send but not receive', '%'],
+      ['slow-disk, leader', "The leader's fsync takes 300 ms", '%'],
+      ['hanging-disk, leader', "The leader's fsync hangs", '%'],
+      ['lost-database, leader', "The leader's packets to PostgreSQL vanish", '%'],
+      ['frozen-zone, leader', "The leader's zone is frozen", '%'],
+      ['cut-off-zone, leader', "The leader's zone is cut off", '%'],
     ],
   },
   {
