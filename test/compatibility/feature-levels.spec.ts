@@ -21,6 +21,7 @@ const GOLDEN_FILE_OF = {
   ancestorCapacity: 'ancestors-and-checks',
   reconcilerErrors: 'deletions',
   deleteIfExists: 'deletions',
+  queueGroups: 'queue-groups',
 };
 
 const featuresUpTo = (last: number) =>

@@ -17,6 +17,7 @@ import { RunsInBackground, type BackgroundTask } from '../../consensus/backgroun
 import { PartitionDirectory } from '../../consensus/partition-directory.js';
 import { RaftNodeResources } from '../../consensus/raft-node-resources.js';
 import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
+import { MetricsRegistry } from '../../telemetry/metrics-registry.js';
 import { NatsConnectionMonitor } from '../../transport/nats/nats-connection-monitor.js';
 import { NatsServerStrategy } from '../../transport/nats/nats-server.strategy.js';
 import { isNumbered, QUEUE, queueNameOf } from '../../transport/nats/queue-group/group-status.js';
@@ -62,11 +63,18 @@ export class QueueGroupKeeper implements BackgroundTask {
     private readonly raft: RaftNodeResources,
     private readonly directory: PartitionDirectory,
     router: AdminRouter,
+    metrics: MetricsRegistry,
   ) {
     this.leaseMs = Math.max(leaseMsMin, configuration.electionMs);
     this.agreement = new QueueGroupAgreement(this.ports(), readQueueGroup(configuration.dataDir));
     this.ticks = new PeriodicTask(systemClock, this.leaseMs / ticksPerLease, () => this.tick());
     strategy.isReadOnlyOperation = (noun, verb) => router.changesNothing(noun, verb);
+    metrics.expose({
+      metad_queue_group: [
+        "The number of the node's queue group. It rises each time that a silent node is left behind.",
+        () => this.agreement.group,
+      ],
+    });
     if (this.agreement.group > 0) {
       void strategy.groups.leave();
       this.activate();
