@@ -91,10 +91,26 @@ export class FastFailover {
     const { leader } = partition;
     if (leader === null) {
       this.yieldToCandidate(partition, candidacy);
-    } else if (leader !== candidacy.from && leader !== this.peers.self) {
+    } else if (leader === candidacy.from) {
+      // A leader that asks for a pre-vote for a later term has stepped down.
+      if (candidacy.kind === 'preVote' && candidacy.term > partition.term) {
+        this.onDown(partition, leader);
+      }
+    } else if (leader !== this.peers.self) {
       this.peers.of(leader).probe();
       this.held.set(partition, candidacy);
     }
+  }
+
+  /**
+   * Called when this node has stopped leading a partition. A leader that receives nothing may still
+   * be able to send, so the followers of an idle partition consider it alive. It therefore asks for
+   * a pre-vote at the next tick, which shows them that the partition has no leader.
+   */
+  onSteppedDown(partition: Partition): void {
+    if (partition.leader !== null || this.quiescence.hasQuorum(partition)) return;
+    partition.campaignIn = 0;
+    partition.campaignsLeft = 1;
   }
 
   /**
