@@ -54,6 +54,7 @@ export interface ClusterOptions {
   /** Returns the nodes that hold a partition. By default every node holds every partition. */
   votersOf?(partition: PartitionId): readonly NodeName[];
   readonly leaderPlacement?: () => LeaderPlacement | null;
+  readonly avoidsSlowNode?: boolean;
   /** Creates a node's log. The default is an in-memory log. */
   log?(self: NodeName, content: MemoryLogContent): NodeWriteAheadLog | Promise<NodeWriteAheadLog>;
   snapshots?(self: NodeName): SnapshotStore;
@@ -121,6 +122,7 @@ export class RaftCluster {
       onPartitionStopped: (partition) => stopped.push(partition),
       members: () => this.running,
       coreUse: coreUse && (() => coreUse(name)),
+      avoidsSlowNode: this.options.avoidsSlowNode,
       leaderPlacement: this.options.leaderPlacement,
       ...(this.options.replayer && { replayer: this.options.replayer(name, log) }),
       ...(this.options.retention && { retention: this.options.retention(name) }),

@@ -10,7 +10,7 @@
  * - An invalid message from a peer is rejected and changes nothing.
  */
 export type { Entry, EntryKind, ConfChange, SingleNodeConfChange, ConfState } from './entry.js';
-export { entryBytes } from './entry.js';
+export { entryBytes, totalEntryBytes } from './entry.js';
 export type { Message, MessageKind, MessageOf } from './message.js';
 export type { Ready, HardState, SnapshotMeta, ReadState, StoredLog, Role } from './ready.js';
 export type {

@@ -5,6 +5,7 @@ import type { SnapshotStore } from '../storage/snapshot-port.js';
 import type { Transport } from '../transport/transport-port.js';
 import type { BackgroundLogReplayer } from '../replay/replayer-port.js';
 import type { LeaderPlacement } from './leadership/preferred-leaders.js';
+import type { Slowness } from './slowness/slowness-detector.js';
 import type { StateMachineFactory } from './state-machine-port.js';
 import type { EventLoopScheduler } from './turns.js';
 
@@ -49,6 +50,13 @@ export interface RaftNodeOptions {
    * return the same object until the placement changes.
    */
   readonly leaderPlacement?: (() => LeaderPlacement | null) | undefined;
+  /**
+   * If false, this node keeps its leaderships while it is much slower than its peers, and only
+   * reports that it is slow. The default is true.
+   */
+  readonly avoidsSlowNode?: boolean | undefined;
+  /** Called when this node becomes slow, and with null when it is no longer slow. */
+  readonly onSlownessChange?: (slowness: Slowness | null) => void;
   /**
    * Applies some of the committed log entries in another thread to speed up startup. Without a
    * replayer, the node applies all entries in the main thread.
@@ -158,6 +166,17 @@ export interface NodeLimits {
   readonly keepMarksMs: number;
   /** Interval at which the node looks for history to remove. */
   readonly trimIntervalMs: number;
+  /** The lasting delay from which a node can count as slow. See `SlownessDetector`. */
+  readonly slowMs: number;
+  /** How long a slow node must work normally before it leads again. */
+  readonly slowReturnMs: number;
+  /** How long a slow node keeps a leadership that was transferred to it on purpose. */
+  readonly slowLeaderMs: number;
+  /**
+   * Maximum bytes that wait for a log write which has been running for an election timeout. Beyond
+   * that, followers drop their messages until the write ends.
+   */
+  readonly unwrittenBytesMax: number;
 }
 
 export const DEFAULT_NODE_LIMITS: NodeLimits = {
@@ -191,6 +210,10 @@ export const DEFAULT_NODE_LIMITS: NodeLimits = {
   spreadMs: 2_000,
   keepMarksMs: 10_000,
   trimIntervalMs: 500,
+  slowMs: 200,
+  slowReturnMs: 30_000,
+  slowLeaderMs: 60_000,
+  unwrittenBytesMax: 16 * 1024 * 1024,
 };
 
 /**

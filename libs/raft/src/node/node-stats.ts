@@ -1,6 +1,7 @@
 import type { MessageRejectionReason } from '../core/index.js';
 import type { Partition } from './partition/partition.js';
 import type { PeerLink } from './peer/peer-link.js';
+import type { Slowness } from './slowness/slowness-detector.js';
 
 /** Statistics of a Raft node. Counters are totals since startup; the rest are the latest values. */
 export interface NodeStatsSnapshot {
@@ -25,6 +26,10 @@ export interface NodeStatsSnapshot {
   readonly loopDelayMs: number;
   /** Longest event loop delay in the last measurement interval, in milliseconds. */
   readonly loopDelayMsMax: number;
+  /** How long the oldest unfinished log write has been running, or 0 if there is none. */
+  readonly writeRunningMs: number;
+  /** Null unless this node is much slower than its peers, or has been until recently. */
+  readonly slowness: Slowness | null;
   readonly framesInFlight: number;
   readonly gatheredBytes: number;
   readonly droppedMessages: number;

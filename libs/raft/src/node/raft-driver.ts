@@ -120,6 +120,11 @@ class RaftDriver implements RaftNode {
     return [...partitions.values()].some((partition) => disks.hasBetterQuorum(partition));
   }
 
+  isAvoided(): boolean {
+    const { engine } = this;
+    return engine.isSlow && engine.peers.canServeWithoutSelf(engine.members());
+  }
+
   proposeConfChange(id: PartitionId, change: ConfChange, observer: ProposalObserver): void {
     const partition = this.engine.partitions.get(id);
     const refusal = this.refusalOf(partition);

@@ -1,4 +1,4 @@
-import type { LogIndex, NodeName, PartitionId } from '@metad/foundation';
+import type { LogIndex, NodeName, PartitionId, Term } from '@metad/foundation';
 import type { Message, Ready, MessageRejectionReason } from '../core/index.js';
 import { QuiescenceTracker } from './quiescence-tracker.js';
 import { FastFailover, isVoteRequest } from './leadership/fast-failover.js';
@@ -25,6 +25,8 @@ import { BaseTransfer } from './retention/base-transfer.js';
 import { Ticker } from './round/ticker.js';
 import { Applier } from './round/applier.js';
 import { RaftLoop } from './round/raft-loop.js';
+import { SlownessDetector } from './slowness/slowness-detector.js';
+import { WriteTimer } from './slowness/write-timer.js';
 import { SnapshotManager } from './snapshot/snapshot-manager.js';
 
 const intervalTicks = 20; // Ticks between updates of the load and worst-delay statistics.
@@ -55,8 +57,12 @@ export class RaftEngine {
   readonly leaderListeners: ((change: LeaderChange) => void)[] = [];
   // Callbacks that run after every tick of the node's timer.
   readonly tickListeners: (() => void)[] = [];
+  /** Called when the leader of `term` tells this node to take over a partition. */
+  onTimeoutNow: (partition: Partition, term: Term) => void = () => undefined;
   draining = false;
   stopped = false;
+  private readonly writes: WriteTimer;
+  private readonly slownessDetector: SlownessDetector;
   private readonly applier: Applier;
   private readonly baseTransfer: BaseTransfer;
   private readonly failover: FastFailover;
@@ -105,6 +111,14 @@ export class RaftEngine {
       onApplied: (partition, count) => this.onApplied(partition, count),
       onApplyFailed: (partition, error) => this.fail(partition, error),
     });
+    this.writes = new WriteTimer(options.clock);
+    this.slownessDetector = new SlownessDetector(options, limits, {
+      peers: this.peers,
+      writes: this.writes,
+      members: () => this.members(),
+      proposals: () => this.stats.proposals,
+      onLogFailed: (error) => this.onLogFailed(error),
+    });
     this.rounds = this.makeRounds();
     this.activity = new QuiescenceTracker(this.peers, limits.quietAfterTicks);
     this.failover = new FastFailover(this.peers, this.activity);
@@ -131,6 +145,22 @@ export class RaftEngine {
     this.bases = this.makeBaseKeeper();
   }
 
+  /** True if this node gives up its leaderships because it is much slower than its peers. */
+  get isSlow(): boolean {
+    return this.slownessDetector.slowness !== null && this.options.avoidsSlowNode !== false;
+  }
+
+  /** True if a log write has been running for an election timeout. */
+  get isDiskHanging(): boolean {
+    return this.slownessDetector.writeRunningMs >= this.limits.electionMs;
+  }
+
+  /** Returns the cluster's members, or else this node and the peers that it has met. */
+  members(): readonly NodeName[] {
+    const { peers } = this;
+    return this.options.members?.() ?? [peers.self, ...[...peers.all()].map(({ peer }) => peer)];
+  }
+
   async start(): Promise<void> {
     this.measureDisks();
     await this.peers.listen(this.options.members?.() ?? []);
@@ -151,12 +181,12 @@ export class RaftEngine {
    */
   drain(): void {
     this.draining = true;
-    this.heartbeatBuilder.setDraining(true);
+    this.heartbeatBuilder.declineLeadership(true, this.isSlow);
   }
 
   undrain(): void {
     this.draining = false;
-    this.heartbeatBuilder.setDraining(false);
+    this.heartbeatBuilder.declineLeadership(false, this.isSlow);
   }
 
   /**
@@ -188,6 +218,8 @@ export class RaftEngine {
       ...this.stats.counters(),
       ...countPartitionsByState(this.partitions.values()),
       ...sumPeerLinkStats(this.peers.all()),
+      writeRunningMs: this.slownessDetector.writeRunningMs,
+      slowness: this.slownessDetector.slowness,
       proposalsInFlight,
       snapshotsTaken,
       snapshotFailures,
@@ -240,7 +272,7 @@ export class RaftEngine {
 
   private makeRounds(): RaftLoop {
     const { log, turns, clock } = this.options;
-    const parts = { log, turns, clock, applier: this.applier, stats: this.stats };
+    const parts = { log, turns, writes: this.writes, applier: this.applier, stats: this.stats };
     return new RaftLoop(parts, {
       proposalsPerRoundMax: this.limits.proposalsPerRoundMax,
       proposalBytesPerRoundMax: this.limits.uncommittedBytesMax >> 2,
@@ -283,6 +315,7 @@ export class RaftEngine {
       onSideFrame: (from, frame, respond) => {
         if (frame[0] === FRAME_KIND.snapshot) this.snapshots.onFrame(from, frame, respond);
         else if (frame[0] === FRAME_KIND.base) this.baseTransfer.onFrame(frame, respond);
+        else if (frame[0] === FRAME_KIND.delay) this.slownessDetector.onFrame(frame, respond);
         else this.refills.onFrame(frame, respond);
       },
       onMalformed: () => void (this.stats.malformedFrames += 1),
@@ -301,6 +334,7 @@ export class RaftEngine {
     // A node that is short of space needs current reports of its peers to decide who should lead.
     this.peers.tick(this.activity.isIdle && this.disks.own === 'enough');
     this.measureDisks();
+    this.measureSlowness(lateMs);
     this.maybeHandOverForDiskSpace();
     this.watched.sweep(this.options.clock.monotonic(), this.rounds);
     if (this.ticks % intervalTicks === 0) this.endInterval();
@@ -338,6 +372,17 @@ export class RaftEngine {
     this.heartbeatBuilder.setDiskSpace(this.disks.own);
   }
 
+  private measureSlowness(lateMs: number): void {
+    const wasSlow = this.slownessDetector.slowness !== null;
+    this.slownessDetector.tick(lateMs);
+    const { slowness } = this.slownessDetector;
+    if (wasSlow === (slowness !== null)) return;
+    this.heartbeatBuilder.declineLeadership(this.draining, this.isSlow);
+    // Report the change at once, because the peers of an idle node hear from it less often.
+    for (const link of this.peers.all()) link.probe();
+    this.options.onSlownessChange?.(slowness);
+  }
+
   private maybeHandOverForDiskSpace(): void {
     this.shortOfSpaceMs = this.disks.own === 'enough' ? 0 : this.shortOfSpaceMs + this.tickMs;
     if (this.shortOfSpaceMs < handOverAfterMs) return;
@@ -359,7 +404,7 @@ export class RaftEngine {
   }
 
   private maybeSpread(): void {
-    if (this.ticks % this.spreadTicks !== 0 || this.draining) return;
+    if (this.ticks % this.spreadTicks !== 0 || this.draining || this.isSlow) return;
     if (this.ticks - this.leadersChangedAt < this.spreadTicks) return;
     this.spreader.step(this.partitions.values());
   }
@@ -372,7 +417,9 @@ export class RaftEngine {
   }
 
   private onMessage(partition: Partition, message: Message): void {
-    if (!partition.isLive || this.stopped || !this.disks.admit(partition, message)) return;
+    if (!partition.isLive || this.stopped) return;
+    if (this.isBacklogFull() && partition.role !== 'leader') return;
+    if (!this.disks.admit(partition, message)) return;
     this.activity.onMessage(partition, message);
     try {
       const refusal = partition.replica.step(message);
@@ -381,10 +428,15 @@ export class RaftEngine {
         return;
       }
       if (isVoteRequest(message)) this.failover.onCandidate(partition, message);
+      else if (message.kind === 'timeoutNow') this.onTimeoutNow(partition, message.term);
       this.rounds.touch(partition);
     } catch (error) {
       this.fail(partition, error);
     }
+  }
+
+  private isBacklogFull(): boolean {
+    return this.rounds.unwrittenBytes >= this.limits.unwrittenBytesMax && this.isDiskHanging;
   }
 
   /** Counts a rejected message, and starts recovery if it shows that this replica lost entries. */

@@ -109,6 +109,11 @@ export interface RaftNode {
    */
   isLeftBehind(): boolean;
   /**
+   * Returns true if this node is slow and the other nodes can work without it. Clients are then
+   * better served by the other nodes.
+   */
+  isAvoided(): boolean;
+  /**
    * Resolves with the log index that must be applied before a linearizable read is served. Rejects
    * with `NoLeaderError` if no leader confirms the read in time.
    */

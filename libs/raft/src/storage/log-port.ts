@@ -178,6 +178,8 @@ export interface NodeWriteAheadLog {
    * write is followed by one fdatasync.
    */
   append(writes: readonly PartitionLogWrite[], sync: boolean): Promise<void>;
+  /** Makes a durable write that changes no partition, so that the caller can time the disk. */
+  probeDisk(): Promise<void>;
   /**
    * Reserves disk space for commands that the caller is about to append. Returns false, and
    * reserves nothing, if their write could fail for lack of space. A failed write stops the node.

@@ -108,6 +108,7 @@ type Item = typeof item extends fc.Arbitrary<infer T> ? T : never;
 const beat: NodeHeartbeat = {
   boot: 0xdeadbeef,
   draining: true,
+  slow: false,
   gathers: true,
   diskSpace: 'low',
   leaders: 3,
@@ -176,6 +177,16 @@ describe('a round frame', () => {
     } as const;
     const items: Item[] = [{ tag: 'message', partition: 300, message: { ...one, readRound: 0 } }];
     expect(write(items).length - write([]).length).toBeLessThan(12);
+  });
+
+  it('shows a slow node as draining to a release that does not know the flag', () => {
+    const slow = { ...beat, draining: false, slow: true };
+    const writer = new ByteWriter();
+    writeFrameHeader(writer, slow, witness);
+    const frame = writer.copy();
+    expect(read(frame, slow)).toEqual([]);
+    frame[2] = (frame[2] ?? 0) & ~8;
+    expect(read(frame, beat)).toEqual([]);
   });
 
   it('keeps its wire format compatible', () => {

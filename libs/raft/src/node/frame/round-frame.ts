@@ -18,7 +18,14 @@ import type { FrameSenderAndReceiver } from './message-codec.js';
 export const FRAME_VERSION = 1;
 
 /** Values of a frame's first byte, which identifies the frame's type. */
-export const FRAME_KIND = { round: 1, snapshot: 2, inquiry: 3, tail: 4, base: 5 } as const;
+export const FRAME_KIND = {
+  round: 1,
+  snapshot: 2,
+  inquiry: 3,
+  tail: 4,
+  base: 5,
+  delay: 6,
+} as const;
 
 /**
  * The status that a node reports about itself at the start of every batch of Raft messages that it
@@ -28,6 +35,8 @@ export interface NodeHeartbeat {
   /** A random id chosen at process start. A new value shows that the node has restarted. */
   readonly boot: number;
   readonly draining: boolean;
+  /** True if the node is much slower than its peers and wants no leadership. False while it drains. */
+  readonly slow: boolean;
   /**
    * True if the node has spare CPU and therefore agrees that a single node should lead all
    * partitions. See `LoadMonitor`.
@@ -75,8 +84,11 @@ export interface QuiesceNotice {
 
 const TAG = { message: 1, quiet: 2, awake: 3, stopped: 4 } as const;
 
-/** The flags of a frame header. Every release ignores the flags that it does not know. */
-const FLAG = { draining: 1, marked: 2, gathers: 4 } as const;
+/**
+ * The flags of a frame header. Every release ignores the flags that it does not know. A slow node
+ * sets both `draining` and `slow`, so that releases before 0.6 give it no leadership either.
+ */
+const FLAG = { draining: 1, marked: 2, gathers: 4, slow: 8 } as const;
 const DISK_FLAG: Readonly<Record<DiskSpace, number>> = { enough: 0, low: 64, exhausted: 128 };
 
 function diskSpaceOf(flags: number): DiskSpace {
@@ -93,6 +105,7 @@ export function writeFrameHeader(
   writer.u8(FRAME_VERSION);
   writer.u8(
     (beat.draining ? FLAG.draining : 0) |
+      (beat.slow ? FLAG.draining | FLAG.slow : 0) |
       (beat.gathers ? FLAG.gathers : 0) |
       DISK_FLAG[beat.diskSpace] |
       (kept === null ? 0 : FLAG.marked),
@@ -156,7 +169,8 @@ export function readFrameHeader(reader: ByteReader): {
   if (reader.u8() !== FRAME_KIND.round) reader.fail('not a round frame');
   if (reader.u8() !== FRAME_VERSION) reader.fail('unsupported frame version');
   const flags = reader.u8();
-  const draining = (flags & FLAG.draining) !== 0;
+  const slow = (flags & FLAG.slow) !== 0;
+  const draining = (flags & FLAG.draining) !== 0 && !slow;
   const gathers = (flags & FLAG.gathers) !== 0;
   const diskSpace = diskSpaceOf(flags);
   const boot = reader.u32();
@@ -166,7 +180,7 @@ export function readFrameHeader(reader: ByteReader): {
   const checked = reader.u32();
   const kept = (flags & FLAG.marked) === 0 ? null : reader.rawCopy(DURABILITY_MARK_BYTES);
   return {
-    beat: { boot, draining, gathers, diskSpace, leaders, load, mark },
+    beat: { boot, draining, slow, gathers, diskSpace, leaders, load, mark },
     witness: { kept, checked },
   };
 }

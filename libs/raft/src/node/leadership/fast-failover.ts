@@ -187,12 +187,15 @@ export class FastFailover {
   private scheduleCampaigns(partition: Partition, lost: NodeName | null, afterTicks: number): void {
     const { voters } = partition.replica.status().confInForce;
     const left = voters.filter((voter) => voter !== lost && !this.peers.isDown(voter));
-    const own = left.indexOf(this.peers.self);
-    if (own < 0) return;
+    if (!left.includes(this.peers.self)) return;
+    const fast = left.filter((voter) => !this.peers.isSlow(voter));
+    const own = fast.indexOf(this.peers.self);
     // Use a different election order for each partition, so that the failed node's leaderships are
     // spread over the remaining nodes. If one node should lead all partitions, use the same order
     // for all of them.
-    const rank = this.peers.mayGather ? own : (own + partition.id) % left.length;
+    const turn = this.peers.mayGather ? own : (own + partition.id) % fast.length;
+    // A slow node campaigns last.
+    const rank = own < 0 ? fast.length + left.indexOf(this.peers.self) : turn;
     partition.campaignRank = rank;
     partition.campaignIn = afterTicks + rank * staggerTicks;
     partition.campaignEvery = left.length * staggerTicks;

@@ -29,6 +29,7 @@ export class HeartbeatBuilder {
     this.current = {
       boot,
       draining: false,
+      slow: false,
       gathers,
       diskSpace: 'enough',
       leaders: 0,
@@ -67,8 +68,10 @@ export class HeartbeatBuilder {
     this.current = { ...this.current, gathers, leaders, load };
   }
 
-  /** Sets the draining flag, which stops peers from transferring leadership to this node. */
-  setDraining(draining: boolean): void {
-    this.current = { ...this.current, draining };
+  /** Sets the flags that stop peers from transferring leadership to this node. */
+  declineLeadership(draining: boolean, isSlow: boolean): void {
+    const slow = isSlow && !draining;
+    if (draining === this.current.draining && slow === this.current.slow) return;
+    this.current = { ...this.current, draining, slow };
   }
 }

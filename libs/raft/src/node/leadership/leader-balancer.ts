@@ -158,7 +158,7 @@ export class LeaderBalancer {
     const shares: Share[] = [{ node: this.peers.self, leaders: led.length, load }];
     for (const link of this.peers.all()) {
       const { beat, state } = link.liveness;
-      if (beat === null || state !== 'alive' || beat.draining) continue;
+      if (beat === null || state !== 'alive' || beat.draining || beat.slow) continue;
       if (beat.diskSpace !== 'enough') continue;
       shares.push({ node: link.peer, leaders: beat.leaders, load: beat.load });
     }

@@ -1,4 +1,4 @@
-import type { Clock, NodeName } from '@metad/foundation';
+import { asRaftTerm, type Clock, type NodeName, type Term } from '@metad/foundation';
 import type { RaftEngine } from '../raft-engine.js';
 import type { NodeLimits } from '../node-options.js';
 import type { Partition } from '../partition/partition.js';
@@ -25,10 +25,17 @@ interface PendingDrain {
   readonly resolve: () => void;
 }
 
-/** Transfers leadership of one partition on request, or of all partitions when the node drains. */
+/**
+ * Transfers leadership of one partition on request, or of all partitions when the node drains or is
+ * slow. Unlike a draining node, a slow node still accepts proposals and requested transfers.
+ */
 export class LeadershipTransfers {
   private open: OpenTransfer[] = [];
   private pendingDrain: PendingDrain | null = null;
+  /** The time at which this node became slow, or null if it is not slow. */
+  private slowSince: number | null = null;
+  /** The leaderships that were transferred to this slow node, and until when it keeps them. */
+  private readonly requested = new WeakMap<Partition, { term: Term; until: number }>();
 
   constructor(
     private readonly engine: RaftEngine,
@@ -36,6 +43,7 @@ export class LeadershipTransfers {
     private readonly limits: NodeLimits,
   ) {
     engine.tickListeners.push(() => this.tick());
+    engine.onTimeoutNow = (partition, term) => this.onTimeoutNow(partition, term);
   }
 
   /**
@@ -104,14 +112,40 @@ export class LeadershipTransfers {
 
   private isDraining(peer: NodeName): boolean {
     const { peers } = this.engine;
-    return peers.isAlive(peer) && !peers.mayLead(peer);
+    return peers.isAlive(peer) && !peers.acceptsLeadership(peer);
+  }
+
+  /**
+   * Called when the leader of `term` transfers a partition to this node. Once the peers know that
+   * this node is slow, they do so only for an operator or for lack of another successor.
+   */
+  private onTimeoutNow(partition: Partition, term: Term): void {
+    const now = this.clock.monotonic();
+    if (this.slowSince === null || now - this.slowSince < this.limits.electionMs / 2) return;
+    const until = now + this.limits.slowLeaderMs;
+    this.requested.set(partition, { term: asRaftTerm(term + 1), until });
+  }
+
+  private keepsOnRequest(partition: Partition): boolean {
+    const requested = this.requested.get(partition);
+    if (requested?.term !== partition.term || this.mustHandOver) return false;
+    return this.clock.monotonic() < requested.until;
+  }
+
+  /** True if any other leader, even a slow one, is better than this node. */
+  private get mustHandOver(): boolean {
+    return this.engine.draining || this.engine.isDiskHanging;
   }
 
   private tick(): void {
     const now = this.clock.monotonic();
     if (this.open.length > 0) this.open = this.open.filter((transfer) => !settle(transfer, now));
     for (const transfer of this.open) this.begin(transfer);
-    if (!this.engine.draining) return;
+    this.slowSince = this.engine.isSlow ? (this.slowSince ?? now) : null;
+    if (!this.engine.draining) {
+      if (this.slowSince !== null) this.giveAway(false);
+      return;
+    }
     // Keep transferring leaderships even after the drain has completed, because a drained node may
     // still win an election.
     const leading = this.giveAway(now < (this.pendingDrain?.patience ?? 0));
@@ -135,7 +169,7 @@ export class LeadershipTransfers {
     for (const partition of this.engine.partitions.values()) {
       if (!partition.isLive) continue;
       if (patient && partition.leader === null) leading += 1;
-      if (partition.role !== 'leader') continue;
+      if (partition.role !== 'leader' || this.keepsOnRequest(partition)) continue;
       const { role, transferTarget } = partition.replica.status();
       if (role !== 'leader') {
         // This replica has just stepped down, but `partition.role` is updated only in the next
@@ -147,7 +181,9 @@ export class LeadershipTransfers {
       if (to !== null || (patient && this.mayFindSuccessor(partition))) leading += 1;
       if (to === null) continue; // No voter can take over.
       // Postpone the transfer until the partition's queued proposals have been appended to the log.
-      if (partition.proposals.queued > 0) continue;
+      // A slow node does not wait, because its queue may never be empty. When the transfer ends, it
+      // drops the queued proposals, and their senders retry at the new leader.
+      if (partition.proposals.queued > 0 && !this.engine.isSlow) continue;
       if (transferTarget === null) this.engine.giveTo(partition, to);
     }
     return leading;
@@ -158,15 +194,24 @@ export class LeadershipTransfers {
     return voters.some((voter) => this.engine.peers.mayReturn(voter));
   }
 
-  /** Returns the most up-to-date other voter that is neither down nor draining. */
+  /** Returns the voter that should take over. A slow voter is the last resort. */
   private successorOf(partition: Partition): NodeName | null {
+    const { peers } = this.engine;
+    const fast = this.mostUpToDate(partition, (voter) => peers.mayLead(voter));
+    if (fast !== null || !this.mustHandOver) return fast;
+    return this.mostUpToDate(partition, (voter) => peers.acceptsLeadership(voter));
+  }
+
+  private mostUpToDate(partition: Partition, isFit: (voter: NodeName) => boolean): NodeName | null {
     const { progress, confInForce } = partition.replica.status();
     let best: NodeName | null = null;
     let bestMatch = -1;
     for (const voter of confInForce.voters) {
       const peer = progress.get(voter);
-      if (voter === this.engine.peers.self || !this.engine.peers.mayLead(voter)) continue;
+      if (voter === this.engine.peers.self || !isFit(voter)) continue;
       if (peer === undefined || peer.match <= bestMatch) continue;
+      // A transfer pauses the partition, so a slow node tries none to a replica that does not answer.
+      if (!peer.recentActive && !this.engine.draining) continue;
       best = voter;
       bestMatch = peer.match;
     }

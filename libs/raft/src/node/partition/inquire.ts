@@ -6,8 +6,11 @@ import type { ReplicaRecoveryStatusReply } from '../frame/inquiry-frame.js';
 
 const timeoutMs = 1_000;
 
-/** Sends a recovery request to a peer. Resolves with null if the reply is missing or malformed. */
-export function sendRecoveryRequest<T>(
+/**
+ * Sends a request that has a frame of its own. Resolves with null if the reply is missing or
+ * malformed.
+ */
+export function sendSideRequest<T>(
   transport: Transport,
   to: NodeName,
   frame: Uint8Array,
@@ -38,7 +41,7 @@ export const queryReplicaStatus = (
   node: NodeName,
   partition: PartitionId,
 ): Promise<ReplicaRecoveryStatusReply | null> =>
-  sendRecoveryRequest(
+  sendSideRequest(
     transport,
     node,
     encodeRecoveryStatusRequest(partition),

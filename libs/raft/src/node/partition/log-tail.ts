@@ -5,7 +5,7 @@ import type { Entry, LogPosition, StoredLog } from '../../core/index.js';
 import type { Transport } from '../../transport/transport-port.js';
 import { decodeLogTail, encodeLogTailRequest } from '../frame/tail-frame.js';
 import type { LogTail } from '../frame/tail-frame.js';
-import { sendRecoveryRequest } from './inquire.js';
+import { sendSideRequest } from './inquire.js';
 
 /** Maximum total size of the log entries that a replica copies from a peer after data loss. */
 const tailBytesMax = 16 * 1024 * 1024;
@@ -40,7 +40,7 @@ export async function fetchLogTail(
   ) {
     const from = asLogIndex(before.index + 1);
     const inquiry = encodeLogTailRequest({ partition, from });
-    const more = await sendRecoveryRequest(transport, holder, inquiry, decodeLogTail);
+    const more = await sendSideRequest(transport, holder, inquiry, decodeLogTail);
     const first = more?.entries[0];
     const last = more?.entries.at(-1);
     if (!more || !first || !last || more.termBefore !== before.term || first.index !== from) {

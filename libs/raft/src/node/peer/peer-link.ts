@@ -17,6 +17,8 @@ export interface PeerLinkDependencies {
   readonly gatheredBytesMax: number;
   readonly requestTimeoutMs: number;
   readonly silenceTicks: number;
+  /** Maximum ticks for which a reply waits for a log write. */
+  readonly holdTicksMax: number;
   beat(): NodeHeartbeat;
   onReply(link: PeerLink, frame: Uint8Array): void;
   onLost(link: PeerLink, failure: SendFailure, contents: PartitionsInSentFrame): void;
@@ -38,6 +40,7 @@ interface HeldRequest {
    * end of the event loop turn in which the request arrived.
    */
   placed: boolean;
+  readonly arrivedAtTick: number;
 }
 
 /**
@@ -66,12 +69,13 @@ export class PeerLink {
   private readonly held: HeldRequest[] = [];
   /**
    * For each request frame that the peer has not answered yet, the partitions whose messages must
-   * be sent again if the frame is lost.
+   * be sent again if the frame is lost, and the tick at which the frame was sent.
    */
-  private readonly outstanding = new Set<PartitionsInSentFrame>();
+  private readonly outstanding = new Map<PartitionsInSentFrame, number>();
   /** True if a liveness probe has been sent since the last tick. */
   private probed = false;
   private ticksSinceSent = 0;
+  private ticks = 0;
 
   constructor(
     readonly peer: NodeName,
@@ -131,6 +135,12 @@ export class PeerLink {
     return this.outstanding.size;
   }
 
+  /** Ticks for which the oldest unanswered request has been waiting. */
+  get replyWaitTicks(): number {
+    const [sentAtTick = this.ticks] = this.outstanding.values();
+    return this.ticks - sentAtTick;
+  }
+
   post(partition: PartitionId, message: Message): void {
     this.outbox.post(partition, message);
   }
@@ -148,10 +158,12 @@ export class PeerLink {
   }
 
   /**
-   * Defers the reply to a peer's request until the log writes that the request caused are durable.
+   * Defers the reply to a peer's request until the log writes that the request caused are durable,
+   * so that the reply can carry their acknowledgements. If the disk is slow, the reply is sent
+   * without them after `holdTicksMax`, because the peer would discard a late reply and its contents.
    */
   hold(respond: (reply: Uint8Array) => void): void {
-    this.held.push({ respond, batch: null, placed: false });
+    this.held.push({ respond, batch: null, placed: false, arrivedAtTick: this.ticks });
   }
 
   /**
@@ -184,6 +196,7 @@ export class PeerLink {
   /** Sends a liveness probe if the peer has been silent for `probeTicks`. */
   tick(probeTicks: number): void {
     this.outbox.tick();
+    this.ticks += 1;
     this.ticksSinceSent += 1;
     this.probed = false;
     const patience = this.liveness.isDown ? downProbeTicks : probeTicks;
@@ -207,13 +220,15 @@ export class PeerLink {
    * whose messages were in those requests.
    */
   abandonOutstanding(): readonly PartitionsInSentFrame[] {
-    const lost = [...this.outstanding];
+    const lost = [...this.outstanding.keys()];
     this.outstanding.clear();
     return lost;
   }
 
   private isDue(held: HeldRequest | undefined): boolean {
-    return held !== undefined && held.placed && (held.batch === null || held.batch.durable);
+    if (held?.placed !== true) return false;
+    if (held.batch === null || held.batch.durable) return true;
+    return this.ticks - held.arrivedAtTick >= this.host.holdTicksMax;
   }
 
   private answer(): void {
@@ -225,7 +240,7 @@ export class PeerLink {
   private request(): void {
     const contents = new PartitionsInSentFrame();
     const frame = this.buildFrame(contents);
-    this.outstanding.add(contents);
+    this.outstanding.set(contents, this.ticks);
     this.ticksSinceSent = 0;
     this.transport.request(this.peer, frame, this.host.requestTimeoutMs, (failure, reply) => {
       const expected = this.outstanding.delete(contents);

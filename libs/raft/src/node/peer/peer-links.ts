@@ -39,8 +39,8 @@ interface PeerEvents {
    */
   isAnswered(from: NodeName, mark: Uint8Array): boolean;
   /**
-   * Called for a snapshot transfer request or a replica recovery request. These requests have their
-   * own frames and are not batched with Raft messages.
+   * Called for a request that has its own frame and is not batched with Raft messages, such as a
+   * snapshot transfer or a replica recovery request.
    */
   onSideFrame(from: NodeName, frame: Uint8Array, respond: (reply: Uint8Array) => void): void;
   onMalformed(from: NodeName, error: DecodeError): void;
@@ -63,6 +63,7 @@ export class PeerLinks {
   private readonly reader = new ByteReader(new Uint8Array(0));
   readonly self: NodeName;
   private readonly transport: Transport;
+  private readonly tickMs: number;
 
   constructor(
     { self, transport }: RaftNodeOptions,
@@ -71,13 +72,16 @@ export class PeerLinks {
   ) {
     this.self = self;
     this.transport = transport;
+    const { tickMs, electionTicks } = computeTickTiming(limits);
+    this.tickMs = tickMs;
     this.host = {
       self,
       framesInFlightMax: limits.framesInFlightMax,
       frameBytesTarget: Math.min(limits.frameBytesTarget, transport.frameBytesMax >> 1),
       gatheredBytesMax: limits.gatheredBytesMax,
       requestTimeoutMs: limits.electionMs,
-      silenceTicks: Math.ceil(computeTickTiming(limits).electionTicks * 1.5),
+      silenceTicks: Math.ceil(electionTicks * 1.5),
+      holdTicksMax: Math.ceil(electionTicks / 4),
       beat: () => events.beat(),
       onReply: (link, frame) => this.onReply(link, frame),
       onLost: (link, failure, contents) => this.onLost(link, failure, contents),
@@ -141,8 +145,34 @@ export class PeerLinks {
     return true;
   }
 
-  /** Returns true if the peer is neither known to be down nor draining. */
+  /** How long the oldest unanswered request to a live peer has been waiting. */
+  get replyWaitMs(): number {
+    let ticks = 0;
+    for (const link of this.links.values()) {
+      if (link.liveness.state === 'alive') ticks = Math.max(ticks, link.replyWaitTicks);
+    }
+    return ticks * this.tickMs;
+  }
+
+  /** Returns true if the node, which may be this one, reports that it is slow. */
+  isSlow(node: NodeName): boolean {
+    const beat = node === this.self ? this.events.beat() : this.links.get(node)?.liveness.beat;
+    return beat?.slow === true;
+  }
+
+  /** Returns true if the live peers are a majority of `members`, and one of them may lead. */
+  canServeWithoutSelf(members: readonly NodeName[]): boolean {
+    const alive = members.filter((member) => this.isAlive(member));
+    return alive.length > members.length / 2 && alive.some((peer) => this.mayLead(peer));
+  }
+
+  /** Returns true if the peer is not known to be down, draining or slow. */
   mayLead(peer: NodeName): boolean {
+    return this.acceptsLeadership(peer) && !this.isSlow(peer);
+  }
+
+  /** Returns true if the peer is neither known to be down nor draining. It may be slow. */
+  acceptsLeadership(peer: NodeName): boolean {
     const liveness = this.links.get(peer)?.liveness;
     return liveness?.isDown !== true && liveness?.beat?.draining !== true;
   }

@@ -1,4 +1,4 @@
-import type { HardState, Ready } from '../../core/index.js';
+import { totalEntryBytes, type HardState, type Ready } from '../../core/index.js';
 import type { PartitionLogWrite } from '../../storage/log-port.js';
 import type { Partition } from '../partition/partition.js';
 
@@ -9,6 +9,8 @@ import type { Partition } from '../partition/partition.js';
  * before it hears from the leader.
  */
 const commitHintEntries = 64;
+/** The memory that is counted for each item of a batch, in addition to its entries. */
+const itemBytes = 1_024;
 
 /**
  * One item of a batched log write: a Raft `Ready`, the data to persist for it, and the partition to
@@ -29,12 +31,15 @@ interface BatchItem extends PartitionLogWrite {
 export class AppendBatch {
   readonly items: BatchItem[] = [];
   entries = 0;
+  /** Approximate memory that the batch holds. */
+  bytes = 0;
   durable = false;
 
   add(owner: Partition, ready: Ready): void {
     const { entries, snapshot } = ready;
     const hardState = dueHardState(owner);
     this.entries += entries.length;
+    this.bytes += itemBytes + totalEntryBytes(entries);
     this.items.push({ partition: owner.id, hardState, snapshot, entries, owner, ready });
     owner.openBatch = this;
   }
@@ -45,6 +50,7 @@ export class AppendBatch {
    */
   acknowledge(owner: Partition, ready: Ready): void {
     const { entries, snapshot } = ready;
+    this.bytes += itemBytes;
     this.items.push({ partition: owner.id, hardState: null, snapshot, entries, owner, ready });
     owner.openBatch = this;
   }

@@ -1,9 +1,9 @@
 import { asLogIndex, asRaftTerm } from '@metad/foundation';
-import type { Clock } from '@metad/foundation';
 import type { HardState, Ready, ReadState } from '../../core/index.js';
 import type { NodeWriteAheadLog } from '../../storage/log-port.js';
 import type { NodeStats } from '../node-stats.js';
 import type { Partition } from '../partition/partition.js';
+import type { WriteTimer } from '../slowness/write-timer.js';
 import type { EventLoopScheduler } from '../turns.js';
 import { AppendBatch } from './append-batch.js';
 import type { Applier } from './applier.js';
@@ -42,7 +42,7 @@ interface RoundParts {
   readonly log: NodeWriteAheadLog;
   readonly applier: Applier;
   readonly turns: EventLoopScheduler;
-  readonly clock: Clock;
+  readonly writes: WriteTimer;
   readonly stats: NodeStats;
 }
 
@@ -80,6 +80,11 @@ export class RaftLoop {
   get isIdle(): boolean {
     const quiet = this.writing === null && this.gathering.items.length === 0;
     return quiet && !this.scheduled && this.parts.applier.isIdle;
+  }
+
+  /** Approximate memory that is waiting for the next log write. */
+  get unwrittenBytes(): number {
+    return this.gathering.bytes;
   }
 
   /**
@@ -233,12 +238,12 @@ export class RaftLoop {
   }
 
   private write(batch: AppendBatch): void {
-    const { log, clock, stats } = this.parts;
+    const { log, writes, stats } = this.parts;
     this.gathering = new AppendBatch();
     this.writing = batch;
-    const startedAt = clock.monotonic();
+    writes.start();
     const written = (): void => {
-      stats.wrote(batch.items.length, batch.entries, clock.monotonic() - startedAt);
+      stats.wrote(batch.items.length, batch.entries, writes.stop());
       this.durable(batch);
     };
     const failed = (error: unknown): void => this.host.onLogFailed(error);

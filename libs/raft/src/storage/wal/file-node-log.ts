@@ -234,6 +234,13 @@ export class FileNodeLog implements NodeWriteAheadLog {
     return writer.flushed(sync);
   }
 
+  probeDisk(): Promise<void> {
+    const { writer } = this.parts;
+    if (writer.failure !== null) return Promise.reject(writer.failure);
+    invariant(!this.closed, 'nothing is written after close');
+    return writer.confirm();
+  }
+
   reserve(commands: readonly Uint8Array[], isUrgent: boolean): boolean {
     let bytes = 0;
     for (const command of commands) bytes += command.length + ENTRY_EXTRA_BYTES;

@@ -251,6 +251,10 @@ export class MemoryNodeLog implements NodeWriteAheadLog {
     this.content.marks = new Map(marks);
   }
 
+  async probeDisk(): Promise<void> {
+    // There is no disk to write to.
+  }
+
   async append(writes: readonly PartitionLogWrite[], _sync: boolean): Promise<void> {
     this.content.batches += 1;
     for (const write of writes) {
