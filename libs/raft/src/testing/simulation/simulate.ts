@@ -8,6 +8,7 @@ import type { RetentionStatus } from '../../node/raft-node-port.js';
 import { FaultInjector } from './faults/fault-injector.js';
 import { adaptToPlacement, type DiskFaults, type SimulationPlan } from './faults/plan.js';
 import type { PlantedBug } from './faults/planted-bugs.js';
+import { checkStepDown } from './faults/step-down-check.js';
 import { SimulatedMemberRegistry } from './members/simulated-member-registry.js';
 import { SimulatedOperator } from './members/simulated-operator.js';
 import { createCoreNodes, createFullNodes, namesOf } from './nodes/create-nodes.js';
@@ -68,7 +69,7 @@ class Run {
 
   constructor(
     private readonly plan: SimulationPlan,
-    level: SimulationDetailLevel,
+    private readonly level: SimulationDetailLevel,
     sabotage: PlantedBug | null,
   ) {
     this.staggerMs = level === 'core' ? 0 : plan.staggerMs;
@@ -131,7 +132,13 @@ class Run {
     network.faults = FAULT_FREE_LINKS;
     for (const node of nodes) node.diskFaults(FAULT_FREE_DISK);
     this.over = true;
-    await this.recover();
+    await this.recover('last');
+    if (
+      this.level === 'whole' &&
+      (await checkStepDown(world, plan, nodes, this.client('during')))
+    ) {
+      await this.recover('after');
+    }
     await this.checkDeletions();
     await this.checkRetention();
     await this.tryOldDisk();
@@ -140,10 +147,12 @@ class Run {
   }
 
   private makeClients(): readonly SimulatedClient[] {
-    const { plan, world, nodes, history: ledger } = this;
-    return Array.from({ length: plan.clients }, (_, at) => {
-      return new SimulatedClient(`c${at + 1}`, world, nodes, ledger, plan.keys, plan.thinkMs);
-    });
+    return Array.from({ length: this.plan.clients }, (_, at) => this.client(`c${at + 1}`));
+  }
+
+  private client(name: string): SimulatedClient {
+    const { plan, world, nodes, history } = this;
+    return new SimulatedClient(name, world, nodes, history, plan.keys, plan.thinkMs);
   }
 
   private witnesses(): readonly ObservedNodeState[] {
@@ -219,19 +228,11 @@ class Run {
   }
 
   /** Checks liveness: a client must succeed again, and every member must apply the whole log. */
-  private async recover(): Promise<void> {
+  private async recover(clientName: string): Promise<void> {
     const { world, plan } = this;
     const deadline = world.now + plan.recoveryMs;
     let alive = false;
-    const client = new SimulatedClient(
-      'last',
-      world,
-      this.nodes,
-      this.history,
-      plan.keys,
-      plan.thinkMs,
-    );
-    client.prove(() => {
+    this.client(clientName).prove(() => {
       alive = true;
     });
     await world.runUntil(deadline, () => alive && this.isConverged());

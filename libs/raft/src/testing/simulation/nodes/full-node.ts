@@ -181,6 +181,11 @@ export class FullNode implements SimulatedNode {
     return !this.damaged && this.partition() !== null;
   }
 
+  /** True if the node considers itself much slower than its peers. */
+  get isSlow(): boolean {
+    return (this.running?.node.stats().slowness ?? null) !== null;
+  }
+
   start(): void {
     const { host } = this;
     host.boot();
@@ -416,6 +421,7 @@ export class FullNode implements SimulatedNode {
       turns: { next: (callback) => void host.later(0, callback) },
       onFatal: (fault) => this.onFatal(life, fault),
       onPartitionStopped: (_partition, fault) => this.onStopped(life, fault),
+      onSlownessChange: (slowness) => this.count(slowness === null ? 'slowReturns' : 'slowNodes'),
       ...(retention && { retention }),
       limits: group.limits,
       members,
