@@ -12,6 +12,7 @@ const START_ORDER = [
   'watch',
   'memory',
   'disk',
+  'slowness',
   'projection',
   'handlers',
   'http',

@@ -120,6 +120,7 @@ export const environmentSchema = z.object({
   METAD_LEADERS: z
     .enum(['together', 'apart'], { error: 'must be "together" or "apart"' })
     .default('together'),
+  METAD_AVOID_SLOW_NODE: onOrOff.default('on'),
   METAD_HEARTBEAT_MS: integer(10, 60_000).default(100),
   METAD_ELECTION_MS: integer(50, 600_000).default(1000),
   METAD_SNAPSHOT_ENTRIES: integer(1, 100_000_000).default(10_000),
@@ -360,6 +361,7 @@ function toConfiguration(env: Environment) {
     nodeSecretFile: env.METAD_NODE_SECRET_FILE ?? null,
     hasEventFeed: env.METAD_EVENT_FEED === 'on',
     leaders: env.METAD_LEADERS,
+    avoidsSlowNode: env.METAD_AVOID_SLOW_NODE === 'on',
     heartbeatMs: env.METAD_HEARTBEAT_MS,
     electionMs: env.METAD_ELECTION_MS,
     segmentBytes: env.METAD_SEGMENT_BYTES,

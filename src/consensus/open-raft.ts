@@ -134,6 +134,11 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
     members,
     coreUse: coreUseOf(options),
     leaderPlacement: createLeaderPlacementReader(() => machines.system.state()),
+    avoidsSlowNode: configuration.avoidsSlowNode,
+    onSlownessChange: (slowness) => {
+      if (slowness === null) logger.info('this node is no longer slow');
+      else logger.warn({ ...slowness }, 'this node is much slower than its peers');
+    },
     onFatal,
     onPartitionStopped: (partition, error) => handlePartitionStop(options, partition, error),
     onForgotten: (partitions, reason) =>

@@ -5,12 +5,13 @@ import { DrainOperations } from './drain.operations.js';
 import { FullDiskDrain } from './full-disk-drain.js';
 import { NodeLifecycle } from './node-lifecycle.js';
 import { ServiceDiscovery } from './service-discovery.js';
+import { SlowNodeBypass } from './slow-node-bypass.js';
 
 /** Provides the start, drain and shutdown of this node. */
 @Global()
 @Module({
   imports: [ConsensusModule],
-  providers: [NodeLifecycle, DrainOperations, FullDiskDrain, ServiceDiscovery],
+  providers: [NodeLifecycle, DrainOperations, FullDiskDrain, SlowNodeBypass, ServiceDiscovery],
   exports: [NodeLifecycle],
 })
 export class LifecycleModule implements OnModuleInit {

@@ -178,6 +178,10 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
     meaning:
       '`together`: one node leads all partitions until it is busy, which takes less CPU time. `apart`: leaderships are always spread, even if only one node has this value. It has no effect with a replication factor.',
   },
+  METAD_AVOID_SLOW_NODE: {
+    meaning:
+      '`off`: this node keeps its leaderships and its share of the requests while it is [slow](nodes.md#slow-nodes). It still reports that it is slow.',
+  },
   METAD_LEVEL: {
     meaning:
       'How the [feature level](upgrading.md#raise-the-feature-level) is raised. `manual`: by `metactl cluster level --raise`. `auto`: by the cluster, once all members have supported the new level for a day and a backup from the last 24 hours exists. Use the same value on all nodes.',

@@ -15,6 +15,7 @@ import { checkBroker, checkLogin } from './broker-checks.js';
 import { HealthChecks, type HealthCheckResult } from './health-checks.js';
 
 const loopDelayMsMax = 5_000;
+const writeRunningMsMax = 5_000;
 
 /**
  * Defines the checks behind each probe. Liveness fails only if a restart can help, so it never
@@ -51,6 +52,7 @@ export class NodeHealth implements OnModuleInit {
     checks.register('broker', ['ready'], () => checkBroker(nats, configuration.subjectPrefix));
     checks.register('login', ['live'], () => checkLogin(nats, configuration.nats));
     checks.register('clock', ['ready'], () => this.checkClock());
+    checks.register('disk', ['ready'], () => this.checkDisk());
     checks.register('memory', ['ready'], () => this.checkMemory());
     checks.register('partitions', ['ready'], () => this.checkPartitions());
     checks.register('leaders', ['ready'], () => this.checkLeaders());
@@ -71,6 +73,18 @@ export class NodeHealth implements OnModuleInit {
     const { isOff, offsetMs } = this.clocks;
     const detail = `the clock differs by ${offsetMs} ms from the median clock of all nodes`;
     return { ok: !isOff, detail: offsetMs === null ? 'too few nodes to compare clocks' : detail };
+  }
+
+  /**
+   * Fails if the disk hangs while the other nodes continue. A slow node can still serve, and if all
+   * disks hang, no other node would serve better.
+   */
+  private checkDisk(): HealthCheckResult {
+    const { node } = this.consensus;
+    const { writeRunningMs } = node.stats();
+    if (writeRunningMs < writeRunningMsMax) return { ok: true, detail: 'no log write hangs' };
+    const detail = `a log write has been running for ${Math.round(writeRunningMs)} ms`;
+    return { ok: !node.isAvoided(), detail };
   }
 
   /**
