@@ -110,6 +110,13 @@ groups:
         annotations:
           summary: '{{ $labels.node }} has kept expired history ({{ $labels.store }}) for {{ $value | humanizeDuration }}'
           runbook: docs/operations/runbook.md#metadretentionbehind
+      - alert: MetadNodeSlow
+        expr: metad_node_slow == 1
+        for: 1m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $labels.node }} is much slower than its peers (cause: {{ $labels.cause }})'
+          runbook: docs/operations/runbook.md#metadnodeslow
       - alert: MetadDiskSlow
         expr: metad_raft_write_max_seconds > 0.5
         for: 5m

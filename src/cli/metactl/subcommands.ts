@@ -459,7 +459,7 @@ export const SUBCOMMANDS: readonly SubcommandDefinition[] = [
     [
       [
         'health',
-        'check that all nodes are up, every partition has a leader and healthy replicas, no projection or verification has failed, and no transaction, job or erasure is stuck',
+        'check that all nodes are up, every partition has a leader and healthy replicas, no projection or verification has failed, and no transaction, job or erasure is stuck; warn of slow nodes',
         from(check, 'checkHealth'),
       ],
       [

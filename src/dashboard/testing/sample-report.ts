@@ -30,6 +30,7 @@ const figures: NodeReport['facts'] = {
   usage: null,
   retention: null,
   waits: [],
+  slowness: null,
 };
 
 /** Creates a sample replica status. By default it is in partition 1 and has applied index 10. */

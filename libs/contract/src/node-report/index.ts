@@ -68,6 +68,11 @@ const figures = z.object({
   usage: z.object({ files: storeUsage, sqlHistory: storeUsage }).nullable().default(null),
   /** One entry for each kind whose records can wait. Older releases send none. */
   waits: z.array(kindWait).default([]),
+  /** Null unless the node counts as much slower than its peers. Older releases send none. */
+  slowness: z
+    .object({ cause: z.enum(['disk', 'eventLoop', 'network']), delayMs: count, peerDelayMs: count })
+    .nullable()
+    .default(null),
   /** The retention policy and the time of the latest horizon. Older releases send none. */
   retention: z
     .object({ keepMs: count.nullable(), maxEntries: count.nullable(), horizonAt: count.nullable() })

@@ -9,6 +9,7 @@ export {
   startedMovesFirst,
   maxReplicaLag,
 } from './replica-moves.js';
+export { describeSlowness } from './slowness.js';
 export {
   PARTITION_PROBLEMS,
   type ReplicaMoveView,

@@ -12,6 +12,15 @@ describe('metactl check health', () => {
     ]);
   });
 
+  it('says that the nodes which answered are no majority', () => {
+    const nodes = [{ node: 'n1' }, { node: 'n2' }, { node: 'n3' }];
+    expect(findHealthProblems({ nodes, away: ['n2', 'n3'], partitions: [] })).toEqual([
+      'only 1 of 3 nodes answered, which is not a majority',
+      'n2 is not reachable',
+      'n3 is not reachable',
+    ]);
+  });
+
   it('reports nodes that are unreachable or still starting', () => {
     const nodes = [
       { node: 'n1', state: 'up' },

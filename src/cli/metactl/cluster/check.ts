@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { HistoryCopies, JobReply } from '@metad/contract';
 import {
   buildOpenTransactionViews,
+  describeSlowness,
   type OpenTransactionView,
   type PartitionView,
   maxReplicaLag,
@@ -16,16 +17,21 @@ import { fetchTableReports, findProjectionFailures, findTableProblems } from './
 
 /**
  * Prints the result of a check as one line for monitoring tools. The exit code is 0, or 7 if there
- * are problems.
+ * are problems. Warnings do not change the exit code.
  */
 function printCheckResult(
   { printer }: MetactlSession,
   check: string,
   faults: readonly string[],
+  warnings: readonly string[] = [],
 ): void {
   const ok = faults.length === 0;
-  if (printer.format !== 'table') printer.value({ check, ok, faults });
-  else printer.text(ok ? `ok: ${check}` : `degraded: ${faults.join('; ')}`);
+  if (printer.format !== 'table') {
+    printer.value({ check, ok, faults, ...(warnings.length > 0 && { warnings }) });
+  } else {
+    const result = ok ? `ok: ${check}` : `degraded: ${faults.join('; ')}`;
+    printer.text([result, ...warnings.map((warning) => `warning: ${warning}`)].join('; '));
+  }
   if (!ok) throw new CheckFailedError(`check ${check} failed`);
 }
 
@@ -40,6 +46,10 @@ export function findHealthProblems({
 }: Omit<ClusterOverview, 'reports'>): readonly string[] {
   const starting = nodes.filter(({ state }) => state === 'starting');
   const faults = away.map((node) => `${node} is not reachable`);
+  if (away.length > 0 && away.length >= nodes.length / 2) {
+    const answered = nodes.length - away.length;
+    faults.unshift(`only ${answered} of ${nodes.length} nodes answered, which is not a majority`);
+  }
   for (const { node } of starting) faults.push(`${String(node)} is still starting`);
   for (const { partition, leader, voters, replicas, problems } of partitions) {
     if (leader === null) faults.push(`partition ${partition} has no leader`);
@@ -53,6 +63,12 @@ export function findHealthProblems({
   }
   return faults;
 }
+
+/** Lists what needs attention although the cluster works around it. */
+export const findHealthWarnings = (reports: ClusterOverview['reports']): string[] =>
+  reports.flatMap(({ node, facts: { slowness } }) =>
+    slowness === null ? [] : `${node} ${describeSlowness(slowness)}`,
+  );
 
 /** Twice the time after which a coordinator gives up on an undecided transaction. */
 const transactionOpenMsMax = 10_000;
@@ -104,12 +120,13 @@ export const checkHealth = subcommandWithRequestTimeout({}, async (session) => {
     fetchTableReports(session, nodes),
     Promise.all(nodes.map(listJobs)),
   ]);
-  printCheckResult(session, 'health', [
+  const faults = [
     ...findHealthProblems(overview),
     ...findTransactionProblems(buildOpenTransactionViews(overview.reports, overview.partitions)),
     ...findProjectionFailures(tables),
     ...findJobProblems(jobs, nodes),
-  ]);
+  ];
+  printCheckResult(session, 'health', faults, findHealthWarnings(overview.reports));
 });
 
 export const checkTables = subcommandWithRequestTimeout(

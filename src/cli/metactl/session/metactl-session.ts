@@ -1,4 +1,4 @@
-import { MetadError, type ClientOptions, type MetadClient } from '@metad/client';
+import { MetadError, systemClock, type ClientOptions, type MetadClient } from '@metad/client';
 import {
   NAME_PATTERN,
   createNatsSubjectBuilders,
@@ -11,6 +11,7 @@ import { ServiceRequester } from '../../service-requester.js';
 import { Printer, type OutputFormat } from '../output/printer.js';
 import type { OutputTableRow } from '../output/table.js';
 import { resolveConnectionSettings } from './context.js';
+import { firstReply } from './first-reply.js';
 import { KindDeclarationResolver } from './kind-declaration-resolver.js';
 import { retryQuery } from './retry-query.js';
 
@@ -163,9 +164,10 @@ export class MetactlSession {
    * the node to ask; by default any node answers.
    */
   async nodes(by = '_any'): Promise<string[]> {
-    const [system] = replyItemsToTableRows(
-      await this.admin(by, 'partition', 'describe', { partition: 0 }),
-    );
+    const { timeout = defaultRequestTimeoutMs } = this.values;
+    const ask = () => this.admin(by, 'partition', 'describe', { partition: 0 });
+    const reply = await (by === '_any' ? firstReply(systemClock, timeout, ask) : ask());
+    const [system] = replyItemsToTableRows(reply);
     const { voters = [], learners = [] } = (system ?? {}) as Readonly<Record<string, string[]>>;
     return [...new Set([...voters, ...learners])].sort();
   }

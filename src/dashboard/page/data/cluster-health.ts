@@ -1,4 +1,4 @@
-import type { PartitionView, PartitionProblem } from '@metad/contract/status';
+import { describeSlowness, type PartitionView, type PartitionProblem } from '@metad/contract/status';
 import type { JoiningNodeView, NodeView, ProjectionView } from '../../cluster/snapshot.js';
 import { pluralize } from '../parts/format.js';
 import type { StatusLabel } from '../parts/parts.js';
@@ -93,6 +93,7 @@ function nodeProblems({ node, leaving, state, figures }: NodeView): ClusterProbl
   if (figures.state !== 'serving') return say('warn', `is ${figures.state}.`);
   if (!figures.broker) return say('bad', 'has lost its connection to the broker.');
   if (figures.storageFull) return say('bad', 'has a disk that is nearly full.');
+  if (figures.slowness !== null) return say('warn', `${describeSlowness(figures.slowness)}.`);
   const { cleaningFault } = figures;
   return cleaningFault === null ? [] : say('warn', `cannot clean its log: ${cleaningFault}`);
 }

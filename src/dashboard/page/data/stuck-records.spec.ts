@@ -4,7 +4,7 @@ import { clusterHealthHeadline, findClusterProblems } from './cluster-health.js'
 const shop = { namespace: 'prod', id: 'acme/shop' };
 const waited = (waitedMs) => ({ oldest: { ...shop, awaits: 'cleanup', waitedMs } });
 const unchecked = { unchecked: 'there is no database' };
-const healthy = { state: 'serving', broker: true, cleaningFault: null };
+const healthy = { state: 'serving', broker: true, cleaningFault: null, slowness: null };
 
 const clusterWith = (reports) => ({
   comers: [], partitions: [], projections: [], placement: null,
@@ -23,6 +23,14 @@ describe('the overview', () => {
     [[waited(1_000), waited(360_000), unchecked], 'Serving, with stuck records'],
   ])('summarizes %j as "%s"', (reports, headline) => {
     expect(clusterHealthHeadline(clusterWith(reports))).toBe(headline);
+  });
+
+  it('names a slow node and the cause', () => {
+    const slowness = { cause: 'disk', delayMs: 301.2, peerDelayMs: 2 };
+    const nodes = [{ node: 'n1', state: 'up', figures: { ...healthy, waits: [], slowness } }];
+    expect(findClusterProblems({ ...clusterWith([]), nodes })).toMatchObject([
+      { tone: 'warn', text: "n1 is slow: a write to its disk took 301 ms, while its peers' delay was 2 ms." },
+    ]);
   });
 
   it('links once to a record that waits and fails', () => {
