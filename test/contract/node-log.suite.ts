@@ -109,6 +109,12 @@ export function describeNodeLog(name: string, start: () => Promise<LogHarness>):
       expect(log.damageOf(p1)).toBe('a record is damaged');
     });
 
+    it('changes no partition when it probes the disk', async () => {
+      await log.probeDisk();
+      await reopen();
+      expect(log.recovered()).toEqual([]);
+    });
+
     it('starts empty, and reports itself as fresh only the first time', async () => {
       expect(log.recovered()).toEqual([]);
       expect(log.report().fresh).toBe(true);

@@ -125,13 +125,21 @@ describe('a slow node', () => {
     expect([leads(slow), causes()]).toEqual([0, ['network', null, null]]);
   });
 
-  it('is detected as a follower, and gets no leadership from the balancer or a drain', async () => {
+  it('gets no leadership from the balancer or a drain', async () => {
     await start({ partitions: 3, limits: { spreadMs: 2_000 } });
     await slowDown();
     const [drained, healthy] = others as [NodeName, NodeName];
     await load(7_000, { onStep: () => expect(leads(slow)).toBe(0) });
     await cluster.until(nodeOf(drained).drain(5_000));
     expect(leads(healthy)).toBe(3);
+  });
+
+  it('is avoided if it is a follower', async () => {
+    await start();
+    const follower = asNodeName('n2');
+    setDisk(follower, 300);
+    await load(stepDownMs);
+    expect([causes(), nodeOf(follower).isAvoided()]).toEqual([[null, 'disk', null], true]);
   });
 
   describe('keeps its leaderships', () => {
@@ -253,8 +261,9 @@ describe('a slow node', () => {
 
   it('limits what it buffers while its disk hangs', async () => {
     await start({ limits: { unwrittenBytesMax: 2_000 } });
+    for (const id of cluster.partitions) await transfer(asNodeName('n2'), id);
+    await cluster.pass(100);
     await slowDown(Infinity);
-    await load(3_000, { writes: 5 });
     const buffered = nodeOf(slow).status(p1)?.lastIndex;
     await load(3_000, { writes: 5 });
     expect(nodeOf(slow).status(p1)?.lastIndex).toBe(buffered);

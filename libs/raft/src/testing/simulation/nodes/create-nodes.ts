@@ -120,7 +120,8 @@ export function createFullNodes(cast: SimulationContext): readonly FullNode[] {
       quietAfterTicks: 5,
       spreadMs: 700,
       keepMarksMs: 200,
-      slowMs: 2 * tickMs,
+      // A move needs a leader for several round trips, so step-downs are rarer with a placement.
+      slowMs: cast.placement === null ? 2 * tickMs : 200,
       slowReturnMs: 300,
       slowLeaderMs: 300,
       unwrittenBytesMax: 32 * 1024,
