@@ -75,7 +75,7 @@ export { ReplayThread } from './replay/replay-thread.js';
 export { serveLogReplayRequests } from './replay/serve-replays.js';
 export { replayLog, ReplayGap } from './node/replay-log.js';
 export { readEntries } from './node/retention/base-replay.js';
-export { SLOWNESS_CAUSES, type Slowness } from './node/slowness/slowness-detector.js';
+export { SLOWNESS_CAUSES, type Slowness } from './node/slowness/slowness.js';
 export { createRaftNode } from './node/raft-driver.js';
 export { NoLeaderError } from './node/raft-node-port.js';
 export { DEFAULT_NODE_LIMITS } from './node/node-options.js';

@@ -5,7 +5,7 @@ import type { SnapshotStore } from '../storage/snapshot-port.js';
 import type { Transport } from '../transport/transport-port.js';
 import type { BackgroundLogReplayer } from '../replay/replayer-port.js';
 import type { LeaderPlacement } from './leadership/preferred-leaders.js';
-import type { Slowness } from './slowness/slowness-detector.js';
+import type { Slowness } from './slowness/slowness.js';
 import type { StateMachineFactory } from './state-machine-port.js';
 import type { EventLoopScheduler } from './turns.js';
 

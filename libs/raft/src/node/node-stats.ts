@@ -1,7 +1,7 @@
 import type { MessageRejectionReason } from '../core/index.js';
 import type { Partition } from './partition/partition.js';
 import type { PeerLink } from './peer/peer-link.js';
-import type { Slowness } from './slowness/slowness-detector.js';
+import type { Slowness } from './slowness/slowness.js';
 
 /** Statistics of a Raft node. Counters are totals since startup; the rest are the latest values. */
 export interface NodeStatsSnapshot {

@@ -1,6 +1,9 @@
 import type { Clock } from '@metad/foundation';
 
-/** Maximum number of copies of one request. All miss one of three nodes once in ten million times. */
+/**
+ * Maximum number of copies of one request. If one of three nodes is running, all copies miss it about
+ * once in ten million times.
+ */
 export const copiesMax = 40;
 
 /**

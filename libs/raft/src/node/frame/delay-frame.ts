@@ -12,7 +12,7 @@ function startFrame(): ByteWriter {
   return writer;
 }
 
-/** `isSuspect` says that the sender may be slow, and that the receiver must measure its own delay. */
+/** `isSuspect` says that the sender may be slow, so the receiver must measure its own delay. */
 export function encodeDelayRequest(isSuspect: boolean): Uint8Array {
   const writer = startFrame();
   writer.u8(isSuspect ? 1 : 0);

@@ -18,17 +18,8 @@ import { decodeDelayRequest, encodeDelayReply } from '../frame/delay-frame.js';
 import type { NodeLimits, RaftNodeOptions } from '../node-options.js';
 import type { PeerLinks } from '../peer/peer-links.js';
 import { DelaySurvey } from './delay-survey.js';
+import type { Slowness } from './slowness.js';
 import { WriteTimer } from './write-timer.js';
-
-export const SLOWNESS_CAUSES = ['disk', 'eventLoop', 'network'] as const;
-
-/** Why a node is slow. The figures are those of the latest comparison that found it slow. */
-export interface Slowness {
-  readonly cause: (typeof SLOWNESS_CAUSES)[number];
-  readonly delayMs: number;
-  /** The delay of the fastest majority without this node. */
-  readonly peerDelayMs: number;
-}
 
 interface Sample extends Pick<Slowness, 'cause' | 'delayMs'> {
   /** True if the disk and the network were both measured. */
