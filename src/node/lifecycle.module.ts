@@ -6,12 +6,20 @@ import { FullDiskDrain } from './full-disk-drain.js';
 import { NodeLifecycle } from './node-lifecycle.js';
 import { QueueGroupKeeper } from './queue-group/queue-group-keeper.js';
 import { ServiceDiscovery } from './service-discovery.js';
+import { SlowNodeBypass } from './slow-node-bypass.js';
 
 /** Provides the start, drain and shutdown of this node. */
 @Global()
 @Module({
   imports: [ConsensusModule],
-  providers: [NodeLifecycle, DrainOperations, FullDiskDrain, QueueGroupKeeper, ServiceDiscovery],
+  providers: [
+    NodeLifecycle,
+    DrainOperations,
+    FullDiskDrain,
+    QueueGroupKeeper,
+    SlowNodeBypass,
+    ServiceDiscovery,
+  ],
   exports: [NodeLifecycle],
 })
 export class LifecycleModule implements OnModuleInit {

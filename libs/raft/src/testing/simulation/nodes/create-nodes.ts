@@ -120,6 +120,11 @@ export function createFullNodes(cast: SimulationContext): readonly FullNode[] {
       quietAfterTicks: 5,
       spreadMs: 700,
       keepMarksMs: 200,
+      // A move needs a leader for several round trips, so step-downs are rarer with a placement.
+      slowMs: cast.placement === null ? 2 * tickMs : 200,
+      slowReturnMs: 300,
+      slowLeaderMs: 300,
+      unwrittenBytesMax: 32 * 1024,
       snapshotEntries: plan.snapshotEntries,
       lateEntriesMax: 5,
       trailingEntries: world.random.below(20),
