@@ -52,6 +52,7 @@ import { PartitionStateMachines, SUPPORTED_FEATURE_LEVELS } from './partition-st
 import { EntryReplicaAccess } from './placement/entry-replica-access.js';
 import { TransactionBarrier } from './transactions/transaction-barrier.js';
 import { RemotePartitions } from './placement/remote-partitions.js';
+import { ReplicaFreshnessMonitor } from './placement/replica-freshness-monitor.js';
 import { ReplicaLagEstimator } from './placement/replica-lag-estimator.js';
 import { ReplicaLocator } from './placement/replica-locator.js';
 import { QuotaCache } from './quota-cache.js';
@@ -151,6 +152,7 @@ const exported: Provider[] = [
     SharedTablesGuard,
     StateMachineNotifier,
     RemotePartLeaders,
+    ReplicaFreshnessMonitor,
     TransactionMetrics,
     TransactionSweepTask,
     CascadeRunner,

@@ -2,6 +2,13 @@ import type { PartitionId } from '@metad/foundation';
 import type { PartitionImage } from './event-source.js';
 import type { ReplayedPartitionRecords } from './partition-log-replay.js';
 
+/** How long ago a replica was last known to have applied all committed entries. */
+export interface Freshness {
+  readonly ageMs: number;
+  /** True if an ordinary election does not explain the age. */
+  readonly isStale: boolean;
+}
+
 /** What the entry sources need to know about replicas, and how they reach those on other nodes. */
 export interface ReplicaAccess {
   /** The name of this node. */
@@ -15,6 +22,8 @@ export interface ReplicaAccess {
   hasHistory(partition: PartitionId): boolean;
   /** Returns true if this node's replica of the partition knows a leader. */
   hasLeader(partition: PartitionId): boolean;
+  /** Returns the freshness of this node's replica of the partition. */
+  freshnessOf(partition: PartitionId): Freshness;
   /** Calls `listener` when the result of `isLocal` may have changed for a partition. */
   onLocalChange(listener: (partition: PartitionId) => void): void;
   /** Calls `listener` when this node's replica of a partition has been deleted. */

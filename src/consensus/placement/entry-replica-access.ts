@@ -2,11 +2,12 @@ import { Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { asNodeName, type PartitionId } from '@metad/foundation';
 import { placementOf } from '@metad/state-machine';
-import type { ReplicaAccess } from '../../events/replica-ports.js';
+import type { Freshness, ReplicaAccess } from '../../events/replica-ports.js';
 import { KindsRefresher } from '../kinds/kinds-refresher.js';
 import { RaftNodeResources } from '../raft-node-resources.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
+import { ReplicaFreshnessMonitor } from './replica-freshness-monitor.js';
 import { ReplicaLocator } from './replica-locator.js';
 import { noLocalReplicaError } from './replica-requests.js';
 
@@ -19,6 +20,7 @@ export class EntryReplicaAccess implements ReplicaAccess {
     private readonly directory: PartitionDirectory,
     private readonly kinds: KindsRefresher,
     private readonly raft: RaftNodeResources,
+    private readonly freshnessMonitor: ReplicaFreshnessMonitor,
   ) {}
 
   get self(): string {
@@ -39,6 +41,10 @@ export class EntryReplicaAccess implements ReplicaAccess {
 
   hasLeader(partition: PartitionId): boolean {
     return this.raft.node.leaderOf(partition) !== null;
+  }
+
+  freshnessOf(partition: PartitionId): Freshness {
+    return this.freshnessMonitor.freshnessOf(partition);
   }
 
   onLocalChange(listener: (partition: PartitionId) => void): void {
