@@ -110,6 +110,14 @@ describe('the freshness of a replica', () => {
     expect(staleNodes()).toEqual([]);
   });
 
+  it('is lost if an idle partition moves to a leader that the node cannot reach', async () => {
+    const { leader, follower: victim } = nodeIn;
+    const next = cluster.names.find((name) => name !== leader && name !== victim)!;
+    dropFrames((from, to) => from !== leader && to !== leader);
+    await cluster.until(cluster.member(leader).node.transferLeadership(p1, next));
+    expect(await run(6_000, 'busy')).toEqual([victim]);
+  });
+
   it('does not flap while the node applies its entries seconds late', async () => {
     const { node } = cluster.member(nodeIn.follower);
     const readIndex = node.readIndex.bind(node);

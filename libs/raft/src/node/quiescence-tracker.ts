@@ -47,6 +47,17 @@ export class QuiescenceTracker {
   }
 
   /**
+   * Wakes the followers of a leader that has stepped down. An idle follower that cannot reach the
+   * next leader would otherwise follow this node for as long as the node runs.
+   */
+  wakeFollowers({ id, replica }: Partition): void {
+    const { voters, learners } = replica.status().confInForce;
+    for (const peer of [...voters, ...learners]) {
+      if (peer !== this.peers.self) this.peers.of(peer).postAwake(id);
+    }
+  }
+
+  /**
    * Wakes a partition that was paused for being idle, when a Raft message arrives for it.
    * Heartbeats, heartbeat responses and commit notices do not wake the partition, because they may
    * have been sent before the pause. Nor does the pre-vote of a removed replica.

@@ -420,6 +420,7 @@ export class RaftEngine {
   }
 
   private onRoleChange(partition: Partition): void {
+    if (partition.serving) this.activity.wakeFollowers(partition);
     partition.serving = false;
     this.leadersChangedAt = this.ticks;
     if (partition.role !== 'leader') {
