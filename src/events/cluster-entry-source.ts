@@ -7,6 +7,7 @@ import { CLOCK, LOGGER } from '../common/tokens.js';
 import type { AllPartitionsEntrySource, LogReader, PartitionImage } from './event-source.js';
 import { LocalEntrySource } from './local-entry-source.js';
 import { PartitionFollower } from './remote/partition-follower.js';
+import { pollWaitMs, reportSilenceMsMax } from './remote/protocol.js';
 import { RemoteEntrySource } from './remote/remote-entry-source.js';
 import type { RetentionHorizon } from './replay-ports.js';
 import { REPLICA_ACCESS, type ReplicaAccess } from './replica-ports.js';
@@ -36,7 +37,7 @@ export class ClusterEntrySource implements AllPartitionsEntrySource, OnModuleDes
   constructor(
     private readonly local: LocalEntrySource,
     @Inject(REPLICA_ACCESS) private readonly access: ReplicaAccess,
-    @Inject(CLOCK) clock: Clock,
+    @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) logger: Logger,
   ) {
     this.remote = new RemoteEntrySource(access, clock, (partition) => this.announce(partition));
@@ -79,6 +80,26 @@ export class ClusterEntrySource implements AllPartitionsEntrySource, OnModuleDes
   async refresh(partitions: readonly PartitionId[]): Promise<void> {
     const remote = partitions.filter((partition) => !this.isLocal(partition));
     if (remote.length > 0) await this.remote.refresh(remote);
+  }
+
+  staleMs(partition: PartitionId): number | null {
+    if (this.access.isLocal(partition)) {
+      const { ageMs, isStale } = this.access.freshnessOf(partition);
+      return isStale ? ageMs : null;
+    }
+    const now = this.clock.monotonic();
+    const report = this.remote.reportOf(partition);
+    const since = this.follower.followedSince(partition) ?? now;
+    const isSilent = now - Math.max(since, report?.receivedAt ?? since) > reportSilenceMsMax;
+    return isSilent || report?.isStale ? now - (report?.currentAt ?? since) : null;
+  }
+
+  refreshFreshness(partitions: readonly PartitionId[]): Promise<void> {
+    const recently = this.clock.monotonic() - pollWaitMs;
+    const isKnown = (partition: PartitionId): boolean =>
+      this.follower.followedSince(partition) !== null ||
+      (this.remote.reportOf(partition)?.receivedAt ?? -Infinity) > recently;
+    return this.refresh(partitions.filter((partition) => !isKnown(partition)));
   }
 
   /** Records that `index` is committed. No replica supplies current records until it has applied it. */

@@ -136,6 +136,13 @@ export interface AllPartitionsEntrySource extends Omit<
    * is not local, until `reader` is released. Call it again after the reader's selection changes.
    */
   follow(partition: PartitionId, reader: LogReader): void;
+  /**
+   * Returns null if the partition's head is current. Otherwise returns the milliseconds since it was
+   * last known to be. A partition that is neither local nor followed needs `refreshFreshness` first.
+   */
+  staleMs(partition: PartitionId): number | null;
+  /** Calls `refresh` for those partitions whose freshness this node does not know already. */
+  refreshFreshness(partitions: readonly PartitionId[]): Promise<void>;
   /** Returns the followed partitions of which no replica has answered for at least `ms`. */
   unreachableFor(ms: number): readonly PartitionId[];
   /** Rejects with `PositionCompacted` if the horizon forbids `reader` to read after `after`. */

@@ -298,6 +298,7 @@ export class EntryServer {
       entries.push(text);
       bytes += text.length;
     }
+    const { ageMs, isStale } = access.freshnessOf(partition);
     const state = JSON.stringify({
       partition,
       head: local.head(partition),
@@ -305,6 +306,7 @@ export class EntryServer {
       buffered: local.lowestBufferedCursor(partition),
       kinds: access.kindsGeneration(),
       hasLeader: access.hasLeader(partition),
+      freshness: { ageMs: Math.ceil(ageMs), isStale },
       after: scan.after,
     } satisfies Omit<EntryBatch, 'entries'>);
     return `${state.slice(0, -1)},"entries":[${entries.join()}]}`;

@@ -15,6 +15,8 @@ const selectionsMax = 4;
 interface FollowedPartition {
   readonly partition: PartitionId;
   readonly readers: Set<LogReader>;
+  /** The time at which the first reader was added, or the local replica arrived or left. */
+  since: number;
   /** The index up to which polls have fetched the log, or null to start at the replica's head. */
   cursor: LogIndex | null;
   /** The node that answered the last poll. It keeps the entries after `cursor` in memory. */
@@ -57,6 +59,7 @@ export class PartitionFollower {
     const followed = this.followed.get(partition) ?? {
       partition,
       readers: new Set(),
+      since: this.clock.monotonic(),
       cursor: null,
       node: undefined,
       poll: null,
@@ -81,8 +84,14 @@ export class PartitionFollower {
     const followed = this.followed.get(partition);
     if (followed === undefined) return;
     followed.cursor = null;
+    followed.since = this.clock.monotonic();
     this.noteSuccess(followed);
     this.schedule();
+  }
+
+  /** Returns the time from which polls should have covered a partition, or null if none does. */
+  followedSince(partition: PartitionId): number | null {
+    return this.followed.get(partition)?.since ?? null;
   }
 
   unreachableFor(ms: number): PartitionId[] {

@@ -16,12 +16,15 @@ import { PARTITIONS_MAX } from '../../config/configuration.js';
 import { selectorsMax } from '../change-selection.js';
 import { LOG_READER_TYPES } from '../event-source.js';
 import type { RetentionHorizon } from '../replay-ports.js';
+import type { Freshness } from '../replica-ports.js';
 
 /** How long a replica keeps a poll open while no selected change is applied. */
 export const pollWaitMs = 2_000;
 export const pageWaitMs = pollWaitMs + 500;
 /** How long a node waits for a page before it tries another replica. */
 export const pageTimeoutMs = 2 * pageWaitMs;
+/** A followed partition is stale once no replica has reported on it for this long. */
+export const reportSilenceMsMax = 2 * pollWaitMs;
 /** A replica frees a stream, and the position and replay of a reader, after this long unused. */
 export const idleMsMax = 60_000;
 
@@ -101,6 +104,8 @@ export interface EntryBatch {
   readonly kinds: number;
   /** False if the replica knows no leader, in which case another replica may be further ahead. */
   readonly hasLeader: boolean;
+  /** Nodes before 0.6 omit this field. */
+  readonly freshness?: Freshness;
   /** The log index that precedes the first of the `entries`. */
   readonly after: LogIndex;
   readonly entries: readonly AppliedEntry[];

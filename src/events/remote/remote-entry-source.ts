@@ -7,7 +7,7 @@ import { isExemptFromHorizon, type LogReader, type PartitionImage } from '../eve
 import { NO_HORIZON, type RetentionHorizon } from '../replay-ports.js';
 import type { ReplicaAccess } from '../replica-ports.js';
 import { RemoteBatchCache } from './remote-batch-cache.js';
-import { partitionUnavailableError } from './protocol.js';
+import { partitionUnavailableError, reportSilenceMsMax } from './protocol.js';
 import type { EntryBatch, EntryRequest, ImageHeader, ImageRequest } from './protocol.js';
 import { ReplicaChooser } from './replica-chooser.js';
 import { fetchLines, parseLine } from './stream-client.js';
@@ -18,6 +18,14 @@ interface KnownLog {
   horizon: RetentionHorizon;
   /** The lowest position that the replica that answered last could serve without a replay. */
   buffered: LogIndex;
+}
+
+/** What the replicas have last reported about a partition's freshness. Times are monotonic. */
+export interface FreshnessReport {
+  readonly receivedAt: number;
+  /** The known head covers every entry that was committed before this time. */
+  readonly currentAt: number;
+  readonly isStale: boolean;
 }
 
 /** A reader on this node, as the replicas that serve it know it. */
@@ -36,11 +44,12 @@ export class RemoteEntrySource {
   readonly chooser: ReplicaChooser;
   private readonly cache: RemoteBatchCache;
   private readonly logs = new Map<PartitionId, KnownLog>();
+  private readonly reports = new Map<PartitionId, FreshnessReport>();
   private readonly sessions = new WeakMap<LogReader, ReaderSession>();
 
   constructor(
     private readonly access: ReplicaAccess,
-    clock: Clock,
+    private readonly clock: Clock,
     /** Called when a partition's head has grown or has become known. */
     private readonly onAdvance: (partition: PartitionId) => void,
   ) {
@@ -58,6 +67,10 @@ export class RemoteEntrySource {
 
   isReplayed(partition: PartitionId, after: LogIndex): boolean {
     return after < (this.logs.get(partition)?.buffered ?? 0);
+  }
+
+  reportOf(partition: PartitionId): FreshnessReport | undefined {
+    return this.reports.get(partition);
   }
 
   /** Raises a partition's known head and horizon. */
@@ -192,7 +205,8 @@ export class RemoteEntrySource {
         this.cache.add({ partition, after, entries, selection, bytes: line.length });
       }
       this.learn(partition, batch.head, batch.horizon).buffered = batch.buffered;
-      if (!batch.hasLeader) this.chooser.noteFailure(node, partition);
+      this.recordFreshness(batch);
+      if (!batch.hasLeader || batch.freshness?.isStale) this.chooser.noteFailure(node, partition);
       batches.push(batch);
     }
     return batches;
@@ -200,6 +214,18 @@ export class RemoteEntrySource {
 
   stop(): void {
     this.cache.clear();
+  }
+
+  private recordFreshness({ partition, hasLeader, freshness }: EntryBatch): void {
+    const now = this.clock.monotonic();
+    const previous = this.reports.get(partition);
+    // A replica of an earlier release reports only whether it knows a leader.
+    const ageMs = freshness?.ageMs ?? (hasLeader ? 0 : now - (previous?.currentAt ?? now));
+    const currentAt = Math.max(previous?.currentAt ?? -Infinity, now - ageMs);
+    // A stale replica does not refute what a current one has reported a moment ago.
+    const isRefuted = previous?.isStale === false && now - currentAt <= reportSilenceMsMax;
+    const isStale = !isRefuted && (freshness?.isStale ?? ageMs > reportSilenceMsMax);
+    this.reports.set(partition, { receivedAt: now, currentAt, isStale });
   }
 
   private async *recordsOf(

@@ -45,6 +45,8 @@ export class FakeWatchLog
   /** Number of replays of old log entries that this fake log has started. */
   replays = 0;
   history = 'aa';
+  /** The `staleMs` of each stale partition. */
+  readonly stale = new Map<number, number>();
   /** Number of reads served. Tests use it to detect catch-up reads. */
   reads = 0;
 
@@ -129,6 +131,12 @@ export class FakeWatchLog
   }
 
   async refresh(): Promise<void> {}
+
+  async refreshFreshness(): Promise<void> {}
+
+  staleMs(partition: PartitionId): number | null {
+    return this.stale.get(partition) ?? null;
+  }
 
   follow(): void {}
 
