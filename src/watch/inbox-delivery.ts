@@ -98,13 +98,21 @@ export class InboxDelivery {
   }
 
   /**
-   * Tells the consumers that asked for heartbeats that this node is running. Heartbeats bypass flow
-   * control, so that a slow consumer does not take its node for dead.
+   * Tells the consumers that asked for heartbeats that this node is running, and whether it is
+   * stale. Heartbeats bypass flow control, so that a slow consumer does not take its node for
+   * dead.
    */
   sendHeartbeats(): void {
     if (this.connection.isClosed() || this.connection.isDraining()) return;
-    for (const { inbox, heartbeat } of this.byToken.values()) {
-      if (heartbeat) this.connection.publish(inbox, HEARTBEAT);
+    if (this.byToken.size === 0) return;
+    const staleMsOf = this.sessions.measureStaleness();
+    for (const { inbox, heartbeat, watcher } of this.byToken.values()) {
+      if (!heartbeat || watcher === null) continue;
+      const staleMs = staleMsOf(watcher.filter);
+      if (staleMs !== null) watcher.isReportedStale = true;
+      const message =
+        staleMs === null ? HEARTBEAT : JSON.stringify({ event: 'heartbeat', staleMs });
+      this.connection.publish(inbox, message);
     }
   }
 

@@ -59,6 +59,63 @@ describe('a watch on a node without replicas', () => {
     expect(consumer.all('change', 'id')).toEqual(['acme/r']);
   });
 
+  it('leaves a stale replica, and is stale only if all replicas are', async () => {
+    const cluster = new PlacedLog(1);
+    const { node, open } = serveWatches(cluster, cluster.nodes[3]);
+    const consumer = await open('now');
+    const [first, ...others] = cluster.nodes.slice(0, 3) as [PlacedNode, PlacedNode, PlacedNode];
+    const reportedAfter = async (ms: number) => {
+      await cluster.run(ms);
+      node.now += 5_000;
+      node.sessions.sweep();
+      return consumer.all('progress', 'staleMs').at(-1);
+    };
+    first.freshness = { ageMs: 60_000, isStale: true };
+    for (let second = 0; second < 6; second += 1)
+      expect(await reportedAfter(1_000)).toBeUndefined();
+    for (const other of others) other.freshness = first.freshness;
+    expect(await reportedAfter(7_000)).toBeGreaterThanOrEqual(7_000);
+    first.freshness = { ageMs: 0, isStale: false };
+    expect(await reportedAfter(7_000)).toBeUndefined();
+  });
+
+  it('is stale before it is reset if no replica answers', async () => {
+    const cluster = new PlacedLog(1);
+    const { node, open } = serveWatches(cluster, cluster.nodes[3]);
+    const consumer = await open('now');
+    await cluster.run();
+    for (const holder of cluster.nodes.slice(0, 3)) holder.isDown = true;
+    await cluster.run(4_500);
+    node.sessions.sweep();
+    expect(consumer.received).toMatchObject([{ event: 'progress', staleMs: 4_500 }]);
+  });
+
+  it('is judged by the leader of a replica that reports no freshness', async () => {
+    const cluster = new PlacedLog(1);
+    const reader = cluster.nodes[3];
+    const ask = reader.ask.bind(reader);
+    reader.ask = async (...parameters) => {
+      const page = await ask<{ text: string }>(...parameters);
+      return { ...page, text: page.text.replace(/"freshness":{.*?},/g, '') } as never;
+    };
+    await serveWatches(cluster, reader).open('now');
+    await cluster.run(6_000);
+    expect(reader.source.staleMs(one)).toBeNull();
+    for (const holder of cluster.nodes) holder.isLagging = true;
+    await cluster.run(7_000);
+    expect(reader.source.staleMs(one)).toBeGreaterThanOrEqual(7_000);
+  });
+
+  it('learns the freshness for many pings with one request', async () => {
+    const cluster = new PlacedLog(2);
+    const { source } = cluster.nodes[3];
+    for (const holder of cluster.nodes) holder.freshness = { ageMs: 9_000, isStale: true };
+    for (let ping = 0; ping < 3; ping += 1)
+      await cluster.finish(source.refreshFreshness([one, two]));
+    expect(source.staleMs(two)).toBeGreaterThanOrEqual(9_000);
+    expect(cluster.requests).toBe(1);
+  });
+
   it('is reset with its position, and cannot be reopened, while no replica answers', async () => {
     const cluster = new PlacedLog(2);
     const { node, open } = serveWatches(cluster, cluster.nodes[3]);

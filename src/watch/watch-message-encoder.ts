@@ -106,10 +106,21 @@ export class WatchMessageEncoder {
   /**
    * Encodes a watch's progress message. `messages` is the number of messages sent earlier on the
    * watch, which lets the client detect lost messages. `behind` says that the node has applied
-   * entries that the watch has yet to read.
+   * entries that the watch has yet to read. `staleMs` is null while the node is current.
    */
-  progress(position: string, messages: number, behind: boolean): Uint8Array {
-    return encode({ event: 'progress', position, messages, ...(behind && { behind }) });
+  progress(
+    position: string,
+    messages: number,
+    behind: boolean,
+    staleMs: number | null,
+  ): Uint8Array {
+    return encode({
+      event: 'progress',
+      position,
+      messages,
+      ...(behind && { behind }),
+      ...(staleMs !== null && { staleMs }),
+    });
   }
 
   /**

@@ -1,7 +1,7 @@
 import { Inject, Injectable, Optional, type OnModuleInit } from '@nestjs/common';
 import { requireValidName } from '@metad/contract';
 import { resolveRequestNamespace } from '@metad/contract/requests';
-import { PeriodicTask, type Clock } from '@metad/foundation';
+import { delay, PeriodicTask, type Clock } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
 import {
   omitEmptyWatchFields,
@@ -38,6 +38,8 @@ const heartbeatMs = 500;
  * reply, so the watches of a failed node would otherwise all move to the nearest node.
  */
 const pingDelayMsMax = 20;
+/** A node that is not current delays its reply by this much more, so that a current node wins. */
+const stalePingDelayMs = 300;
 
 /** Opens and closes watches, for both NATS and HTTP clients. */
 @Injectable()
@@ -96,7 +98,7 @@ export class WatchService implements OnModuleInit {
     const { namespace: inBody, ...request } = omitEmptyWatchFields(incoming.read().value);
     incoming.rejectRepeatedNames();
     const namespace = resolveRequestNamespace(incoming.names[0] ?? '', inBody);
-    if (request['ping'] === true) return this.answerPing();
+    if (request['ping'] === true) return this.answerPing(namespace, request['filter']);
     const closing = parseCloseWatchRequest(request);
     if (closing === null) return this.kinds.withRefresh(() => this.openInbox(namespace, request));
     this.inboxDelivery.close(namespace, closing.close, closing.inbox);
@@ -129,11 +131,21 @@ export class WatchService implements OnModuleInit {
     this.sessions.close(watcher);
   }
 
-  private answerPing(): Promise<object> {
+  /** Reports the `staleMs` that a watch with `filter` would have on this node. */
+  private async answerPing(namespace: string, filter: unknown): Promise<object> {
     const { node } = this.configuration;
-    return new Promise((resolve) => {
-      this.clock.after(Math.random() * pingDelayMsMax, () => resolve({ node }));
-    });
+    let isCurrent = false;
+    try {
+      const parsed =
+        filter === undefined ? null : this.adapter.watchFilter(namespace, filter, this.kinds.known);
+      if (parsed !== null) await this.sessions.refreshFreshness(parsed);
+      const staleMs = this.sessions.staleMsOf(parsed);
+      isCurrent = staleMs === null;
+      return isCurrent ? { node } : { node, staleMs };
+    } finally {
+      // An error waits too, because a stale node rejects a filter on a kind that it has not learned.
+      await delay(this.clock, Math.random() * pingDelayMsMax + (isCurrent ? 0 : stalePingDelayMs));
+    }
   }
 
   /** A watch that resumes takes no snapshot, and therefore needs no barrier and no leader. */
@@ -168,11 +180,14 @@ export class WatchService implements OnModuleInit {
     // position yet, and reports one after the snapshot.
     const position = this.sessions.positionOf(watcher);
     const declaration = this.declarationFor(filter);
+    const staleMs = this.sessions.staleMsOf(filter);
+    watcher.isReportedStale = staleMs !== null;
     return {
       watchId,
       node,
       ...(heartbeat && { heartbeatMs }),
       ...(position !== null && { position }),
+      ...(staleMs !== null && { staleMs }),
       ...(declaration && { declaration }),
     };
   }

@@ -1,5 +1,5 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
-import type { Clock } from '@metad/foundation';
+import type { Clock, PartitionId } from '@metad/foundation';
 import { MetadError } from '@metad/contract';
 import { PositionCompacted, type AllPartitionsEntrySource } from '../../events/event-source.js';
 import { CatchUpReader } from './catch-up-reader.js';
@@ -119,19 +119,67 @@ export class WatchSessions {
     this.catchUp.sweep();
     hub.sweep();
     this.resetUnreachable();
+    if (this.watchers.size === 0) return;
+    const staleMsOf = this.measureStaleness();
     let shared: string | null = null;
     for (const watcher of this.watchers) {
+      const staleMs = staleMsOf(watcher.filter);
+      // A change in either direction is reported at once, because HTTP watches have no heartbeats
+      // and because a consumer is current again only after a progress message.
+      const isDue =
+        now - watcher.progressAt >= this.limits.progressMs ||
+        watcher.isReportedStale !== (staleMs !== null);
       if (watcher.silenceMs() >= this.limits.silenceMs) this.reset(watcher, 'SLOW_CONSUMER');
-      else if (now - watcher.progressAt >= this.limits.progressMs && watcher.hasRoom) {
+      else if (isDue && watcher.hasRoom) {
         if (!hub.follows(watcher)) continue;
         // All up-to-date watchers that cover every partition have the same position. Format that
         // position only once, because it may list thousands of partitions.
         const isLevel = watcher.isLiveEverywhere && watcher.filter.partitionKeys === null;
         const position = isLevel ? (shared ??= hub.positionOf(watcher)) : hub.positionOf(watcher);
         watcher.progressAt = now;
-        watcher.send(messages.progress(position, watcher.messages, watcher.behind.size > 0), true);
+        watcher.isReportedStale = staleMs !== null;
+        const isBehind = watcher.behind.size > 0;
+        watcher.send(messages.progress(position, watcher.messages, isBehind, staleMs), true);
       }
     }
+  }
+
+  /**
+   * Examines all partitions once, and returns a function that gives the `staleMs` of a filter: that
+   * of its most stale partition, or null if all of its partitions are current.
+   */
+  measureStaleness(): (filter: WatchFilter) => number | null {
+    const stale = new Map<PartitionId, number>();
+    for (const partition of this.partitions.partitions()) {
+      const staleMs = this.source.staleMs(partition);
+      if (staleMs !== null) stale.set(partition, staleMs);
+    }
+    if (stale.size === 0) return () => null;
+    const overall = highestOf([...stale.values()]);
+    return ({ partitionKeys }) =>
+      partitionKeys === null
+        ? overall
+        : highestOf(
+            partitionKeys.map((key) => stale.get(this.partitions.partitionOf(key)) ?? null),
+          );
+  }
+
+  /** Returns the `staleMs` of one filter or, without a filter, of this node's own replicas. */
+  staleMsOf(filter: WatchFilter | null): number | null {
+    const { partitions, source } = this;
+    const covered =
+      filter === null
+        ? partitions.partitions().filter((partition) => source.isLocal(partition))
+        : partitionsForFilter(filter, partitions);
+    return highestOf(covered.map((partition) => source.staleMs(partition)));
+  }
+
+  /**
+   * Fetches what `staleMsOf` needs for a filter that no open watch has. Throws NO_LEADER if no
+   * replica of a partition on other nodes answers.
+   */
+  refreshFreshness(filter: WatchFilter): Promise<void> {
+    return this.source.refreshFreshness(partitionsForFilter(filter, this.partitions));
   }
 
   /** Returns a watch's current position, or null while its snapshot is being sent. */
@@ -222,6 +270,12 @@ export class WatchSessions {
       hub.restart();
     }
   }
+}
+
+/** Returns the highest of the durations in whole milliseconds, or null if all are null. */
+function highestOf(durations: readonly (number | null)[]): number | null {
+  const known = durations.filter((ms) => ms !== null);
+  return known.length === 0 ? null : Math.ceil(Math.max(...known));
 }
 
 const starting = (): MetadError =>

@@ -50,6 +50,8 @@ export class Watcher {
   leaveQueue: () => void = () => undefined;
   /** The time of the watcher's last progress message, or of its start. */
   progressAt: number;
+  /** True if the consumer has been sent `staleMs`, and no progress message without it since. */
+  isReportedStale = false;
   /** Number of messages sent to this watcher. */
   messages = 0;
 

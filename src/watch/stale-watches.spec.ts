@@ -1,0 +1,110 @@
+import { describe, expect, it } from '@jest/globals';
+import { ManualClock, MemoryBroker } from '@metad/client/testing';
+import { createNatsSubjectBuilders } from '@metad/contract';
+import { asPartitionId } from '@metad/foundation';
+import { LifecycleHooks } from '../common/lifecycle-hooks.js';
+import type { Configuration } from '../config/configuration.js';
+import { TestRequest } from '../transport/testing/test-request.js';
+import { createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
+import { InboxDelivery } from './inbox-delivery.js';
+import { FakeWatchLog } from './testing/fake-watch-log.js';
+import { WatchTestNode } from './testing/watched-node.js';
+import { WatchService } from './watch.service.js';
+
+/** The filters of two tenants whose resources are in partitions 1 and 2. */
+const inFirst = { kind: 'resource', tenantId: 'acme' };
+const inSecond = { kind: 'resource', tenantId: 'zeta' };
+
+function startNode() {
+  const clock = new ManualClock();
+  const log = new FakeWatchLog(2);
+  log.partitionOf = (key = '') => asPartitionId(key.includes('zeta') ? 2 : 1);
+  const { sessions, kinds } = new WatchTestNode(log);
+  const connection = Object.assign(new MemoryBroker().connect(), { isDraining: () => false });
+  const delivery = new InboxDelivery(
+    connection as never,
+    createNatsSubjectBuilders('metad.v1'),
+    sessions,
+  );
+  const service = new WatchService(
+    sessions,
+    delivery,
+    log,
+    createStubKindsRefresher(kinds),
+    clock,
+    { node: 'n1', nats: { inboxPrefix: null } } as Configuration,
+    new LifecycleHooks(),
+    { expose: () => undefined },
+    { wait: () => Promise.resolve() },
+  );
+  const request = (body: object) =>
+    service.openOrClose(new TestRequest(['prod'], Buffer.from(JSON.stringify(body))));
+
+  async function watch(watchId: string, filter: object) {
+    const inbox = `_INBOX.prod.${watchId}`;
+    const received: object[] = [];
+    connection.subscribe(inbox, {
+      callback: (_error, { data }) => void received.push(JSON.parse(Buffer.from(data).toString())),
+    });
+    return { received, reply: await request({ watchId, inbox, filter, heartbeat: true }) };
+  }
+
+  async function tick() {
+    sessions.sweep();
+    delivery.sendHeartbeats();
+    await clock.advance(1);
+  }
+
+  return { clock, log, request, watch, tick };
+}
+
+describe('a node with a stale partition', () => {
+  it('marks the messages of the watches that cover it, and reports its recovery', async () => {
+    const { log, watch, tick } = startNode();
+    const [all, first, second] = [
+      await watch('all', {}),
+      await watch('first', inFirst),
+      await watch('second', inSecond),
+    ];
+    log.stale.set(1, 4_200.5);
+    await tick();
+    log.stale.clear();
+    await tick();
+    expect(second.received).toEqual([{ event: 'heartbeat' }, { event: 'heartbeat' }]);
+    for (const { received } of [all, first]) {
+      expect(received).toEqual([
+        { event: 'progress', position: expect.any(String), messages: 0, staleMs: 4_201 },
+        { event: 'heartbeat', staleMs: 4_201 },
+        { event: 'progress', position: expect.any(String), messages: 1 },
+        { event: 'heartbeat' },
+      ]);
+    }
+  });
+
+  it('accepts a watch, and marks the reply with the highest staleness', async () => {
+    const { log, watch } = startNode();
+    log.stale.set(1, 5_000).set(2, 8_000);
+    expect((await watch('all', {})).reply).toMatchObject({ staleMs: 8_000 });
+    expect((await watch('first', inFirst)).reply).toMatchObject({ staleMs: 5_000 });
+  });
+
+  it('answers a ping late, unless its filter avoids that partition', async () => {
+    const { clock, log, request } = startNode();
+    log.stale.set(1, 5_000);
+    const replies: unknown[] = [];
+    for (const filter of [{ kind: 'unknown' }, undefined, inFirst, inSecond]) {
+      void request({ ping: true, filter }).then(
+        (reply) => replies.push(reply),
+        (error) => replies.push(error.code),
+      );
+    }
+    await clock.advance(100);
+    expect(replies.splice(0)).toEqual([{ node: 'n1' }]);
+    await clock.advance(400);
+    expect(replies).toContain('INVALID_ARGUMENT');
+    expect(replies.filter((reply) => reply !== 'INVALID_ARGUMENT')).toEqual([
+      { node: 'n1', staleMs: 5_000 },
+      { node: 'n1', staleMs: 5_000 },
+    ]);
+  });
+});
