@@ -120,7 +120,7 @@ export class ReconcileLoop {
 
   get isIdle(): boolean {
     const pending = this.running.size + this.workQueue.size + this.deferred.size;
-    return pending === 0 && this.errorWriter.isIdle && this.caches.isLive;
+    return pending === 0 && this.errorWriter.isIdle && this.caches.isConnected;
   }
 
   status(): ReconcilerStatus {

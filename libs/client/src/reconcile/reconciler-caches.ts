@@ -96,9 +96,12 @@ export class ReconcilerCaches {
     this.reconciled = this.get(reconciledKind);
   }
 
-  /** True while every cache is loaded and receives changes. */
-  get isLive(): boolean {
-    return this.isReporting && this.all().every((cache) => cache.standing().live);
+  /**
+   * True while every cache is loaded and connected to a node. A stale node counts, because `idle()`
+   * would otherwise wait for the end of an outage.
+   */
+  get isConnected(): boolean {
+    return this.isReporting && this.all().every((cache) => cache.isConnected);
   }
 
   /** Returns the function `cache` for one call, which gets the same copy of a record every time. */

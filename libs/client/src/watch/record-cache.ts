@@ -54,12 +54,13 @@ export interface CacheStatus {
   /** True once the cache holds a complete snapshot and the client's own earlier writes. */
   readonly ready: boolean;
   /**
-   * True while the cache is receiving changes from a node whose heartbeats arrive on time. While
-   * false, the cached records are not updated and `staleMs` grows.
+   * True while the cache is receiving changes from a current node whose heartbeats arrive on time.
+   * While false, the cache keeps its records, but may miss changes.
    */
   readonly live: boolean;
   /**
-   * Milliseconds since the cache last received a change or a progress message. Null until the initial
+   * Milliseconds since the cache was last known to be current. That is the time of its last change or
+   * progress message, or the earlier time that a stale node has reported. Null until the initial
    * records have been loaded.
    */
   readonly staleMs: number | null;
@@ -143,8 +144,13 @@ export class RecordCache<R extends RecordBody> {
   }
 
   standing(): CacheStatus {
-    const { live, heardMs, position } = this.watch.standing();
-    return { ready: this.isReady, live, staleMs: this.isReady ? heardMs : null, position };
+    const { live, staleMs, position } = this.watch.standing();
+    return { ready: this.isReady, live, staleMs: this.isReady ? staleMs : null, position };
+  }
+
+  /** True while the cache receives the changes of a node, even of a stale one. */
+  get isConnected(): boolean {
+    return this.watch.isConnected;
   }
 
   /** Resolves when the cache is no longer updated, because it was closed or its watch has failed. */

@@ -1,4 +1,4 @@
-import type { Clock } from '@metad/foundation';
+import type { Clock, Random } from '@metad/foundation';
 import type { AnyRecord } from '../compat/record-types.js';
 
 type Plain = Readonly<Record<string, unknown>>;
@@ -104,10 +104,15 @@ export interface WatchOptions {
 
 /** The connection state and position of a watch. */
 export interface WatchStatus {
-  /** True while the watch is open on a node whose heartbeats arrive on time. */
+  /**
+   * True while the watch is open on a node whose heartbeats arrive on time. False from the moment
+   * at which that node reports that it is stale, until the watch has caught up on a current node.
+   */
   readonly live: boolean;
   /** Milliseconds since the last message other than a heartbeat. Null before the first. */
   readonly heardMs: number | null;
+  /** Milliseconds since the watch was last known to be current. Null until it has been opened. */
+  readonly staleMs: number | null;
   /** The position up to which all events were received. Empty until a position is known. */
   readonly position: string;
 }
@@ -115,6 +120,7 @@ export interface WatchStatus {
 /** The client functions that a `Watch` depends on. */
 export interface WatchTransport {
   readonly clock: Clock;
+  readonly random: Random;
   /** Subscribes to a new NATS inbox. */
   subscribe(onMessage: (data: Uint8Array, reply: string) => void): WatchInbox;
   answer(reply: string): void;
@@ -122,9 +128,10 @@ export interface WatchTransport {
   open(request: object): Promise<Plain>;
   /**
    * Asks all nodes which of them are running. Resolves with the first reply, or with null if none
-   * arrives in time. The reply of a node of an earlier release names no node.
+   * arrives in time. The reply of a node of an earlier release names no node. `isStale` concerns
+   * the partitions that `filter` can match.
    */
-  ping?(): Promise<{ readonly node?: string } | null>;
+  ping?(filter?: RecordFilter): Promise<PingReply | null>;
   /**
    * Asks the node to close a watch, without waiting for a reply. A lost request does no harm,
    * because the node also closes a watch whose messages are not acknowledged.
@@ -135,6 +142,11 @@ export interface WatchTransport {
   backoff(attempt: number): Promise<void>;
   onRestored(listener: () => void): () => void;
   onClose(listener: () => void): () => void;
+}
+
+export interface PingReply {
+  readonly node?: string;
+  readonly isStale?: boolean;
 }
 
 export interface WatchInbox {

@@ -6,7 +6,7 @@ import type { ClientCore } from '../client-core.js';
 import { readReply } from '../wire/reply.js';
 import type { RequestOutcome } from '../wire/nats-requester.js';
 import type { NatsPublishOptions } from '../wire/wire-connection.js';
-import type { WatchTransport } from './watch-types.js';
+import type { PingReply, RecordFilter, WatchTransport } from './watch-types.js';
 
 const openTimeoutMs = 5_000;
 const pingTimeoutMs = 1_000;
@@ -20,6 +20,7 @@ export function createWatchTransport(core: ClientCore, namespace: string): Watch
   const subject = core.subjects.watch(namespace);
   return {
     clock: core.clock,
+    random: core.random,
     subscribe: (onMessage) => {
       const inbox = core.newInbox(namespace);
       const subscription = core.connection.subscribe(inbox, {
@@ -31,7 +32,7 @@ export function createWatchTransport(core: ClientCore, namespace: string): Watch
     },
     answer: (reply) => publish(core, reply, ''),
     open: (request) => open(core, namespace, request),
-    ping: () => ping(core, namespace),
+    ping: (filter) => ping(core, namespace, filter),
     // A node ignores a request without a reply subject, although nobody waits for this reply.
     close: (watchId) =>
       publish(core, subject, JSON.stringify({ close: watchId }), {
@@ -60,14 +61,20 @@ async function open(core: ClientCore, namespace: string, request: object) {
   return reply;
 }
 
-async function ping(core: ClientCore, namespace: string): Promise<{ node?: string } | null> {
+async function ping(
+  core: ClientCore,
+  namespace: string,
+  filter: RecordFilter | undefined,
+): Promise<PingReply | null> {
   if (!core.follower.connected) return null;
   const subject = core.subjects.watch(namespace);
-  const outcome = await core.requester.request(subject, '{"ping":true}', pingTimeoutMs, namespace);
+  const payload = JSON.stringify({ ping: true, filter });
+  const outcome = await core.requester.request(subject, payload, pingTimeoutMs, namespace);
   if (outcome.kind !== 'reply') return null;
   const reply = readReply(outcome.message.data);
-  const node = reply instanceof MetadError ? undefined : reply['node'];
-  return typeof node === 'string' ? { node } : {};
+  if (reply instanceof MetadError) return {};
+  const { node, staleMs } = reply;
+  return typeof node === 'string' ? { node, isStale: staleMs !== undefined } : {};
 }
 
 /** Returns true if a node has rejected the request because of the field `name`. */

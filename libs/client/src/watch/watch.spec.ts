@@ -18,6 +18,10 @@ class ScriptedNode {
   refuse: MetadError | null = null;
   silent = false;
   heartbeats: 'ignored' | 'sent' | 'rejected' = 'ignored';
+  readonly pings: JsonMessageBody[] = [];
+  pingReply: object = { node: 'n2' };
+  /** Further fields of the reply that opens a watch. */
+  openReply: object = {};
   private readonly connection: MemoryConnection;
 
   constructor(
@@ -57,7 +61,8 @@ class ScriptedNode {
     }
     if (this.refuse !== null) return this.refuse.toBody();
     if (body['ping'] === true) {
-      if (this.heartbeats === 'sent') return { node: 'n2' };
+      this.pings.push(body);
+      if (this.heartbeats === 'sent') return this.pingReply;
       return invalidFieldError('ping', 'is not a known field').toBody();
     }
     if (this.heartbeats === 'rejected' && 'heartbeat' in body) {
@@ -70,6 +75,7 @@ class ScriptedNode {
       node: 'n1',
       ...(this.heartbeats === 'sent' && { heartbeatMs: 500 }),
       ...(!snapshot && { position: this.position }),
+      ...this.openReply,
     };
   }
 }
@@ -442,6 +448,118 @@ describe('a watch with heartbeats', () => {
     await pass(4_000);
     expect(node.opened).toHaveLength(1);
     expect(watch.standing().live).toBe(true);
+  });
+});
+
+describe('a cache on a stale node', () => {
+  const position = 'm1.aa.1.10';
+  const record = { kind: 'tenant', namespace: 'prod', id: 'a', version: 1, data: {} };
+
+  async function say(message: object) {
+    node.say(message);
+    await clock.advance(0);
+  }
+
+  async function load() {
+    node.heartbeats = 'sent';
+    const cache = client.cache('tenant');
+    await clock.advance(1);
+    await say({ event: 'snapshot', record, position });
+    await say({ event: 'snapshot-end', position });
+    return cache;
+  }
+
+  /** Sends the heartbeats of a node that was last current 4 s before the first of them. */
+  async function stayStale(ms: number) {
+    for (let passed = 0; passed < ms; passed += 500) {
+      await say({ event: 'heartbeat', staleMs: 4_000 + passed });
+      await clock.advance(500);
+    }
+  }
+
+  it('is not live, keeps its records, and counts from the time at which the node was current', async () => {
+    node.pingReply = { node: 'n1', staleMs: 4_000 };
+    const cache = await load();
+    await stayStale(1_000);
+    expect(cache.standing()).toMatchObject({ ready: true, live: false, staleMs: 5_000 });
+    await say({ event: 'progress', position, staleMs: 5_000 });
+    connection.cut();
+    await clock.advance(10_000);
+    expect(cache.standing()).toMatchObject({ live: false, staleMs: 15_000 });
+    expect(cache.get('a')).not.toBeNull();
+  });
+
+  it('moves to a current node, and is live once it has caught up there', async () => {
+    const cache = await load();
+    await stayStale(500);
+    expect(node.pings).toEqual([{ ping: true, filter: { kind: 'tenant' } }]);
+    expect(node.opened).toMatchObject([{}, { from: position, node: 'n2' }]);
+    await say({ event: 'heartbeat' });
+    await say({ event: 'progress', position, behind: true });
+    expect(cache.standing()).toMatchObject({ live: false, staleMs: 4_500 });
+    await say({ event: 'progress', position });
+    expect(cache.standing()).toMatchObject({ live: true, staleMs: 0 });
+  });
+
+  it.each([
+    ['is stale too', { node: 'n2', staleMs: 4_000 }],
+    ['is its own', { node: 'n1' }],
+    ['rejects the ping', invalidFieldError('filter', 'names an unknown kind').toBody()],
+  ])('stays, and pings ever less often, if the node that answers %s', async (_case, reply) => {
+    node.pingReply = reply;
+    const cache = await load();
+    for (let round = 0; round < 6; round += 1) {
+      await stayStale(10_000);
+      await say({ event: 'progress', position, staleMs: 14_000 });
+    }
+    expect(node.opened).toHaveLength(1);
+    expect(node.pings.length).toBeGreaterThanOrEqual(5);
+    expect(node.pings.length).toBeLessThanOrEqual(10);
+    await say({ event: 'progress', position });
+    expect(cache.standing().live).toBe(true);
+  });
+
+  it('moves ever less often if each new node turns stale too', async () => {
+    await load();
+    for (let round = 0; round < 60; round += 1) {
+      node.pingReply = { node: `other-${round}` };
+      await stayStale(1_000);
+      await say({ event: 'progress', position });
+    }
+    expect(node.opened.length).toBeLessThanOrEqual(10);
+  });
+
+  it('stays if its node recovers before the reply to the ping arrives', async () => {
+    await load();
+    node.say({ event: 'heartbeat', staleMs: 4_000 });
+    await say({ event: 'heartbeat' });
+    expect(node.pings).toHaveLength(1);
+    expect(node.opened).toHaveLength(1);
+  });
+
+  it('is never live if it has loaded its records there', async () => {
+    node.openReply = { staleMs: 20_000 };
+    node.pingReply = { node: 'n1', staleMs: 20_000 };
+    const cache = await load();
+    expect(cache.standing()).toMatchObject({ ready: true, live: false, staleMs: 20_001 });
+  });
+
+  it('is live after a snapshot from a current node', async () => {
+    node.pingReply = { node: 'n1', staleMs: 4_000 };
+    const cache = await load();
+    await stayStale(500);
+    await say({ event: 'reset', reason: 'INCARNATION_CHANGED', available: null });
+    await clock.advance(1);
+    expect(cache.standing().live).toBe(false);
+    await say({ event: 'snapshot-end', position });
+    expect(cache.standing().live).toBe(true);
+  });
+
+  it('still counts as connected, so that waiting for an idle reconciler ends', async () => {
+    node.pingReply = { node: 'n1', staleMs: 4_000 };
+    const cache = await load();
+    await stayStale(500);
+    expect(cache.isConnected).toBe(true);
   });
 });
 

@@ -3,6 +3,7 @@ import type { KindDeclaration } from '@metad/kinds';
 import { addRecordGetters } from '../compat/record-getters.js';
 import { HeartbeatMonitor } from './heartbeat-monitor.js';
 import { copyFilter } from './record-filter.js';
+import { StalenessTracker } from './staleness-tracker.js';
 import { WatchCursor } from './watch-cursor.js';
 import type {
   ChangeMessage,
@@ -64,7 +65,8 @@ const compactedErrorsMax = 5;
  * so when:
  * - the NATS connection drops and is restored;
  * - a message is lost;
- * - the node ends the stream, or its heartbeats stop.
+ * - the node ends the stream, or its heartbeats stop;
+ * - the node reports that it is stale, and another node is current.
  *
  * If no node can resume from that position, the consumer receives a `restart` message followed by a
  * snapshot of all matching records.
@@ -82,9 +84,10 @@ export class Watch implements AsyncIterable<WatchMessage> {
   private session: { readonly id: string; readonly inbox: WatchInbox } | null = null;
   /** Null while the watch is not open, or if its node sends no heartbeats. */
   private heartbeatMonitor: HeartbeatMonitor | null = null;
+  private readonly stalenessTracker: StalenessTracker;
   /**
-   * True once a node has been silent. The broker may keep passing requests to that node, so every
-   * later request names a node that has answered a ping.
+   * True once a node has been silent or stale. The broker may keep passing requests to that node, so
+   * every later request names a node that has answered a ping.
    */
   private choosesNode = false;
   private upgradeCheckedAt = 0;
@@ -122,6 +125,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     private readonly options: WatchOptions = {},
   ) {
     this.filter = copyFilter(filter);
+    this.stalenessTracker = new StalenessTracker(ports, this.filter, (node) => this.moveTo(node));
     this.from = options.from ?? 'now';
     const { signal } = options;
     const onAbort = (): void => this.close();
@@ -136,11 +140,19 @@ export class Watch implements AsyncIterable<WatchMessage> {
   }
 
   standing(): WatchStatus {
+    const now = this.ports.clock.monotonic();
     const heardAt = this.blockedSince ?? this.heardAt;
-    const heardMs = heardAt === null ? null : this.ports.clock.monotonic() - heardAt;
+    const heardMs = heardAt === null ? null : now - heardAt;
+    const { currentAt } = this.stalenessTracker;
+    const staleMs = currentAt === null ? heardMs : Math.max(now - currentAt, heardMs ?? 0);
+    const live = this.isConnected && currentAt === null;
+    return { live, heardMs, staleMs, position: this.cursor.position() };
+  }
+
+  /** True while the watch is open on a node whose heartbeats arrive on time, even a stale node. */
+  get isConnected(): boolean {
     const isOpen = this.session !== null && !this.opening && this.blockedSince === null;
-    const live = isOpen && this.heartbeatMonitor?.isOverdue !== true;
-    return { live, heardMs, position: this.cursor.position() };
+    return isOpen && this.heartbeatMonitor?.isOverdue !== true;
   }
 
   /**
@@ -225,6 +237,11 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.start(node);
   }
 
+  private moveTo(node: string | undefined): void {
+    this.choosesNode = true;
+    this.reopen(node);
+  }
+
   private recoverLoss(): void {
     this.losses += 1;
     this.reopen();
@@ -289,11 +306,12 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.declaration = reply['declaration'] as KindDeclaration | undefined;
     const { heartbeatMs } = reply;
     if (typeof heartbeatMs === 'number') {
-      this.heartbeatMonitor = new HeartbeatMonitor(this.ports, heartbeatMs, (node) => {
-        this.choosesNode = true;
-        this.reopen(node);
-      });
+      this.heartbeatMonitor = new HeartbeatMonitor(this.ports, heartbeatMs, (node) =>
+        this.moveTo(node),
+      );
     }
+    this.stalenessTracker.opened(reply['node']);
+    this.stalenessTracker.recordReport(reply['staleMs']);
     this.setInSnapshot(from === 'snapshot');
     if (typeof reply['position'] === 'string') this.cursor.reach(reply['position']);
     onMessage = (data, to) => {
@@ -319,7 +337,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     const now = this.ports.clock.monotonic();
     this.heartbeatMonitor?.recordMessage(now);
     const wire = parseWire(data);
-    if (wire.event === 'heartbeat') return;
+    if (wire.event === 'heartbeat') return this.stalenessTracker.recordReport(wire['staleMs']);
     this.heardAt = now;
     // If the node has counted other messages than the client, one was lost.
     const { messages } = wire;
@@ -337,6 +355,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
         break;
       case 'snapshot-end':
         this.setInSnapshot(false);
+        this.stalenessTracker.recordSnapshotEnd();
         this.blockedSince = null;
         this.cursor.reach(String(wire['position']));
         this.push(wire as unknown as WatchMessage, reply);
@@ -366,7 +385,9 @@ export class Watch implements AsyncIterable<WatchMessage> {
     } else if (reply !== '') this.ports.answer(reply);
   }
 
-  private onProgress({ position }: Wire, reply: string): void {
+  private onProgress({ position, behind, staleMs }: Wire, reply: string): void {
+    this.stalenessTracker.recordReport(staleMs);
+    if (behind !== true) this.stalenessTracker.recordCaughtUp();
     this.blockedSince = null;
     this.cursor.reach(String(position));
     const message: WatchMessage = { event: 'progress', position: String(position) };
@@ -449,6 +470,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.session = null;
     this.heartbeatMonitor?.stop();
     this.heartbeatMonitor = null;
+    this.stalenessTracker.closed();
     this.opening = false;
     if (session === null) return;
     session.inbox.unsubscribe();
