@@ -54,11 +54,16 @@ export const watchChanges = subcommandWithClusterConnection(
 );
 
 /**
- * Prints a note if no node has accepted the watch yet. Without the note the user would see nothing,
- * because the client library retries silently.
+ * Prints a note if no node has accepted the watch yet, or if its node is stale. Without the note the
+ * user would see nothing, because the client library retries silently.
  */
 function sayIfNotLive(watching: Watch, printer: Printer): void {
-  if (!watching.standing().live) printer.note('no node has accepted the watch yet; still trying');
+  if (watching.standing().live) return;
+  printer.note(
+    watching.isConnected
+      ? 'the node of this watch is stale, so changes may be missing; looking for a current node'
+      : 'no node has accepted the watch yet; still trying',
+  );
 }
 
 function print(message: WatchMessage, printer: Printer): void {
