@@ -163,6 +163,22 @@ describeWith(missingGo, 'the Go router', () => {
     expect(await router.send('GET', 'acme/released')).toMatch(/^404 NOT_FOUND/);
   });
 
+  it('bypasses its cache while every node is stale, and leaves its node once another is current', async () => {
+    const isPingReply = (body) => body.node !== undefined && body.watchId === undefined;
+    const isMarked = (body) => body.event === 'heartbeat' || body.event === 'progress';
+    intercept = (body) =>
+      isMarked(body) || isPingReply(body) ? { ...body, staleMs: 5_000 } : body;
+    await eventually(
+      'the router looks the resource up',
+      async () => (await router.send('GET', SEEDED[0]!)).source === 'lookup',
+    );
+    expect(router.text).not.toContain('the node is stale');
+    intercept = (body) => (isMarked(body) ? { ...body, staleMs: 5_000 } : body);
+    await router.says(/the node is stale/);
+    intercept = (body) => body;
+    await router.caches(SEEDED[0]!, 'node-a');
+  });
+
   it('gets the first outcome when it retries a command whose reply was lost', async () => {
     await assign(['acme/moved'], 'node-a');
     interceptOnce((body) => 'outcome' in body);

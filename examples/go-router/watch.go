@@ -14,6 +14,9 @@ import (
 // A large snapshot can keep a node busy for longer than a few heartbeats.
 const snapshotSilenceMax = 15 * time.Second
 
+// The minimum time between two attempts to leave a stale node.
+const searchPause = 5 * time.Second
+
 var errLost = errors.New("a message was lost")
 
 // message is any message of a watch.
@@ -22,17 +25,24 @@ type message struct {
 	Record             *Resource
 	Position, Previous position
 	Left, More, Behind bool
-	Ordinal            int
+	Ordinal, StaleMs   int
 	Messages           *int
+}
+
+// nodeReply is the reply to a ping, or to a request to open a watch.
+type nodeReply struct {
+	Node                 string
+	HeartbeatMs, StaleMs int
 }
 
 // watcher holds the state that passes from one watch to the next.
 type watcher struct {
-	client  *Client
-	cache   *Cache
-	filter  Fields
-	reached *position // The position of the cache, or nil if it needs a snapshot.
-	node    string    // The node for the next watch, or "" for any node.
+	client     *Client
+	cache      *Cache
+	filter     Fields
+	reached    *position // The position of the cache, or nil if it needs a snapshot.
+	node       string    // The node for the next watch, or "" for any node.
+	searchedAt time.Time // The time of the last attempt to leave a stale node.
 }
 
 // Watch keeps cache up to date with the resources that match a label selector. It returns when ctx
@@ -78,18 +88,17 @@ func (w *watcher) watchOnce(ctx context.Context) error {
 		"consistency": "linearizable", "heartbeat": true, "node": w.node,
 	}
 	w.node = ""
-	var reply struct {
-		Node        string
-		HeartbeatMs int
-	}
+	var reply nodeReply
 	if err := w.client.request(ctx, subject, request, &reply); err != nil {
 		return err
 	}
 	log.Printf("watching on %s from %s", reply.Node, from)
-	return w.consume(ctx, sub, time.Duration(reply.HeartbeatMs)*time.Millisecond*5/2)
+	return w.consume(ctx, sub, reply)
 }
 
-func (w *watcher) consume(ctx context.Context, sub *nats.Subscription, silenceMax time.Duration) error {
+func (w *watcher) consume(ctx context.Context, sub *nats.Subscription, host nodeReply) error {
+	silenceMax := time.Duration(host.HeartbeatMs) * time.Millisecond * 5 / 2
+	wasStale := host.StaleMs > 0
 	var held []message // An incomplete snapshot or log entry.
 	count, live := 0, false
 	reconnects := w.client.conn.Stats().Reconnects
@@ -109,7 +118,7 @@ func (w *watcher) consume(ctx context.Context, sub *nats.Subscription, silenceMa
 			held = append(held, m)
 		case "snapshot-end":
 			w.cache.replace(held)
-			w.reached, held, live = &m.Position, nil, true
+			w.reached, held, live = &m.Position, nil, !wasStale
 		case "change":
 			if !w.isNext(m, held) {
 				return errLost
@@ -129,6 +138,13 @@ func (w *watcher) consume(ctx context.Context, sub *nats.Subscription, silenceMa
 		}
 		if m.Event != "heartbeat" {
 			count++
+		}
+		if m.StaleMs > 0 {
+			live, wasStale = false, true
+			w.cache.expireIn(0)
+			if w.node = w.findCurrentNode(ctx, host.Node); w.node != "" {
+				return errors.New("the node is stale")
+			}
 		}
 		if live {
 			w.cache.expireIn(silenceMax)
@@ -171,10 +187,27 @@ func (w *watcher) receive(ctx context.Context, sub *nats.Subscription, silenceMa
 	return m, err
 }
 
+// findCurrentNode returns a node that is current in the watch's partitions and is not the stale
+// one, or "" if it finds none. A stale node delays its reply, so the first reply is the best.
+func (w *watcher) findCurrentNode(ctx context.Context, stale string) string {
+	if time.Since(w.searchedAt) < searchPause {
+		return ""
+	}
+	w.searchedAt = time.Now()
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	var reply nodeReply
+	err := w.client.request(ctx, w.client.subject("watch"), Fields{"ping": true, "filter": w.filter}, &reply)
+	if err != nil || reply.StaleMs > 0 || reply.Node == stale {
+		return ""
+	}
+	return reply.Node
+}
+
 // findNode returns the first node to answer a ping, because the broker may choose a frozen one.
 func (w *watcher) findNode(ctx context.Context) string {
 	for {
-		var reply struct{ Node string }
+		var reply nodeReply
 		attempt, cancel := context.WithTimeout(ctx, time.Second)
 		err := w.client.request(attempt, w.client.subject("watch"), Fields{"ping": true}, &reply)
 		cancel()
