@@ -516,6 +516,11 @@ function readRows(): Row[] {
       'The client moves to another node. Each attempt at a snapshot doubles the limit',
     ],
     [
+      "Time for which a watch's node cannot confirm that it is current",
+      `${sourceConstant('src/consensus/placement/replica-freshness-monitor.ts', 'staleElections')} election timeouts, each counted as at least ${seconds(sourceConstant('src/consensus/placement/replica-freshness-monitor.ts', 'electionMsMin'))}`,
+      `The watch is stale. The client looks for a current node, with pauses that double up to ${seconds(sourceConstant('libs/client/src/watch/staleness-tracker.ts', 'searchPauseMsMax'))}`,
+    ],
+    [
       'Log entries kept in memory for watches that resume',
       `Those of the last ${seconds(sourceConstant('src/events/recent-entry-counter.ts', 'recentMs'))}, at most ${count(sourceConstant('src/events/entry-ring.ts', 'recentEntriesMax'))}; fewer under heavy load`,
       'The node replays its log for the watch',
