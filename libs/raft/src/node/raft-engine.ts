@@ -474,7 +474,10 @@ export class RaftEngine {
   }
 
   private onRoleChange(partition: Partition): void {
-    if (partition.serving) this.failover.onSteppedDown(partition);
+    if (partition.serving) {
+      this.activity.wakeFollowers(partition);
+      this.failover.onSteppedDown(partition);
+    }
     partition.serving = false;
     this.leadersChangedAt = this.ticks;
     if (partition.role !== 'leader') {
