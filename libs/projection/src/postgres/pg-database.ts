@@ -11,6 +11,7 @@ import { checkServer } from './server-check.js';
 import type { ServerDescription, UsableServer } from './server-description.js';
 import { ServerSelector, toConnectionFailure } from './server-selector.js';
 import { sqlStateOf } from './sql-database.js';
+import { markTransactionSql, terminateTransactionsStatement } from './transaction-owner.js';
 import type {
   SqlDatabase,
   SqlResult,
@@ -36,6 +37,8 @@ export interface PgDatabaseOptions {
   readonly timesAsText?: boolean;
   /** The connection's name in `pg_stat_activity`. */
   readonly applicationName: string;
+  /** The node that runs this pool's transactions. See `terminateTransactionsOf`. */
+  readonly owner?: string;
 }
 
 const defaultConnectTimeoutMs = 5_000;
@@ -62,12 +65,15 @@ const selectorOf = (options: Omit<PgDatabaseOptions, 'connectionsMax'>): ServerS
 
 /**
  * Returns the client class for a pool. The pool may create a client inside an event handler, where
- * an exception would end the process, so an invalid URL is reported by `connect` instead.
+ * an exception would end the process, so an invalid URL is reported by `connect` instead. Each client
+ * is in `clients` until its connection ends.
  */
-const clientOf = (selector: ServerSelector) =>
+const clientOf = (selector: ServerSelector, clients: Set<Client>) =>
   function createClient(config?: ClientConfig): Client {
     try {
-      return new Client({ ...config, ...selector.config() });
+      const client = new Client({ ...config, ...selector.config() });
+      clients.add(client);
+      return client.once('end', () => clients.delete(client));
     } catch (error) {
       const connect = (done: (error: unknown) => void): void => process.nextTick(done, error);
       return Object.assign(new Client({ ssl: false }), { connect });
@@ -97,12 +103,20 @@ export class PgDatabase implements SqlDatabase {
   private readonly servers = new WeakMap<PoolClient, ServerDescription>();
   /** The prepared statements of each direct connection. */
   private readonly prepared = new WeakMap<PoolClient, PreparedStatements>();
+  /** All connections of the pool, including those that are being opened. */
+  private readonly clients = new Set<Client>();
+  private readonly schema: string;
+  /** The SQL that marks a transaction with its owner, or null if the pool has no owner. */
+  private readonly ownerMark: string | null;
 
   constructor(options: PgDatabaseOptions) {
+    const { schema, owner } = options;
+    this.schema = schema;
+    this.ownerMark = owner === undefined ? null : markTransactionSql(schema, owner);
     this.settings = settingsOf(options);
     this.selector = selectorOf(options);
     this.pool = new Pool({
-      Client: clientOf(this.selector),
+      Client: clientOf(this.selector, this.clients),
       max: options.connectionsMax,
       ...pgClientTimeoutOptions(options),
       application_name: options.applicationName,
@@ -142,6 +156,27 @@ export class PgDatabase implements SqlDatabase {
     return this.withConnection((client) => this.runTransaction(client, options, work));
   }
 
+  /**
+   * Ends the sessions in which another pool's `owner` has an open transaction that has used `table`.
+   * Returns their number. Read-only snapshot transactions are spared. Rejects if this pool's role may
+   * not signal those sessions.
+   */
+  async terminateTransactionsOf(owner: string, table: string): Promise<number> {
+    const statement = terminateTransactionsStatement(this.schema, owner, table);
+    // PGlite has one session, in which no other transaction is open during this one.
+    return this.transaction(async (session) =>
+      session.isExclusive === true ? 0 : (await session.run(statement)).count,
+    );
+  }
+
+  /**
+   * Closes all connections without waiting for the server, so that their statements reject at once.
+   * The pool stays usable.
+   */
+  dropConnections(): void {
+    for (const client of this.clients) client.connection.stream.destroy();
+  }
+
   /** Closes the pool after the connections in use have been released. */
   close(): Promise<void> {
     return this.pool.end();
@@ -159,10 +194,13 @@ export class PgDatabase implements SqlDatabase {
     const begin = frozen
       ? 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY'
       : 'BEGIN ISOLATION LEVEL READ COMMITTED';
+    const opening = [begin, ...settings.map((one) => `SET LOCAL ${one}`)];
+    const isExclusive = this.servers.get(client)?.backend === 'pglite';
+    if (this.ownerMark !== null && !frozen && !isExclusive) opening.push(this.ownerMark);
     try {
-      await client.query([begin, ...settings.map((one) => `SET LOCAL ${one}`)].join('; '));
+      await client.query(opening.join('; '));
       const result = await work({
-        isExclusive: this.servers.get(client)?.backend === 'pglite',
+        isExclusive,
         run: (statement) => this.runOn(client, statement),
       });
       await client.query('COMMIT');
