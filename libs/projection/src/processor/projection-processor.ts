@@ -179,6 +179,11 @@ export class ProjectionProcessor {
     return this.checkpointCache.lag(projection);
   }
 
+  /** Takes over the partitions that have become this node's to write, without the usual delay. */
+  followWriters(): void {
+    this.hurry();
+  }
+
   /** Reads the stored checkpoints of those of the given partitions that other nodes write. */
   pollCheckpoints(partitions: readonly PartitionId[]): Promise<void> {
     return this.shared.follow(partitions.filter((partition) => !this.shared.isMine(partition)));
@@ -455,6 +460,9 @@ export class ProjectionProcessor {
   private async write(batch: ProjectionBatch): Promise<void> {
     if (batch.isEmpty) return;
     const sealed = prepareRowBatchForWrite(batch);
+    // A retry would lock the checkpoints that the partitions' new writer needs.
+    const isHandedOver = (): boolean =>
+      sealed.moves.every(({ cursor }) => this.ports.writes?.(cursor.partition) === false);
     const lost = await writeBatchWithRetry(
       {
         ...this.ports,
@@ -462,7 +470,7 @@ export class ProjectionProcessor {
         backOff: this.options.backOff,
         makesOthers: true,
         isSmallest: this.changesMax <= changesMin,
-        isStopped: () => this.stopped || this.exclusives.length > 0,
+        isStopped: () => this.stopped || this.exclusives.length > 0 || isHandedOver(),
         onWaiting: (reason) => {
           if (reason && this.state === 'running') this.ports.onTrouble?.(reason, null);
           this.state = reason ? 'waiting' : 'running';
