@@ -4,6 +4,7 @@ import { LEVEL_OF, type NatsSubjectBuilders } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import {
   asLogIndex,
+  asNodeName,
   asPartitionId,
   type Clock,
   type LogIndex,
@@ -46,6 +47,12 @@ const hintSchema = z.object({
   what: z.enum(['written', 'awaited', 'switched']),
   partitions: z.array(z.int().transform(asPartitionId)).max(PARTITIONS_MAX),
 });
+
+/** The reply to the peer operation `tables.check-link`. */
+export interface LinkCheckReply {
+  /** True if the node can answer lists for the sender. */
+  readonly isUsable: boolean;
+}
 
 /** Connects the projection engine to this node's Raft replicas, event bus and peers. */
 @Injectable()
@@ -98,11 +105,28 @@ export class NodeProjectionPorts {
         names: () => directory.members(),
         ask: (peer, noun, verb, body) => this.peerAdmin.ask(peer, noun, verb, body),
       },
+      linkPeers: {
+        names: () => (directory.known ? directory.members().filter((one) => one !== node) : []),
+        checkLink: (peer, isWithdrawn, timeoutMs) => this.checkLink(peer, isWithdrawn, timeoutMs),
+      },
       ...(tracing && {
         onWritten: (entries: readonly AppliedEntry[]) => tracing.projected(entries),
       }),
       onTrouble: (reason, err) => this.logger.warn({ stage: 'projection', err }, reason),
     };
+  }
+
+  private async checkLink(peer: string, isWithdrawn: boolean, timeoutMs: number): Promise<boolean> {
+    const body = { node: this.configuration.node, isWithdrawn };
+    const reply = await this.replicaLocator.askNode<Partial<LinkCheckReply>>(
+      asNodeName(peer),
+      null,
+      'tables',
+      'check-link',
+      body,
+      timeoutMs,
+    );
+    return reply.isUsable === true;
   }
 
   private async readErasures(partition: PartitionId): Promise<RememberedErasures> {

@@ -10,6 +10,7 @@ import type {
   PartitionRecordsAtLogIndex,
   SharedTableHintBroadcaster,
 } from '@metad/projection';
+import type { DatabaseLinkPeers } from './database-link-monitor.js';
 import type { ReadModelAdapter } from './read-model-adapter.js';
 import type { ClusterLogIdentity } from './schema/schema-membership.js';
 
@@ -81,6 +82,8 @@ export interface ProjectionEngineDependencies {
   readonly eventBus: ProjectionEventBus;
   /** Sends admin requests to any node, including this one, for jobs that run on all nodes. */
   readonly peers?: PeerNodeAdminClient;
+  /** The nodes with which this node compares its link to the database. Defaults to none. */
+  readonly linkPeers?: DatabaseLinkPeers;
   /**
    * Called with log entries after this node has committed their rows to PostgreSQL. Must not throw.
    */

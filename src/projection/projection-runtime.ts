@@ -104,6 +104,7 @@ export class ProjectionRuntime {
     history: ClusterLogIdentity,
     projected: () => ProjectionSet,
     ports: ProjectionEngineDependencies,
+    isWithdrawn: () => boolean,
   ): Promise<ProjectionRuntime> {
     const { database } = open;
     const { source, clock, placement } = ports;
@@ -111,12 +112,15 @@ export class ProjectionRuntime {
     const leaderOf = (partition: PartitionId) => ports.leaderOf(partition);
     const definitions = () => projected().definitions;
     const opened = definitions().filter(isCompiledInProjection);
+    let onWritersChanged = (): void => undefined;
     const membership = await SchemaMembership.join(database, schema, history, {
       node: ports.node,
       clock,
       leaderOf,
       placement,
       onLost: loss.declare,
+      isWithdrawn,
+      onWritersChanged: () => onWritersChanged(),
       onTrouble: (reason, error) => ports.onTrouble(reason, error),
       brings: opened.map(({ name }) => name),
     });
@@ -163,6 +167,7 @@ export class ProjectionRuntime {
       },
       versions,
     );
+    onWritersChanged = () => processor.followWriters();
     const { peers, publicName, mayDeferIndexes } = ports;
     const built = {
       ...shared,

@@ -105,17 +105,17 @@ export class ProjectionTableReader {
     const found = await rowsOf(result, (error) => {
       const reason = describeFailure(error);
       if (lacksColumn(error) || (isChanging && isMissingSchemaObjectError(error))) {
-        throw restoring(
+        throw tablesUnreadableError(
           `the table of ${projection} is being updated to match the latest declaration of its record kind`,
         );
       }
       const kind = classifyTableError(error);
       // The error may concern the joined table, which must not stop this projection.
-      if (kind !== null && joined !== undefined) throw restoring(reason);
+      if (kind !== null && joined !== undefined) throw tablesUnreadableError(reason);
       if (kind !== null) version.fault ??= { kind, reason };
       else if (isMissingSchemaObjectError(error)) onLoss(reason);
       else return;
-      throw restoring(reason);
+      throw tablesUnreadableError(reason);
     });
     await this.waitForEndOfTurn();
     const checkpointRow = found.findLast((row) => row[AT] !== null);
@@ -132,7 +132,7 @@ export class ProjectionTableReader {
       const holds = `the tables of ${projection} have reached only log index ${held ?? 0} of partition ${partition}`;
       const reason = `the database has lost committed data: ${holds}, although rows up to index ${index} were written`;
       onLoss(reason);
-      throw restoring(reason);
+      throw tablesUnreadableError(reason);
     }
     return { rows: found.filter((row) => row !== checkpointRow), at };
   }
@@ -157,10 +157,10 @@ export class ProjectionTableReader {
       const waitMs = Math.min(leftMs, writerCheckIntervalMs);
       if (!watermark || (await watermark.wait(partition, index, waitMs))) return;
       if (processor.state === 'waiting' && processor.reason !== null) {
-        throw restoring(processor.reason);
+        throw tablesUnreadableError(processor.reason);
       }
       const unwritten = serving.whyUnwritten(partition);
-      if (unwritten !== null) throw restoring(unwritten);
+      if (unwritten !== null) throw tablesUnreadableError(unwritten);
       leftMs -= waitMs;
       if (leftMs <= 0 && version.fault) {
         const absorbed = watermark.at(partition);
@@ -195,9 +195,10 @@ export class ProjectionTableReader {
   }
 
   private mustServe(): TableReaderDependencies {
-    if (!this.serving) throw restoring(this.reason);
+    if (!this.serving) throw tablesUnreadableError(this.reason);
     const { isLoaded, reason } = this.serving.processor;
-    if (!isLoaded) throw restoring(reason ?? 'the projection checkpoints are still being loaded');
+    if (!isLoaded)
+      throw tablesUnreadableError(reason ?? 'the projection checkpoints are still being loaded');
     return this.serving;
   }
 }
@@ -218,9 +219,9 @@ function readable(
   projection: string,
 ): ProjectionVersion {
   const version = processor.versions.find(({ name }) => name === projection);
-  if (!version) throw restoring(whyAbsent(projection));
+  if (!version) throw tablesUnreadableError(whyAbsent(projection));
   const { fault } = version;
-  if (fault && UNREADABLE.has(fault.kind)) throw restoring(fault.reason);
+  if (fault && UNREADABLE.has(fault.kind)) throw tablesUnreadableError(fault.reason);
   return version;
 }
 
@@ -256,7 +257,8 @@ async function rowsOf(
     return (await result).rows;
   } catch (error) {
     judge(error);
-    if (classifySqlError(error) === 'unavailable') throw restoring(describeFailure(error));
+    if (classifySqlError(error) === 'unavailable')
+      throw tablesUnreadableError(describeFailure(error));
     if (sqlStateOf(error)?.startsWith(DATA_EXCEPTION)) throw invalidQueryValue(error);
     throw error;
   }
@@ -274,5 +276,5 @@ function invalidQueryValue(error: unknown): MetadError {
   return invalidFieldError('params', reason);
 }
 
-const restoring = (reason: string): MetadError =>
+export const tablesUnreadableError = (reason: string): MetadError =>
   new MetadError('RESTORING', `the tables cannot be read now: ${reason}`, { retryAfterMs: 500 });

@@ -8,6 +8,7 @@ import type { Configuration } from '../config/configuration.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { EventBusModule } from '../events/event-bus.module.js';
+import { DatabaseLinkMonitor } from './database-link-monitor.js';
 import { NodeProjectionPorts } from './node-projection-ports.js';
 import { NodeReplicaPlacement } from './node-replica-placement.js';
 import {
@@ -57,8 +58,7 @@ function createProjectionService(
 
 /**
  * Projects committed events into PostgreSQL tables through the `@EventsHandler` classes in
- * `BUILT_IN_PROJECTIONS`. On a node without a database, the exported providers `ProjectionService`
- * and `ProjectionTableReader` are null.
+ * `BUILT_IN_PROJECTIONS`. On a node without a database, the exported providers are null.
  */
 @Module({
   imports: [DiscoveryModule, EventBusModule],
@@ -85,7 +85,12 @@ function createProjectionService(
       inject: [ProjectionService],
       useFactory: (service: ProjectionService | null) => service?.tables ?? null,
     },
+    {
+      provide: DatabaseLinkMonitor,
+      inject: [ProjectionService],
+      useFactory: (service: ProjectionService | null) => service?.link ?? null,
+    },
   ],
-  exports: [ProjectionService, ProjectionTableReader],
+  exports: [ProjectionService, ProjectionTableReader, DatabaseLinkMonitor],
 })
 export class ProjectionModule {}

@@ -5,9 +5,11 @@ import {
   sleepBeforeRetry,
   type DeadLetterManager,
   describeFailure,
+  type PgDatabase,
   type ProjectionVersion,
   type SqlDatabase,
 } from '@metad/projection';
+import { DatabaseLinkMonitor, type DatabaseLinkPeers } from './database-link-monitor.js';
 import { readTrimmedThrough } from './history/trimmed-through.js';
 import { ErasureCleaner } from './erasure/erasure-cleaner.js';
 import type { ProjectionJobRunner } from './jobs/projection-job-runner.js';
@@ -21,7 +23,7 @@ import {
   getProjectionStatus,
   type ProjectionStatus,
 } from './projection-status.js';
-import { connectReadModel, type ReadModelPools } from './read-model-connection.js';
+import { connectReadModel, createProbePool, type ReadModelPools } from './read-model-connection.js';
 import { ProjectionRuntime } from './projection-runtime.js';
 import { adoptSchema, type ClusterLogIdentity } from './schema/schema-membership.js';
 import { generateSchemaSetupScript } from './schema/schema-script.js';
@@ -54,6 +56,10 @@ export interface ConnectedReadModel {
 const pollIntervalMs = 20;
 /** Maximum time for which a status request waits for the leaders and the database. */
 const measureMsMax = 500;
+/** Maximum lag of the tables at which a node that has withdrawn answers its own lists again. */
+const caughtUpLagMsMax = 1_000;
+
+const NO_PEERS: DatabaseLinkPeers = { names: () => [], checkLink: async () => false };
 
 /**
  * Manages this node's read model: it connects to the database, keeps the tables up to date with the
@@ -70,6 +76,9 @@ export class ProjectionService {
   readonly tables = new ProjectionTableReader();
   /** The open database and the state that belongs to it, or null while the database is not open. */
   session: ConnectedReadModel | null = null;
+  readonly link: DatabaseLinkMonitor;
+  private readonly probePool: PgDatabase;
+  private pools: ReadModelPools | null = null;
   private running: ProjectionRuntime | null = null;
   private erasures: ErasureCleaner | null = null;
   private ended: Promise<void> = Promise.resolve();
@@ -84,11 +93,37 @@ export class ProjectionService {
     private readonly projected: () => ProjectionSet,
     private readonly ports: ProjectionEngineDependencies,
     private readonly settings: ProjectionSettings,
-  ) {}
+  ) {
+    this.probePool = createProbePool(settings);
+    this.link = new DatabaseLinkMonitor({
+      clock: ports.clock,
+      peers: ports.linkPeers ?? NO_PEERS,
+      probe: () => this.probePool.run({ text: 'SELECT 1' }),
+      abortProbe: () => this.probePool.dropConnections(),
+      isCaughtUp: () => this.isCaughtUp(),
+      reconnect: () => {
+        this.pools?.database.dropConnections();
+        this.pools?.queries.dropConnections();
+      },
+      onTrouble: (reason, error) => ports.onTrouble(reason, error),
+    });
+    this.link.onChange(() => this.running?.processor.followWriters());
+  }
 
   /** Starts the read model in the background and returns immediately. */
   start(): void {
     this.ended = this.run().catch((error: unknown) => this.reportFailure(error));
+    this.link.start();
+  }
+
+  /** Returns true if this node can answer lists for a peer that has withdrawn from its database. */
+  async checkLink(): Promise<boolean> {
+    return this.session !== null && this.running?.processor.isLoaded === true && this.link.check();
+  }
+
+  /** Records a peer's report of whether it has withdrawn from its database. */
+  noteWithdrawal(node: string, isWithdrawn: boolean): void {
+    this.running?.membership.noteWithdrawal(node, isWithdrawn);
   }
 
   /** Starts to update the tables after the declared kinds have changed. Returns immediately. */
@@ -142,6 +177,7 @@ export class ProjectionService {
    * when the projections are started again.
    */
   async stop(): Promise<void> {
+    if (!this.stopped) this.stopProbing();
     this.stopped = true;
     this.stopRequested();
     await this.ended;
@@ -153,7 +189,7 @@ export class ProjectionService {
    */
   async flush(timeoutMs: number): Promise<void> {
     const processor = this.running?.processor;
-    if (processor?.state !== 'running') return;
+    if (processor?.state !== 'running' || this.link.reason !== null) return;
     const source = this.ports.placement?.localSource ?? this.ports.source;
     const heads = this.ports
       .partitions()
@@ -193,16 +229,23 @@ export class ProjectionService {
   list(): readonly ProjectionStatus[] {
     const { running, reason, ports } = this;
     const { definitions } = this.projected();
-    return definitions.map(({ name }) => ({
-      ...getProjectionStatus(
+    const withdrawal = this.link.reason;
+    return definitions.map(({ name }) => {
+      const status = getProjectionStatus(
         name,
         running,
         ports,
         running ? running.whyWaiting(name) : reason,
         running?.buildFailure(name) ?? null,
-      ),
-      ...(reason === this.misconfiguration && { isMisconfigured: true }),
-    }));
+      );
+      // The processor notices a silent link only after its timeouts, and a slow link not at all.
+      const isHeld = withdrawal !== null && ['live', 'waiting'].includes(status.state);
+      return {
+        ...status,
+        ...(isHeld && { state: 'waiting' as const, reason: withdrawal }),
+        ...(reason === this.misconfiguration && { isMisconfigured: true }),
+      };
+    });
   }
 
   /** Returns the name under which admin replies and metrics show a projection. */
@@ -320,6 +363,22 @@ export class ProjectionService {
     await adoptSchema(this.settings, history);
   }
 
+  private isCaughtUp(): boolean {
+    const processor = this.running?.processor;
+    if (this.session === null || processor?.state !== 'running') return false;
+    return processor.versions.every(
+      ({ name, fault }) =>
+        fault !== null || (processor.lag(name)?.lagMs() ?? 0) <= caughtUpLagMsMax,
+    );
+  }
+
+  /** Does not wait for the database, because a probe on a silent link would delay the shutdown. */
+  private stopProbing(): void {
+    this.link.stop();
+    void this.probePool.close();
+    this.probePool.dropConnections();
+  }
+
   private live(name: string): ProjectionVersion {
     const { versions } = this.mustRun().processor;
     const found = versions.find((version) => version.name === name);
@@ -354,6 +413,7 @@ export class ProjectionService {
         },
       );
       if (!open) return;
+      this.pools = open;
       try {
         await this.serve(open, history);
       } catch (error) {
@@ -370,7 +430,15 @@ export class ProjectionService {
   private async serve(open: ReadModelPools, history: ClusterLogIdentity): Promise<void> {
     const { projected, ports } = this;
     const { schema } = this.settings;
-    const running = await ProjectionRuntime.begin(open, schema, history, projected, ports);
+    const isWithdrawn = (): boolean => this.link.reason !== null;
+    const running = await ProjectionRuntime.begin(
+      open,
+      schema,
+      history,
+      projected,
+      ports,
+      isWithdrawn,
+    );
     this.running = running;
     this.session = {
       database: open.database,

@@ -30,13 +30,13 @@ const queryLockMs = 1_000;
  */
 export async function connectReadModel(
   settings: ProjectionSettings,
-  ports: Pick<ProjectionEngineDependencies, 'clock' | 'onTrouble'>,
+  ports: Pick<ProjectionEngineDependencies, 'clock' | 'node' | 'onTrouble'>,
   isStopped: () => boolean,
   onWaiting: (reason: string, isMisconfigured: boolean) => void,
 ): Promise<ReadModelPools | null> {
   for (let attempt = 0; !isStopped(); attempt += 1) {
     try {
-      return await open(settings);
+      return await open(settings, ports.node);
     } catch (error) {
       if (error instanceof SchemaTooNew) throw error;
       onWaiting(describeFailure(error), isMisconfiguration(error));
@@ -47,13 +47,18 @@ export async function connectReadModel(
   return null;
 }
 
-async function open(settings: ProjectionSettings): Promise<ReadModelPools> {
+/** Creates the pool of the link's probe. It has no connection until the first probe. */
+export function createProbePool(settings: ProjectionSettings): PgDatabase {
+  return new PgDatabase({ ...settings, connectionsMax: 1, applicationName: 'metad queries' });
+}
+
+async function open(settings: ProjectionSettings, node: string): Promise<ReadModelPools> {
   const { queryConnectionsMax, adapter, ...connection } = settings;
   await migrateReadModel(connection, adapter);
   const writers = { connectionsMax: writerConnectionsMax, applicationName: 'metad projection' };
   const readers = { connectionsMax: queryConnectionsMax, applicationName: 'metad queries' };
   return {
-    database: new PgDatabase({ ...connection, ...writers }),
+    database: new PgDatabase({ ...connection, ...writers, owner: node }),
     queries: new PgDatabase({ ...connection, ...readers, lockMs: queryLockMs, timesAsText: true }),
   };
 }

@@ -6,9 +6,9 @@ import {
   type SqlDatabase,
 } from '@metad/projection';
 import { supersedes } from '@metad/raft';
-import { Not } from 'typeorm/find-options/operator/Not.js';
 import { Raw } from 'typeorm/find-options/operator/Raw.js';
 import type { ProjectionSettings, ReplicaPlacementView } from '../projection-ports.js';
+import { AvailableWriters } from './available-writers.js';
 import { ProjectionPauseEntity } from './projection-pause.entity.js';
 import { newerReleaseRequiredBySchema } from './read-model-schema.js';
 import { SchemaNodeEntity } from './schema-node.entity.js';
@@ -58,6 +58,10 @@ interface RegisterPorts {
    * taken it over or it requires a newer release.
    */
   onLost(reason: string): void;
+  /** Returns true while this node has withdrawn from the database. See `DatabaseLinkMonitor`. */
+  isWithdrawn(): boolean;
+  /** Called when this node may have become the writer of further partitions. */
+  onWritersChanged(): void;
 }
 
 /**
@@ -67,8 +71,8 @@ interface RegisterPorts {
 const DURABLE = { durable: true };
 const refreshIntervalMs = 1_000;
 /**
- * If a node has written no heartbeat for this long, the other nodes take over writing the rows of
- * its partitions.
+ * A node that has written no heartbeat for this long no longer counts as a user of the schema. Its
+ * partitions are taken over earlier; see `AvailableWriters`.
  */
 const HEARTBEAT_TIMEOUT = "interval '5 seconds'";
 
@@ -77,9 +81,10 @@ const HEARTBEAT_TIMEOUT = "interval '5 seconds'";
  * paused. Every node writes its heartbeat and reads this state once per second.
  *
  * The state determines which node should write a partition's rows. That is the partition's leader
- * if the leader uses this schema, and otherwise the first node that holds a replica and uses the
- * schema. Nodes may disagree briefly. That is safe, because the compare-and-set on the checkpoints
- * admits only one writer.
+ * if the leader is an available writer of this schema, and otherwise the first available writer that
+ * holds a replica. Nodes may disagree briefly. That is safe, because the compare-and-set on the
+ * checkpoints admits only one writer. A writer that becomes unavailable may have locked checkpoints,
+ * so the other nodes end its transactions.
  *
  * During a rolling upgrade, old and new nodes may define a table differently. The existing tables
  * are then written only by the nodes whose definitions match them, and are not rebuilt until the
@@ -105,14 +110,16 @@ export class SchemaMembership {
    */
   private pauseChanges = 0;
   private readonly rounds: PeriodicTask;
+  private readonly writers: AvailableWriters;
 
   private constructor(
-    private readonly database: SqlDatabase,
+    private readonly database: PgDatabase,
     private readonly history: ClusterLogIdentity,
     private readonly ports: RegisterPorts,
   ) {
     const onTrouble = (error: unknown): void =>
       ports.onTrouble('failed to read which nodes share the PostgreSQL schema', error);
+    this.writers = new AvailableWriters(() => ports.clock.monotonic());
     this.rounds = new PeriodicTask(ports.clock, refreshIntervalMs, () => this.refresh(), onTrouble);
   }
 
@@ -121,7 +128,7 @@ export class SchemaMembership {
    * writers. Rejects if another cluster owns the schema.
    */
   static async join(
-    database: SqlDatabase,
+    database: PgDatabase,
     schema: string,
     history: ClusterLogIdentity,
     ports: RegisterPorts,
@@ -169,10 +176,21 @@ export class SchemaMembership {
     const { node, placement } = this.ports;
     if (this.isKept || placement?.isLocal(partition) === false) return false;
     const leader = this.ports.leaderOf(partition);
-    if (leader === node) return true;
-    const canWrite = (one: string): boolean => one === node || this.others.get(one) === this.fits;
+    const isAvailable = !this.ports.isWithdrawn();
+    if (leader === node && isAvailable) return true;
+    const canWrite = (one: string): boolean =>
+      one === node ? isAvailable : this.others.get(one) === this.fits && this.writers.has(one);
     if (leader !== null && canWrite(leader)) return false;
-    return (placement?.standIns(partition) ?? this.nodes).find(canWrite) === node;
+    const candidates = placement?.standIns(partition) ?? this.nodes;
+    const writer = candidates.find(canWrite);
+    if (writer !== undefined) return writer === node;
+    // A withdrawn node keeps the partitions that nobody else can write, such as those of its own tables.
+    return leader === node || candidates.includes(node);
+  }
+
+  /** Records another node's report of whether it has withdrawn from the database. */
+  noteWithdrawal(node: string, isWithdrawn: boolean): void {
+    if (this.writers.noteWithdrawal(node, isWithdrawn)) this.ports.onWritersChanged();
   }
 
   /** Returns why no node can write a partition's rows, or null if some node can. */
@@ -228,25 +246,48 @@ export class SchemaMembership {
     }
 
     const nodes = await typeOrmRepositoryForSession(database, SchemaNodeEntity);
-    await nodes.upsert(
-      {
-        node: ports.node,
-        fits: this.fits,
-        projections: [...ports.brings],
-        seenAt: currentDatabaseTimeSql,
-      },
-      ['node'],
-    );
-    const others = await nodes.findBy({
-      node: Not(ports.node),
+    // A withdrawn node writes no heartbeat, so that nodes of earlier releases take over too.
+    const isWithdrawn = ports.isWithdrawn();
+    if (!isWithdrawn) {
+      await nodes.upsert(
+        {
+          node: ports.node,
+          fits: this.fits,
+          projections: [...ports.brings],
+          seenAt: currentDatabaseTimeSql,
+        },
+        ['node'],
+      );
+    }
+    const members = await nodes.findBy({
       seenAt: Raw((time) => `${time} > clock_timestamp() - ${HEARTBEAT_TIMEOUT}`),
     });
+    const own = isWithdrawn ? undefined : members.find(({ node }) => node === ports.node);
+    const others = members.filter(({ node }) => node !== ports.node);
+    const unavailable = this.writers.update(
+      new Map(others.map(({ node, seenAt }) => [node, seenAt.getTime()])),
+      own?.seenAt.getTime() ?? null,
+    );
     this.others = new Map(others.map(({ node, fits }) => [node, fits]));
     this.needed = [...new Set(others.flatMap(({ projections }) => projections))];
+    for (const node of unavailable) await this.releaseCheckpointsOf(node);
+    if (unavailable.length > 0) ports.onWritersChanged();
 
     const pauses = await typeOrmRepositoryForSession(database, ProjectionPauseEntity);
     const paused = (await pauses.find()).map(({ projection }) => projection);
     if (pauseChanges === this.pauseChanges) this.paused = new Set(paused);
+  }
+
+  /** Ends the transactions in which an unavailable node may have locked checkpoints. */
+  private async releaseCheckpointsOf(node: string): Promise<void> {
+    const { database, ports } = this;
+    const subject = `the open transactions of node ${node}, which no longer writes the tables`;
+    try {
+      const count = await database.terminateTransactionsOf(node, 'projection_checkpoint');
+      if (count > 0) ports.onTrouble(`ended ${subject}`, null);
+    } catch (error) {
+      ports.onTrouble(`failed to end ${subject}`, error);
+    }
   }
 }
 
