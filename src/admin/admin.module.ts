@@ -29,6 +29,7 @@ import { JobOperations } from './projections/job.operations.js';
 import { PendingTableOperations } from './projections/pending-table.operations.js';
 import { ProjectionOperations } from './projections/projection.operations.js';
 import { SchemaOperations } from './projections/schema.operations.js';
+import { TableAccessOperations } from './projections/table-access.operations.js';
 import { VerificationMetricsProvider } from './projections/verification-metrics.provider.js';
 import { QuotaOperations } from './quota.operations.js';
 import { RecordOperations } from './record.operations.js';
@@ -75,6 +76,7 @@ import { TransactionOperations } from './transaction.operations.js';
     PendingTableOperations,
     ProjectionOperations,
     SchemaOperations,
+    TableAccessOperations,
     JobOperations,
     VerificationMetricsProvider,
     DeadLetterOperations,
