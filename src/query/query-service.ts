@@ -179,6 +179,12 @@ export class QueryService {
     return mode === 'record' || mode === 'outcome';
   }
 
+  /** Returns true if the query reads the PostgreSQL tables. */
+  readsTables(name: string): boolean {
+    const mode = this.catalog.find(name)?.mode;
+    return mode === 'list' || mode === 'chosen' || mode === 'row';
+  }
+
   private partitionOfRecord(
     query: RecordByKeyQuery,
     { namespace, params }: ValidatedQueryRequest,

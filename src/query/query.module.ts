@@ -2,6 +2,8 @@ import { Module } from '@nestjs/common';
 import { CommandModule } from '../command/command.module.js';
 import { ProjectionModule } from '../projection/projection.module.js';
 import { LeaderQueryRouter } from './leader-query-router.js';
+import { ListForPeerHandler } from './list-for-peer.handler.js';
+import { ListForwarder } from './list-forwarder.js';
 import { InMemoryRecordLookup } from './local/in-memory-record-lookup.js';
 import { LocalReadBarrier } from './local/local-read-barrier.js';
 import { UnwrittenChanges } from './local/unwritten-changes.js';
@@ -27,6 +29,8 @@ const consistencyWaitMs = 5_000;
     UnwrittenChanges,
     RemoteReplicaReader,
     LookUpForPeerHandler,
+    ListForwarder,
+    ListForPeerHandler,
   ],
 })
 export class QueryModule {}

@@ -6,6 +6,7 @@ import { KnownKinds } from '../consensus/known-kinds.js';
 import { createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
 import { TestRequest } from '../transport/testing/test-request.js';
 import type { LeaderQueryRouter } from './leader-query-router.js';
+import { ListForwarder } from './list-forwarder.js';
 import { RunQuery } from './queries.js';
 import { RunQueryHandler } from './run-query.handler.js';
 import type { ReadBarrier, RecordLookup } from './query-ports.js';
@@ -41,13 +42,23 @@ const barrier: ReadBarrier = {
 };
 
 /** Returns the reply to a query, or the body of its error. */
-async function run(query: RunQuery): Promise<Partial<ErrorBody>> {
+async function run(
+  query: RunQuery,
+  lists = new ListForwarder(null, {} as never),
+): Promise<Partial<ErrorBody>> {
   const kinds = createStubKindsRefresher();
   const service = createQueryService(kinds.known, lookup, barrier, null);
   const leaders = { run: (answer: () => unknown) => answer() } as unknown as LeaderQueryRouter;
   const metrics = { queryAnswered: () => undefined };
   const queryBus = { execute: async () => ({ items: [], position: '', lagMs: 0 }) };
-  const handler = new RunQueryHandler(service, leaders, kinds, metrics as never, queryBus as never);
+  const handler = new RunQueryHandler(
+    service,
+    leaders,
+    kinds,
+    metrics as never,
+    queryBus as never,
+    lists,
+  );
   return handler.execute(query).then(
     (reply) => reply as object,
     (error: MetadError) => error.toBody(),
@@ -127,6 +138,29 @@ describe('Catchup', () => {
   it('is answered by the watch module', async () => {
     const reply = await atAnyNode('Catchup', { params: { after: 'm1.abc.1.1' } });
     expect(reply).toMatchObject({ items: [] });
+  });
+});
+
+describe('a node that has withdrawn from its database', () => {
+  const link = { reason: 'silent', substitutes: () => ['n2'], onChange: () => undefined };
+  const lists = new ListForwarder(link, { askNode: async () => ({ position: 'n2' }) } as never);
+  const ask = (query: string, params: object) =>
+    run(new RunQuery(new TestRequest(['prod', query], { params })), lists);
+
+  it.each([
+    ['ListResources', {}],
+    ['GetHistory', { kind: 'tenant', id: 'acme' }],
+    ['GetAsOf', { kind: 'tenant', id: 'acme', at: '2026-11-22T12:00:00Z' }],
+  ])('forwards %s', async (query, params) => {
+    expect(await ask(query, params)).toEqual({ position: 'n2' });
+  });
+
+  it.each([
+    ['GetTenant', { tenantId: 'acme' }],
+    ['Catchup', { after: 'm1.abc.1.1' }],
+    ['GuessTenant', {}],
+  ])('answers %s itself', async (query, params) => {
+    expect(await ask(query, params)).not.toEqual({ position: 'n2' });
   });
 });
 

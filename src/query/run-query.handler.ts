@@ -9,6 +9,7 @@ import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { asMetadError } from '../transport/incoming-request.js';
 import { LeaderQueryRouter } from './leader-query-router.js';
+import { ListForwarder } from './list-forwarder.js';
 import { ReadEventsQuery, RunQuery, type QueryAnswer } from './queries.js';
 import { QueryService } from './query-service.js';
 
@@ -24,6 +25,7 @@ export class RunQueryHandler implements IQueryHandler<RunQuery> {
     private readonly kinds: KindsRefresher,
     private readonly metrics: MetricsRegistry,
     private readonly queryBus: QueryBus,
+    private readonly lists: ListForwarder,
   ) {}
 
   async execute({ request, partition }: RunQuery): Promise<QueryAnswer> {
@@ -67,6 +69,10 @@ export class RunQueryHandler implements IQueryHandler<RunQuery> {
       query === 'Catchup'
         ? this.queryBus.execute(new ReadEventsQuery(namespace, envelope))
         : this.service.execute(namespace, query, envelope);
-    return this.leaders.run(answer, { namespace, query }, this.service.isLookUp(query), body);
+    const isLookUp = this.service.isLookUp(query);
+    const local = (): Promise<QueryAnswer> =>
+      this.leaders.run(answer, { namespace, query }, isLookUp, body);
+    if (isLookUp || !this.service.readsTables(query)) return local();
+    return this.lists.run({ namespace, name: query, request: envelope }, local);
   }
 }
