@@ -661,6 +661,16 @@ function nodeRows(): Row[] {
       `Waits as above, then ${error('OVERLOADED', 'listsMax')}`,
     ],
     [
+      'Lists that are being forwarded to other nodes',
+      count(sourceConstant('src/query/list-forwarder.ts', 'forwardedListsMax')),
+      error('OVERLOADED', 'forwardedListsMax'),
+    ],
+    [
+      'Wait for the reply to a forwarded list',
+      seconds(sourceConstant('src/query/list-forwarder.ts', 'replyMs')),
+      error('RESTORING'),
+    ],
+    [
       'Free memory (`METAD_MEMORY_MAX`)',
       '20%, and at least 128 MiB',
       `${error('STORAGE_FULL', 'memory')} if a record would grow`,
