@@ -17,6 +17,7 @@ import { NatsConnectionMonitor } from '../transport/nats/nats-connection-monitor
 import { placementMetrics } from './placement-metrics.js';
 import { processMetrics } from './process-metrics.js';
 import { raftMetrics } from './raft-metrics.js';
+import { slownessMetrics } from './slowness-metrics.js';
 import { projectionMetrics, stateMachineMetrics } from './state-metrics.js';
 
 /** Registers the metrics of the process, its limits, Raft, the state machines and projections. */
@@ -44,6 +45,7 @@ export class NodeMetrics implements OnModuleInit {
     metrics.expose(this.limiters.metrics);
     metrics.expose(memoryMetrics(this.memory));
     metrics.expose(raftMetrics(this.raft));
+    metrics.expose(slownessMetrics(this.raft.node, () => Boolean(projections?.link.reason)));
     metrics.expose(placementMetrics(this.machines, this.raft.node, this.completeness));
     metrics.expose(
       stateMachineMetrics(this.machines, this.divergenceDetector, this.clocks, this.leases),

@@ -1,10 +1,4 @@
-import {
-  SLOWNESS_CAUSES,
-  type LogStats,
-  type PartitionStatus,
-  type RaftNode,
-  type TransportStats,
-} from '@metad/raft';
+import type { LogStats, PartitionStatus, RaftNode, TransportStats } from '@metad/raft';
 import {
   defineMetricsFromStatistics,
   type MetricDefinitions,
@@ -55,10 +49,6 @@ const raftNodeMetrics = (node: RaftSources['node']): MetricDefinitions =>
     metad_event_loop_delay_max_seconds: [
       'Longest event loop delay in the last one to two seconds.',
       (s) => s.loopDelayMsMax / 1_000,
-    ],
-    'metad_node_slow{cause}': [
-      '1 while this node counts as much slower than its peers, by cause: disk, eventLoop or network.',
-      (s) => SLOWNESS_CAUSES.map((cause) => [cause, s.slowness?.cause === cause ? 1 : 0] as const),
     ],
     metad_raft_quiet_partitions: [
       'Idle replicas that exchange no heartbeats.',

@@ -106,7 +106,11 @@ export class NodeProjectionPorts {
         ask: (peer, noun, verb, body) => this.peerAdmin.ask(peer, noun, verb, body),
       },
       linkPeers: {
-        names: () => (directory.known ? directory.members().filter((one) => one !== node) : []),
+        // A node that compares itself with no peer never withdraws.
+        names: () =>
+          directory.known && this.configuration.avoidsSlowNode
+            ? directory.members().filter((one) => one !== node)
+            : [],
         checkLink: (peer, isWithdrawn, timeoutMs) => this.checkLink(peer, isWithdrawn, timeoutMs),
       },
       ...(tracing && {

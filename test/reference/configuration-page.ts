@@ -180,7 +180,7 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
   },
   METAD_AVOID_SLOW_NODE: {
     meaning:
-      '`off`: this node keeps its leaderships and its share of the requests while it is [slow](nodes.md#slow-nodes). It still reports that it is slow.',
+      '`off`: this node keeps its leaderships and its share of the requests while it is [slow](nodes.md#slow-nodes). It still reports that it is slow. It also does not [withdraw from its database](postgresql.md#when-one-node-loses-the-database).',
   },
   METAD_LEVEL: {
     meaning:

@@ -17,6 +17,7 @@ import { MetricsRegistry } from '../../src/telemetry/metrics-registry.js';
 import { placementMetrics } from '../../src/node/placement-metrics.js';
 import { processMetrics, requestMetrics } from '../../src/node/process-metrics.js';
 import { raftMetrics } from '../../src/node/raft-metrics.js';
+import { slownessMetrics } from '../../src/node/slowness-metrics.js';
 import { projectionMetrics, stateMachineMetrics } from '../../src/node/state-metrics.js';
 import { watchMetrics } from '../../src/watch/session/watch-metrics.js';
 
@@ -44,6 +45,7 @@ export function exportedMetrics(): ExportedMetric[] {
   metrics.expose(processMetrics({ state: 'starting', version: '' } as never, '.', unread));
   metrics.expose(requestMetrics(new Map(), unread));
   metrics.expose(raftMetrics({ node, log: { stats: unread }, transport: { stats: unread } }));
+  metrics.expose(slownessMetrics(node, unread));
   const part = {} as never;
   new TransactionMetrics(metrics, part, part, systemClock).onModuleInit();
   metrics.expose(placementMetrics(part, part, part));

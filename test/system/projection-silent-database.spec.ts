@@ -67,6 +67,10 @@ it('lists continue on every node while the writer is cut off, and the node then 
     state: 'waiting',
     reason: expect.stringContaining('other nodes answer its lists'),
   });
+  const health = await cluster.metactl(['check', 'health']);
+  expect(health.out).toMatch(`ok: health; warning: ${leader} has withdrawn from its database`);
+  const metrics = await (await fetch(`${cluster.httpOf(leader)}/metrics`)).text();
+  expect(metrics).toMatch(/^metad_node_slow\{.*cause="database".*\} 1$/m);
 
   link.restore();
   await cluster.settled();

@@ -88,6 +88,7 @@ export class NodeReporter {
         history: this.surveyor.copies,
         usage: this.diskUsage.usage(),
         retention: this.retention.summary(),
+        withdrawal: this.projections?.link.reason,
         waits: this.waitMonitor.reports(),
       },
       ...this.replicas(),

@@ -31,6 +31,7 @@ const figures: NodeReport['facts'] = {
   retention: null,
   waits: [],
   slowness: null,
+  withdrawal: null,
 };
 
 /** Creates a sample replica status. By default it is in partition 1 and has applied index 10. */

@@ -5,13 +5,12 @@ import type { Msg } from '@nats-io/transport-node';
 /**
  * Returns who must answer a request on `watch.<namespace>`, from the view of the node `self`.
  *
- * The broker keeps a frozen node in its queue group, and even prefers that node for the clients of
- * the same broker. Each node therefore also subscribes outside the group. All nodes answer a ping
+ * A frozen node gets its share of the requests until its peers change their queue group, and a stale
+ * node for longer. Each node therefore also subscribes outside the group. All nodes answer a ping
  * there, and a consumer then names one of them in its request. Using the same subject keeps the
  * broker's permissions valid for these requests.
  *
- * A consumer pings when its heartbeats stop. Heartbeats show that a node runs, but not that it
- * reaches its peers.
+ * A consumer pings when its heartbeats stop or say that the node is stale.
  */
 export function recipientOfWatchRequest(
   message: Pick<Msg, 'string'>,

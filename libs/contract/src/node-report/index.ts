@@ -73,6 +73,8 @@ const figures = z.object({
     .object({ cause: z.enum(['disk', 'eventLoop', 'network']), delayMs: count, peerDelayMs: count })
     .nullable()
     .default(null),
+  /** Why the node has withdrawn from its database, or null. Older releases send none. */
+  withdrawal: z.string().nullable().default(null),
   /** The retention policy and the time of the latest horizon. Older releases send none. */
   retention: z
     .object({ keepMs: count.nullable(), maxEntries: count.nullable(), horizonAt: count.nullable() })

@@ -6,8 +6,14 @@ const CAUSES = {
   network: 'a round trip to the other nodes took',
 } as const;
 
-/** Describes a slow node. The result continues a sentence that begins with the node's name. */
-export function describeSlowness(slowness: NonNullable<NodeMetricsReport['slowness']>): string {
-  const { cause, delayMs, peerDelayMs } = slowness;
-  return `is slow: ${CAUSES[cause]} ${Math.round(delayMs)} ms, while its peers' delay was ${Math.round(peerDelayMs)} ms`;
+/** Describes why a node passes work to its peers. Each text continues a sentence after its name. */
+export function describeSlowness({
+  slowness,
+  withdrawal,
+}: Pick<NodeMetricsReport, 'slowness' | 'withdrawal'>): string[] {
+  const texts = withdrawal === null ? [] : [`has withdrawn from its database: ${withdrawal}`];
+  if (slowness === null) return texts;
+  const [own, peers] = [slowness.delayMs, slowness.peerDelayMs].map(Math.round);
+  const delay = `${CAUSES[slowness.cause]} ${own} ms, while its peers' delay was ${peers} ms`;
+  return [`is slow: ${delay}`, ...texts];
 }

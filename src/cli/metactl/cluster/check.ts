@@ -66,9 +66,7 @@ export function findHealthProblems({
 
 /** Lists what needs attention although the cluster works around it. */
 export const findHealthWarnings = (reports: ClusterOverview['reports']): string[] =>
-  reports.flatMap(({ node, facts: { slowness } }) =>
-    slowness === null ? [] : `${node} ${describeSlowness(slowness)}`,
-  );
+  reports.flatMap(({ node, facts }) => describeSlowness(facts).map((text) => `${node} ${text}`));
 
 /** Twice the time after which a coordinator gives up on an undecided transaction. */
 const transactionOpenMsMax = 10_000;
@@ -116,9 +114,10 @@ export const checkHealth = subcommandWithRequestTimeout({}, async (session) => {
   // cluster serves commands without its database, and older releases do not report verifications.
   const listJobs = (node: string): Promise<JobList> =>
     session.admin(node, 'job', 'list').catch(() => ({}));
+  const withDatabase = overview.reports.filter(({ facts }) => facts.withdrawal === null);
   const [tables, jobs] = await Promise.all([
     fetchTableReports(session, nodes),
-    Promise.all(nodes.map(listJobs)),
+    Promise.all(withDatabase.map(({ node }) => listJobs(node))),
   ]);
   const faults = [
     ...findHealthProblems(overview),

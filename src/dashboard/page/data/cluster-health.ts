@@ -93,7 +93,8 @@ function nodeProblems({ node, leaving, state, figures }: NodeView): ClusterProbl
   if (figures.state !== 'serving') return say('warn', `is ${figures.state}.`);
   if (!figures.broker) return say('bad', 'has lost its connection to the broker.');
   if (figures.storageFull) return say('bad', 'has a disk that is nearly full.');
-  if (figures.slowness !== null) return say('warn', `${describeSlowness(figures.slowness)}.`);
+  const [slowness] = describeSlowness(figures);
+  if (slowness !== undefined) return say('warn', `${slowness}.`);
   const { cleaningFault } = figures;
   return cleaningFault === null ? [] : say('warn', `cannot clean its log: ${cleaningFault}`);
 }

@@ -4,7 +4,7 @@ import { clusterHealthHeadline, findClusterProblems } from './cluster-health.js'
 const shop = { namespace: 'prod', id: 'acme/shop' };
 const waited = (waitedMs) => ({ oldest: { ...shop, awaits: 'cleanup', waitedMs } });
 const unchecked = { unchecked: 'there is no database' };
-const healthy = { state: 'serving', broker: true, cleaningFault: null, slowness: null };
+const healthy = { state: 'serving', broker: true, cleaningFault: null, slowness: null, withdrawal: null };
 
 const clusterWith = (reports) => ({
   comers: [], partitions: [], projections: [], placement: null,
