@@ -119,10 +119,11 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
     }
 
     /** Below feature level 5, the current client must repeat a put without `knownFields`. */
-    async function expectWholeRecordPut(): Promise<void> {
+    async function expectPutOfNewTypes(): Promise<void> {
       const { declaration } = await cluster.nodes.admin('_any', 'kind.show', { kind: 'gpu-pool' });
       const { price: _unknown, ...fields } = declaration.fields;
-      const pool = { region: 'eu-9', pool: 'p', size: 1, state: 'ready', price: 2 };
+      const known = { region: 'eu-9', pool: 'p', size: 1, state: 'ready' };
+      const pool = { ...known, price: 2 };
       for (const isStep of [false, true]) {
         const current = await cluster.connect(currentBuild);
         const pools = current.kind({ ...declaration, fields, keepUnknownFields: true });
@@ -131,7 +132,7 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
         const put = () =>
           isStep ? current.batch([pools.steps.put(pool)], options) : pools.put(pool, options);
         for (const { events } of await Promise.all([put(), put(), put()]))
-          expect(events).toMatchObject([{ data: pool }]);
+          expect(events.map(({ data }) => data)).toEqual([hasLevel5 ? known : pool]);
         await current.close();
       }
     }
@@ -193,7 +194,7 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
       if (hasLevel3) await passLockToCurrentClient();
       if (!hasLevel5) await expectApiGroupLeftOut();
       data = await storeDataSet(cluster, release, oldClient, Number(featureLevel));
-      await expectWholeRecordPut();
+      await expectPutOfNewTypes();
       if (!hasLevel5) await expectNewOptionsRejected();
     });
 
@@ -298,7 +299,7 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
         });
       });
 
-      it('takes puts with newly generated types before the level is raised', expectWholeRecordPut);
+      it('takes puts with newly generated types before the level is raised', expectPutOfNewTypes);
 
       it('still enforces leases, fences, quotas and the changed kind', async () => {
         const { item } = await client.query('GetResource', leased);
