@@ -59,6 +59,18 @@ describe('the freshness of a replica', () => {
     for (const read of reads) expect(read).not.toHaveBeenCalled();
   });
 
+  it('costs no request while nobody observes it, and is still lost on a cut-off node', async () => {
+    const { leader, follower: victim } = nodeIn;
+    const reads = cluster.names.map((name) => jest.spyOn(cluster.member(name).node, 'readIndex'));
+    dropFrames((from, to) => from === victim || to === victim);
+    for (let write = 0; write < 80; write += 1) {
+      void cluster.proposeOnly(leader, p1, 'x');
+      await cluster.pass(100);
+    }
+    for (const read of reads) expect(read).not.toHaveBeenCalled();
+    expect(staleNodes()).toEqual([victim]);
+  });
+
   it('lets a partition become idle again after a write at any moment', async () => {
     for (let offsetMs = 0; offsetMs < 500; offsetMs += 50) {
       await cluster.pass(50);
@@ -103,6 +115,7 @@ describe('the freshness of a replica', () => {
     const resumed = new Promise<void>((resolve) => (resume = resolve));
     log.append = (...parameters) => resumed.then(() => append(...parameters));
     await run(6_000, 'busy');
+    await cluster.pass(20_000); // The node's watches have left it.
     const stale = staleNodes();
     resume();
     expect(stale).toContain(nodeIn[role]);

@@ -10,6 +10,8 @@ import { SYSTEM_PARTITION } from '../system-partition.js';
 import { ReplicaLocator } from './replica-locator.js';
 
 const checkMs = 500;
+/** A replica counts as observed for this long after its freshness was read. */
+const observedMs = 10_000;
 /** Shorter election timeouts count as this one, because the checks are `checkMs` apart. */
 const electionMsMin = 1_000;
 
@@ -29,6 +31,7 @@ const currentElections = 2;
 interface ReplicaState {
   /** The replica has applied every entry that was committed before this monotonic time. */
   currentAt: number;
+  observedAt: number;
   /** True if the replica has been stale, and its age has not fallen far enough since. */
   isRecovering: boolean;
   /** The confirmation in progress. Its index is null until the leader has answered. */
@@ -44,6 +47,9 @@ interface ReplicaState {
  *
  * An idle replica sends nothing. It had applied the whole log when it became idle, and Raft wakes
  * it when a new entry arrives, or when its leader steps down or goes silent.
+ *
+ * Only a replica that a watch or a peer observes obtains read indexes, because thousands of them
+ * would delay the elections of a starting cluster. Until then, a known leader has to suffice.
  */
 @Injectable()
 @RunsInBackground()
@@ -74,8 +80,13 @@ export class ReplicaFreshnessMonitor implements BackgroundTask {
   freshnessOf(partition: PartitionId): Freshness {
     const replica = this.replicas.get(partition);
     if (replica === undefined) return { ageMs: 0, isStale: false };
-    const ageMs = this.clock.monotonic() - replica.currentAt;
-    return { ageMs, isStale: replica.isRecovering || ageMs > staleElections * this.electionMs };
+    const now = this.clock.monotonic();
+    replica.observedAt = now;
+    return { ageMs: now - replica.currentAt, isStale: this.isStale(replica, now) };
+  }
+
+  private isStale({ isRecovering, currentAt }: ReplicaState, now: number): boolean {
+    return isRecovering || now - currentAt > staleElections * this.electionMs;
   }
 
   private checkAll(): void {
@@ -90,13 +101,19 @@ export class ReplicaFreshnessMonitor implements BackgroundTask {
       if (partition === SYSTEM_PARTITION || !locator.isLocal(partition)) continue;
       let replica = replicas.get(partition);
       if (replica === undefined) {
-        replica = { currentAt: now, isRecovering: false, pending: null };
+        replica = { currentAt: now, observedAt: -Infinity, isRecovering: false, pending: null };
         replicas.set(partition, replica);
       }
-      if (quietPartitions === partitions || node.status(partition)?.state === 'quiet') {
+      const isObserved = now - replica.observedAt < observedMs;
+      // A stale replica loses its watches, but must not look current for that reason.
+      if (isObserved && this.isStale(replica, now)) replica.observedAt = now;
+      const needsNoProof = isObserved
+        ? quietPartitions === partitions || node.status(partition)?.state === 'quiet'
+        : node.leaderOf(partition) !== null;
+      if (needsNoProof) {
         replica.pending = null;
         this.recordCurrent(replica, now - silenceElections * this.electionMs);
-      } else this.checkActive(partition, replica);
+      } else if (isObserved) this.checkActive(partition, replica);
     }
   }
 
@@ -128,8 +145,7 @@ export class ReplicaFreshnessMonitor implements BackgroundTask {
 
   private recordCurrent(replica: ReplicaState, at: number): void {
     const now = this.clock.monotonic();
-    const wasStale =
-      replica.isRecovering || now - replica.currentAt > staleElections * this.electionMs;
+    const wasStale = this.isStale(replica, now);
     replica.currentAt = Math.max(replica.currentAt, at);
     replica.isRecovering = wasStale && now - replica.currentAt > currentElections * this.electionMs;
   }
