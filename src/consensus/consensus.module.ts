@@ -5,6 +5,7 @@ import type { CompiledInKinds } from '@metad/kinds/custom';
 import type { Clock } from '@metad/foundation';
 import { FEATURE_LEVELS, TransactionDriver } from '@metad/state-machine';
 import { FatalErrorReporter } from '../common/fatal-error-reporter.js';
+import { LocalNodeInfo } from '../common/local-node-info.js';
 import type { Logger } from '../common/logger.js';
 import {
   CLOCK,
@@ -73,6 +74,7 @@ const openedRaftProvider: Provider = {
     NATS_CONNECTION,
     PartitionStateMachines,
     PeerAdminClient,
+    LocalNodeInfo,
     FatalErrorReporter,
     CLOCK,
     LOGGER,
@@ -82,12 +84,22 @@ const openedRaftProvider: Provider = {
     connection: NatsConnection,
     machines: PartitionStateMachines,
     peers: PeerAdminClient,
+    nodeInfo: LocalNodeInfo,
     fatalErrors: FatalErrorReporter,
     clock: Clock,
     logger: Logger,
   ): Promise<RaftNodeResources> => {
     const onFatal = (error: Error): void => fatalErrors.report(error);
-    return openRaftNode({ configuration, connection, machines, clock, logger, peers, onFatal });
+    return openRaftNode({
+      configuration,
+      connection,
+      machines,
+      clock,
+      logger,
+      peers,
+      nodeInfo,
+      onFatal,
+    });
   },
 };
 

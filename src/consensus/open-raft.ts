@@ -30,6 +30,7 @@ import {
 } from '@metad/raft';
 import type { NatsConnection } from '@nats-io/transport-node';
 import type { Configuration } from '../config/configuration.js';
+import type { LocalNodeInfo } from '../common/local-node-info.js';
 import type { Logger } from '../common/logger.js';
 import { watchNodeSecretFile } from '../common/node-secret-file.js';
 import { createLeaderPlacementReader } from './leader-placement.js';
@@ -57,6 +58,7 @@ interface OpenRaftOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly peers: PeerAdminClient;
+  readonly nodeInfo: Pick<LocalNodeInfo, 'state'>;
   /**
    * Called when the process must exit because the log has failed or was written by a newer binary.
    */
@@ -137,6 +139,7 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
     coreUse: coreUseOf(options),
     leaderPlacement: createLeaderPlacementReader(() => machines.system.state()),
     avoidsSlowNode: configuration.avoidsSlowNode,
+    isStarting: () => options.nodeInfo.state === 'starting',
     onSlownessChange: (slowness) => {
       if (slowness === null) logger.info('this node is no longer slow');
       else logger.warn({ ...slowness }, 'this node is much slower than its peers');

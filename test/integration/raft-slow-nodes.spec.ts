@@ -206,6 +206,17 @@ describe('a slow node', () => {
     });
   });
 
+  it('is judged only when it has started', async () => {
+    let isStarting = true;
+    await start({ isStarting: () => isStarting });
+    setDisk(slow, 300);
+    await load(6_000);
+    expect(leads(slow)).toBe(2);
+    isStarting = false;
+    await load(6_000);
+    expect(leads(slow)).toBe(0);
+  });
+
   it('is only reported if the automatic moves are off', async () => {
     await start({ avoidsSlowNode: false });
     setDisk(slow, 300);

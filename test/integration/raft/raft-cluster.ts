@@ -55,6 +55,7 @@ export interface ClusterOptions {
   votersOf?(partition: PartitionId): readonly NodeName[];
   readonly leaderPlacement?: () => LeaderPlacement | null;
   readonly avoidsSlowNode?: boolean;
+  readonly isStarting?: () => boolean;
   /** Creates a node's log. The default is an in-memory log. */
   log?(self: NodeName, content: MemoryLogContent): NodeWriteAheadLog | Promise<NodeWriteAheadLog>;
   snapshots?(self: NodeName): SnapshotStore;
@@ -123,6 +124,7 @@ export class RaftCluster {
       members: () => this.running,
       coreUse: coreUse && (() => coreUse(name)),
       avoidsSlowNode: this.options.avoidsSlowNode,
+      isStarting: this.options.isStarting,
       leaderPlacement: this.options.leaderPlacement,
       ...(this.options.replayer && { replayer: this.options.replayer(name, log) }),
       ...(this.options.retention && { retention: this.options.retention(name) }),

@@ -57,6 +57,8 @@ export interface RaftNodeOptions {
    * reports that it is slow. The default is true.
    */
   readonly avoidsSlowNode?: boolean | undefined;
+  /** While this returns true, the node does not count as slow, because a start is much work. */
+  readonly isStarting?: () => boolean;
   /** Called when this node becomes slow, and with null when it is no longer slow. */
   readonly onSlownessChange?: (slowness: Slowness | null) => void;
   /**

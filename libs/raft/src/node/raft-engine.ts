@@ -375,6 +375,7 @@ export class RaftEngine {
   }
 
   private measureSlowness(lateMs: number): void {
+    if (this.options.isStarting?.() === true) return;
     const wasSlow = this.slownessDetector.slowness !== null;
     this.slownessDetector.tick(lateMs);
     const { slowness } = this.slownessDetector;
