@@ -55,6 +55,20 @@ describe.each([3, 5, 7])('in a cluster of %i nodes', (count) => {
   });
 });
 
+it.each([
+  ['all reads that only it received during a short stall', 2_000, false],
+  ['only a part of the reads of a long stall', 30_000, true],
+])('a node that wakes up serves %s', async (_, stallMs, refuses) => {
+  const world = await startWorld();
+  const wake = world.freeze('n2');
+  const requests = await requestsDuring(world, stallMs, 'read');
+  wake();
+  await world.pass(1_500);
+  expect(world.groups).toEqual([1, 1, 1]);
+  expect(requests.some(({ uncertainActors }) => uncertainActors.includes('n2'))).toBe(true);
+  expect(requests.some(({ refusers }) => refusers.length > 0)).toBe(refuses);
+});
+
 describe('the group stays', () => {
   it('if a node is killed, and every request is served', async () => {
     const world = await startWorld();

@@ -6,6 +6,11 @@ const replyDelayMs = 400;
 /** A request that must not run twice waits this long for a lease. */
 const leaseWaitMs = 2_000;
 const reviewEveryMs = 50;
+/**
+ * The number of reads that a node serves from a group that it has left. After a short stall, no other
+ * node has a copy of them. After a long one, the whole backlog would delay the current requests.
+ */
+const lateReadsMax = 256;
 /** Further requests that arrive without a lease get no reply. */
 const waitingMax = 16_384;
 const waitingBytesMax = 64 * 1024 ** 2;
@@ -60,8 +65,8 @@ interface Waiting<Message> {
 
 /**
  * Keeps a node's queue subscriptions in the agreed group, and passes a request on only under a lease
- * for the group in which it arrived. Other requests wait for a lease, and are refused once the node
- * has left their group.
+ * for the group in which it arrived. Other requests wait for a lease. Once the node has left their
+ * group, it refuses all but some reads.
  *
  * A leader's subscriptions stay open while the node changes groups, so that its clients notice
  * nothing. Only a later leader can have a copy of their requests, and then this node commits none.
@@ -69,13 +74,14 @@ interface Waiting<Message> {
 export class QueueGroupSubscriptions<Message extends SizedMessage> {
   /** Until the nodes use leases, there is only group 0. */
   lease: GroupLease = { group: 0, hasLease: true, isIsolated: false };
-  /** Called when the first subject has been added, or the last one removed. */
   onListeningChange = (): void => undefined;
   private readonly entries = new Map<string, Entry<Message>>();
   /** The group in which the node subscribes, or null between two groups. */
   private joined: number | null = 0;
   /** The last group that the node left while it still had its lease. */
   private leftWithLease: number | null = null;
+  private hasServed = false;
+  private lateReads = 0;
   private waiting: Waiting<Message>[] = [];
   private waitingBytes = 0;
   private cancelReview: (() => void) | null = null;
@@ -89,8 +95,9 @@ export class QueueGroupSubscriptions<Message extends SizedMessage> {
     return [...this.entries.keys()];
   }
 
+  /** False while the node starts, although it may lead. It is then often too busy to answer. */
   get isListening(): boolean {
-    return this.entries.size > 0;
+    return this.hasServed && this.entries.size > 0;
   }
 
   get hasJoined(): boolean {
@@ -105,9 +112,11 @@ export class QueueGroupSubscriptions<Message extends SizedMessage> {
   add(subject: string, receiver: GroupReceiver<Message>): void {
     if (this.entries.has(subject)) return;
     const entry = { receiver, subscription: null };
+    const wasListening = this.isListening;
+    this.hasServed ||= !receiver.isOfLeader;
     this.entries.set(subject, entry);
     if (this.joined !== null) this.open(subject, entry, this.joined);
-    if (this.entries.size === 1) this.onListeningChange();
+    if (this.isListening !== wasListening) this.onListeningChange();
   }
 
   async remove(subject: string): Promise<void> {
@@ -122,6 +131,7 @@ export class QueueGroupSubscriptions<Message extends SizedMessage> {
   async leave(): Promise<void> {
     const group = this.joined;
     this.joined = null;
+    this.lateReads = 0;
     const shared = [...this.entries.values()].filter(({ receiver }) => !receiver.isOfLeader);
     await Promise.all(shared.map((entry) => this.close(entry)));
     this.leftWithLease = this.lease.hasLease ? group : null;
@@ -190,18 +200,16 @@ export class QueueGroupSubscriptions<Message extends SizedMessage> {
       receiver.receive(message, !isCurrent);
       return true;
     }
-    if (isKept) {
-      const waitedMs = this.clock.monotonic() - since;
-      if (waitedMs < replyDelayMs) return false;
-      // A majority that an isolated node cannot reach has no leader in common with that node.
-      const type = receiver.typeOf(message);
-      if (type === 'read' || (type === 'command' && isIsolated)) {
-        receiver.receive(message, true);
-        return true;
-      }
-      if (waitedMs < leaseWaitMs && !isIsolated) return false;
-    }
-    receiver.refuse(message);
+    const waitedMs = this.clock.monotonic() - since;
+    if (waitedMs < replyDelayMs) return false;
+    const type = receiver.typeOf(message);
+    // A majority that an isolated node cannot reach has no leader in common with that node.
+    const mayAct = isKept
+      ? type === 'read' || (type === 'command' && isIsolated)
+      : type === 'read' && (this.lateReads += 1) <= lateReadsMax;
+    if (mayAct) receiver.receive(message, true);
+    else if (isKept && waitedMs < leaseWaitMs && !isIsolated) return false;
+    else receiver.refuse(message);
     return true;
   }
 }
