@@ -159,8 +159,10 @@ describeWith(missingNatsServer(), 'a hostile tenant', () => {
     await Promise.all(ids.map((commandId) => place('a', { commandId })));
     for (const [at, commandId] of ids.entries()) {
       const data = { tenantId: 'b', cell: `c${at}` };
-      const reply = await acme.client.command('PlaceTenant', data, { commandId });
-      expect(reply.outcome).toBe('applied');
+      // The outcome is also `duplicate` if a move of the leader makes the client send it twice.
+      await acme.client.command('PlaceTenant', data, { commandId });
+      const { item } = await acme.client.query('GetTenant', { tenantId: 'b' });
+      expect(item.data.cell).toBe(data.cell);
     }
   });
 
