@@ -65,6 +65,13 @@ export function requestMetrics(
   };
 }
 
+export const queueGroupMetrics = (group: () => number): MetricDefinitions => ({
+  metad_queue_group: [
+    "The number of the node's queue group. It rises each time that a silent node is left behind.",
+    group,
+  ],
+});
+
 /**
  * Returns the free and total bytes of the disk that holds `path`, or NaN if the path does not exist
  * yet.

@@ -15,7 +15,11 @@ import { NamespaceLimiters } from '../../src/limits/namespace-limiters.js';
 import { systemClock } from '@metad/client';
 import { MetricsRegistry } from '../../src/telemetry/metrics-registry.js';
 import { placementMetrics } from '../../src/node/placement-metrics.js';
-import { processMetrics, requestMetrics } from '../../src/node/process-metrics.js';
+import {
+  processMetrics,
+  queueGroupMetrics,
+  requestMetrics,
+} from '../../src/node/process-metrics.js';
 import { raftMetrics } from '../../src/node/raft-metrics.js';
 import { slownessMetrics } from '../../src/node/slowness-metrics.js';
 import { projectionMetrics, stateMachineMetrics } from '../../src/node/state-metrics.js';
@@ -46,6 +50,7 @@ export function exportedMetrics(): ExportedMetric[] {
   metrics.expose(requestMetrics(new Map(), unread));
   metrics.expose(raftMetrics({ node, log: { stats: unread }, transport: { stats: unread } }));
   metrics.expose(slownessMetrics(node, unread));
+  metrics.expose(queueGroupMetrics(unread));
   const part = {} as never;
   new TransactionMetrics(metrics, part, part, systemClock).onModuleInit();
   metrics.expose(placementMetrics(part, part, part));

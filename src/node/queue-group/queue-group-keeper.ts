@@ -27,6 +27,7 @@ import {
   type QueueGroupPorts,
 } from '../../transport/nats/queue-group/queue-group-agreement.js';
 import { mayUseNumberedGroups } from '../../transport/nats/queue-group/queue-name-probe.js';
+import { queueGroupMetrics } from '../process-metrics.js';
 import { readQueueGroup, writeQueueGroup } from './group-file.js';
 import { decodeGroupFrame, encodeGroupFrame } from './group-frame.js';
 
@@ -69,12 +70,7 @@ export class QueueGroupKeeper implements BackgroundTask {
     this.agreement = new QueueGroupAgreement(this.ports(), readQueueGroup(configuration.dataDir));
     this.ticks = new PeriodicTask(systemClock, this.leaseMs / ticksPerLease, () => this.tick());
     strategy.isReadOnlyOperation = (noun, verb) => router.changesNothing(noun, verb);
-    metrics.expose({
-      metad_queue_group: [
-        "The number of the node's queue group. It rises each time that a silent node is left behind.",
-        () => this.agreement.group,
-      ],
-    });
+    metrics.expose(queueGroupMetrics(() => this.agreement.group));
     if (this.agreement.group > 0) {
       void strategy.groups.leave();
       this.activate();
