@@ -12,7 +12,7 @@ export async function findSlowCalls(call: Call, seconds: number): Promise<boolea
   const startedAt = performance.now();
   const calls: Promise<boolean>[] = [];
   for (let number = 0; number < (seconds * 1_000) / callEveryMs; number += 1) {
-    await sleep(startedAt + number * callEveryMs - performance.now());
+    await sleep(Math.max(0, startedAt + number * callEveryMs - performance.now()));
     const hasFailed = call(number).then(
       (hasSucceeded) => !hasSucceeded,
       () => true,
