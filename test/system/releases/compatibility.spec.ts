@@ -131,8 +131,10 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
         const options = { dryRun: true };
         const put = () =>
           isStep ? current.batch([pools.steps.put(pool)], options) : pools.put(pool, options);
-        for (const { events } of await Promise.all([put(), put(), put()]))
-          expect(events.map(({ data }) => data)).toEqual([hasLevel5 ? known : pool]);
+        for (const { events } of await Promise.all([put(), put(), put()])) {
+          expect(events).toMatchObject([{ data: known }]);
+          expect(events[0].data.price).toBe(hasLevel5 ? undefined : pool.price);
+        }
         await current.close();
       }
     }
