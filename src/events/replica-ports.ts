@@ -5,7 +5,7 @@ import type { ReplayedPartitionRecords } from './partition-log-replay.js';
 /** How long ago a replica was last known to have applied all committed entries. */
 export interface Freshness {
   readonly ageMs: number;
-  /** True if an ordinary election does not explain the age. */
+  /** True if the replica has been unconfirmed for longer than an ordinary election takes. */
   readonly isStale: boolean;
 }
 

@@ -148,7 +148,7 @@ export class DatabaseLinkMonitor {
     this.successes = 0;
     if (isWithdrawn || this.hasMuchFasterPeer())
       this.setReason(`${cause}, so other nodes answer its lists`);
-    // The peers are asked one failure early, so that the next failure can confirm their answers.
+    // Ask the peers before the last failure, which then shows that only this node's link is bad.
     if (isWithdrawn || this.failures.length >= failuresMin - 1) this.askPeers();
   }
 

@@ -133,7 +133,7 @@ export class QueueGroupAgreement {
     return reply;
   }
 
-  /** Acts on all that this node knows, and announces its status if that has changed. */
+  /** Changes the group or renews the lease if due, and sends a changed status to the peers. */
   update(): GroupStatus {
     const next = this.isLeaving ? null : this.chooseNextGroup();
     if (next !== null) void this.moveTo(next);

@@ -38,7 +38,7 @@ export interface GroupSubscription {
   drain(): Promise<unknown>;
 }
 
-/** See `QueueGroupAgreement`. */
+/** The node's current queue group, and whether it may act on that group's requests. */
 export interface GroupLease {
   readonly group: number;
   readonly hasLease: boolean;
