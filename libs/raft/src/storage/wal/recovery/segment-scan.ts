@@ -1,4 +1,4 @@
-import type { FileSystem } from '../../file-system-port.js';
+import type { DiskFile, FileSystem } from '../../file-system-port.js';
 import {
   BATCH_HEADER_BODY_BYTES,
   BATCH_HEADER_RECORD_BYTES,
@@ -30,11 +30,42 @@ export class UnknownLogFormat extends Error {
  */
 export class SegmentReadBuffer {
   private bytes = new Uint8Array(0);
+  /** The buffer contains only zeros from this offset on. */
+  private zerosFrom = 0;
 
-  take(length: number): Uint8Array {
+  /**
+   * Reads up to `bytesMax` bytes from the start of a file. The newest segments are preallocated and
+   * mostly unused, so their trailing zeros are not copied, and those pages are never touched.
+   */
+  read(file: DiskFile, bytesMax: number): SegmentContents {
+    const length = Math.min(file.size(), bytesMax);
+    const zerosFrom = findTrailingZeros(file, length);
     if (this.bytes.length < length) this.bytes = new Uint8Array(length);
-    return this.bytes.subarray(0, length);
+    else this.bytes.fill(0, zerosFrom, this.zerosFrom);
+    this.zerosFrom = zerosFrom;
+    const count = file.read(this.bytes.subarray(0, zerosFrom), 0);
+    return { bytes: this.bytes.subarray(0, count < zerosFrom ? count : length), zerosFrom };
   }
+}
+
+interface SegmentContents {
+  readonly bytes: Uint8Array;
+  /** All bytes from this offset on are zero. Zeros may also precede it. */
+  readonly zerosFrom: number;
+}
+
+const zeros = new Uint8Array(256 * 1024);
+const window = new Uint8Array(zeros.length);
+
+/** Returns an offset from which the first `length` bytes of a file are all zero. */
+function findTrailingZeros(file: DiskFile, length: number): number {
+  let end = length;
+  while (end > window.length) {
+    const count = file.read(window, end - window.length);
+    if (count < window.length || Buffer.compare(window, zeros) !== 0) break;
+    end -= window.length;
+  }
+  return end;
 }
 
 /**
@@ -52,16 +83,15 @@ export function loadSegment(
   const name = segmentFileName(sequence);
   const file = fileSystem.open(`${directory}/${name}`, 'read');
   try {
-    const bytes = memory.take(Math.min(file.size(), bytesMax));
-    const held = bytes.subarray(0, file.read(bytes, 0));
-    const header = readSegmentHeader(held);
+    const { bytes, zerosFrom } = memory.read(file, bytesMax);
+    const header = readSegmentHeader(bytes);
     if (header !== null && header.version !== LOG_FORMAT_VERSION) {
       throw new UnknownLogFormat(
         `log segment ${name} has format ${header.version}, but this version supports format ` +
           `${LOG_FORMAT_VERSION}: start the version that wrote it`,
       );
     }
-    return new SegmentScanner(sequence, held, segmentChecksumSeed(salt, sequence));
+    return new SegmentScanner(sequence, bytes, zerosFrom, segmentChecksumSeed(salt, sequence));
   } finally {
     file.close();
   }
@@ -75,6 +105,7 @@ export class SegmentScanner {
   constructor(
     readonly sequence: number,
     readonly bytes: Uint8Array,
+    private readonly zerosFrom: number,
     private readonly seed: number,
   ) {}
 
@@ -127,10 +158,11 @@ export class SegmentScanner {
    */
   nextBatch(from: number): number {
     const { bytes, seed, claim } = this;
-    let at = bytes.indexOf(BATCH_HEADER_BODY_BYTES, from);
+    const written = bytes.subarray(0, this.zerosFrom);
+    let at = written.indexOf(BATCH_HEADER_BODY_BYTES, from);
     while (at >= 0) {
       if (readBatchHeader(bytes, at, bytes.length, seed, claim)) return at;
-      at = bytes.indexOf(BATCH_HEADER_BODY_BYTES, at + 1);
+      at = written.indexOf(BATCH_HEADER_BODY_BYTES, at + 1);
     }
     return -1;
   }
