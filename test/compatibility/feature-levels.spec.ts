@@ -22,6 +22,8 @@ const GOLDEN_FILE_OF = {
   reconcilerErrors: 'deletions',
   deleteIfExists: 'deletions',
   queueGroups: 'queue-groups',
+  absentPartners: 'absent-partners',
+  namedCheckSteps: 'check-steps',
 };
 
 const featuresUpTo = (last: number) =>

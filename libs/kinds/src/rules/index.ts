@@ -122,7 +122,7 @@ export type { UniqueConstraint } from './unique-in-namespace.js';
 export { keyPath } from './key-path.js';
 export { fieldSchema } from './field-rules.js';
 export { ComputationRejected, computedFieldsOf } from './computed/computed-field.js';
-export { convertRecord, convertsRecords } from './computed/convert-record.js';
+export { convertForeignRecord, convertRecord, convertsRecords } from './computed/convert-record.js';
 export {
   changesReferences,
   referenceName,
