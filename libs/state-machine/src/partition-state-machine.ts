@@ -177,6 +177,11 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     return this.transactionsReader;
   }
 
+  /** The feature level at which the partition decides its next entry, at the least. */
+  get level(): number {
+    return this.state.level;
+  }
+
   get settings(): StateMachineSettings {
     return this.state.settings;
   }

@@ -366,7 +366,7 @@ function remainderKindsAbove(registry: KindRegistry, kind: string): KindDefiniti
  * replaces, nor store a field that `after` removes without listing it in `dropped`.
  */
 function recordsFit(
-  { records, settings }: PartitionStateMachine,
+  { records, settings, level }: PartitionStateMachine,
   kind: KindDefinition,
   after: KindDefinition['declaration'],
   isNextChange: boolean,
@@ -375,7 +375,7 @@ function recordsFit(
   const withDefaults = replacesDefault(before, after) ? createFieldDefaultsApplier(before) : null;
   for (const record of records.records(kind.kind)) {
     const { value } = record;
-    if (records.checkConstraints(record, false) !== null) return false;
+    if (records.checkConstraints(record, false, { level }) !== null) return false;
     if (checkConvertedSize(kind, record, settings.recordBytesMax) !== null) return false;
     if (skipsConversion(value, before, after, isNextChange)) return false;
     if (withDefaults !== null && withDefaults(value) !== value) return false;

@@ -104,7 +104,11 @@ export interface KindDefinition extends Decider {
    * Returns a rejection if a record violates its kind's declaration, and null otherwise. Only kinds
    * that are declared at run time have this function. The log entry of `context` pays for the checks.
    */
-  readonly misfitOf?: (record: StoredRecord, isNew: boolean, context?: object) => Rejection | null;
+  readonly misfitOf?: (
+    record: StoredRecord,
+    isNew: boolean,
+    context?: { readonly level: number },
+  ) => Rejection | null;
   /**
    * Set while the kind's declaration is being changed: the new definition, which writes must
    * satisfy in addition to the current one. Null while the kind is being removed.

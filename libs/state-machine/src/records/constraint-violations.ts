@@ -31,14 +31,19 @@ type Scan = Generator<RecordBlockingKindChange | null, void, void>;
  * may pause the scan.
  */
 export function* findBlockingRecords(
-  { records, kinds, settings }: Pick<PartitionStateMachine, 'records' | 'kinds' | 'settings'>,
+  {
+    records,
+    kinds,
+    settings,
+    level,
+  }: Pick<PartitionStateMachine, 'records' | 'kinds' | 'settings'> & { readonly level?: number },
   kind: KindDefinition,
 ): Scan {
   const { declaration, next } = kind;
   const rewrites = next && needsFinalRewrite(declaration, next.declaration);
   if (!next || (!rewrites && !defersDeletion(declaration)))
-    return yield* findConstraintViolations(records, kind);
-  const violationOf = createConstraintCheck(records, kind);
+    return yield* findConstraintViolations(records, kind, level);
+  const violationOf = createConstraintCheck(records, kind, level);
   const reasonOf = (owner: KindDefinition, record: StoredRecord): string | null =>
     managedFieldViolation(records, owner, record) ??
     (rewrites ? sizeViolation(owner, record, settings.recordBytesMax) : null);
@@ -58,13 +63,18 @@ export function* findBlockingRecords(
  * the scan safely, because new writes are already checked against the pending declaration.
  * A field that holds its default does not block its own removal.
  */
-export function findConstraintViolations(store: RecordStore, definition: KindDefinition): Scan {
-  return scan(store, definition, createConstraintCheck(store, definition));
+export function findConstraintViolations(
+  store: RecordStore,
+  definition: KindDefinition,
+  level?: number,
+): Scan {
+  return scan(store, definition, createConstraintCheck(store, definition, level));
 }
 
 function createConstraintCheck(
   store: RecordStore,
   definition: KindDefinition,
+  level = Infinity,
 ): (record: StoredRecord) => string | null {
   const { declaration, next } = definition;
   // A default that the change replaces is stored first, so that default must be valid afterwards.
@@ -80,7 +90,7 @@ function createConstraintCheck(
     if (mustBeEmpty)
       return 'uniqueInNamespace can change only while the kind has no records, unless the cluster has feature level 5 and neither declaration has ttl or a default for a unique field';
     const value = next ? asChanged(record.value, next.declaration) : record.value;
-    const violation = store.checkConstraints({ ...record, value }, false);
+    const violation = store.checkConstraints({ ...record, value }, false, { level });
     return violation && withCorrection(definition, record, violation.message);
   };
 }

@@ -186,7 +186,11 @@ export class RecordStore {
   }
 
   /** Returns a rejection if the record violates its kind's constraints, and null otherwise. */
-  checkConstraints(record: StoredRecord, isNew: boolean, context?: object): Rejection | null {
+  checkConstraints(
+    record: StoredRecord,
+    isNew: boolean,
+    context?: { readonly level: number },
+  ): Rejection | null {
     const { kind, unique } = this.ofKind(record.kind);
     const misfit = kind.misfitOf?.(record, isNew, context) ?? null;
     if (misfit !== null) return misfit;
