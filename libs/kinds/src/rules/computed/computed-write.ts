@@ -28,6 +28,7 @@ export interface ComputedWrite {
   /** True if a precondition proves that the writer has read the record's current values. */
   readonly isCurrent: boolean;
   readonly budget: WorkBudget;
+  readonly level: number;
 }
 
 /** Returns the data that a write stores. */
@@ -97,7 +98,7 @@ function resolvePair(pair: ComputedPair, data: MutableData, write: ComputedWrite
     requireDeliberate(pair, write);
     delete data[pair.older.name];
   }
-  completePair(pair, data, write.budget);
+  completePair(pair, data, write.budget, write.level);
   for (const { name, fallback } of removed) {
     if (isJsonEqual(data[name], fallback)) continue;
     throw rejectField(name, `${name} cannot be removed, because its partner gives it a value`);

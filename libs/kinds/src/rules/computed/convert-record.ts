@@ -1,4 +1,5 @@
-import type { JsonRecordData } from '@metad/eventsourcing';
+import { LEVEL_OF } from '@metad/contract';
+import { isJsonEqual, type JsonRecordData } from '@metad/eventsourcing';
 import { memoizeByObject } from '@metad/foundation';
 import type { KindDeclaration } from '../../declaration.js';
 import { WorkBudget } from '../expressions/work-budget.js';
@@ -8,6 +9,7 @@ import {
   ComputationRejected,
   computedFieldsOf,
   requireAgreement,
+  type ComputedField,
   type ComputedPair,
 } from './computed-field.js';
 
@@ -24,12 +26,14 @@ export const convertsRecords = (kind: KindDeclaration): boolean =>
 
 /**
  * Converts the data of a record that may predate its kind's declaration: computes the missing fields,
- * and removes the dropped ones. Returns `data` itself if neither changes it.
+ * and removes the dropped ones. Returns `data` itself if neither changes it. Without a feature
+ * level, the newest rules apply.
  */
 export function convertRecord(
   kind: KindDeclaration,
   data: JsonRecordData,
   budget?: WorkBudget,
+  level = Infinity,
 ): JsonRecordData | ComputationRejected {
   const { computed, dropped } = optionsOf(kind);
   const hasDropped = dropped.some((name) => name in data);
@@ -39,7 +43,7 @@ export function convertRecord(
     for (const name of dropped) delete converted[name];
     const { pairs, unpaired } = computedFieldsOf(kind);
     const work = budget ?? new WorkBudget();
-    for (const pair of pairs) completePair(pair, converted, work);
+    for (const pair of pairs) completePair(pair, converted, work, level);
     for (const field of unpaired) {
       if (!(field.name in converted))
         setField(converted, field.name, field.compute(converted, work));
@@ -53,8 +57,9 @@ export function convertForeignRecord(
   kind: KindDeclaration,
   data: JsonRecordData,
   budget = new WorkBudget(),
+  level = Infinity,
 ): JsonRecordData | ComputationRejected {
-  const converted = convertRecord(kind, data, budget);
+  const converted = convertRecord(kind, data, budget, level);
   if (converted instanceof ComputationRejected) return converted;
   return catchRejection(() => {
     for (const pair of computedFieldsOf(kind).pairs) {
@@ -70,12 +75,33 @@ export function completePair(
   { older, newer }: ComputedPair,
   data: MutableData,
   budget: WorkBudget,
+  level: number,
 ): void {
-  if (!(older.name in data)) setField(data, older.name, older.compute(data, budget));
+  const complete = (field: ComputedField): void => {
+    if (field.name in data) return;
+    const value = catchRejection(() => field.compute(data, budget));
+    if (!(value instanceof ComputationRejected)) setField(data, field.name, value);
+    else if (level < LEVEL_OF.absentPartners || !mayStayAbsent(field, data, value)) throw value;
+  };
+  complete(older);
   if (newer.name in data) return;
-  setField(data, newer.name, newer.compute(data, budget));
-  if (!(older.name in data)) setField(data, older.name, older.compute(data, budget));
+  complete(newer);
+  complete(older);
 }
+
+/**
+ * An absent field gives its partner the default, such as an empty list. That default therefore agrees
+ * with an absent field, even if the field's expression, such as `self.zones[0]`, fails on it.
+ */
+const mayStayAbsent = (
+  { declaration, partner }: ComputedField,
+  data: JsonRecordData,
+  { rejection }: ComputationRejected,
+): boolean =>
+  rejection.code !== 'TOO_LARGE' &&
+  declaration.optional === true &&
+  partner !== null &&
+  isJsonEqual(data[partner.name], partner.fallback);
 
 export function setField(data: MutableData, name: string, value: unknown): void {
   if (value === undefined) delete data[name];

@@ -172,6 +172,7 @@ export class StandardCommandDecider {
           knownFields: command.knownFields,
           isCurrent: expectsCurrentValues(kind, command),
           budget: WorkBudget.within(context),
+          level,
         })
       : given;
     if (record instanceof ComputationRejected) return rejectWith(record);
@@ -192,6 +193,7 @@ export class StandardCommandDecider {
       kind,
       withDefaults(kind.fields, withStoredStatus(kind, state.value, data)),
       WorkBudget.within(context),
+      context.level,
     );
     if (record instanceof ComputationRejected) return rejectWith(record);
     // `SetRecord` can also replace a record that cannot be converted.
@@ -208,7 +210,7 @@ export class StandardCommandDecider {
     context: DecideContext,
   ): ManagedRecordState | ComputationRejected {
     if (!this.convertsRecords || state.value === null) return state;
-    const value = convertRecord(this.kind, state.value, WorkBudget.within(context));
+    const value = convertRecord(this.kind, state.value, WorkBudget.within(context), context.level);
     return value instanceof ComputationRejected ? value : { ...state, value };
   }
 

@@ -59,7 +59,7 @@ export function withRecordValidation(
 type RecordCheck = (
   record: StoredRecord,
   isNew: boolean,
-  context?: object,
+  context?: { readonly level: number },
   isDeleting?: boolean,
 ) => Rejection | null;
 
@@ -74,15 +74,15 @@ function afterConversion(
   const constrained = constrainedFieldNames(declaration).filter(
     (name) => declaration.fields[name]?.from !== undefined,
   );
-  return (record, ...rest) => {
+  return (record, isNew, context, isDeleting) => {
     const { kind, key } = record;
-    const value = convert(declaration, record.value);
+    const value = convert(declaration, record.value, undefined, context?.level);
     if (value instanceof ComputationRejected) {
       return { ...value.rejection, message: `${kind} ${key}: ${value.message}` };
     }
     // Nothing would check that such a value is free, and the last step must not be rejected.
     const filled = constrained.find((name) => name in value && !(name in record.value));
-    if (filled === undefined) return check({ ...record, value }, ...rest);
+    if (filled === undefined) return check({ ...record, value }, isNew, context, isDeleting);
     return misfit(
       kind,
       key,
