@@ -33,6 +33,19 @@ const PAIRS = {
     up: String,
     down: Number,
   },
+  'an optional text to a list whose first item may be missing': {
+    a: {
+      field: { type: 'text', optional: true, from: 'self.b[0]' },
+      values: ['x', 'y', undefined],
+    },
+    b: {
+      field: { type: 'list', from: '[self.a]' },
+      values: [[], ['x'], ['x', 'y'], undefined],
+      none: [],
+    },
+    up: (a) => (a === undefined ? [] : [a]),
+    down: (b) => b[0],
+  },
   'text to a list that the text cannot always show': {
     a: {
       field: { type: 'text', optional: true, from: 'size(self.b) == 1 ? self.b[0] : null' },
@@ -54,7 +67,7 @@ const plain = ({ from: _from, ...field }) => field;
 
 function start(fields, options = {}) {
   const log = new StateMachineHarness(BUILT_IN_KINDS);
-  log.level = 5;
+  log.level = 6;
   const propose = (next, more = {}) =>
     log.kinds({
       type: 'ApplyKind',
@@ -311,6 +324,11 @@ describe('a kind that changes', () => {
       Object.fromEntries(
         [...'bcdef'].map((name) => [name, { ...integer, from: '1'.padEnd(4_000) }]),
       ),
+      {},
+    ],
+    [
+      'fields.b.from reads generation, but an expression cannot read a managed field',
+      { a: integer, b: { ...integer, from: 'self.generation' } },
       {},
     ],
     ['a is still declared', { a: integer }, { dropped: ['a'] }],

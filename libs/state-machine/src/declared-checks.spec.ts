@@ -200,7 +200,10 @@ describe('a declaration', () => {
     ['checks.c.rule has a syntax error', check('')],
     ['uses int as its result', check('self.min')],
     ['unknown field mni', check('oldSelf.mni > 0')],
-    ['unknown field generation', { reconciled: true, ...check('self.generation > 0') }],
+    [
+      'reads generation, but an expression cannot read a managed field',
+      { reconciled: true, ...check('self.generation > 0') },
+    ],
     ['must not name a variable oldSelf', check('[1].all(oldSelf, true)')],
     [
       'cannot use the name oldSelf',

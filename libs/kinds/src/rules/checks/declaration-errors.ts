@@ -2,7 +2,7 @@ import type { FieldError } from '@metad/contract';
 import type { CheckDeclaration, FieldDeclaration, KindDeclaration } from '../../declaration.js';
 import { DECLARATION_LIMITS } from '../dynamic/declaration-limits.js';
 import { walkFields } from '../dynamic/read-fields.js';
-import { ExpressionError } from '../expressions/expression-error.js';
+import { ExpressionError, UnknownInputError } from '../expressions/expression-error.js';
 import { CHECK_LIMITS } from '../expressions/expression-limits.js';
 import { checkCompilerOf, hasChecks, recordAsField } from './kind-checks.js';
 
@@ -39,7 +39,8 @@ export function* checkErrors(kind: KindDeclaration): Generator<FieldError> {
         : excess();
     } catch (error) {
       if (!(error instanceof ExpressionError)) throw error;
-      return error.message;
+      const isOfRecord = error instanceof UnknownInputError && field === recordAsField(kind);
+      return isOfRecord ? error.messageFor(kind.fields) : error.message;
     }
   };
 

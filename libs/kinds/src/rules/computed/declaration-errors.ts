@@ -1,7 +1,7 @@
 import type { FieldError } from '@metad/contract';
 import type { KindDeclaration } from '../../declaration.js';
 import { consumingFields, remainderFields } from '../capacity-fields.js';
-import { ExpressionError } from '../expressions/expression-error.js';
+import { ExpressionError, UnknownInputError } from '../expressions/expression-error.js';
 import { EXPRESSION_LIMITS } from '../expressions/expression-limits.js';
 import { ComputedField, computedFieldsOf } from './computed-field.js';
 
@@ -26,6 +26,7 @@ export function computedFieldErrors(kind: KindDeclaration): FieldError[] {
       if (field.from !== undefined) new ComputedField(kind, name, field);
       return [];
     } catch (error) {
+      if (error instanceof UnknownInputError) return [errorOf(name, error.messageFor(kind.fields))];
       if (!(error instanceof ExpressionError)) throw error;
       return [errorOf(name, error.message)];
     }

@@ -1,7 +1,7 @@
 import { RE2JS } from 're2js';
 import { DECLARATION_LIMITS } from '../dynamic/declaration-limits.js';
 import type { SyntaxNode } from './cel-library.js';
-import { ExpressionError } from './expression-error.js';
+import { ExpressionError, UnknownInputError } from './expression-error.js';
 import { EXPRESSION_LIMITS } from './expression-limits.js';
 import { PATTERN_FUNCTIONS } from './functions.js';
 import { meteredFunctions } from './metering.js';
@@ -89,6 +89,7 @@ export class ExpressionChecker {
       return memberOf(this.typeOf(operand, scope), field);
     this.readsOldSelf ||= name === 'oldSelf';
     this.inputs.add(field);
+    if (!this.self.members.has(field)) throw new UnknownInputError(field);
     return memberOf(this.self, field);
   }
 

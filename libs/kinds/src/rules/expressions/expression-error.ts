@@ -1,2 +1,16 @@
 /** An expression is invalid. The message continues a sentence that begins with the option's path. */
 export class ExpressionError extends Error {}
+
+/** An expression reads a member that `self` lacks. */
+export class UnknownInputError extends ExpressionError {
+  constructor(private readonly input: string) {
+    super(`reads the unknown field ${input}`);
+  }
+
+  /** Returns the message for a record as `self`, which lacks the managed ones among its `fields`. */
+  messageFor(fields: Readonly<Record<string, { readonly managed?: true }>>): string {
+    return fields[this.input]?.managed === true
+      ? `reads ${this.input}, but an expression cannot read a managed field`
+      : this.message;
+  }
+}
