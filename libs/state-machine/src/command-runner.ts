@@ -151,7 +151,7 @@ export class CommandRunner {
     }
     const unmet =
       this.managedFieldRules.checkLevel(kind, execution.context.level) ??
-      this.checkPreconditions(kind.declaration, command.expect, before, execution);
+      this.checkPreconditions(address, command, before, execution);
     if (unmet !== null) return this.refusedAt(unmet, before, execution);
     if (definition.name === CHECK_STEP_NAME) return accepted(execution, false, [], null);
     if (definition.name === GET_STEP_NAME) {
@@ -184,19 +184,21 @@ export class CommandRunner {
   }
 
   private checkPreconditions(
-    kind: KindDeclaration,
-    expect: JsonRecordData | null,
+    { kind: { declaration: kind }, key }: RecordAddress,
+    { command, expect }: RunnableCommand,
     record: StoredRecord | null,
     execution: EntryExecution,
   ): Rejection | null {
     if (expect === null) return null;
-    const isRich = execution.context.level >= LEVEL_OF.richValues;
-    const wanted = isRich ? normalizePreconditions(kind, expect) : expect;
+    const { level } = execution.context;
+    const wanted = level >= LEVEL_OF.richValues ? normalizePreconditions(kind, expect) : expect;
+    const namesRecord = command === CHECK_STEP_NAME && level >= LEVEL_OF.namedCheckSteps;
     return checkCommandPreconditions(
       wanted,
       this.shown(record, execution),
       kind,
-      execution.context.level,
+      level,
+      namesRecord ? `${kind.kind} ${key}` : undefined,
     );
   }
 

@@ -10,13 +10,14 @@ import { expectsComparison } from '@metad/kinds/rules';
  * record's owner and fencing token, and `ttlMs` with the time to live of the record or else of its
  * ownership. A precondition of null requires the field to be absent. A precondition may name a
  * field of a nested object by its path, such as `issuer.name`. A comparison means the same as in a
- * filter.
+ * filter. If `recordName` is given, the message of the rejection includes it.
  */
 export function checkCommandPreconditions(
   expect: JsonRecordData,
   record: StoredRecord | null,
   kind: KindDeclaration,
   level: number,
+  recordName?: string,
 ): Rejection | null {
   for (const name in expect) {
     const wanted = expect[name];
@@ -25,7 +26,10 @@ export function checkCommandPreconditions(
       continue;
     // A comparison that does not hold is reported like any other unequal value.
     const refusal = checkOne(name, wanted, record);
-    if (refusal !== null) return refusal;
+    if (refusal === null) continue;
+    return recordName === undefined
+      ? refusal
+      : { ...refusal, message: `${recordName}: ${refusal.message}` };
   }
   return null;
 }
