@@ -141,6 +141,10 @@ export function whyNotSortable(kind: KindDeclaration, sort: string): string | nu
   return `${path} has a maxLength above ${orderedTextLengthMax}, which is too long for an ordered index`;
 }
 
+/** The last key field cannot have `index`, but it becomes a filter as a part of a list in `indexes`. */
+export const lastKeyFieldAdvice = (name: string): string =>
+  `get the record by its key or, to filter lists by ${name}, add the list [${name}] to indexes`;
+
 /** Returns the fields that lists can be filtered by, including those in multi-column indexes. */
 export const filterableFields = (kind: KindDeclaration): readonly string[] => [
   ...new Set([...indexedFields(kind), ...(kind.indexes ?? []).flat()]),

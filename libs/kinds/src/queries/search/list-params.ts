@@ -1,6 +1,7 @@
 import { isObject } from '@metad/foundation';
 import { z } from 'zod';
 import { fieldPaths, filterNameOf, isFilterableField, type KindDeclaration } from '../../index.js';
+import { lastKeyFieldAdvice } from '../../names.js';
 import { NOT_FILTERABLE } from './filter-schemas.js';
 
 /**
@@ -27,10 +28,10 @@ export function listParamsSchema(
 
 /** Yields each filter name with the reason that applies if the list query lacks that filter. */
 function* rejectionReasons(kind: KindDeclaration): Generator<readonly [string, string]> {
-  const needsIndex = 'needs an index to be used as a filter';
-  yield [kind.key.at(-1) as string, `${needsIndex}; it ends the key, so get the record by its key`];
+  const last = kind.key.at(-1) as string;
+  yield [last, `is not a filter, because it ends the key; ${lastKeyFieldAdvice(last)}`];
   for (const [path, field] of fieldPaths(kind)) {
-    const reason = `${needsIndex}; the indexes of ${kind.kind} do not include ${path}`;
+    const reason = `needs an index to be used as a filter; the indexes of ${kind.kind} do not include ${path}`;
     yield [filterNameOf(kind, path), isFilterableField(field) ? reason : NOT_FILTERABLE];
   }
 }

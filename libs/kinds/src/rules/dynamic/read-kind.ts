@@ -10,7 +10,7 @@ import {
 } from '../../declaration.js';
 import { fieldAtPath } from '../../field-paths.js';
 import { defersDeletion, lifecycleFieldsOf } from '../../managed-fields.js';
-import { filterNameOf, toPascalCase, queryNames } from '../../names.js';
+import { filterNameOf, lastKeyFieldAdvice, toPascalCase, queryNames } from '../../names.js';
 import { withAncestors } from '../capacity-fields.js';
 import { checkErrors } from '../checks/declaration-errors.js';
 import { computedFieldErrors } from '../computed/declaration-errors.js';
@@ -363,9 +363,11 @@ function indexErrors(form: ParsedKindDeclaration): FieldError[] {
     const reason =
       field !== undefined
         ? `${name} is of type ${field.type}, which cannot be used in this index or unique constraint`
-        : key.includes(name) || (owner && name === 'owner')
-          ? `${name} is a key field or the owner, so it needs no separate index`
-          : whyPathIsUnknown(fields, name);
+        : name === key.at(-1)
+          ? `${name} ends the key; ${lastKeyFieldAdvice(name)}`
+          : key.includes(name) || (owner && name === 'owner')
+            ? `${name} is a key field or the owner, so it needs no separate index`
+            : whyPathIsUnknown(fields, name);
     return [{ field: path, reason }];
   };
   const checkUnique = (path: string, name: string): FieldError[] =>
