@@ -2,7 +2,7 @@
 import { LEVEL_OF, type FieldError } from '@metad/contract';
 import { isOptionalField, type FieldDeclaration, type KindDeclaration } from '../../declaration.js';
 import { lifecycleFieldsOf } from '../../managed-fields.js';
-import { changesCapacity } from '../capacity-fields.js';
+import { changesCapacity, consumingFields, remainderFields } from '../capacity-fields.js';
 import { hasChecks } from '../checks/kind-checks.js';
 import { computedFieldsOf } from '../computed/computed-field.js';
 import { computedFieldChangeErrors } from '../computed/declaration-errors.js';
@@ -12,6 +12,7 @@ import { walkFields, type DeclaredFields } from '../dynamic/read-fields.js';
 import { rulesUnder, type LevelRequirement, type LoosenedRule } from './declaration-option.js';
 import { FIELD_OPTIONS, hasDefault } from './field-options.js';
 import { pairFields, someFieldPair } from './field-pairs.js';
+import { commonPaths } from './moved-rules.js';
 
 const OPTIONS = Object.entries(FIELD_OPTIONS);
 
@@ -65,10 +66,36 @@ export const loosenedFieldRules = (
     // The end of a pair removes both expressions, which leaves no two values that could diverge.
     const endsPair = partner && (is === undefined || successor === undefined);
     const now = is ?? remainingRulesOf(was, successor);
+    const kept = [...(endsPair ? ['from'] : []), ...keptCapacityOptions(before, after, name)];
     return OPTIONS.flatMap(([option, { loosens }]) =>
-      option === 'from' && endsPair ? [] : rulesUnder(`${name}.${option}`, loosens(was, now)),
+      kept.includes(option) ? [] : rulesUnder(`${name}.${option}`, loosens(was, now)),
     );
   });
+
+/** Lists the capacity options of a field that are unchanged, except for a move within a pair. */
+function keptCapacityOptions(
+  before: KindDeclaration,
+  after: KindDeclaration,
+  name: string,
+): string[] {
+  const common = commonPaths(before, after);
+  const rulesOf = (kind: KindDeclaration) => [
+    ...remainderFields(kind).map(({ remainder, capacity }) => ({
+      field: remainder,
+      option: 'remainderOf',
+      rule: `${remainder} of ${common(capacity)}`,
+    })),
+    ...consumingFields(kind).map(({ name: field, ancestor, remainder }) => ({
+      field,
+      option: 'consumes',
+      rule: `${common(field)} from ${ancestor}.${remainder}`,
+    })),
+  ];
+  const own = rulesOf(before).filter(({ field }) => field === name);
+  return own
+    .filter(({ rule }) => rulesOf(after).some((kept) => kept.rule === rule))
+    .map(({ option }) => option);
+}
 
 /**
  * Returns a removed field without the rules that are lost with it: those that its successor lacks, or

@@ -21,6 +21,7 @@ import {
   permanentFieldErrors,
   rewritesFields,
 } from './fields-option.js';
+import { commonPaths, commonRules } from './moved-rules.js';
 import { REFERENCES_OPTION } from './references-option.js';
 
 interface KindOption extends DeclarationOption<KindDeclaration> {
@@ -73,11 +74,24 @@ const dropsField = (was: KindDeclaration, { dropped = [] }: KindDeclaration): bo
 const loosenedConstraints =
   (option: 'unique' | 'uniqueInNamespace'): KindOption['loosens'] =>
   (was, is) => {
+    const common = commonPaths(was, is);
     const kept = [...(is[option] ?? []), ...(is.uniqueInNamespace ?? [])];
+    const implies = (other: readonly string[], names: readonly string[]): boolean =>
+      other.every((name) => names.map(common).includes(common(name)));
     return (was[option] ?? [])
-      .filter((names) => !kept.some((other) => other.every((name) => names.includes(name))))
+      .filter((names) => !kept.some((other) => implies(other, names)))
       .map((names) => ({ field: '', effect: `records may have the same ${names.join(' and ')}` }));
   };
+
+const loosenedChecks: KindOption['loosens'] = (was, is) => {
+  const common = commonRules(was, is);
+  const renamed = ({ checks = {} }: KindDeclaration) => ({
+    checks: Object.fromEntries(
+      Object.entries(checks).map(([name, check]) => [name, { ...check, rule: common(check.rule) }]),
+    ),
+  });
+  return CHECKS_OPTION.loosens(renamed(was), renamed(is));
+};
 
 function apiGroupErrors({ apiGroup }: KindDeclaration, is: KindDeclaration): FieldError[] {
   return apiGroup === undefined ? [] : mustKeep('apiGroup', apiGroup, is.apiGroup ?? apiGroup);
@@ -243,7 +257,7 @@ export const KIND_OPTIONS: Readonly<Record<keyof ValidatedKindProperties, KindOp
     permanentInTypeScript: none,
   },
   references: { ...REFERENCES_OPTION, permanentInTypeScript: none },
-  checks: { ...CHECKS_OPTION, permanentInTypeScript: none },
+  checks: { ...CHECKS_OPTION, loosens: loosenedChecks, permanentInTypeScript: none },
   uniqueInNamespace: {
     level: LEVEL_OF.transactions,
     isStricter: changesUniqueInNamespace,

@@ -64,6 +64,37 @@ it('names only the rules that the end of a pair does not carry over', () => {
   expect(loosened(pair, { fields: { y: text }, dropped: ['x'] })).toEqual(['fields.x.immutable']);
 });
 
+const copies = { x: { ...integer, from: 'self.y' }, y: { ...integer, from: 'self.x' } };
+const units = { x: { ...integer, from: 'self.y / 10' }, y: { ...integer, from: 'self.x * 10' } };
+
+it.each([
+  ['unique', (name) => ({ unique: [[name]] })],
+  ['uniqueInNamespace', (name) => ({ uniqueInNamespace: [name] })],
+  ['references', (name) => ({ references: [{ kind: 'slot', by: [name] }] })],
+  ['checks.a', (name) => ({ checks: { a: { rule: `self.${name} > 1 && 'self.x' != ''` } } })],
+  ['fields.free.remainderOf', (name) => ({ fields: { free: { ...integer, remainderOf: name } } })],
+])('follows %s to the partner of its field', (path, ruleOn) => {
+  const on = (name, fields) => {
+    const rule = ruleOn(name);
+    return { ...rule, fields: { ...fields, z: integer, ...rule.fields } };
+  };
+  const contracted = (name) => ({ ...on(name, { y: integer }), dropped: ['x'] });
+  expect(loosened(on('x', copies), contracted('y'))).toEqual([]);
+  expect(loosened(on('y', copies), { ...on('x', { x: integer }), dropped: ['y'] })).toEqual([]);
+  expect(loosened(on('x', copies), on('y', copies))).toEqual([]);
+  expect(loosened(on('x', copies), contracted('z'))).toEqual([path]);
+  expect(loosened(on('x', copies), on('y', { x: integer, y: integer }))).toContain(path);
+  expect(loosened(on('x', units), on('y', units))).toEqual([path]);
+  expect(loosened(on('x', units), contracted('y'))).toEqual(path === 'checks.a' ? [path] : []);
+});
+
+it('follows consumes to the partner of its field', () => {
+  const [x, y] = [copies.x, copies.y].map((field) => ({ ...field, min: 0 }));
+  const was = { fields: { x: { ...x, consumes: 'free' }, y } };
+  expect(loosened(was, { fields: { x, y: { ...y, consumes: 'free' } } })).toEqual([]);
+  expect(loosened(was, { fields: { x, y } })).toEqual(['fields.x.consumes']);
+});
+
 it('lets a kind gain an API group, but not change it', () => {
   const [one, other] = [parse({ apiGroup: 'a.org' }), parse({ apiGroup: 'b.org' })];
   expect(immutablePropertyErrors(parse({}), one)).toEqual([]);

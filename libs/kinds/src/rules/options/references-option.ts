@@ -1,8 +1,13 @@
 import { LEVEL_OF } from '@metad/contract';
-import type { KindDeclaration } from '../../declaration.js';
-import { changesReferences, referencesOnlyIn } from '../references/reference-names.js';
+import type { KindDeclaration, ReferenceDeclaration } from '../../declaration.js';
+import {
+  changesReferences,
+  referenceName,
+  referencesOnlyIn,
+} from '../references/reference-names.js';
 import { hasDefaultAtPath } from '../unique-in-namespace.js';
 import { never, type DeclarationOption } from './declaration-option.js';
+import { commonPaths } from './moved-rules.js';
 
 export const REFERENCES_OPTION: DeclarationOption<KindDeclaration> = {
   level: LEVEL_OF.references,
@@ -17,9 +22,16 @@ export const REFERENCES_OPTION: DeclarationOption<KindDeclaration> = {
         field: 'references',
         reason: `can use ${path} only after an earlier change has removed its default`,
       })),
-  loosens: (was, is) =>
-    referencesOnlyIn(was, is).map(({ kind, by }) => ({
-      field: '',
-      effect: `${by.join(' and ')} need not name an existing ${kind}`,
-    })),
+  loosens: (was, is) => {
+    const common = commonPaths(was, is);
+    const nameOf = ({ kind, by }: ReferenceDeclaration): string =>
+      referenceName({ kind, by: by.map(common) });
+    const kept = (is.references ?? []).map(nameOf);
+    return (was.references ?? [])
+      .filter((reference) => !kept.includes(nameOf(reference)))
+      .map(({ kind, by }) => ({
+        field: '',
+        effect: `${by.join(' and ')} need not name an existing ${kind}`,
+      }));
+  },
 };

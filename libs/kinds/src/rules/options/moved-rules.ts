@@ -1,0 +1,43 @@
+// A rule that moves from one field of a pair to the other is not loosened. To see this, the rules of
+// both declarations are compared under one name for the two fields.
+import type { KindDeclaration } from '../../declaration.js';
+import { computedFieldsOf, type ComputedField } from '../computed/computed-field.js';
+
+type Rename = (text: string) => string;
+
+const copiesPartner = ({ declaration, partner }: ComputedField): boolean =>
+  declaration.from?.trim() === `self.${partner?.name}`;
+
+/** Returns the fields of each pair whose values are equal, and remain so or lose one of the two. */
+function copiesOf(was: KindDeclaration, is: KindDeclaration): [string, string][] {
+  return computedFieldsOf(was).pairs.flatMap(({ older, newer }) => {
+    const fields = [older, newer];
+    const isKept =
+      fields.some(({ name }) => !(name in is.fields)) ||
+      fields.every(({ name, declaration }) => is.fields[name]?.from === declaration.from);
+    return isKept && fields.every(copiesPartner) ? [[older.name, newer.name]] : [];
+  });
+}
+
+/**
+ * Returns a function that gives one path for both fields of a pair, if they are copies or the change
+ * removes one. Otherwise the fields differ: a unique `sizeMb` does not make `sizeGb` unique.
+ */
+export function commonPaths(was: KindDeclaration, is: KindDeclaration): Rename {
+  const ended = computedFieldsOf(was).pairs.flatMap(({ older, newer }): [string, string][] =>
+    older.name in is.fields && newer.name in is.fields ? [] : [[older.name, newer.name]],
+  );
+  const names = new Map([...ended, ...copiesOf(was, is)]);
+  return (path) => path.replace(/^[^.]+/, (name) => names.get(name) ?? name);
+}
+
+/** Like `commonPaths`, for the rule of a check. Only a copy keeps the meaning of an expression. */
+export function commonRules(was: KindDeclaration, is: KindDeclaration): Rename {
+  const names = new Map(copiesOf(was, is));
+  // The first alternative skips string literals.
+  const tokens = /(['"])(?:\\.|(?!\1)[^\\])*\1|(?<![\w.])(self|oldSelf)\.(\w+)/g;
+  return (rule) =>
+    rule.replace(tokens, (token, _quote, self: string, name: string) =>
+      names.has(name) ? `${self}.${names.get(name)}` : token,
+    );
+}
