@@ -101,8 +101,15 @@ describe('a command', () => {
     const client = await clientWith({ attemptTimeoutMs: 500 });
     const reply = client.command('AssignResource', assign);
     await clock.advance(1_000);
-    expect(await reply).toMatchObject({ outcome: 'duplicate' });
+    expect(await reply).toMatchObject({ outcome: 'duplicate', resent: true });
     expect(heard[0]?.['commandId']).toBe(heard[1]?.['commandId']);
+  });
+
+  it('is not marked as resent if its earlier attempts certainly had no effect', async () => {
+    scripted(refusal('NO_LEADER'), { ...applied(), outcome: 'duplicate' });
+    const reply = (await clientWith()).command('AssignResource', assign);
+    await clock.advance(1_000);
+    expect(await reply).not.toHaveProperty('resent');
   });
 
   it.each(['VERSION_CONFLICT', 'RULE_VIOLATED', 'INVALID_ARGUMENT', 'FORBIDDEN'] as const)(

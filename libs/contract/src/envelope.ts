@@ -78,7 +78,7 @@ export interface CommandReply {
    * command did. The client must read the record to learn its state.
    */
   readonly brief?: true;
-  /** True on a duplicate if the node itself sent the command to the leader more than once. */
+  /** True on a duplicate if the node, or the client library in this call, sent the command again. */
   readonly resent?: true;
   readonly events: readonly EventBody[];
   readonly record: RecordBody | null;

@@ -106,6 +106,7 @@ export class RetryingCaller {
           ? readReply(outcome.message.data)
           : this.unanswered(call, outcome, progress);
       if (!(reply instanceof MetadError)) {
+        if (progress.inDoubt && reply['outcome'] === 'duplicate') return { ...reply, resent: true };
         const isWhole =
           progress.partition === null || call.isBrief === true || !isShortenedReply(reply);
         return isWhole ? reply : await this.fetchFullReply(call, progress, reply);
