@@ -172,6 +172,69 @@ it('filters by a list that replaces a field, before and after the contraction', 
   expect(await Promise.all([{ zones: 'b' }, { zones: 'c' }].map(count))).toEqual([0, 1]);
 });
 
+describe('a put that carries a computed value', () => {
+  const kind = generate(
+    declare({ host: { type: 'text' }, endpoint: { type: 'text', from: "self.host + ':5432'" } }),
+  );
+  async function open(declaration = kind) {
+    memory = new MemoryMetad({ kinds: [kind] });
+    warnings = [];
+    metad = await memory.client({ namespace: 'prod', onWarning: (one) => warnings.push(one) });
+    const disks = metad.kind(declaration);
+    const { record } = await disks.put({ name, host: 'db1' });
+    return { disks, record, endpoint: async () => (await disks.get(name)).data.endpoint };
+  }
+
+  it.each([
+    ['put', (disks, data) => disks.put(data)],
+    ['command', (disks, data) => disks.command('PutDisk', data)],
+    ['a put step', (disks, data) => metad.transaction([disks.steps.put(data)])],
+  ])('is safe to repeat with %s', async (_way, write) => {
+    const { disks, record, endpoint } = await open();
+    for (const outcome of ['applied', 'noop']) {
+      expect(await write(disks, { ...record.data, host: 'db2' })).toMatchObject({ outcome });
+      expect(await endpoint()).toBe('db2:5432');
+    }
+    expect(warnings).toMatchObject([{ code: 'COMPUTED_FIELD' }]);
+  });
+
+  it('keeps an override that it has read, without a warning', async () => {
+    const { disks, endpoint } = await open();
+    const { record } = await disks.patch({ name, endpoint: 'proxy' });
+    await disks.put(record.data);
+    expect([await endpoint(), warnings]).toEqual(['proxy', []]);
+  });
+
+  it('overrides the field if it cannot take effect twice', async () => {
+    const { disks, record, endpoint } = await open();
+    await disks.put({ ...record.data, endpoint: 'a' }, { expect: { version: record.version } });
+    expect(await endpoint()).toBe('a');
+    await disks.update(name, (data) => ({ ...data, endpoint: 'b' }));
+    expect(await endpoint()).toBe('b');
+    await disks.update(name, (data) => ({ ...data, host: 'db2' }));
+    expect(await endpoint()).toBe('db2:5432');
+    await disks.delete(name);
+    await disks.put({ name, host: 'db1', endpoint: 'c' }, { expect: { absent: true } });
+    expect(await endpoint()).toBe('c');
+  });
+
+  it('overrides the field with the types of release 0.5', async () => {
+    const { computedFields: _computedFields, ...released } = kind;
+    const { disks, endpoint } = await open(released);
+    await disks.put({ name, host: 'db1', endpoint: 'proxy' });
+    expect(await endpoint()).toBe('proxy');
+  });
+});
+
+it('filters by the last key field after the change that the errors advise', async () => {
+  expect(() => generate(declare({}, { indexes: ['name'] }))).toThrow('add the list [name]');
+  const kind = generate(declare({}, { indexes: [['name']] }));
+  memory = new MemoryMetad({ kinds: [kind] });
+  const disks = (await memory.client('prod')).kind(kind);
+  for (const each of ['a', 'b']) await disks.put({ name: each });
+  expect(await disks.list({ name: 'b' })).toMatchObject([{ id: 'b' }]);
+});
+
 describe('a reconciler', () => {
   const own = { phase: 'ready', copy: { zone: 'b' } };
   const both = { ...own, bucket: 'x', copy: { zone: 'b', rack: 'r' } };

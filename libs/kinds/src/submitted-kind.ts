@@ -12,6 +12,8 @@ export interface AnyKindDeclaration {
   readonly fields?: Readonly<Record<string, { readonly type: string }>> | undefined;
   /** Only for the client: its puts and reconcilers keep the fields that this declaration lacks. */
   readonly keepUnknownFields?: boolean | undefined;
+  /** Only for the client: the computed fields outside pairs, which a put sends only with a precondition. */
+  readonly computedFields?: readonly string[] | undefined;
   /** Only for the client: maps the older field of each pair, which its types hide, to the newer one. */
   readonly replacedFields?: Readonly<Record<string, string>> | undefined;
 }

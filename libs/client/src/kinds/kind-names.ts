@@ -22,6 +22,8 @@ export interface KindNames extends Pick<
   readonly knownFields?: readonly string[];
   /** The replaced and dropped fields, which a record may still have. */
   readonly formerFields?: readonly string[];
+  /** The computed fields that a put sends only if it cannot take effect twice. */
+  readonly computedFields?: readonly string[] | undefined;
 }
 
 /** Describes a change that is computed from a record's current data. */
@@ -64,8 +66,8 @@ export function kindNamesOf(declaration: AnyKindDeclaration): KindNames {
 
 function fieldNamesOf(
   declaration: AnyKindDeclaration,
-): Pick<KindNames, 'knownFields' | 'formerFields'> {
-  const { keepUnknownFields, replacedFields = {}, fields = {} } = declaration;
+): Pick<KindNames, 'knownFields' | 'formerFields' | 'computedFields'> {
+  const { keepUnknownFields, replacedFields = {}, computedFields = [], fields = {} } = declaration;
   if (keepUnknownFields !== true) return {};
   const { dropped = [] } = declaration as KindDeclaration;
   const formerFields = [...Object.keys(replacedFields), ...dropped];
@@ -74,6 +76,7 @@ function fieldNamesOf(
   return {
     knownFields: Object.keys(all).filter((name) => !formerFields.includes(name)),
     formerFields,
+    computedFields: [...computedFields],
   };
 }
 

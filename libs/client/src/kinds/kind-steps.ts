@@ -113,7 +113,7 @@ export class KindSteps<K extends AnyKindDeclaration> {
     if (expect !== undefined) rejectUndefined({ expect });
     return this.inNamespace({
       command,
-      ...limitToKnownFields(this.kind, command, data as Record<string, unknown>),
+      ...limitToKnownFields(this.kind, command, data as Record<string, unknown>, expect),
       ...(expect !== undefined && { expect }),
       ...(ifExists && { ifExists }),
     } as BatchEntry);

@@ -1,7 +1,11 @@
 // With `keepUnknownFields` in its declaration, a put sends only the fields that the application knows,
 // and names them in `knownFields`. The cluster then keeps or computes the others.
-import { MetadError, type FieldError } from '@metad/contract';
-import { isObject } from '@metad/foundation';
+//
+// A put also leaves out its `computedFields`. The cluster ignores a computed value that equals the
+// stored one, and takes any other as an override. A put that carries the value from an earlier read
+// would thus have it computed the first time, and would restore the old value when it is repeated.
+import { MetadError, type CommandReply, type FieldError } from '@metad/contract';
+import { canonicalJson, isObject } from '@metad/foundation';
 import type { SerializedRequest } from '../call/call.js';
 import type { ClientCore } from '../client-core.js';
 import { copyData } from '../copy.js';
@@ -19,6 +23,7 @@ interface Put {
 interface Omission {
   readonly kind: KindNames;
   readonly fields: Data;
+  readonly sent: Data;
 }
 
 /** Time after which a client sends `knownFields` again to a cluster that rejected it. */
@@ -30,19 +35,26 @@ const omissions = new WeakMap<object, Omission>();
 const rejectedAt = new WeakMap<ClientCore, number>();
 
 /** Returns the `data` and `knownFields` of a command. Only a put is changed. */
-export function limitToKnownFields(kind: KindNames, command: string, given: Data): Put {
-  const { knownFields, key, commands } = kind;
+export function limitToKnownFields(
+  kind: KindNames,
+  command: string,
+  given: Data,
+  expect?: object,
+): Put {
+  const { knownFields, computedFields = [], key, commands } = kind;
   if (knownFields === undefined || commands[command] !== 'put' || !isObject(given))
     return { data: given };
   const { toJSON } = given;
   const entries = Object.entries(
     typeof toJSON === 'function' ? (toJSON.call(given) as Data) : given,
   );
-  const isKnown = ([name]: [string, unknown]): boolean =>
-    knownFields.includes(name) || key.includes(name) || name === 'ttlMs';
-  const data = Object.fromEntries(entries.filter(isKnown));
-  const unknown = entries.filter((entry) => !isKnown(entry) && entry[1] !== undefined);
-  omissions.set(data, { kind, fields: copyData(Object.fromEntries(unknown)) });
+  const takesEffectOnce = isObject(expect) && ('version' in expect || 'absent' in expect);
+  const isSent = ([name]: [string, unknown]): boolean =>
+    (knownFields.includes(name) || key.includes(name) || name === 'ttlMs') &&
+    (takesEffectOnce || !computedFields.includes(name));
+  const data = Object.fromEntries(entries.filter(isSent));
+  const others = entries.filter((entry) => !isSent(entry) && entry[1] !== undefined);
+  omissions.set(data, { kind, fields: copyData(Object.fromEntries(others)), sent: data });
   return { data, knownFields: [...knownFields] };
 }
 
@@ -66,7 +78,7 @@ async function sendWithFallback(
   if (startedAt - (rejectedAt.get(core) ?? -Infinity) >= knownFieldsRetryMs) {
     try {
       const reply = await caller.run(call);
-      for (const omission of omitted) if (omission) warnOfUndeclaredFields(core, omission);
+      for (const omission of omitted) if (omission) warnOfOmittedFields(core, omission, reply);
       return reply;
     } catch (error) {
       if (!(error instanceof MetadError)) throw error;
@@ -103,11 +115,35 @@ function isUnsupported({ code, message, details }: MetadError): boolean {
   return fields.some((field) => /^(data\.commands\.\d+\.)?knownFields$/.test(field));
 }
 
-/** The client cannot tell a misspelled field from one that a newer application has stored. */
-function warnOfUndeclaredFields(core: ClientCore, { kind, fields }: Omission): void {
+/**
+ * The client cannot tell a misspelled field from one that a newer application has stored, nor an
+ * intended override of a computed field from a value that was read earlier.
+ */
+function warnOfOmittedFields(core: ClientCore, omission: Omission, reply: ParsedReplyBody): void {
+  const { kind, fields } = omission;
   for (const name of Object.keys(fields)) {
-    if (kind.formerFields?.includes(name) === true) continue;
-    const message = `a put did not send the field ${name}, which this application's declaration of ${kind.kind} lacks`;
-    core.warnOnce({ code: 'UNKNOWN_FIELD', message }, message);
+    if (kind.computedFields?.includes(name) === true) {
+      if (showsOmittedValue(reply, omission, name)) continue;
+      const message = `a put did not send its value of the computed field ${name} of ${kind.kind}; leave the field out, or override it with patch or update`;
+      core.warnOnce({ code: 'COMPUTED_FIELD', message }, message);
+    } else if (kind.formerFields?.includes(name) !== true) {
+      const message = `a put did not send the field ${name}, which this application's declaration of ${kind.kind} lacks`;
+      core.warnOnce({ code: 'UNKNOWN_FIELD', message }, message);
+    }
   }
+}
+
+/** Returns true if a reply shows that the record of a put has the value that the put did not send. */
+function showsOmittedValue(
+  reply: ParsedReplyBody,
+  { kind, fields, sent }: Omission,
+  name: string,
+): boolean {
+  const { record, events = [] } = reply as Partial<CommandReply>;
+  return [record, ...events].some(
+    (shown) =>
+      isObject(shown?.data) &&
+      kind.key.every((field) => shown.data[field] === sent[field]) &&
+      canonicalJson(shown.data[name]) === canonicalJson(fields[name]),
+  );
 }

@@ -71,7 +71,8 @@ export async function planUpdate(
   // A `merge` command requires all of the new data, with null for each removal.
   const data =
     kind.commands[command] === 'put' ? sent : { ...sent, ...createMergePatch(record.data, sent) };
-  const limited = limitToKnownFields(kind, command, data);
+  const expect = { version: record.version };
+  const limited = limitToKnownFields(kind, command, data, expect);
   for (const name of Object.keys(data)) {
     if (name in limited.data || canonicalJson(data[name]) === canonicalJson(record.data[name]))
       continue;
@@ -80,7 +81,7 @@ export async function planUpdate(
       `is not among the fields of ${kind.kind} that this application knows, so an update must not change it`,
     );
   }
-  return { command, ...limited, expect: { version: record.version } };
+  return { command, ...limited, expect };
 }
 
 export const isVersionConflict = (error: unknown): error is MetadError =>

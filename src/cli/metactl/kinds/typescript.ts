@@ -47,9 +47,11 @@ export function withClientOptions(kind: KindDeclaration): KindDeclaration & AnyK
   const pairs = computedFieldsOf(kind).pairs.map(
     ({ older, newer }) => [older.name, newer.name] as const,
   );
+  const computedFields = computedFieldsOf(kind).unpaired.map(({ name }) => name);
   return {
     ...kind,
     keepUnknownFields: true,
+    ...(computedFields.length > 0 && { computedFields }),
     ...(pairs.length > 0 && { replacedFields: Object.fromEntries(pairs) }),
   };
 }

@@ -4,7 +4,7 @@ import { isJsonEqual } from '@metad/eventsourcing';
 import type { FieldDeclaration, KindDeclaration } from '@metad/kinds';
 import { parseKindDeclaration, type RawKindDeclaration } from '@metad/kinds/rules';
 
-const CLIENT_OPTIONS = ['keepUnknownFields', 'replacedFields'];
+const CLIENT_OPTIONS = ['keepUnknownFields', 'replacedFields', 'computedFields'];
 const DERIVED_OPTIONS = [
   'partitionKey',
   'commands',
