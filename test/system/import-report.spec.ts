@@ -31,9 +31,8 @@ const metactl = (...args: string[]) => runMetactl(cluster.broker.url, args);
 async function importFile(...args: string[]) {
   const run = await metactl('import', ...args, '-o', 'json');
   if (run.out === '') return { ...run, report: null };
-  // On a busy machine the client may resend a command, which then counts as a duplicate.
-  const report = JSON.parse(run.out) as Record<'applied' | 'noop' | 'duplicate', number>;
-  const accepted = report.applied + report.noop + report.duplicate;
+  const report = JSON.parse(run.out) as Record<'applied' | 'noop', number>;
+  const accepted = report.applied + report.noop;
   return { ...run, report: { ...report, accepted } };
 }
 
@@ -158,7 +157,7 @@ describe('importing a file again', () => {
     writeFileSync(`${file}.import-state.json`, JSON.stringify(state));
     await cluster.client.in(own('old')).command('PlaceTenant', { tenantId: 'b', cell: 'later' });
     const run = await importFile(file, '-n', own('old'));
-    expect(run).toMatchObject({ code: 0, report: { lines: 3, accepted: 3 } });
+    expect(run).toMatchObject({ code: 0, report: { lines: 3, accepted: 2, duplicate: 1 } });
     expect(await tenant(own('old'), 'b')).toMatchObject({ data: { cell: 'later' } });
   });
 });

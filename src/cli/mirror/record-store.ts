@@ -2,8 +2,14 @@ import { MetadError, uuidV7, type CommandReply, type MetadClient } from '@metad/
 import { DEFAULT_API_LIMITS, type RecordBody } from '@metad/contract';
 import { canonicalJson } from '@metad/foundation';
 import { createMergePatch, isBeingDeleted, queryNames, type KindDeclaration } from '@metad/kinds';
-import { normalizeFieldValues } from '@metad/kinds/rules';
+import { computedFieldsOf, normalizeFieldValues } from '@metad/kinds/rules';
 import { isTransientError } from '../errors.js';
+import {
+  convertedData,
+  findDisagreement,
+  lacksGivenValue,
+  putsToReach,
+} from '../metactl/declarative/computed-data.js';
 import { sendCommand } from '../metactl/sending/send.js';
 import type { MappingRule } from './key-mapping.js';
 import type { Data, ExpectedRecord, RecordAddress, RecordMapper } from './record-mapper.js';
@@ -66,7 +72,12 @@ export class RecordStore {
   /** Sends the put command, and checks that the record then equals `expected`. */
   async write(expected: ExpectedRecord, correction: Data): Promise<void> {
     const { put } = expected;
-    const { record } = await this.send(put, correction);
+    const kind = this.mapper.kinds.get(put);
+    const disagreement = kind && findDisagreement(kind, expected.data);
+    if (disagreement) throw toRejection(disagreement);
+    let { record } = await this.send(put, correction);
+    if (kind && lacksGivenValue(kind, expected.data, record?.data))
+      ({ record } = await this.send(put, correction));
     if (!this.canCompare(put)) return;
     if (record !== null && this.mismatch(expected, record.data) === null) return;
     const left = await this.compare(expected);
@@ -138,8 +149,11 @@ export class RecordStore {
     }
     const fields = expected.fields.filter((field) => isMirrored(kind, data, field));
     const all = this.verbOf(put) === 'put' ? [...new Set([...fields, 'ttlMs'])] : fields;
+    const states = kind
+      ? [{ ...convertedData(kind, data), ...data }, convertedData(kind, stored)]
+      : [data, stored];
     const differences = all.flatMap((field) => {
-      const [wanted, found] = [data, stored].map((each) => textOf(kind, each, field));
+      const [wanted, found] = states.map((each) => textOf(kind, each, field));
       if (wanted === found) return [];
       return [`${field} is ${shorten(wanted)} in the source and ${shorten(found)} in metad`];
     });
@@ -147,7 +161,7 @@ export class RecordStore {
     const owned = Object.entries(stored).filter(([field]) => fields.includes(field));
     const correction = this.isMerge(put)
       ? { ...data, ...createMergePatch(Object.fromEntries(owned), data) }
-      : data;
+      : ((kind && putsToReach(kind, stored, data)[0]) ?? data);
     return { type: 'different', detail: differences.join('; '), correction };
   }
 
@@ -175,11 +189,18 @@ export class RecordStore {
   }
 }
 
-/** Managed fields belong to metad. A status belongs to the reconciler unless the source has one. */
-const isMirrored = (kind: KindDeclaration | undefined, data: Data, field: string): boolean =>
-  kind?.reconciled === true && field === 'status'
-    ? field in data
-    : kind?.fields[field]?.managed !== true;
+/**
+ * Managed fields belong to metad, and so does a computed field that follows from the source's other
+ * values. A status belongs to the reconciler unless the source has one.
+ */
+function isMirrored(kind: KindDeclaration | undefined, data: Data, field: string): boolean {
+  if (kind === undefined) return true;
+  if (kind.reconciled === true && field === 'status') return field in data;
+  const computed = computedFieldsOf(kind).all.find(({ name }) => name === field);
+  if (computed === undefined || field in data) return kind.fields[field]?.managed !== true;
+  // A source that lacks both fields of a pair removes them.
+  return computed.partner !== null && !(computed.partner.name in data);
+}
 
 function toRejection(error: unknown): unknown {
   if (!(error instanceof MetadError) || isTransientError(error)) return error;

@@ -11,7 +11,7 @@ import { HISTORY_FLAGS } from '../sending/send.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { ApplyPlanner, type ApplyPlan } from './apply-planner.js';
 import { writeAtomically } from './atomic-write.js';
-import { changeToOutput, changeWarnings, formatChange } from './change-text.js';
+import { changeToOutput, changeWarnings, deletionWarnings, formatChange } from './change-text.js';
 import { describeDocumentError, type DesiredRecord } from './desired-record.js';
 import { formatProblems, readDocuments, type Documents } from './documents.js';
 import { RecordWriter, type PlannedChange, type RecordChange } from './record-writer.js';
@@ -87,7 +87,10 @@ export const diffDocuments = subcommandWithRequestTimeout(
     const report = new ApplyReport(session.printer, true);
     for (const record of plan.skipped) report.addSkipped(record);
     for (const { planned } of kinds) report.addKind(planned);
-    for (const change of records) report.addRecord(change);
+    for (const change of plan.records) {
+      if (change.outcome !== 'unchanged') report.addRecord(change);
+      else for (const warning of deletionWarnings(change)) session.printer.note(warning);
+    }
     report.end();
     if (kinds.length + records.length > 0) process.exitCode = EXIT_CODES.degraded;
   },

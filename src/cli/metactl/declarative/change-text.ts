@@ -5,7 +5,7 @@ import { normalizeFieldValues } from '@metad/kinds/rules';
 import { structuredPatch } from 'diff';
 import { formatYaml } from '../../../files/yaml-text.js';
 import { formatTableCell } from '../output/table.js';
-import { convertedDesiredState } from './computed-data.js';
+import { convertedData, convertedDesiredState, pinnedFieldsOf } from './computed-data.js';
 import type { RecordData } from './record-document.js';
 import type { RecordChange } from './record-writer.js';
 import { formatRecordName } from './stored-record.js';
@@ -38,24 +38,32 @@ export function formatChange(change: RecordChange, isDryRun: boolean): string {
   return [`${name} would be ${outcome}`, ...lines.map((line) => `  ${line}`)].join('\n');
 }
 
-/** Returns a warning for each way in which the record will not be as its document describes it. */
-export function changeWarnings({ desired, before }: RecordChange): string[] {
+/** Returns a warning for each way in which the record may not be as the author of its document expects. */
+export function changeWarnings(change: RecordChange): string[] {
+  const { desired, before } = change;
   const { kind, data, baseData } = desired;
-  if (before === null || kind.reconciled !== true) return [];
+  if (before === null) return [];
   const name = formatRecordName(desired);
   const { status } = normalizeFieldValues(kind.fields, data);
   const isKnown = [before.data, baseData].some((each) => isJsonEqual(each?.['status'], status));
   const warnings: string[] = [];
-  if (data['status'] !== undefined && !isKnown) {
+  if (kind.reconciled === true && data['status'] !== undefined && !isKnown) {
     warnings.push(
       `warning: the status in the file is ignored, because a reconciler writes the status of ${name}`,
     );
   }
-  if (isBeingDeleted(kind, before.data)) {
-    warnings.push(`warning: ${name} is being deleted; apply it again when it is gone`);
+  for (const field of pinnedFieldsOf(kind, data, convertedData(kind, before.data))) {
+    warnings.push(
+      `warning: ${field} of ${name} keeps the value in the file, although its inputs change; omit it to have it computed`,
+    );
   }
-  return warnings;
+  return [...warnings, ...deletionWarnings(change)];
 }
+
+export const deletionWarnings = ({ desired, before }: RecordChange): string[] =>
+  before !== null && isBeingDeleted(desired.kind, before.data)
+    ? [`warning: ${formatRecordName(desired)} is being deleted; apply it again when it is gone`]
+    : [];
 
 function diffLines(before: string, after: string): string[] {
   const options = { context: 3, maxEditLength: diffEditsMax };

@@ -1,10 +1,12 @@
 // Prepares the data of records whose kind has computed or dropped fields. The server decides a put by
 // what it changes, whereas a file states a result, which must not depend on how often it is applied.
+import { MetadError } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import { desiredStateOf, type KindDeclaration } from '@metad/kinds';
 import {
   ComputationRejected,
   computedFieldsOf,
+  convertForeignRecord,
   convertRecord,
   normalizeFieldValues,
 } from '@metad/kinds/rules';
@@ -29,6 +31,55 @@ function staleFieldsOf(kind: KindDeclaration, data: RecordData, base: RecordData
   const given = normalizeFieldValues(kind.fields, data);
   const isSame = (name: string): boolean => isJsonEqual(given[name], base[name]);
   return all.filter(({ name, inputs }) => name in data && isSame(name) && !inputs.every(isSame));
+}
+
+/** Returns the computed fields outside pairs that keep their value in `data`, although an input changes. */
+export const pinnedFieldsOf = (
+  kind: KindDeclaration,
+  data: RecordData,
+  base: RecordData,
+): string[] =>
+  staleFieldsOf(kind, data, base).flatMap(({ name, partner }) => (partner === null ? [name] : []));
+
+/**
+ * Returns true if a write must be repeated, because the server may have computed a field to which
+ * `given` gives a value. `result` is the record after the write, if it is known.
+ */
+export function lacksGivenValue(
+  kind: KindDeclaration,
+  given: RecordData,
+  result: RecordData | undefined,
+): boolean {
+  const names = computedFieldsOf(kind).unpaired.flatMap(({ name }) =>
+    name in given ? [name] : [],
+  );
+  if (names.length === 0) return false;
+  const wanted = normalizeFieldValues(kind.fields, given);
+  return names.some((name) => !isJsonEqual(wanted[name], result?.[name]));
+}
+
+/** Returns the error of data whose two fields of a pair disagree. A put might silently replace one. */
+export function findDisagreement(kind: KindDeclaration, data: RecordData): MetadError | null {
+  const { pairs } = computedFieldsOf(kind);
+  if (!pairs.some(({ older, newer }) => older.name in data && newer.name in data)) return null;
+  const given = normalizeFieldValues(kind.fields, data);
+  // The write reports why data cannot be converted at all.
+  if (convertRecord(kind, given) instanceof ComputationRejected) return null;
+  const converted = convertForeignRecord(kind, given);
+  if (!(converted instanceof ComputationRejected)) return null;
+  const { code, rule, message, details } = converted.rejection;
+  return new MetadError(code, message, { ...details, rule });
+}
+
+/** Adds the older field of each pair of which `data` has only the newer one. Returns null if there is none. */
+export function withPartners(kind: KindDeclaration, data: RecordData): RecordData | null {
+  const converted = convertedData(kind, data);
+  const added = computedFieldsOf(kind).pairs.flatMap(({ older: { name }, newer }) =>
+    newer.name in data && !(name in data) && name in converted
+      ? [[name, converted[name]] as const]
+      : [],
+  );
+  return added.length === 0 ? null : { ...data, ...Object.fromEntries(added) };
 }
 
 /** Removes from a changed copy of `base` the fields that must be computed again. */

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { RecordBody } from '@metad/contract';
 import { desiredStateOf, isBeingDeleted } from '@metad/kinds';
+import { computedFieldsOf } from '@metad/kinds/rules';
 import { formatYaml } from '../../../files/yaml-text.js';
 import { CliRejectedError, UsageError } from '../../errors.js';
 import { NAMESPACE_FLAG, subcommandWithRequestTimeout } from '../action.js';
@@ -85,7 +86,12 @@ class EditedFile {
     const ignored = Object.keys(record.data).filter((name) => !Object.hasOwn(editable, name));
     const notice =
       ignored.length === 0 ? '' : `# Changes to these fields are ignored: ${ignored.join(', ')}.\n`;
-    this.original = `${INSTRUCTIONS}\n${notice}${yaml}\n`;
+    const computed = computedFieldsOf(kind).all.map(({ name }) => name);
+    const hint =
+      computed.length === 0
+        ? ''
+        : `# Unless you change them, these fields follow their inputs: ${computed.join(', ')}.\n`;
+    this.original = `${INSTRUCTIONS}\n${notice}${hint}${yaml}\n`;
     this.path = join(mkdtempSync(join(tmpdir(), 'metactl-edit-')), `${kind.kind}.yaml`);
     writeFileSync(this.path, this.original);
   }

@@ -30,6 +30,8 @@ export interface ImportLine {
   /** Line number as an editor shows it, or the row number of a worksheet. */
   readonly fileLine?: number;
   readonly text: string;
+  /** True for a row of a table. Like a record, it states values, even if a command writes them. */
+  readonly isRow?: true;
   readonly command: ImportCommand | ImportRecord | null;
   readonly fault: string | null;
   /** The error code that is reported with `fault`. The default is `INVALID_LINE`. */

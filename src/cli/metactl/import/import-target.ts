@@ -64,12 +64,14 @@ export async function connectTarget(
     setRecord: async (namespace, request) => {
       // Admin requests are not retried by the client. The command id makes a retry safe.
       const deadline = performance.now() + timeoutMs;
+      let isInDoubt = false;
       for (;;) {
         try {
           const reply = await session.admin('_any', 'record', 'set', { namespace, ...request });
-          return reply as unknown as CommandReply;
+          return { ...(reply as unknown as CommandReply), ...(isInDoubt && { resent: true }) };
         } catch (error) {
           if (!isTransientError(error) || performance.now() > deadline) throw error;
+          isInDoubt ||= !(error instanceof MetadError && error.definite);
           await sleep(retryWaitMs);
         }
       }

@@ -1,6 +1,12 @@
 import { MetadError, type CommandReply } from '@metad/contract';
-import { recordKeyOf } from '@metad/kinds';
-import { convertedData, droppedFieldsIn } from '../declarative/computed-data.js';
+import { recordKeyOf, type KindDeclaration } from '@metad/kinds';
+import {
+  convertedData,
+  droppedFieldsIn,
+  findDisagreement,
+  lacksGivenValue,
+  withPartners,
+} from '../declarative/computed-data.js';
 import { deriveCommandId } from '../sending/command-id.js';
 import {
   isPermissionDeniedError,
@@ -69,9 +75,50 @@ export class LineSender {
       path,
       dryRun: this.options.dryRun || attempt === 'probe',
     };
-    return 'command' in content
-      ? this.sendCommand(origin, content)
-      : this.sendRecord(origin, content);
+    if (!('command' in content)) return this.sendRecord(origin, content);
+    if (line.isRow === true) return this.sendRow(origin, content);
+    return this.sendCommand(origin, content).then(({ outcome }) => outcome);
+  }
+
+  private async sendRow(origin: CommandOrigin, row: ImportCommand): Promise<Outcome> {
+    const kind = await this.kinds.ofCommand(row.command);
+    if (kind === null) return (await this.sendCommand(origin, row)).outcome;
+    const disagreement = findDisagreement(kind, row.data);
+    if (disagreement !== null) throw disagreement;
+    try {
+      return await this.sendValues(origin, row, kind, row.data);
+    } catch (error) {
+      // The server rejects a put that omits an optional field and leaves its partner unchanged.
+      const data = withPartners(kind, row.data);
+      if (!isComputedFieldError(error) || data === null) throw error;
+      const seed = `${origin.seed}\0partners`;
+      return this.sendValues({ ...origin, seed }, { ...row, data }, kind, row.data);
+    }
+  }
+
+  /**
+   * Sends a write, and repeats it if the server has computed a field to which the line gives a value.
+   * See `putsToReach`.
+   */
+  private async sendValues(
+    origin: CommandOrigin,
+    write: ImportCommand,
+    kind: KindDeclaration,
+    given: ImportCommand['data'],
+  ): Promise<Outcome> {
+    const { outcome, version, record } = await this.sendCommand(origin, write);
+    if (origin.dryRun || outcome === 'noop' || !lacksGivenValue(kind, given, record?.data))
+      return outcome;
+    const seed = `${origin.seed}\0${outcome}`;
+    // An earlier import may have ended between the two writes, or the record may have changed since.
+    const guarded = outcome === 'duplicate' ? { ...write, expect: { version } } : write;
+    try {
+      const repeated = await this.sendCommand({ ...origin, seed }, guarded);
+      return repeated.outcome === 'applied' ? 'applied' : outcome;
+    } catch (error) {
+      if (hasCode(error, 'VERSION_CONFLICT')) return outcome;
+      throw error;
+    }
   }
 
   private async sendRecord(origin: CommandOrigin, record: ImportRecord): Promise<Outcome> {
@@ -86,6 +133,8 @@ export class LineSender {
       if (!this.warnings.has(warning)) this.options.warn?.(warning);
       this.warnings.add(warning);
     }
+    const disagreement = findDisagreement(kind, record.data);
+    if (disagreement !== null) throw disagreement;
     const data = convertedData(kind, record.data);
     const { transitions, writes, claims } = commandsToRecreateRecord(kind, { ...record, data });
     if (writes.length === 0) {
@@ -111,8 +160,12 @@ export class LineSender {
       const isOverwrite = step === overwrite;
       try {
         const command = { namespace, ...step };
-        const seed = `${index}\n${origin.seed}`;
-        outcomes.add(await this.sendCommand({ ...origin, seed }, command, isOverwrite));
+        const own = { ...origin, seed: `${index}\n${origin.seed}` };
+        outcomes.add(
+          step === writes.at(-1)
+            ? await this.sendValues(own, command, kind, record.data)
+            : (await this.sendCommand(own, command, isOverwrite)).outcome,
+        );
       } catch (error) {
         if (isOverwrite && isPermissionDeniedError(error)) throw overwriteNotPermitted();
         // A record that already exists is only updated, under the kind's usual rules.
@@ -131,10 +184,10 @@ export class LineSender {
     { seed, path, dryRun }: CommandOrigin,
     content: ImportCommand,
     isOverwrite = false,
-  ): Promise<Outcome> {
+  ): Promise<CommandReply> {
     if (this.rewritten.size === 0 || !this.rewritten.has(path.join('\0'))) {
       try {
-        return (await this.sendRequest(seed, content, isOverwrite, dryRun)).outcome;
+        return await this.sendRequest(seed, content, isOverwrite, dryRun);
       } catch (error) {
         if (!hasCode(error, 'COMMAND_ID_REUSED')) throw error;
         this.rewritten.add(path.join('\0'));
@@ -142,10 +195,10 @@ export class LineSender {
     }
     const { namespace, command, data, expect } = content;
     const text = JSON.stringify([namespace, command, data, expect]);
-    return (await this.sendRequest(`${seed}\n${text}`, content, isOverwrite, dryRun)).outcome;
+    return this.sendRequest(`${seed}\n${text}`, content, isOverwrite, dryRun);
   }
 
-  private sendRequest(
+  private async sendRequest(
     seed: string,
     { namespace, command, data, expect, meta }: ImportCommand,
     isOverwrite: boolean,
@@ -158,14 +211,21 @@ export class LineSender {
       ...(meta !== undefined && { meta }),
       ...(dryRun && { dryRun: true }),
     };
-    return isOverwrite
+    const reply = await (isOverwrite
       ? this.target.setRecord(namespace, request)
-      : this.target.command(namespace, command, request);
+      : this.target.command(namespace, command, request));
+    if (dryRun || reply.outcome !== 'duplicate' || reply.resent !== true) return reply;
+    // The command is a duplicate of this import's own attempt, whose reply was lost.
+    const isNoop = reply.brief !== true && reply.events.length === 0;
+    return { ...reply, outcome: isNoop ? 'noop' : 'applied' };
   }
 }
 
 const hasCode = (error: unknown, code: MetadError['code']): boolean =>
   error instanceof MetadError && error.code === code;
+
+const isComputedFieldError = (error: unknown): boolean =>
+  error instanceof MetadError && error.details['rule'] === 'computed-field';
 
 const overwriteNotPermitted = (): MetadError =>
   new MetadError(

@@ -49,7 +49,7 @@ export async function* tableLines(
       yield line;
     } else {
       last = row;
-      yield { ...line, ...converter.tryConvert(row) };
+      yield { ...line, isRow: true, ...converter.tryConvert(row) };
     }
   }
   // A record may really have such a name, so the row is not dropped.
