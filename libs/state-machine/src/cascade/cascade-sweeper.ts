@@ -13,6 +13,7 @@ import { BATCH_COMMAND_NAME, CHECK_STEP_NAME } from '@metad/kinds/rules';
 import type { PartitionStateMachine } from '../partition-state-machine.js';
 import type { CascadeParent } from '../records/cascade-index.js';
 import type { TransactionDriver } from '../transactions/driver/transaction-driver.js';
+import { mayHaveReferrersBelow, referrersBelow } from './referrers-below.js';
 
 const readsPerSliceMax = 512;
 const commandsPerSliceMin = 4;
@@ -21,7 +22,7 @@ const commandsPerSliceMax = 256;
 const sliceMsMax = 200;
 const retryMsMin = 200;
 const retryMsMax = 5_000;
-/** Every child that a pass has left in place delays the next pass, so that waiting stays cheap. */
+/** Every record that a pass has left in place delays the next pass, so that waiting stays cheap. */
 const retryMsPerChild = 2;
 
 export interface CascadePorts {
@@ -35,10 +36,14 @@ interface Pass {
   readonly parent: CascadeParent;
   readonly verb: 'delete' | 'finalize';
   readonly attempt: number;
-  /** The records that the pass has yet to visit, or null once it has visited all. */
-  records: Iterator<StoredRecord | null, void> | null;
-  /** The number of visited records that still existed afterwards. */
+  /** A stack of the scans that the pass has yet to finish. Each blocked child can add one. */
+  readonly scans: Iterator<StoredRecord | null, void>[];
+  /** The number of visited children that still existed afterwards. */
   kept: number;
+  /** The same number for the descendants of blocked children. */
+  keptBelow: number;
+  /** True if the pass has deleted a referrer below a blocked child, which may have freed a child. */
+  hasDeletedReferrer: boolean;
   hasFailed: boolean;
   endedAt: number;
 }
@@ -46,12 +51,16 @@ interface Pass {
 interface Task {
   readonly pass: Pass;
   readonly record: StoredRecord;
+  readonly isBelowChild: boolean;
 }
 
 /**
  * Runs the cascades of one partition at its leader. It sends only commands that a client could send,
  * so every rule applies to them, and an entry deletes one record. All progress is in the records,
  * from which a new leader or a restored cluster continues.
+ *
+ * If a child cannot be deleted, the pass deletes the referrers among that child's descendants. Kinds
+ * form no cycle of references and parents, so references inside a tree cannot block it for ever.
  */
 export class CascadeSweeper {
   private readonly passes = new WeakMap<CascadeParent, Pass>();
@@ -100,14 +109,15 @@ export class CascadeSweeper {
     const turnLength = Math.max(readsPerSliceMax, parents.length);
     for (const parent of parents) {
       const pass = this.passOf(parent);
-      for (let visits = 0; pass.records !== null && visits < turnLength; visits += 1) {
-        const next = pass.records.next();
+      for (let visits = 0; visits < turnLength; visits += 1) {
+        const next = pass.scans.at(-1)?.next();
+        if (next === undefined) break;
         if (next.done === true) {
-          pass.records = null;
+          pass.scans.pop();
           pass.endedAt = this.ports.clock.monotonic();
         } else yield next.value && this.taskFor(pass, next.value);
       }
-      if (pass.records !== null) this.hasProgressed = true;
+      if (pass.scans.length > 0) this.hasProgressed = true;
       yield null;
     }
   }
@@ -124,11 +134,14 @@ export class CascadeSweeper {
       parent,
       verb,
       attempt: last?.verb === verb ? last.attempt + 1 : 0,
-      records:
+      scans: [
         children > 0
           ? records.cascades.childrenOf(parent)
           : [records.get(kind, namespace, key)].values(),
+      ],
       kept: 0,
+      keptBelow: 0,
+      hasDeletedReferrer: false,
       hasFailed: false,
       endedAt: 0,
     };
@@ -136,16 +149,21 @@ export class CascadeSweeper {
     return pass;
   }
 
-  private isDueAgain({ records, attempt, kept, endedAt }: Pass, children: number): boolean {
+  private isDueAgain(pass: Pass, children: number): boolean {
+    const { scans, attempt, kept, keptBelow, endedAt } = pass;
+    if (scans.length > 0) return false;
+    if (pass.hasDeletedReferrer) return true;
     const backoffMs = Math.min(retryMsMin * 2 ** attempt, retryMsMax);
-    const dueAt = endedAt + backoffMs + Math.min(kept, children) * retryMsPerChild;
-    return records === null && this.ports.clock.monotonic() >= dueAt;
+    const dueAt = endedAt + backoffMs + (Math.min(kept, children) + keptBelow) * retryMsPerChild;
+    return this.ports.clock.monotonic() >= dueAt;
   }
 
   private taskFor(pass: Pass, record: StoredRecord): Task | null {
     const kind = this.declarationOf(record) as KindDeclaration;
-    if (pass.verb === 'finalize' || !isBeingDeleted(kind, record.value)) return { pass, record };
-    pass.kept += 1;
+    const isBelowChild = pass.verb === 'delete' && kind.parent?.kind !== pass.parent.kind;
+    const task = { pass, record, isBelowChild };
+    if (pass.verb === 'finalize' || !isBeingDeleted(kind, record.value)) return task;
+    countKept(task);
     return null;
   }
 
@@ -159,7 +177,8 @@ export class CascadeSweeper {
     this.commandsPerSlice = Math.min(Math.max(size, commandsPerSliceMin), commandsPerSliceMax);
   }
 
-  private async send({ pass, record }: Task): Promise<void> {
+  private async send(task: Task): Promise<void> {
+    const { pass, record } = task;
     const { driver, newCommandId } = this.ports;
     const { kind, namespace, key: id } = pass.parent;
     const parent = this.machine.records.get(kind, namespace, id);
@@ -178,18 +197,33 @@ export class CascadeSweeper {
     try {
       // A child that stays blocked adds no further entries to the log.
       const mayPass = pass.attempt === 0 || (await driver.dryRun(driven)).outcome.accepted;
-      if (mayPass && (await driver.execute(driven)).outcome.accepted) this.hasProgressed = true;
-      else pass.hasFailed = true;
-      if (this.machine.records.sizeOf(record.kind, namespace, record.key) > 0) pass.kept += 1;
+      if (mayPass && (await driver.execute(driven)).outcome.accepted) {
+        this.hasProgressed = true;
+        pass.hasDeletedReferrer ||= task.isBelowChild;
+      } else {
+        pass.hasFailed = true;
+        this.descend(task);
+      }
+      if (this.machine.records.sizeOf(record.kind, namespace, record.key) > 0) countKept(task);
     } catch (error) {
       pass.hasFailed = true;
       if (!(error instanceof MetadError)) throw error;
     }
   }
 
+  private descend({ pass, record }: Task): void {
+    if (pass.verb !== 'delete' || !mayHaveReferrersBelow(this.machine, record.kind)) return;
+    pass.scans.push(referrersBelow(this.machine, record, () => (pass.keptBelow += 1)));
+    this.hasProgressed = true;
+  }
+
   private declarationOf({ kind }: CascadeParent): KindDeclaration | undefined {
     return this.machine.kinds.registry.kind(kind)?.declaration;
   }
+}
+
+function countKept({ pass, isBelowChild }: Task): void {
+  pass[isBelowChild ? 'keptBelow' : 'kept'] += 1;
 }
 
 const stepOf = (kind: KindDeclaration, verb: CommandVerb, id: string): JsonRecordData => ({
