@@ -50,7 +50,7 @@ describe('the simulation of transactions', () => {
       if (level === 5 && !hasReferences) {
         expected.push(
           ...['added', 'dropped', 'rejected', 'cancelled'].map((result) => `${result} constraint`),
-          ...['release after a restore', 'constraint removed by a restore'],
+          ...['release after a restore', 'lagging constraint kept by a restore'],
         );
       }
       expect(expected.filter((event) => !events.has(event))).toEqual([]);

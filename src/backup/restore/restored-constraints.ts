@@ -1,4 +1,10 @@
-import { constraintName, type DynamicKind, type UniqueConstraint } from '@metad/kinds/rules';
+import {
+  CLAIM_KIND,
+  constraintName,
+  type DynamicKind,
+  type UniqueConstraint,
+} from '@metad/kinds/rules';
+import { claimsOfRecord, type PartitionStateMachine } from '@metad/state-machine';
 
 /** What the restored partitions know of one kind. */
 export interface RestoredVersions {
@@ -18,31 +24,63 @@ interface RestoredConstraints {
   readonly removed: readonly UniqueConstraint[];
 }
 
-const constraintsOf = ({ written }: DynamicKind): UniqueConstraint[] =>
+export const constraintsOf = ({ written }: DynamicKind): UniqueConstraint[] =>
   ((written['uniqueInNamespace'] ?? []) as (string | string[])[]).map((names) => [names].flat());
 
 /** Returns true if a kind's constraints are changing, or have changed, by the rules of level 5. */
 export const hasSyncedClaims = ({ claiming, releasing, constraintsSince }: DynamicKind): boolean =>
   (claiming ?? releasing ?? constraintsSince) !== undefined;
 
+/** Returns true if the versions alone show that every restored value of a constraint has its claim. */
+export function isInEffectEverywhere(
+  name: string,
+  { all, withRecords, reachedGeneration }: RestoredVersions,
+): boolean {
+  if (!all.some(hasSyncedClaims)) return true;
+  const newest = newestOf(all);
+  return (
+    (newest.constraintsSince?.[name] ?? 0) <= reachedGeneration &&
+    [newest, ...withRecords].every((one) => constraintsOf(one).map(constraintName).includes(name))
+  );
+}
+
+const newestOf = (versions: readonly DynamicKind[]): DynamicKind =>
+  versions.reduce((a, b) => (b.generation > a.generation ? b : a));
+
+/** Returns true if each value of a constraint belongs to one record, which holds its claim. */
+export async function hasAllClaims(
+  partitions: AsyncIterable<PartitionStateMachine>,
+  kind: string,
+  fields: UniqueConstraint,
+): Promise<boolean> {
+  const [wanted, held] = [new Map<string, unknown>(), new Map<string, unknown>()];
+  for await (const { records } of partitions) {
+    for (const { key, value } of records.records(CLAIM_KIND.kind)) held.set(key, value['holder']);
+    for (const record of records.records(kind)) {
+      for (const { id, holder } of claimsOfRecord(record, [fields])) {
+        if (wanted.has(id)) return false;
+        wanted.set(id, holder);
+      }
+    }
+  }
+  // A claim from before feature level 5 names no holder.
+  return [...wanted].every(([id, holder]) => held.has(id) && (held.get(id) ?? holder) === holder);
+}
+
 /**
- * Reduces `uniqueInNamespace` of the chosen declaration to the constraints for which every restored
- * value has its claim. The kind gets a last step in `generation` that releases all other claims.
+ * Reduces `uniqueInNamespace` of the chosen declaration to `intact`, the constraints for which every
+ * restored value has its claim. The kind gets a last step in `generation` that releases all other claims.
  * Returns `chosen` itself if there can be none.
  */
 export function restoreConstraints(
   chosen: DynamicKind,
-  { all, withRecords, reachedGeneration }: RestoredVersions,
+  { all }: RestoredVersions,
+  intact: readonly UniqueConstraint[],
   generation: number,
 ): RestoredConstraints {
   if (!all.some(hasSyncedClaims)) return { kind: chosen, removed: [] };
-  const newest = all.reduce((a, b) => (b.generation > a.generation ? b : a));
-  const addedIn = new Map(Object.entries(newest.constraintsSince ?? {}));
-  const isKept = (name: string): boolean =>
-    (addedIn.get(name) ?? 0) <= reachedGeneration &&
-    [chosen, newest, ...withRecords].every((one) =>
-      constraintsOf(one).map(constraintName).includes(name),
-    );
+  const addedIn = new Map(Object.entries(newestOf(all).constraintsSince ?? {}));
+  const isKept = (name: string): boolean => intact.map(constraintName).includes(name);
   const isLost = (fields: UniqueConstraint): boolean => !isKept(constraintName(fields));
 
   const lost = all

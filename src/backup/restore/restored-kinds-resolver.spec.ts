@@ -18,6 +18,7 @@ import {
 import { StateMachineHarness } from '@metad/state-machine/testing';
 import type { BackupSource } from '../create/backup-source.js';
 import { makeBackup } from '../create/make-backup.js';
+import { createSinglePartitionDriver } from '../../consensus/testing/create-single-partition-driver.js';
 import { loadRestoredNode } from '../testing/restored-node.js';
 import { restoreDataDirectoryFromBackup } from './restore.js';
 
@@ -57,6 +58,16 @@ class SkewedCluster {
     const log = this.propagate(partition);
     this.tick(partition);
     expect(log.send(command, data).outcome).toMatchObject({ accepted: true });
+  }
+
+  /** Sends a command that takes claims or probes targets, all of which are in the same partition. */
+  async transact(partition: number, command: string, data: Record<string, unknown>) {
+    const log = this.propagate(partition);
+    this.tick(partition);
+    const request = { commandId: log.freshId(), data };
+    const driven = { partition: asPartitionId(1), namespace: 'prod', command, request };
+    const { outcome } = await createSinglePartitionDriver(log, log.level).execute(driven);
+    expect(outcome).toMatchObject({ accepted: true });
   }
 
   /** Finishes the pending change of a kind. `fix` is called for each record that blocks it. */
@@ -308,6 +319,62 @@ describe('a restore during a change of computed, dropped or unique fields', () =
     ];
     const kept = [['size'], undefined, []];
     expect(results).toEqual([removed, removed, kept, kept]);
+  });
+});
+
+describe('a restore into the start of the last step of a rename', () => {
+  const id = { type: 'id', optional: true };
+  const zone = { kind: 'zone', about: 'Zones', key: ['zone'] };
+  const site = { kind: 'site', about: 'Sites', key: ['site'] };
+  const paired = { host: { ...id, from: 'self.domain' }, domain: { ...id, from: 'self.host' } };
+  const uniqueBy = (field) => ({ uniqueInNamespace: [field] });
+  const referringBy = (field) => ({ references: [{ kind: 'zone', by: [field] }] });
+
+  /** Moves a rule from `host` to `domain`. Only partition 1 has records, and it never sees the last step. */
+  async function moveRule(ruleOn) {
+    const cluster = new SkewedCluster([0, 0, 0]);
+    for (const log of cluster.users) log.level = 5;
+    cluster.change({ type: 'ApplyKind', written: zone });
+    cluster.change({ type: 'ApplyKind', written: { ...site, fields: paired, ...ruleOn('host') } });
+    cluster.send(1, 'PutZone', { zone: 'x' });
+    await cluster.transact(1, 'PutSite', { site: 'a', host: 'x' });
+    const renamed = { ...site, fields: { domain: id }, dropped: ['host'], ...ruleOn('domain') };
+    cluster.change({ type: 'ApplyKind', written: renamed });
+    const beforeCheck = cluster.users[0]!.entries.length;
+    if (ruleOn === uniqueBy) await cluster.transact(1, '_SyncClaims', { kind: 'site', ids: ['a'] });
+    cluster.settle('site');
+    cluster.send(2, 'PutZone', { zone: 'y' });
+    return { cluster, beforeCheck };
+  }
+  async function restoreSite(backup: string) {
+    const { kinds, notes } = await restore(backup, null);
+    return { ...kinds.applied.find(({ kind }) => kind === 'site'), notes };
+  }
+
+  it('keeps the moved constraint if its values have their claims', async () => {
+    const { cluster } = await moveRule(uniqueBy);
+    expect(await restoreSite(await cluster.backUp())).toMatchObject({
+      written: uniqueBy('domain'),
+      releasing: [['host']],
+      notes: [],
+    });
+  });
+
+  it('returns to the old constraint if a claim of the new one is missing', async () => {
+    const { cluster, beforeCheck } = await moveRule(uniqueBy);
+    expect(await restoreSite(await cluster.backUp({ 1: beforeCheck }))).toMatchObject({
+      written: { fields: paired, ...uniqueBy('host') },
+      releasing: [['domain']],
+      notes: [expect.stringContaining('was cancelled')],
+    });
+  });
+
+  it('keeps the moved reference if its targets exist', async () => {
+    const { cluster } = await moveRule(referringBy);
+    expect(await restoreSite(await cluster.backUp())).toMatchObject({
+      written: referringBy('domain'),
+      notes: [],
+    });
   });
 });
 

@@ -1,8 +1,10 @@
 import { isJsonEqual } from '@metad/eventsourcing';
+import type { ReferenceDeclaration } from '@metad/kinds';
 import {
   ActiveKinds,
   canSyncClaims,
   changesUniqueInNamespace,
+  constraintName,
   convertsRecords,
   createFieldDefaultsApplier,
   immutablePropertyErrors,
@@ -18,6 +20,7 @@ import {
   type DynamicKindSet,
   type KindDefinition,
   type KindRegistry,
+  type UniqueConstraint,
 } from '@metad/kinds/rules';
 import {
   checkConvertedSize,
@@ -33,7 +36,10 @@ import type { PartitionId } from '@metad/foundation';
 import type { SnapshotStore } from '@metad/raft';
 import { RestoreRefused } from './restore-time.js';
 import {
+  constraintsOf,
+  hasAllClaims,
   hasSyncedClaims,
+  isInEffectEverywhere,
   restoreConstraints,
   type RestoredVersions,
 } from './restored-constraints.js';
@@ -42,7 +48,7 @@ import {
   skipsConversion,
   withoutDroppedFields,
 } from './restored-conversions.js';
-import { restoreReferences } from './restored-references.js';
+import { hasAllTargets, movedReferencesOf, restoreReferences } from './restored-references.js';
 
 const CANCELLED = {
   reason: 'the cluster was restored to a time at which this change had not finished',
@@ -105,8 +111,10 @@ interface Holder {
  * - A finished change is reverted if some partition has records that do not fit it.
  * - A kind whose records have outdated managed, computed or dropped fields repeats the last step of
  *   a change, in which the restored cluster rewrites them.
- * - A unique constraint that only some partitions have reached is removed; see `restoreConstraints`.
- * - So is such a reference; see `restoreReferences`.
+ * - A unique constraint that only some partitions have reached is checked against the claims. If one
+ *   is missing, a change that moved the constraint is reverted, or else the constraint is removed.
+ * - A reference that only some partitions have reached is removed, unless it replaces another one
+ *   and all its targets exist; see `restoreReferences`.
  * - If no declaration fits all records, `resolve` throws; see `retryUntilKindsAgree`.
  */
 export class RestoredKindsResolver {
@@ -140,7 +148,7 @@ export class RestoredKindsResolver {
 
   /** Returns the kinds of the restored cluster. Call it after all partitions have been added. */
   async resolve(): Promise<DynamicKindSet> {
-    const kinds = this.withRestoredConstraints(await this.chooseAll());
+    const kinds = await this.withRestoredConstraints(await this.chooseAll());
     if (kinds !== this.newest && !this.hasValidReferences(kinds))
       throw new KindsConflict(this.newest.generation);
     const outdated = await this.findKindsToRewrite(kinds);
@@ -154,12 +162,21 @@ export class RestoredKindsResolver {
     return this.kindSetOf(generation, applied);
   }
 
-  private withRestoredConstraints(chosen: DynamicKindSet): DynamicKindSet {
+  private async withRestoredConstraints(chosen: DynamicKindSet): Promise<DynamicKindSet> {
     const generation = chosen.generation + 1;
-    const applied = chosen.applied.map((one) => {
+    const applied: DynamicKind[] = [];
+    for (const one of chosen.applied) {
       const versions = this.versionsOf(one);
-      const unique = restoreConstraints(one, versions, generation);
-      const { kind, removed } = restoreReferences(unique.kind, versions, generation);
+      const unique = restoreConstraints(
+        one,
+        versions,
+        await this.intactConstraintsOf(one),
+        generation,
+      );
+      const checked: ReferenceDeclaration[] = [];
+      for (const moved of movedReferencesOf(one, versions))
+        if (await hasAllTargets(this.loadAll(), one.kind, moved)) checked.push(moved);
+      const { kind, removed } = restoreReferences(unique.kind, versions, checked, generation);
       const constraints = [
         ...unique.removed.map((fields) => `uniqueInNamespace [${fields.join(', ')}]`),
         ...removed.map(({ kind, by }) => `the reference to ${kind} by [${by.join(', ')}]`),
@@ -169,10 +186,24 @@ export class RestoredKindsResolver {
           `${constraint} of kind ${one.kind} was not in effect in every partition at that time and was removed; apply the kind again if you still want it`,
         );
       }
-      return kind;
-    });
+      applied.push(kind);
+    }
     const isSame = applied.every((one, at) => one === chosen.applied[at]);
     return isSame ? chosen : this.kindSetOf(generation, applied);
+  }
+
+  /** Returns the unique constraints of a declaration for which every restored value has its claim. */
+  private async intactConstraintsOf(declared: DynamicKind): Promise<UniqueConstraint[]> {
+    const versions = this.versionsOf(declared);
+    const intact: UniqueConstraint[] = [];
+    for (const fields of constraintsOf(declared)) {
+      if (
+        isInEffectEverywhere(constraintName(fields), versions) ||
+        (await hasAllClaims(this.loadAll(), declared.kind, fields))
+      )
+        intact.push(fields);
+    }
+    return intact;
   }
 
   /** Returns false if, for example, a target kind was reverted to a declaration with a TTL. */
@@ -272,7 +303,10 @@ export class RestoredKindsResolver {
     return kinds;
   }
 
-  /** Returns the newest declaration of a kind that fits the records of all its holders. */
+  /**
+   * Returns the newest declaration of a kind that fits the records of all its holders. If that one
+   * would lose a unique constraint, an older one is preferred whose other constraint is still intact.
+   */
   private async choose(
     newest: DynamicKind | undefined,
     holders: readonly Holder[],
@@ -283,9 +317,15 @@ export class RestoredKindsResolver {
     }
     const older = new Map(holders.map(({ declared }) => [declared.generation, declared]));
     if (newest !== undefined) older.set(newest.generation, newest);
+    let first: DynamicKind | null = null;
     for (const candidate of [...older.values()].sort((a, b) => b.generation - a.generation)) {
-      if (await this.fitsAll(candidate, holders)) return candidate;
+      if (first !== null && !hasOtherConstraint(candidate, first)) continue;
+      if (!(await this.fitsAll(candidate, holders))) continue;
+      const intact = await this.intactConstraintsOf(candidate);
+      if (intact.length === constraintsOf(candidate).length) return candidate;
+      first ??= candidate;
     }
+    if (first !== null) return first;
     throw new KindsConflict((newest ?? this.newest).generation);
   }
 
@@ -328,6 +368,10 @@ export class RestoredKindsResolver {
     return recordsFit(machine, definition, after, isJsonEqual(declared.next, candidate.written));
   }
 
+  private async *loadAll(): AsyncGenerator<PartitionStateMachine> {
+    for (const partition of this.partitions.keys()) yield await this.load(partition);
+  }
+
   /** Loads a restored partition again, because a restore keeps only one of them in memory. */
   private async load(partition: PartitionId): Promise<PartitionStateMachine> {
     const { builtIn: registry, snapshots } = this;
@@ -354,6 +398,11 @@ export class RestoredKindsResolver {
       return parent.ttl === undefined && unknownRemainderErrors(child, declarations).length === 0;
     });
   }
+}
+
+function hasOtherConstraint(kind: DynamicKind, other: DynamicKind): boolean {
+  const known = constraintsOf(other).map(constraintName);
+  return constraintsOf(kind).some((fields) => !known.includes(constraintName(fields)));
 }
 
 function remainderKindsAbove(registry: KindRegistry, kind: string): KindDefinition[] {

@@ -1,23 +1,64 @@
-import type { ReferenceDeclaration } from '@metad/kinds';
-import { referenceName, type DynamicKind, type DynamicKindSet } from '@metad/kinds/rules';
+import { isBeingDeleted, type ReferenceDeclaration } from '@metad/kinds';
+import {
+  referenceName,
+  targetIdOf,
+  type DynamicKind,
+  type DynamicKindSet,
+} from '@metad/kinds/rules';
+import type { PartitionStateMachine } from '@metad/state-machine';
 import type { RestoredVersions } from './restored-constraints.js';
 
 const referencesOf = (kind: DynamicKind | undefined): ReferenceDeclaration[] =>
   (kind?.written['references'] ?? []) as ReferenceDeclaration[];
 
 /**
+ * Returns the references of the chosen declaration that replace another one to the same kind, which
+ * some partition still has.
+ */
+export function movedReferencesOf(
+  chosen: DynamicKind,
+  { all }: RestoredVersions,
+): ReferenceDeclaration[] {
+  const names = referencesOf(chosen).map(referenceName);
+  const replaced = all.flatMap(referencesOf).filter((one) => !names.includes(referenceName(one)));
+  return referencesOf(chosen).filter(({ kind }) => replaced.some((one) => one.kind === kind));
+}
+
+/** Returns true if the target of every record of a kind exists and is not being deleted. */
+export async function hasAllTargets(
+  partitions: AsyncIterable<PartitionStateMachine>,
+  kind: string,
+  reference: ReferenceDeclaration,
+): Promise<boolean> {
+  const [wanted, live] = [new Set<string>(), new Set<string>()];
+  for await (const { records, kinds } of partitions) {
+    const target = kinds.registry.kind(reference.kind)?.declaration;
+    for (const { namespace, key, value } of records.records(reference.kind))
+      if (target && !isBeingDeleted(target, value)) live.add(`${namespace}/${key}`);
+    for (const { namespace, value } of records.records(kind)) {
+      const id = targetIdOf(reference, value);
+      if (id !== null) wanted.add(`${namespace}/${id}`);
+    }
+  }
+  return [...wanted].every((name) => live.has(name));
+}
+
+/**
  * Removes the references of the chosen declaration whose targets may be missing. A partition that has
  * seen the removal of a reference or of its kind deletes targets freely, and one that has not reached
- * an added reference may lack its targets. Returns `chosen` itself if every reference is kept.
+ * an added reference may lack its targets. The references in `checked` have all their targets, and
+ * are kept. Returns `chosen` itself if every reference is kept.
  */
 export function restoreReferences(
   chosen: DynamicKind,
   { latest, reachedGeneration }: RestoredVersions,
+  checked: readonly ReferenceDeclaration[],
   generation: number,
 ): { readonly kind: DynamicKind; readonly removed: readonly ReferenceDeclaration[] } {
   const isKept = (name: string): boolean =>
-    referencesOf(latest).map(referenceName).includes(name) &&
-    (latest?.referencesSince?.[name] ?? 0) <= reachedGeneration;
+    checked.map(referenceName).includes(name) ||
+    (referencesOf(latest).map(referenceName).includes(name) &&
+      (latest?.referencesSince?.[name] ?? 0) <= reachedGeneration);
   const removed = referencesOf(chosen).filter((one) => !isKept(referenceName(one)));
   if (removed.length === 0) return { kind: chosen, removed };
   const references = referencesOf(chosen).filter((one) => !removed.includes(one));

@@ -70,6 +70,10 @@ async function resolveKinds(
   const kinds = await resolver.resolve();
   if (resolver.notes.some((note) => note.startsWith('uniqueInNamespace')))
     world.count('constraint removed by a restore');
+  const reached = Math.min(...machines.map((machine) => machine.kinds.generation));
+  const addedIn = kinds.applied.flatMap((one) => Object.values(one.constraintsSince ?? {}));
+  if (addedIn.some((generation) => generation > reached))
+    world.count('lagging constraint kept by a restore');
   if (resolver.notes.some((note) => note.startsWith('the reference')))
     world.count('reference removed by a restore');
   return kinds;
