@@ -200,3 +200,5 @@ export { BlockingRecords, kindNotChangedError } from './kind-change/blocking-rec
 export { KindChangeJob, kindChangeStepOf } from './kind-change/kind-change-job.js';
 export type { KindChangeJobState } from './kind-change/kind-change-job.js';
 export type { KindChangePorts } from './kind-change/kind-change-ports.js';
+export type { KindChangeGrowth } from './kind-change/growth-estimate.js';
+export { SYNC_CLAIMS_COMMAND_NAME } from './transactions/claims.js';

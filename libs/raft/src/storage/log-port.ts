@@ -210,6 +210,8 @@ export interface NodeWriteAheadLog {
   stats(): LogStats;
   /** Returns the state of the disk. The call is cheap, and notices freed space within a second. */
   diskSpace(): DiskSpace;
+  /** Returns the free bytes of the disk above its reserve, or 0 if space is short. */
+  diskHeadroom(): number;
   /** Returns true while disk space is low or exhausted. */
   isStorageFull(): boolean;
   close(): Promise<void>;

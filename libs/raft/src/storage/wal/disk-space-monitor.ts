@@ -64,6 +64,11 @@ export class DiskSpaceMonitor {
     return this.latest;
   }
 
+  /** See `NodeWriteAheadLog.diskHeadroom`. */
+  headroom(): number {
+    return this.space() === 'enough' ? Math.max(0, this.freeBytes - this.limits.freeBytesMin) : 0;
+  }
+
   /** See `NodeWriteAheadLog.reserve`. */
   reserve(bytes: number, isUrgent: boolean): boolean {
     if (this.hasRoomFor(bytes, isUrgent ? URGENT_MARGIN_SEGMENTS : COMMAND_MARGIN_SEGMENTS)) {

@@ -293,6 +293,10 @@ export class FileNodeLog implements NodeWriteAheadLog {
     return this.parts.disk.space();
   }
 
+  diskHeadroom(): number {
+    return this.parts.disk.headroom();
+  }
+
   lastTerm(partition: PartitionId): Term {
     return this.log(partition).lastTerm();
   }

@@ -306,6 +306,10 @@ export class MemoryNodeLog implements NodeWriteAheadLog {
     return false;
   }
 
+  diskHeadroom(): number {
+    return this.diskSpace() === 'enough' ? Infinity : 0;
+  }
+
   diskSpace(): DiskSpace {
     return 'enough';
   }
