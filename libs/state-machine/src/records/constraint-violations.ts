@@ -189,9 +189,8 @@ function* scan(
   { kind }: KindDefinition,
   reasonOf: (record: StoredRecord) => string | null,
 ): Scan {
-  for (const { namespace, key: id } of store.records(kind)) {
-    const record = store.get(kind, namespace, id);
-    const reason = record && reasonOf(record);
-    yield reason === null ? null : { namespace, id, reason };
+  for (const record of store.currentRecords(kind)) {
+    const reason = reasonOf(record);
+    yield reason === null ? null : { namespace: record.namespace, id: record.key, reason };
   }
 }

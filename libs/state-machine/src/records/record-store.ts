@@ -60,10 +60,7 @@ export class RecordStore {
   private readonly kinds = new Map<string, RecordsOfKind>();
   readonly references = new ReferenceCounts({
     end: (kind) => (this.countOf(kind) === 0 ? 0 : this.rows.length),
-    read: (row, kind) =>
-      this.rows.isTaken(row) && this.names.nameOf(this.rows.nameOf(row)).kind === kind
-        ? this.read(row)
-        : null,
+    read: (row, kind) => this.readOfKind(row, kind),
   });
   /** Caches the last record that was read or written, because it is usually read again at once. */
   private recent: StoredRecord | null = null;
@@ -298,6 +295,25 @@ export class RecordStore {
       .select(kind, namespace)
       .map((name) => (kind === null && name?.kind === CLAIM_KIND.kind ? null : name));
     return releasing(this.heap.image(names, this.names.countAll(names)));
+  }
+
+  /**
+   * Iterates over the current versions of a kind's records, and may omit those created after the
+   * call. Unlike `records`, it keeps no replaced or deleted version in memory while the caller pauses.
+   */
+  *currentRecords(kind: string): Generator<StoredRecord, void, void> {
+    const end = this.countOf(kind) === 0 ? 0 : this.rows.length;
+    for (let row = 0; row < end; row += 1) {
+      const record = this.readOfKind(row, kind);
+      if (record !== null) yield record;
+    }
+  }
+
+  private readOfKind(row: number, kind: string): StoredRecord | null {
+    const { rows, names } = this;
+    return rows.isTaken(row) && names.nameOf(rows.nameOf(row)).kind === kind
+      ? this.read(row)
+      : null;
   }
 
   private keepRecent(row: number, record: StoredRecord): StoredRecord {
