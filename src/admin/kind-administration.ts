@@ -68,6 +68,8 @@ type RequestedChange =
 
 interface ProgressReply {
   readonly progress: KindChangeProgress | null;
+  /** The warnings of the kind's last change, which may have finished. */
+  readonly warnings?: readonly string[];
 }
 
 interface ApplyRequest {
@@ -204,8 +206,9 @@ export class KindAdministration {
     const about = { kind, changes, ...(isChecked && { checksRecords: true }) };
     if (dryRun) return { ...about, outcome, generation: before.generation, dryRun };
     const isSettled = await this.waitUntilSettled(kind, await this.change(command));
-    const nodes = await this.waitForNodes();
-    if (isSettled) return { ...about, outcome, ...nodes };
+    const [nodes, report] = await Promise.all([this.waitForNodes(), this.askCoordinator(known)]);
+    const warnings = report?.warnings && { warnings: report.warnings };
+    if (isSettled) return { ...about, outcome, ...warnings, ...nodes };
     const now = this.kinds.now.registry.kind(kind);
     const isManaged = [before.registry.kind(kind), now, now?.next].some(
       (one) => one && usesManagedFields(one.declaration),
@@ -214,6 +217,7 @@ export class KindAdministration {
       ...about,
       outcome: 'changing',
       ...(isManaged && { usesManagedFields: true }),
+      ...warnings,
       ...nodes,
     };
   }
@@ -252,24 +256,31 @@ export class KindAdministration {
   }
 
   localProgress(kind: string, generation: number): ProgressReply {
-    return { progress: this.changes.progressOf(kind, generation) };
+    const warnings = this.changes.warningsOf(kind);
+    return {
+      progress: this.changes.progressOf(kind, generation),
+      ...(warnings.length > 0 && { warnings }),
+    };
   }
 
   private async progressOf(applied: DynamicKind | null): Promise<KindChangeProgress | null> {
     if (applied?.next === undefined) return null;
+    return (await this.askCoordinator(applied))?.progress ?? null;
+  }
+
+  private async askCoordinator(applied: DynamicKind | null): Promise<ProgressReply | null> {
+    if (applied === null) return null;
     const { kind, generation } = applied;
     const leader = this.consensus.leaderOf(SYSTEM_PARTITION);
-    const reply =
-      leader === null || leader === this.consensus.node.self
-        ? this.localProgress(kind, generation)
-        : await this.peers.askOrNull<ProgressReply>(
-            leader,
-            'kind',
-            'progress',
-            { kind, generation },
-            leaderMs,
-          );
-    return reply?.progress ?? null;
+    return leader === null || leader === this.consensus.node.self
+      ? this.localProgress(kind, generation)
+      : await this.peers.askOrNull<ProgressReply>(
+          leader,
+          'kind',
+          'progress',
+          { kind, generation },
+          leaderMs,
+        );
   }
 
   /** Commits a kind change on this node, which must be the leader of partition 0. */

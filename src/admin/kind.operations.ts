@@ -1,6 +1,7 @@
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { KindCancelOutcome, KindList, KindOutcome } from '@metad/contract';
+import { HeadroomMeter, type Headroom } from '../consensus/kinds/headroom-meter.js';
 import { KindChangeJobRunner } from '../consensus/kinds/kind-change-job-runner.js';
 import {
   MutatingAdminOperation,
@@ -47,6 +48,7 @@ export class KindOperations {
   constructor(
     private readonly kinds: KindAdministration,
     private readonly kindCheck: KindChangeJobRunner,
+    private readonly headroomMeter: HeadroomMeter,
   ) {}
 
   @ReadOnlyAdminOperation('kind.list', EMPTY_BODY_SCHEMA)
@@ -102,6 +104,12 @@ export class KindOperations {
   @PeerOperation('kind.progress', blockersBody)
   progress(body: z.infer<typeof blockersBody>): object {
     return this.kinds.localProgress(body.kind, body.generation);
+  }
+
+  /** Tells a peer how much memory and disk space this node has left for a change. */
+  @PeerOperation('kind.headroom', EMPTY_BODY_SCHEMA)
+  headroom(): Headroom {
+    return this.headroomMeter.read();
   }
 
   /** Starts and polls the jobs of a pending change in the partitions that this node leads. */

@@ -25,6 +25,9 @@ import { ReplicaDivergenceDetector } from './comparison/replica-divergence-detec
 import { ConsensusLifecycle } from './consensus-lifecycle.js';
 import { ConsensusService } from './consensus.service.js';
 import { CascadeRunner } from './kinds/cascade-runner.js';
+import { ClusterHeadroom } from './kinds/cluster-headroom.js';
+import { HeadroomMeter } from './kinds/headroom-meter.js';
+import { InternalWriter } from './kinds/internal-writer.js';
 import { KindChangeCoordinator } from './kinds/kind-change-coordinator.js';
 import { KindChangeJobRunner } from './kinds/kind-change-job-runner.js';
 import { KindsRefresher } from './kinds/kinds-refresher.js';
@@ -116,6 +119,7 @@ const exported: Provider[] = [
   ClockSkewMonitor,
   ConsensusService,
   ConsensusLifecycle,
+  HeadroomMeter,
   KindChangeCoordinator,
   KindChangeJobRunner,
   KindsRefresher,
@@ -168,6 +172,8 @@ const exported: Provider[] = [
     TransactionMetrics,
     TransactionSweepTask,
     CascadeRunner,
+    ClusterHeadroom,
+    InternalWriter,
     { provide: SUPPORTED_FEATURE_LEVELS, useValue: FEATURE_LEVELS },
     { provide: LOG_REPLAY_DEPENDENCIES, useClass: LogReplaySource },
     {

@@ -26,6 +26,7 @@ owner: true
 `;
 
 let cluster: TestCluster;
+let killed: string;
 const metactl = (line: string) => cluster.metactl(line.split(' '), { METAD_NAMESPACE: 'prod' });
 const send = (command, data) => cluster.client.command(command, data, { timeoutMs: patienceMs });
 function file(name: string, text: string): string {
@@ -76,6 +77,7 @@ it('continues a cascade under a new leader, and names the descendant that blocks
     async () => (await cluster.partitions('n1')).find((one) => one.partition === partition)?.leader,
   );
   await send('DeleteDrive', { drive: 'd' });
+  killed = leader;
   await cluster.kill(leader);
   await eventually('the blocking file', async () => {
     const { code, err } = await metactl('delete drive d --timeout 1s');
@@ -92,4 +94,31 @@ it('continues a cascade under a new leader, and names the descendant that blocks
     'an empty table',
     async () => (await cluster.client.query('ListFiles', {})).items.length === 0,
   );
+});
+
+it('refuses a rewrite that does not fit the smallest node, and warns of a quota', async () => {
+  const apply = (more: object) => {
+    const page = { type: 'object', fields: { text: { type: 'text', maxLength: 4_000, ...more } } };
+    const fields = { pages: { type: 'list', of: page } };
+    const written = { kind: 'memo', about: 'A memo', key: ['memo'], fields };
+    return metactl(`kind apply -f ${file('memo.json', JSON.stringify(written))}`);
+  };
+  expect(await apply({ optional: true })).toMatchObject({ code: 0 });
+  const pages = Array.from({ length: 14 }, () => ({}));
+  for (let from = 0; from < 2_500; from += 250)
+    await Promise.all(
+      Array.from({ length: 250 }, (_, at) => send('PutMemo', { memo: `${from + at}`, pages })),
+    );
+  // The reserve leaves this node less than 192 MiB, whatever it uses.
+  await cluster.launch(killed, { env: { METAD_MEMORY_MAX: '320MiB' } }).ready();
+  const refused = await apply({ default: 'x'.repeat(4_000) });
+  expect(refused.err).toContain(`of memory on node ${killed}`);
+  expect(refused.code).not.toBe(0);
+
+  await cluster.stop(killed);
+  await cluster.launch(killed).ready();
+  await cluster.admin('_any', 'quota.set', { namespace: 'prod', quota: { recordBytes: 1_024 } });
+  const accepted = await apply({ default: 'x' });
+  expect(accepted.err).toContain('exceed the quota recordBytes of namespace prod');
+  expect(accepted.code).toBe(0);
 });

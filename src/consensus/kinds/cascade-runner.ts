@@ -1,24 +1,20 @@
 import { randomUUID } from 'node:crypto';
 import { Inject, Injectable } from '@nestjs/common';
 import { LEVEL_OF, MetadError } from '@metad/contract';
-import { delay, PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
-import {
-  CascadeSweeper,
-  TransactionDriver,
-  type PartitionStateMachine,
-} from '@metad/state-machine';
+import { PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
+import { CascadeSweeper, type PartitionStateMachine } from '@metad/state-machine';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.service.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
+import { InternalWriter } from './internal-writer.js';
 import { KindsPropagator } from './kinds-propagator.js';
+import { Pacer } from './pacer.js';
 
 const sweepIntervalMs = 250;
-/** Once a sweep has worked for this long, it pauses for as long as it worked. */
-const workMs = 10;
-const pauseMsMax = 1_000;
+const pauseFactor = 1;
 
 /** Runs the cascades of the partitions that this node leads. A busy cluster slows them down. */
 @Injectable()
@@ -34,7 +30,7 @@ export class CascadeRunner implements BackgroundTask {
     private readonly machines: PartitionStateMachines,
     private readonly propagator: KindsPropagator,
     private readonly directory: PartitionDirectory,
-    private readonly driver: TransactionDriver,
+    private readonly writer: InternalWriter,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
   ) {
@@ -67,19 +63,15 @@ export class CascadeRunner implements BackgroundTask {
   }
 
   private async sweep(partition: PartitionId): Promise<void> {
-    const { clock, driver } = this;
+    const { clock, writer: driver } = this;
     const machine = this.machines.user(partition);
     const sweeper =
       this.sweepers.get(machine) ??
       new CascadeSweeper({ clock, driver, newCommandId: randomUUID }, partition, machine);
     this.sweepers.set(machine, sweeper);
-    let workingSince = clock.monotonic();
+    const pacer = new Pacer(clock, pauseFactor);
     for await (const _slice of sweeper.sweep()) {
-      const workedMs = clock.monotonic() - workingSince;
-      if (workedMs >= workMs) {
-        await delay(clock, Math.min(workedMs, pauseMsMax));
-        workingSince = clock.monotonic();
-      }
+      await pacer.pauseIfDue();
       if (this.isStopped || !this.consensus.serves(partition)) return;
       // A child may be blocked until its own kind gains `cascade`.
       await this.propagator.propagate(partition);

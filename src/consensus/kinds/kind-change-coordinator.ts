@@ -16,6 +16,7 @@ import {
   diffDynamicKinds,
   type DynamicKind,
   type RecordBlockingKindChange,
+  type RejectedKindDeclarationChange,
 } from '@metad/kinds/rules';
 import type { Logger } from '../../common/logger.js';
 import { CLOCK, LOGGER } from '../../common/tokens.js';
@@ -27,6 +28,7 @@ import { PeerAdminClient } from '../membership/peer-admin-client.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import { proposalDroppedError } from '../proposal-outcome.js';
+import { ClusterHeadroom } from './cluster-headroom.js';
 import {
   KindChangeJobRunner,
   type KindCheckReply,
@@ -62,6 +64,8 @@ export class KindChangeCoordinator implements BackgroundTask {
    * only in memory, because the log of partition 0 is never trimmed and could not be erased.
    */
   private readonly blocking = new Map<string, Promise<BlockingRecords | null>>();
+  /** The warnings of the last change to each kind that this process has accepted. */
+  private readonly warnings = new Map<string, readonly string[]>();
 
   constructor(
     private readonly consensus: ConsensusService,
@@ -70,7 +74,8 @@ export class KindChangeCoordinator implements BackgroundTask {
     @Inject(KindChangeJobRunner) private readonly check: Pick<KindChangeJobRunner, 'answer'>,
     @Inject(PeerAdminClient) private readonly peers: Pick<PeerAdminClient, 'askOrNull'>,
     @Inject(CLOCK) private readonly clock: Clock,
-    @Inject(LOGGER) logger: Logger,
+    @Inject(LOGGER) private readonly logger: Logger,
+    @Inject(ClusterHeadroom) private readonly headroom: Pick<ClusterHeadroom, 'findExcess'>,
   ) {
     const onError = (error: unknown): void =>
       logger.warn({ err: error }, 'failed to process a pending change to a record kind; retrying');
@@ -97,6 +102,8 @@ export class KindChangeCoordinator implements BackgroundTask {
       const { featureLevel } = this.directory.cluster();
       const after = decideKindCommand(now, command, featureLevel);
       if (after.generation === now.generation) return now.generation;
+      if (command.type !== 'SettleKind')
+        this.warnings.delete('kind' in command ? command.kind : String(command.written['kind']));
       const step = diffDynamicKinds(now, after);
       const stamp = createLogEntryHeaderFields(this.clock, featureLevel);
       const change = { type: 'ChangeKinds', from: now.generation, step } as const;
@@ -117,6 +124,10 @@ export class KindChangeCoordinator implements BackgroundTask {
   ): Promise<readonly RecordBlockingKindChange[]> {
     const known = await this.blocking.get(kind);
     return known?.generation === generation ? known.records : [];
+  }
+
+  warningsOf(kind: string): readonly string[] {
+    return this.warnings.get(kind) ?? [];
   }
 
   /** Returns null unless this node coordinates the step that began in `generation`. */
@@ -151,8 +162,16 @@ export class KindChangeCoordinator implements BackgroundTask {
 
   private async settle(pending: DynamicKind): Promise<void> {
     const { kind, generation } = pending;
-    const { isDecided, rejection } = this.tallyOf(pending);
-    if (!isDecided || (rejection === null && (await this.awaitsTables(pending)))) return;
+    const tally = this.tallyOf(pending);
+    const excess = tally.rejection === null ? await this.findExcess(tally) : null;
+    if (excess === null && !tally.isDecided) return;
+    const rejection = tally.rejection ?? excess;
+    if (rejection === null && (await this.awaitsTables(pending))) return;
+    const { warnings } = tally;
+    if (rejection === null && warnings.length > 0) {
+      this.warnings.set(kind, warnings);
+      this.logger.warn({ kind, warnings }, 'a change to a kind exceeds a quota');
+    }
     const logsRecords = this.directory.cluster().featureLevel < LEVEL_OF.retention;
     const refused = rejection && { ...rejection, records: logsRecords ? rejection.records : [] };
     // A rejected change may have a last step, after which its records must still be known.
@@ -168,6 +187,20 @@ export class KindChangeCoordinator implements BackgroundTask {
         ),
       );
     await settled;
+  }
+
+  /**
+   * Rejects a change as soon as its check shows that a node has no room for it. A check that has run
+   * short does not wait, because writes must fit both declarations for as long as it lasts.
+   */
+  private async findExcess(tally: KindChangeTally): Promise<RejectedKindDeclarationChange | null> {
+    const { progress, growths } = tally;
+    if (progress.step !== 'check') return null;
+    const partitionCount = this.directory.map().partitions().length;
+    const excess =
+      growths.size > 0 ? await this.headroom.findExcess(growths, partitionCount) : null;
+    const reason = excess ?? progress.paused;
+    return reason === undefined ? null : { reason, records: [], count: 0 };
   }
 
   /** A table stops at the first rewritten record unless it has the columns of the computed fields. */

@@ -1,11 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
-import { asPartitionId, delay, type Clock, type PartitionId, type Term } from '@metad/foundation';
+import { asPartitionId, type Clock, type PartitionId, type Term } from '@metad/foundation';
 import {
   BlockingRecords,
+  effectiveQuotas,
   KindChangeJob,
-  TransactionDriver,
+  type KindChangeGrowth,
   type KindChangeJobState,
   type KindChangePorts,
 } from '@metad/state-machine';
@@ -16,14 +17,14 @@ import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
 import { ConsensusService } from '../consensus.service.js';
 import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
+import { InternalWriter } from './internal-writer.js';
 import { KindsPropagator } from './kinds-propagator.js';
+import { Pacer } from './pacer.js';
 
 /** How long a request waits for its jobs before the node replies with their progress. */
 const answerMs = 500;
-/** Once the jobs have worked for this long, they pause for `pauseFactor` times as long as they worked. */
-const workMs = 10;
 const pauseFactor = 1.5;
-const pauseMsMax = 1_000;
+export const reportedNamespacesMax = 10;
 /** Interval at which jobs that nobody polls are resumed, or discarded if they are obsolete. */
 const sweepMs = 1_000;
 /** A job and its result are discarded if no request has named them for this long. */
@@ -44,7 +45,19 @@ export interface KindCheckReply {
   readonly records: readonly RecordBlockingKindChange[];
   readonly count: number;
   /** Covers finished and unfinished partitions. Nodes of release 0.4 omit it. */
-  readonly progress?: readonly { partition: number; done: number; total: number }[];
+  readonly progress?: readonly PartitionProgress[];
+  /** The first few namespaces that the change takes over their quota. Nodes of release 0.5 omit it. */
+  readonly overQuota?: readonly string[];
+}
+
+export interface PartitionProgress {
+  readonly partition: number;
+  readonly done: number;
+  readonly total: number;
+  /** Absent if the change has nothing to write, and in replies of release 0.5. */
+  readonly growth?: KindChangeGrowth;
+  /** Present while the job waits for memory or disk space. */
+  readonly shortage?: string;
 }
 
 interface ScheduledJob {
@@ -57,8 +70,7 @@ interface ScheduledJob {
 /**
  * Runs the jobs of pending kind changes in the partitions that this node leads. One slice runs at a
  * time, and the pauses grow with the time that slices take, so a busy cluster slows the jobs down.
- * Kinds take turns. The partitions of one kind run one after another, because a job keeps the
- * replaced versions of its partition's records in memory.
+ * Kinds take turns. The partitions of one kind run one after another.
  */
 @Injectable()
 @RunsInBackground()
@@ -73,10 +85,10 @@ export class KindChangeJobRunner implements BackgroundTask {
     private readonly consensus: ConsensusService,
     private readonly machines: PartitionStateMachines,
     private readonly propagator: KindsPropagator,
-    directory: PartitionDirectory,
+    private readonly directory: PartitionDirectory,
     @Inject(CLOCK) private readonly clock: Clock,
     @Inject(LOGGER) private readonly logger: Logger,
-    driver: TransactionDriver,
+    @Inject(InternalWriter) driver: KindChangePorts['driver'],
   ) {
     this.ports = {
       clock,
@@ -114,8 +126,20 @@ export class KindChangeJobRunner implements BackgroundTask {
       partitions: finished.map(({ target }) => target.partition),
       records: all.records,
       count: all.count,
-      progress: jobs.map(({ job }) => ({ partition: job.target.partition, ...job.progress })),
+      progress: jobs.map(({ job }) => progressOf(job)),
+      overQuota: [...new Set(finished.flatMap((job) => this.findOverQuota(job)))].slice(
+        0,
+        reportedNamespacesMax,
+      ),
     };
+  }
+
+  private findOverQuota({ growth, target }: KindChangeJob): string[] {
+    const { own, usual } = effectiveQuotas(this.directory.cluster());
+    return [...growth.byNamespace].flatMap(([namespace, grown]) => {
+      const bytes = target.machine.records.shareOf(namespace).bytes + grown;
+      return bytes > (own.get(namespace) ?? usual).recordBytes ? [namespace] : [];
+    });
   }
 
   private jobOf(
@@ -155,16 +179,12 @@ export class KindChangeJobRunner implements BackgroundTask {
   }
 
   private async run(): Promise<void> {
-    let workingSince = this.clock.monotonic();
+    const pacer = new Pacer(this.clock, pauseFactor);
     while (!this.isStopped) {
       const turns = this.nextJobOfEachKind();
       if (turns.length === 0) return;
       for (const [name, scheduled] of turns) {
-        const workedMs = this.clock.monotonic() - workingSince;
-        if (workedMs >= workMs) {
-          await delay(this.clock, Math.min(workedMs * pauseFactor, pauseMsMax));
-          workingSince = this.clock.monotonic();
-        }
+        await pacer.pauseIfDue();
         scheduled.state = await this.advance(scheduled);
         if (scheduled.state !== 'obsolete') continue;
         this.jobs.delete(name);
@@ -198,4 +218,13 @@ export class KindChangeJobRunner implements BackgroundTask {
       return 'obsolete';
     }
   }
+}
+
+function progressOf({ target, progress, growth, shortage }: KindChangeJob): PartitionProgress {
+  return {
+    partition: target.partition,
+    ...progress,
+    ...(Object.values(growth.total).some((bytes) => bytes > 0) && { growth: growth.total }),
+    ...(shortage !== null && { shortage }),
+  };
 }

@@ -19,6 +19,8 @@ export interface KindChangeProgress {
   readonly total: number;
   /** The partitions that have not finished the step. */
   readonly awaitedPartitions: readonly number[];
+  /** Present while the step waits for memory or disk space. It names the node that lacks them. */
+  readonly paused?: string;
 }
 
 export interface KindCancelOutcome {
@@ -68,6 +70,8 @@ export interface KindOutcome {
    * has finished. Repeat the request to wait for that.
    */
   readonly usesManagedFields?: boolean;
+  /** One sentence for each namespace that the kind's last change has taken over its quota. */
+  readonly warnings?: readonly string[];
   /** Nodes that have not confirmed the new declaration. */
   readonly silent?: readonly string[];
 }

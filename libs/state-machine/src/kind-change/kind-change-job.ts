@@ -21,6 +21,7 @@ import { needsClaimSync, recordsPerCommandMax, syncClaims } from '../transaction
 import { partsDelayingKindCheck } from '../transactions/read-waits.js';
 import { AddedReferences } from './added-references.js';
 import { BlockingRecords, reportedRecordsMax } from './blocking-records.js';
+import { GrowthEstimate } from './growth-estimate.js';
 import type { KindChangePorts, KindChangeTarget, RejectedCommands } from './kind-change-ports.js';
 import { findRecordsToRewrite, type RecordName } from './records-to-rewrite.js';
 
@@ -30,6 +31,8 @@ const commandsPerSliceMax = 256;
 const bytesPerSliceMax = 256 * 1024;
 /** Pause after a rejected command. Every attempt adds entries to the log. */
 const rejectedRetryMs = 5_000;
+/** Pause after a command that lacked memory or disk space. */
+const shortageRetryMs = 1_000;
 
 /**
  * A `waiting` job needs something else to happen first, such as the end of a transaction. An
@@ -51,6 +54,10 @@ export const kindChangeStepOf = (pending: DynamicKind): KindChangeProgress['step
 export class KindChangeJob {
   /** Complete once the job has finished. */
   readonly blocking = new BlockingRecords();
+  /** Grows while the check reads the records. It stays empty in the other steps. */
+  readonly growth = new GrowthEstimate();
+  /** Says which node lacks memory or disk space, while the job waits for that. */
+  shortage: string | null = null;
   private readonly slices = this.run();
   private readonly total: number;
   private passes = 1;
@@ -80,7 +87,7 @@ export class KindChangeJob {
     return value ?? (this.isFinished ? 'finished' : 'obsolete');
   }
 
-  /** Releases the snapshot of the records that an unfinished job holds. */
+  /** Ends an unfinished job. */
   async close(): Promise<void> {
     await this.slices.return();
   }
@@ -104,19 +111,23 @@ export class KindChangeJob {
   }
 
   private async *untilAccepted(attempt: () => Slices<boolean>): Slices {
-    const { clock } = this.ports;
-    while (!(yield* attempt())) {
-      const retryAt = clock.monotonic() + rejectedRetryMs;
-      while (clock.monotonic() < retryAt) yield 'waiting';
-    }
+    while (!(yield* attempt())) yield* this.wait(rejectedRetryMs);
   }
 
   private async *check(kind: KindDefinition): Slices {
     const { machine } = this.target;
     const keepsDefaults = kind.next && replacesDefault(kind.declaration, kind.next.declaration);
     if (keepsDefaults) this.passes += 2;
+    const countGrowth = this.growth.counterFor(kind);
+    if (countGrowth !== null) this.passes += 1;
     yield* this.checkAddedReferences(kind);
     if (this.blocking.count === 0) yield* this.countBlocking(findBlockingRecords(machine, kind));
+    if (this.blocking.count === 0 && countGrowth !== null) {
+      for (const record of machine.records.currentRecords(kind.kind)) {
+        countGrowth(record);
+        if (this.countRead()) yield 'running';
+      }
+    }
     if (this.blocking.count === 0) yield* this.syncClaims(kind);
     if (this.blocking.count > 0 || !keepsDefaults) return;
     // A record that only shows the current default must store it before the default is replaced.
@@ -159,12 +170,13 @@ export class KindChangeJob {
     const context = { driver, newCommandId, kind, partition: this.target.partition };
     const sync = async (batch: readonly RecordName[]): Promise<void> => {
       this.addBlocking(kind, await syncClaims(context, batch));
+      this.growth.subtractClaims(batch.length * (kind.claiming?.length ?? 0));
     };
     for (const batch of this.inBatches(kind.kind, this.allRecords())) {
       // A command visits the partitions of its claims one after another, so several run at once.
       const groups: RecordName[][] = [];
       while (batch.length > 0) groups.push(batch.splice(0, recordsPerCommandMax));
-      yield* sendUntilCommitted(groups, sync);
+      yield* this.sendUntilCommitted(groups, sync);
     }
   }
 
@@ -175,10 +187,10 @@ export class KindChangeJob {
     this.passes += 1;
     const added = new AddedReferences(this.ports, this.target, references);
     for (const commands of added.countCommands())
-      yield* sendUntilCommitted(commands, (send) => send());
+      yield* this.sendUntilCommitted(commands, (send) => send());
     for (const batch of this.inBatches(kind.kind, this.allRecords())) {
       const namespaces = new Set(batch.map(({ namespace }) => namespace));
-      yield* sendUntilCommitted([...namespaces], async (namespace) => {
+      yield* this.sendUntilCommitted([...namespaces], async (namespace) => {
         const records = batch.filter((record) => record.namespace === namespace);
         this.addBlocking(kind, await added.findDangling(namespace, records));
       });
@@ -195,7 +207,8 @@ export class KindChangeJob {
 
   private *allRecords(): Generator<RecordName> {
     const { machine, kind } = this.target;
-    for (const { namespace, key: id } of machine.records.records(kind)) yield { namespace, id };
+    for (const { namespace, key: id } of machine.records.currentRecords(kind))
+      yield { namespace, id };
   }
 
   private *countBlocking(scan: Scan<RecordBlockingKindChange>): Generator<'running', void, void> {
@@ -245,7 +258,7 @@ export class KindChangeJob {
       const { rule } = outcome.rejection;
       if (rejected.length < reportedRecordsMax) rejected.push({ namespace, id, rule });
     };
-    for (const batch of this.inBatches(kind, scan)) yield* sendUntilCommitted(batch, send);
+    for (const batch of this.inBatches(kind, scan)) yield* this.sendUntilCommitted(batch, send);
     if (rejected.length > 0) this.ports.onRejected({ partition, kind, records: rejected });
     return rejected.length === 0;
   }
@@ -265,21 +278,30 @@ export class KindChangeJob {
     }
     yield batch;
   }
-}
 
-/** Sends all items at once, and repeats those that failed, for example because of a locked key. */
-async function* sendUntilCommitted<Item>(
-  items: readonly Item[],
-  send: (item: Item) => Promise<void>,
-): Slices {
-  let left = items;
-  do {
-    const results = await Promise.allSettled(left.map(send));
-    for (const result of results) {
-      if (result.status === 'rejected' && !(result.reason instanceof MetadError))
-        throw result.reason;
-    }
-    left = left.filter((_, at) => results[at]?.status === 'rejected');
-    yield left.length === 0 ? 'running' : 'waiting';
-  } while (left.length > 0);
+  /** Sends all items at once, and repeats those that failed, for example because of a locked key. */
+  private async *sendUntilCommitted<Item>(
+    items: readonly Item[],
+    send: (item: Item) => Promise<void>,
+  ): Slices {
+    let left = items;
+    do {
+      const results = await Promise.allSettled(left.map(send));
+      this.shortage = null;
+      for (const result of results) {
+        if (result.status === 'fulfilled') continue;
+        if (!(result.reason instanceof MetadError)) throw result.reason;
+        if (result.reason.code === 'STORAGE_FULL') this.shortage = result.reason.message;
+      }
+      left = left.filter((_, at) => results[at]?.status === 'rejected');
+      if (this.shortage !== null) yield* this.wait(shortageRetryMs);
+      else yield left.length === 0 ? 'running' : 'waiting';
+    } while (left.length > 0);
+  }
+
+  private *wait(ms: number): Generator<'waiting', void, void> {
+    const { clock } = this.ports;
+    const endsAt = clock.monotonic() + ms;
+    while (clock.monotonic() < endsAt) yield 'waiting';
+  }
 }

@@ -35,8 +35,6 @@ export function* findRecordsToRewrite(
     (storesDefaults && withDefaults(record.value) !== record.value) ||
     (isManaged && hasOutdatedManagedFields(store, kind, record)) ||
     store.checkConstraints(record, false) !== null;
-  for (const { namespace, key: id } of store.records(kind.kind)) {
-    const record = store.get(kind.kind, namespace, id);
-    yield record !== null && needsRewrite(record) ? { namespace, id } : null;
-  }
+  for (const record of store.currentRecords(kind.kind))
+    yield needsRewrite(record) ? { namespace: record.namespace, id: record.key } : null;
 }

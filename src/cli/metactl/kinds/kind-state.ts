@@ -30,8 +30,10 @@ export function formatProgress({
   done,
   total,
   awaitedPartitions: awaited,
+  paused,
 }: Progress): string {
   const counts = `${STEPS[step]}: ${done} of ${total} records`;
+  if (paused !== undefined) return `${counts}; paused because ${paused}`;
   if (awaited.length === 0) return counts;
   const more =
     awaited.length > partitionsShownMax ? ` and ${awaited.length - partitionsShownMax} more` : '';
@@ -41,13 +43,22 @@ export function formatProgress({
 /** Displays one progress bar for each step of a change. Nodes of release 0.4 report no progress. */
 export class ChangeProgress {
   hasEnded = false;
+  private isPaused = false;
   private current: { readonly step: Progress['step']; readonly bar: ProgressBar } | null = null;
 
-  constructor(private readonly kind: string) {}
+  constructor(
+    private readonly kind: string,
+    private readonly note: (text: string) => void,
+  ) {}
 
   update(state: KindStatus | null): void {
     if (this.hasEnded || state?.progress === undefined) return;
-    const { step, done, total } = state.progress;
+    const { step, done, total, paused } = state.progress;
+    if (paused !== undefined && !this.isPaused) {
+      this.current?.bar.erase();
+      this.note(`the change of ${this.kind} is paused because ${paused}`);
+    }
+    this.isPaused = paused !== undefined;
     if (this.current?.step !== step) {
       this.current = { step, bar: new ProgressBar(`${STEPS[step]} ${this.kind}`, 'records') };
     }

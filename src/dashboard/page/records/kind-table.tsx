@@ -103,13 +103,16 @@ const ChangeProgress = ({
   done,
   total,
   awaitedPartitions,
+  paused,
 }: KindChangeProgress & { readonly kind: string }) => (
   <div class="small">
     <div class="nowrap">
       {STEPS[step]} {formatCount(done)} of {pluralize(total, 'record')}
     </div>
     <progress aria-label={`Change of kind ${kind}`} value={total > 0 ? done / total : 0} />
-    <div class="muted">{describeAwaited(awaitedPartitions)}</div>
+    <div class="muted">
+      {paused === undefined ? describeAwaited(awaitedPartitions) : `paused because ${paused}`}
+    </div>
   </div>
 );
 
