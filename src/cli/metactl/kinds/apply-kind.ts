@@ -25,9 +25,11 @@ export async function applyKind(session: MetactlSession, plan: KindPlan): Promis
     source,
     planned: { kind, loosens, records },
   } = plan;
-  const progress = new ChangeProgress(kind);
+  const progress = new ChangeProgress(kind, (text) => session.printer.note(text));
   try {
     const outcome = await submitAndWait(session, plan, progress);
+    if (outcome.outcome !== 'unchanged')
+      for (const warning of outcome.warnings ?? []) session.printer.note(`warning: ${warning}`);
     return { ...outcome, ...(loosens && { loosens }), ...(records && { records }) };
   } catch (error) {
     if (error instanceof MetadError && error.details['rule'] === 'records-fit') {
