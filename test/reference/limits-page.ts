@@ -363,7 +363,7 @@ function kindRows(): Row[] {
     ],
     [
       'Delay before a blocked cascade tries again',
-      `${ofCascade('retryMsMin')} ms to ${seconds(ofCascade('retryMsMax'))}, plus ${ofCascade('retryMsPerChild')} ms per remaining child`,
+      `${ofCascade('retryMsMin')} ms to ${seconds(ofCascade('retryMsMax'))}, plus ${ofCascade('retryMsPerChild')} ms per record that stays`,
       'The attempts continue at that interval',
     ],
     [
