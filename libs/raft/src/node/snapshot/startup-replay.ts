@@ -143,11 +143,26 @@ export class StartupReplay {
 
   private async replayInMainThread(backlog: Backlog): Promise<void> {
     const { partition, to } = backlog;
+    const { clock, turns } = this.options;
+    let turnStartedAt = clock.monotonic();
+    const pause = async (): Promise<void> => {
+      await new Promise<void>((resolve) => turns.next(resolve));
+      turnStartedAt = clock.monotonic();
+    };
+    const pauseInBatch = async ({ index }: Entry): Promise<void> => {
+      await pause();
+      if (this.isCancelled(partition)) throw new ReplayGap(asLogIndex(index + 1));
+    };
     try {
       await replayLog(partition.machine, {
         read: (from) => this.readEntries(backlog, from),
         through: to,
-        afterBatch: () => new Promise((resolve) => this.options.turns.next(resolve)),
+        // A batch is limited in bytes, but small entries can take long to apply.
+        afterEntry: (entry) =>
+          clock.monotonic() - turnStartedAt >= this.limits.applyMsPerTurn
+            ? pauseInBatch(entry)
+            : undefined,
+        afterBatch: pause,
       });
     } catch (error) {
       if (!(error instanceof ReplayGap && this.isCancelled(partition))) throw error;
