@@ -2,8 +2,10 @@ import { Inject, Injectable } from '@nestjs/common';
 import { LEVEL_OF } from '@metad/contract';
 import { invariant, type Clock, type LogIndex, type PartitionId } from '@metad/foundation';
 import { type PartitionRouting } from '@metad/kinds/rules';
+import { setImmediateScheduler } from '@metad/raft';
 import type {
   ApplyResult,
+  DryRunResult,
   LogEntryHeaderFields,
   PartitionStateMachine,
   PrepareEntryPayload,
@@ -17,6 +19,7 @@ import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
 import { requireLocalMachine } from '../placement/local-machine.js';
 import { RemotePartLeaders } from './remote-part-leaders.js';
+import { TimeSlicer } from './time-slicer.js';
 
 const readTimeoutMs = 2_000;
 
@@ -26,6 +29,7 @@ type Admission = Pick<TransactionPorts, 'admit'>;
 @Injectable()
 export class NodeTransactionPorts implements TransactionPorts {
   private admission: Admission | null = null;
+  private readonly timeSlicer: TimeSlicer;
 
   constructor(
     private readonly consensusService: ConsensusService,
@@ -34,7 +38,9 @@ export class NodeTransactionPorts implements TransactionPorts {
     private readonly kindsPropagator: KindsPropagator,
     readonly peers: RemotePartLeaders,
     @Inject(CLOCK) readonly clock: Clock,
-  ) {}
+  ) {
+    this.timeSlicer = new TimeSlicer(clock, setImmediateScheduler);
+  }
 
   /** Admission belongs to the command module, which this layer cannot import. */
   useAdmission(admission: Admission): void {
@@ -90,6 +96,10 @@ export class NodeTransactionPorts implements TransactionPorts {
   async linearize(partition: PartitionId): Promise<void> {
     await this.kindsPropagator.propagate(partition);
     await this.consensusService.linearize(partition, readTimeoutMs);
+  }
+
+  inTimeSlice(dryRun: () => DryRunResult): Promise<DryRunResult> {
+    return this.timeSlicer.run(dryRun);
   }
 
   readIndex(partition: PartitionId): Promise<LogIndex> {

@@ -78,8 +78,11 @@ export class PartLeader implements PartOperations {
 
   async dryRun(partition: PartitionId, payload: PrepareEntryPayload): Promise<DryRunResult> {
     const machine = await this.currentMachine(partition);
-    this.ports.admit(partition, payload, true);
-    return machine.dryRunPart(payload, this.ports.stamp());
+    const predict = (): DryRunResult => {
+      this.ports.admit(partition, payload, true);
+      return machine.dryRunPart(payload, this.ports.stamp());
+    };
+    return this.ports.inTimeSlice?.(predict) ?? predict();
   }
 
   async probe(partition: PartitionId, probe: Probe): Promise<ProbeAnswer> {

@@ -81,8 +81,9 @@ export class TransactionDriver {
   /** Evaluates a command, all its parts and its claims on current state, and logs nothing. */
   async dryRun(driven: DrivenCommand): Promise<DryRunResult> {
     const { partition, parts } = driven;
+    const predict = (): DryRunResult => this.predict(driven);
     const first = await (parts?.[0] === undefined
-      ? this.ports.linearize(partition).then(() => this.predict(driven))
+      ? this.ports.linearize(partition).then(() => this.ports.inTimeSlice?.(predict) ?? predict())
       : this.partLeader.dryRun(partition, homePrepareOf(driven, parts[0])));
     if (first.duplicate) return this.coordinator.answerRetry(driven, first);
     return dryRunOtherParts(this.ports, this.leaderCaller, this.referenceProber, driven, first);

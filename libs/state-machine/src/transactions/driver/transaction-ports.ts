@@ -54,6 +54,8 @@ export interface TransactionPorts {
   propose(partition: PartitionId, entry: Uint8Array): Promise<unknown>;
   /** Waits until this node's replica has the current kinds and every entry committed before the call. */
   linearize(partition: PartitionId): Promise<unknown>;
+  /** Runs a dry run when the node has time for it. By default, it runs at once. */
+  inTimeSlice?(dryRun: () => DryRunResult): Promise<DryRunResult>;
   /** Returns an index that covers every committed entry of any partition. */
   readIndex(partition: PartitionId): Promise<LogIndex>;
   /**
