@@ -10,13 +10,14 @@ import {
   type ReportedMembership,
 } from '@metad/raft';
 import { BUILT_IN_COMPILED_KINDS, type CompiledInKinds } from '@metad/kinds/custom';
-import type { KindRegistry, DynamicKindSet } from '@metad/kinds/rules';
+import { WorkBudget, type KindRegistry, type DynamicKindSet } from '@metad/kinds/rules';
 import {
   diskIdsOfMembers,
   FEATURE_LEVELS,
   PartitionStateMachine,
   SystemStateMachine,
   type DigestCheckedStateMachine,
+  type DryRunResult,
   type FeatureLevels,
   type SystemState,
 } from '@metad/state-machine';
@@ -41,6 +42,16 @@ export interface StateMachineListener {
   kindsTakenUp(kinds: DynamicKindSet): void;
 }
 
+/** What applying a command, or a dry run of it, has cost this node. */
+export interface CommandWork {
+  readonly namespace: string;
+  /** The work of its expressions. */
+  readonly units: number;
+  /** The approximate size of its request. */
+  readonly bytes: number;
+  readonly ms: number;
+}
+
 /**
  * Holds the state machine of each replica on this node. The system partition has a `SystemStateMachine`,
  * and every other partition has a `PartitionStateMachine`.
@@ -58,6 +69,8 @@ export class PartitionStateMachines {
   onTimestamp: (partition: PartitionId) => void = () => undefined;
   /** Called after a user partition has applied any entry, before the entry is acknowledged. */
   onApplied: (partition: PartitionId) => void = () => undefined;
+  /** Called after each command and dry run. While this is null, they are not measured. */
+  onWork: ((work: CommandWork) => void) | null = null;
 
   constructor(
     /** The kinds that are compiled into the application. */
@@ -195,7 +208,7 @@ class NotifyingMachine extends PartitionStateMachine {
   constructor(
     private readonly id: PartitionId,
     private readonly listener: StateMachineListener,
-    private readonly hooks: Pick<PartitionStateMachines, 'onTimestamp' | 'onApplied'>,
+    private readonly hooks: Pick<PartitionStateMachines, 'onTimestamp' | 'onApplied' | 'onWork'>,
     registry: KindRegistry,
     levels: FeatureLevels,
   ) {
@@ -213,7 +226,10 @@ class NotifyingMachine extends PartitionStateMachine {
     trace?.committed(entry.index);
     this.entryBytes = ENTRY_BYTES + entry.data.length;
     this.droppedBefore = this.records.dropped;
-    const result = super.apply(entry, attachment);
+    const result =
+      this.hooks.onWork === null
+        ? super.apply(entry, attachment)
+        : this.applyMeasured(entry, attachment);
     trace?.applied();
     this.hooks.onApplied(this.id);
     if (entry.kind === 'command') this.hooks.onTimestamp(this.id);
@@ -226,5 +242,45 @@ class NotifyingMachine extends PartitionStateMachine {
     this.hooks.onTimestamp(this.id);
     this.listener.kindsTakenUp(this.kinds);
     this.listener.restored(this.id, meta.index);
+  }
+
+  override dryRun(...args: Parameters<PartitionStateMachine['dryRun']>): DryRunResult {
+    const [namespace, , request] = args;
+    return this.measureDryRun(namespace, request, () => super.dryRun(...args));
+  }
+
+  override dryRunPart(...args: Parameters<PartitionStateMachine['dryRunPart']>): DryRunResult {
+    const [payload] = args;
+    return this.measureDryRun(payload.namespace, payload, () => super.dryRunPart(...args));
+  }
+
+  private applyMeasured(
+    entry: Entry,
+    attachment: unknown,
+  ): ReturnType<PartitionStateMachine['apply']> {
+    const [startedAt, unitsBefore] = [performance.now(), WorkBudget.total];
+    this.lastNamespace = null;
+    const result = super.apply(entry, attachment);
+    this.reportWork(this.lastNamespace, entry.data.length, startedAt, unitsBefore);
+    return result;
+  }
+
+  private measureDryRun(namespace: string, request: object, run: () => DryRunResult): DryRunResult {
+    if (this.hooks.onWork === null) return run();
+    const [startedAt, unitsBefore] = [performance.now(), WorkBudget.total];
+    const result = run();
+    this.reportWork(namespace, JSON.stringify(request).length, startedAt, unitsBefore);
+    return result;
+  }
+
+  private reportWork(
+    namespace: string | null,
+    bytes: number,
+    startedAt: number,
+    unitsBefore: number,
+  ): void {
+    if (namespace === null) return;
+    const units = WorkBudget.total - unitsBefore;
+    this.hooks.onWork?.({ namespace, units, bytes, ms: performance.now() - startedAt });
   }
 }

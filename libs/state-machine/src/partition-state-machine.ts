@@ -129,6 +129,8 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   private rules: Rules;
   private readonly transactionsReader = new TransactionsReader(() => this.state);
   private readonly levels: FeatureLevels;
+  /** The namespace of the last command or part that was applied. It is not part of the state. */
+  protected lastNamespace: string | null = null;
 
   constructor(private readonly options: PartitionMachineOptions) {
     super();
@@ -497,6 +499,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
 
   private applyCommand(decoded: DecodedStateMachineEntry, attachment: unknown): CommandResult {
     const { namespace, command, provedBy } = decoded;
+    this.lastNamespace = namespace;
     const request =
       attachment === undefined
         ? (JSON.parse(decoded.body) as CommandRequest)
@@ -513,6 +516,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
   }
 
   private applyPrepare(payload: PrepareEntryPayload): PrepareResult {
+    this.lastNamespace = payload.namespace;
     const execution = this.execution();
     const result = this.rules.executor.prepare(payload, execution);
     // The rejection of another part is reported by the home's `resolve`.
