@@ -15,6 +15,7 @@ import { SetRecordService } from './set-record.service.js';
 import { RecentRejections } from './recent-rejections.js';
 import { RejectedBytesQuota } from './rejected-bytes-quota.js';
 import { SubmitCommandHandler } from './submit-command.handler.js';
+import { WorkQueue } from './work-queue.js';
 
 /**
  * The module that handles commands (writes). It routes each command to the leader of its partition,
@@ -34,6 +35,7 @@ import { SubmitCommandHandler } from './submit-command.handler.js';
     RejectedBytesQuota,
     LeaderWaitQueue,
     FairQueue,
+    WorkQueue,
     LockQueueService,
     SetRecordService,
     CommandRejectionEmitter,

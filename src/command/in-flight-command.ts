@@ -10,6 +10,7 @@ import { hasSteps, type KindRegistry } from '@metad/kinds/rules';
 import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 import type { RoutedCommand } from './command-router.js';
+import type { WorkTicket } from './work-queue.js';
 
 /** Holds the state of one command while the node handles it. */
 export class InFlightCommand {
@@ -31,6 +32,8 @@ export class InFlightCommand {
   isAnsweredByLeader = false;
   /** True once the command has entered the `FairQueue`, which it must then leave. */
   isInFairQueue = false;
+  /** Set once the command has entered the `WorkQueue`, which it must then leave. */
+  workTicket: WorkTicket | null = null;
   /** The number of its namespace's in-flight slots that the command holds. */
   slots = 0;
   /** The number of attempts to reach the partition's leader, including the current one. */

@@ -15,6 +15,7 @@ import { FairQueue } from './fair-queue.js';
 import { LeaderWaitQueue } from './leader-wait-queue.js';
 import { SubmitCommandHandler } from './submit-command.handler.js';
 import { SubmitCommand } from './submit-command.js';
+import { WorkQueue } from './work-queue.js';
 
 const fairWindow = 2;
 const commandId = '01990000-0000-7000-8000-000000000001';
@@ -78,6 +79,7 @@ function node({ learn, propose = () => applied, forward, slots: max = 100 }: Nod
     { forward: async () => forward?.() } as never,
     leaderWaitQueue,
     new FairQueue({ fairWindow }, clock),
+    new WorkQueue({ fairWindow }, clock, { onWork: null }),
     proposer as never,
     rejections,
     { commandAnswered: (_command: string, outcome: string) => counted.push(outcome) } as never,
@@ -137,6 +139,27 @@ describe('a command that passes the fair queue', () => {
     await send(['small', 'PlaceTenant']);
     await Promise.all(Array.from({ length: 3 * fairWindow }, () => send()));
     expect(proposed).toHaveLength(1 + 3 * fairWindow);
+  });
+});
+
+describe('a large command of a kind with checks', () => {
+  it('waits for the previous one, and does not hold up the commands of other kinds', async () => {
+    const fields = { ...GPU_POOL_TEST_KIND.fields, note: { type: 'text', maxLength: 9_000 } };
+    const checked = { ...GPU_POOL_TEST_KIND, fields, checks: { c: { rule: 'self.size > 0' } } };
+    const ends: (() => void)[] = [];
+    const { send, proposed, clock } = node({
+      learn: (known) => applyTestKind(known, checked),
+      propose: () => new Promise((resolve) => ends.push(() => resolve(applied))),
+    });
+    const data = { region: 'eu', pool: 'a', size: 8, state: 'ready', note: 'x'.repeat(4_000) };
+    for (let nth = 0; nth < 3; nth += 1) void send(['prod', 'PutGpuPool'], { commandId, data });
+    await clock.advance(1);
+    void send();
+    await clock.advance(1);
+    expect(proposed).toEqual(['prod/PutGpuPool', 'prod/PlaceTenant']);
+    ends[0]?.();
+    await clock.advance(1);
+    expect(proposed.slice(2)).toEqual(['prod/PutGpuPool']);
   });
 });
 

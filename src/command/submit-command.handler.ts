@@ -12,6 +12,7 @@ import { CommandHandler, type ICommandHandler } from '@nestjs/cqrs';
 import { MetadError } from '@metad/contract';
 import { requireSingleNamespaceForCommand } from '@metad/contract/requests';
 import type { PartitionId } from '@metad/foundation';
+import { evaluatesExpressions } from '@metad/kinds/rules';
 import { replyOutcomeName, resultToJson } from '@metad/state-machine';
 import { TRACING_TOKEN } from '../common/tokens.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
@@ -32,6 +33,7 @@ import { FairQueue } from './fair-queue.js';
 import { LeaderWaitQueue } from './leader-wait-queue.js';
 import { isEndOfWait, isLockCommand, LockQueueService } from './lock-queue.service.js';
 import { SubmitCommand } from './submit-command.js';
+import { WorkQueue } from './work-queue.js';
 
 /**
  * Number of request bytes that count as one slot in a namespace's limit on concurrent commands. A
@@ -52,6 +54,7 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     private readonly forwarder: CommandForwarder,
     private readonly leaderWaitQueue: LeaderWaitQueue,
     private readonly fairQueue: FairQueue,
+    private readonly workQueue: WorkQueue,
     private readonly lockQueueService: LockQueueService,
     private readonly rejections: CommandRejectionEmitter,
     private readonly metrics: MetricsRegistry,
@@ -86,10 +89,11 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     }
   }
 
-  /** Frees a command's in-flight slots and its place in the fair queue. Can be called repeatedly. */
+  /** Frees a command's in-flight slots and its places in the queues. Can be called repeatedly. */
   private readonly releaseSlots = (submission: InFlightCommand): void => {
     if (submission.slots > 0) this.slots.release(submission.namespace, submission.slots);
     if (submission.isInFairQueue) this.fairQueue.leave(submission.namespace);
+    if (submission.workTicket !== null) this.workQueue.leave(submission.workTicket);
     submission.slots = 0;
     submission.isInFairQueue = false;
   };
@@ -111,7 +115,10 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     if (partition !== null) this.router.mustBelongTo(partition, routed);
     else if (!this.consensus.serves(routed.partition)) return this.forward(routed, submission);
 
-    const turn = (hasWaited ? null : this.rateLimit.wait(namespace)) ?? this.enqueue(submission);
+    const turn =
+      (hasWaited ? null : this.rateLimit.wait(namespace)) ??
+      this.enqueueWork(submission, routed) ??
+      this.enqueue(submission);
     if (turn !== null) return turn.then(() => this.attempt(submission, partition, true));
 
     submission.routed = routed;
@@ -127,6 +134,16 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     const { outcome, duplicate } = result;
     if (outcome.accepted) this.count(submission, replyOutcomeName(outcome, duplicate));
     return encodeReply(resultToJson(result, scope, envelope.brief), routed);
+  }
+
+  /** Puts a command with expressions into the work queue, once. Returns null if it need not wait. */
+  private enqueueWork(
+    submission: InFlightCommand,
+    { checked }: RoutedCommand,
+  ): Promise<void> | null {
+    if (submission.workTicket !== null || !checked.steps.some(evaluatesExpressions)) return null;
+    submission.workTicket = this.workQueue.enter(submission.namespace, submission.bytes.length);
+    return submission.workTicket.turn;
   }
 
   /** Puts a command into the fair queue, once. Returns null if the command need not wait. */

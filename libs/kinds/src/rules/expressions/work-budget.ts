@@ -13,6 +13,8 @@ const workOfEntry = memoizeByObject((_limits: WorkLimits) =>
 
 /** Counts the work of one record's expressions, which is also part of the work of a log entry. */
 export class WorkBudget {
+  /** The work of all budgets in this thread. It serves scheduling, and no rule may depend on it. */
+  static total = 0;
   spent = 0;
 
   constructor(
@@ -43,6 +45,7 @@ export class WorkBudget {
     this.spent += units;
     if (this.spent <= this.limits.recordWorkMax) this.entry.spent += units;
     if (this.exceededMax !== null) throw new Error('the budget of an expression is exhausted');
+    WorkBudget.total += units;
   }
 
   /** Returns the rejection of a write in which `subject` has exhausted this budget. */

@@ -1,0 +1,15 @@
+import { memoizeByObject } from '@metad/foundation';
+import type { ValidatedCommandStep } from '../check-command.js';
+import { hasChecks } from '../checks/kind-checks.js';
+import { convertsRecords } from '../computed/convert-record.js';
+import type { KindDefinition } from '../kind.js';
+
+const traitsOf = memoizeByObject((kind: KindDefinition) => ({
+  hasExpressions: [kind, kind.next].some(
+    (one) => one && (hasChecks(one.declaration) || convertsRecords(one.declaration)),
+  ),
+}));
+
+/** Returns true if a step writes data that checks or computed fields read, also pending ones. */
+export const evaluatesExpressions = ({ registered }: ValidatedCommandStep): boolean =>
+  registered.definition.grows && traitsOf(registered.kind).hasExpressions;

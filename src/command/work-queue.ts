@@ -1,0 +1,194 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { MetadError } from '@metad/contract';
+import type { Clock } from '@metad/foundation';
+import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
+import type { Configuration } from '../config/configuration.js';
+import { PartitionStateMachines, type CommandWork } from '../consensus/partition-state-machines.js';
+
+/** The estimated units of work that a namespace may have in progress. One command always may. */
+const unitsInProgressMax = 100_000;
+/** The estimate for a namespace whose work is not known yet. */
+const initialUnitsPerByte = 20;
+/** Each command multiplies the estimate by this, unless its own work is higher. */
+const estimateDecay = 0.9;
+/** A command is costly from this many units on. */
+const costlyUnits = 1_000;
+/**
+ * Beside other namespaces, a namespace rests this many times as long as its costly commands took. An
+ * entry delays the others for up to twice its duration, because followers apply it after the leader.
+ */
+const restFactor = 5;
+const restMsMax = 5_000;
+/** How long a namespace counts as active after its last command. */
+const activeMs = 2_000;
+/** Commands that make no progress for this long wait for a key or a partition, and stop counting. */
+const stalledMs = 1_000;
+/** Shorter than a client's attempt, so that the node does not work only for callers that have left. */
+const waitMsMax = 1_500;
+/** Interval at which waiting commands are examined. A shorter rest is put off until it adds up. */
+const reviewMs = 50;
+
+/** A command's place in the queue. */
+export interface WorkTicket {
+  readonly namespace: string;
+  /** Null if the command may proceed at once. Rejects with OVERLOADED after `waitMsMax`. */
+  turn: Promise<void> | null;
+}
+
+interface Waiter {
+  readonly bytes: number;
+  readonly since: number;
+  readonly resolve: () => void;
+  readonly reject: (error: MetadError) => void;
+}
+
+interface Account {
+  /** The request sizes of the commands in progress, and their sum. */
+  readonly running: Map<WorkTicket, number>;
+  runningBytes: number;
+  /** In order of arrival. The quota `commands` limits their number. */
+  readonly waiting: Map<WorkTicket, Waiter>;
+  unitsPerByte: number;
+  restUntil: number;
+  progressedAt: number;
+}
+
+/**
+ * Shares a node's time by the work of expressions, which can make one command as costly as thousands
+ * of others. Only commands and dry runs of kinds with expressions pass this queue.
+ *
+ * The work of a command is known only after it has run, so the queue estimates it from the size of
+ * the request and the namespace's recent commands. It limits the estimated work in progress, so that
+ * no command waits behind much of it. While other namespaces send cheap commands, a namespace also
+ * rests after its costly ones.
+ *
+ * Every replica does the work of an entry. The queue therefore counts the entries of all local
+ * replicas, so that the leaders together give a namespace one share and not one each.
+ */
+@Injectable()
+export class WorkQueue {
+  private readonly accounts = new Map<string, Account>();
+  private readonly isEnabled: boolean;
+  /** The latest cheap command, and the time of the latest one in any other namespace. */
+  private readonly cheap = { namespace: '', at: -Infinity, otherAt: -Infinity };
+
+  constructor(
+    @Inject(NODE_CONFIGURATION_TOKEN) configuration: Pick<Configuration, 'fairWindow'>,
+    @Inject(CLOCK) private readonly clock: Pick<Clock, 'after' | 'monotonic'>,
+    @Inject(PartitionStateMachines)
+    private readonly machines: Pick<PartitionStateMachines, 'onWork'>,
+  ) {
+    this.isEnabled = configuration.fairWindow !== 0;
+  }
+
+  /** The caller must await the ticket's `turn`, and call `leave` when the command has ended. */
+  enter(namespace: string, bytes: number): WorkTicket {
+    const ticket: WorkTicket = { namespace, turn: null };
+    if (!this.isEnabled) return ticket;
+    const account = this.accounts.get(namespace) ?? this.open(namespace);
+    const since = this.clock.monotonic();
+    if (account.waiting.size === 0 && mayStart(account, bytes, since)) {
+      start(account, ticket, bytes, since);
+    } else {
+      ticket.turn = new Promise((resolve, reject) => {
+        account.waiting.set(ticket, { bytes, since, resolve, reject });
+      });
+    }
+    return ticket;
+  }
+
+  leave(ticket: WorkTicket): void {
+    const account = this.accounts.get(ticket.namespace);
+    const bytes = account?.running.get(ticket);
+    if (account === undefined || bytes === undefined) return;
+    account.running.delete(ticket);
+    account.runningBytes -= bytes;
+    if (account.waiting.size > 0) startWaiting(account, this.clock.monotonic());
+  }
+
+  /** The state machines measure their commands only while an account is open. */
+  private open(namespace: string): Account {
+    if (this.accounts.size === 0) {
+      this.machines.onWork = this.record;
+      this.clock.after(reviewMs, this.review);
+    }
+    const account: Account = {
+      running: new Map(),
+      runningBytes: 0,
+      waiting: new Map(),
+      unitsPerByte: initialUnitsPerByte,
+      restUntil: -Infinity,
+      progressedAt: this.clock.monotonic(),
+    };
+    this.accounts.set(namespace, account);
+    return account;
+  }
+
+  private readonly record = ({ namespace, units, bytes, ms }: CommandWork): void => {
+    const { cheap } = this;
+    const now = this.clock.monotonic();
+    if (units < costlyUnits) {
+      if (cheap.namespace !== namespace) cheap.otherAt = cheap.at;
+      cheap.namespace = namespace;
+      cheap.at = now;
+    }
+    const account = units === 0 ? undefined : this.accounts.get(namespace);
+    if (account === undefined) return;
+    account.unitsPerByte = Math.max(units / bytes, account.unitsPerByte * estimateDecay);
+    if (units < costlyUnits) return;
+    account.progressedAt = now;
+    const startedAt = now - ms;
+    const otherAt = cheap.namespace === namespace ? cheap.otherAt : cheap.at;
+    if (startedAt - otherAt >= activeMs) return;
+    const restUntil = Math.max(account.restUntil, startedAt) + ms * (1 + restFactor);
+    account.restUntil = Math.min(restUntil, now + restMsMax);
+  };
+
+  private readonly review = (): void => {
+    const now = this.clock.monotonic();
+    for (const [namespace, account] of this.accounts) {
+      if (now - account.progressedAt >= stalledMs) {
+        account.running.clear();
+        account.runningBytes = 0;
+      }
+      startWaiting(account, now);
+      rejectOverdue(account, now);
+      const isIdle = now - Math.max(account.progressedAt, account.restUntil) >= activeMs;
+      if (isIdle && account.waiting.size === 0) this.accounts.delete(namespace);
+    }
+    if (this.accounts.size > 0) this.clock.after(reviewMs, this.review);
+    else this.machines.onWork = null;
+  };
+}
+
+function mayStart(account: Account, bytes: number, now: number): boolean {
+  if (account.restUntil > now + reviewMs) return false;
+  const { runningBytes, unitsPerByte } = account;
+  return runningBytes === 0 || (runningBytes + bytes) * unitsPerByte <= unitsInProgressMax;
+}
+
+function start(account: Account, ticket: WorkTicket, bytes: number, now: number): void {
+  account.running.set(ticket, bytes);
+  account.runningBytes += bytes;
+  account.progressedAt = now;
+}
+
+function startWaiting(account: Account, now: number): void {
+  for (const [ticket, { bytes, resolve }] of account.waiting) {
+    if (!mayStart(account, bytes, now)) return;
+    account.waiting.delete(ticket);
+    start(account, ticket, bytes, now);
+    resolve();
+  }
+}
+
+function rejectOverdue({ waiting }: Account, now: number): void {
+  for (const [ticket, { since, reject }] of waiting) {
+    if (now - since < waitMsMax) return;
+    waiting.delete(ticket);
+    const message =
+      `the checks and computed fields of the namespace ${ticket.namespace} take more than its ` +
+      "share of this node's time; send fewer of these commands at once";
+    reject(new MetadError('OVERLOADED', message, { limit: 'workWaitMsMax', max: waitMsMax }));
+  }
+}
