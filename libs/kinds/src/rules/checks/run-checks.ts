@@ -1,6 +1,7 @@
 // Evaluates checks: a value's own before those of its parts, in the order of the declaration. The
 // first rejection is stored as a command's outcome, so that order must not change.
 import { isJsonEqual, rejection, type JsonRecordData, type Rejection } from '@metad/eventsourcing';
+import { isObject } from '@metad/foundation';
 import { isBeingDeleted, type KindDeclaration } from '../../index.js';
 import { CHECK_LIMITS } from '../expressions/expression-limits.js';
 import { meteredInput, type Bindings } from '../expressions/metering.js';
@@ -46,6 +47,34 @@ export function checkTransitions(
   const names = Object.keys(recordAsField(kind).fields);
   if (names.every((name) => isJsonEqual(old[name], after[name]))) return null;
   return run(transitions, after, old, context);
+}
+
+/**
+ * Returns the rejection that a check with `oldSelf` gives a patch of `data` even if the patch changes
+ * nothing that the check reads. A check that is merely false for complete data does not count,
+ * because it demands a change, as `self.revision > oldSelf.revision` does, or forbids one on purpose.
+ */
+export function checkPatchable(kind: KindDeclaration, data: JsonRecordData): Rejection | null {
+  const { transitions } = checkTreesOf(kind);
+  if (transitions === null || isBeingDeleted(kind, data)) return null;
+  const budget = WorkBudget.within(undefined, CHECK_LIMITS);
+  const find = (tree: CheckTree, self: unknown, path: string): Failure | null => {
+    const parts = isObject(self) ? self : {};
+    for (const check of tree.checks) {
+      const failure = findOwnFailure({ ...tree, checks: [check] }, self, self, budget);
+      const lacksInput = check.inputs.some((input) => parts[input] === undefined);
+      if (failure !== null && (failure.isError || lacksInput)) return { ...failure, path };
+    }
+    for (const [name, member] of tree.members) {
+      const failure =
+        parts[name] === undefined ? null : find(member, parts[name], `${path}.${name}`);
+      if (failure !== null) return failure;
+    }
+    return null;
+  };
+  const stored = normalizeFieldValues(kind.fields, withoutUndeclaredNestedFields(data, kind));
+  const failure = find(transitions, stored, '');
+  return failure && toRejection(failure, budget);
 }
 
 function run(tree: CheckTree, self: unknown, old: unknown, context?: object): Rejection | null {
