@@ -93,3 +93,29 @@ it('does not refuse a change because of a record that has been corrected since',
     { planned: { records: { checked: 1, blockingCount: 0 } } },
   ]);
 });
+
+it.each([
+  ['self.size >= oldSelf.size', 2],
+  ['has(oldSelf.size) && self.size >= oldSelf.size', 2],
+  ['!has(oldSelf.size) || self.size >= oldSelf.size', 0],
+  ['self.revision > oldSelf.revision', 0],
+])('warns of the records that %s keeps from being patched', async (rule, count) => {
+  const fields = { size: { type: 'integer', optional: true }, revision: { type: 'integer' } };
+  const was = { ...disk(9), fields };
+  const checks = { first: { rule: 'self.revision != oldSelf.revision' }, grows: { rule } };
+  const items = [{ name: 'x' }, { name: 'y', size: 1 }, { name: 'z' }].map((data) => ({
+    kind: 'disk',
+    namespace: 'a',
+    id: data.name,
+    data: { ...data, revision: 1 },
+  }));
+  const state = { ...before, written: was, declaration: parseNewKindDeclaration(was, []) };
+  const session = sessionWith(state, { items });
+  const source = { ...plan.source, written: { ...was, checks } };
+  const [reviewed] = await new KindReviewer(session, {}).review([{ ...plan, source }]);
+  const { blockingCount, unpatchable } = reviewed.planned.records;
+  expect([blockingCount, unpatchable?.count ?? 0]).toEqual([0, count]);
+  const warning =
+    /^warning: .* 2 records of disk.*\n {2}a\/[xz]: the check grows .*\n {2}a\/[xz]: /;
+  expect(session.notes.join('\n')).toMatch(count === 0 ? /^$/ : warning);
+});

@@ -148,11 +148,13 @@ function reportLines({
   dropped,
   blocking,
   blockingCount,
+  unpatchable,
 }: RecordReport): string[] {
   const hidden = blockingCount - blocking.length;
   return [
     `records: ${checked} checked, ${blockingCount} in the way, ${rewritten} to rewrite`,
     ...Object.entries(dropped).map(([name, count]) => `values of ${name} to drop: ${count}`),
+    ...(unpatchable ? [`records that could not be patched: ${unpatchable.count}`] : []),
     ...blocking.map(({ namespace, id, reason }) =>
       formatTableCell(`! ${namespace}/${id}: ${reason}`),
     ),

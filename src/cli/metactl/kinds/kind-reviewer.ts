@@ -77,6 +77,8 @@ export class KindReviewer {
       refusals.unshift('--no-loosening refuses the input; nothing was changed', ...loosened);
     if (refusals.length > 0) throw new CliRejectedError(refusals.join('\n'));
     for (const line of loosened) this.session.printer.note(`warning: ${line}`);
+    for (const line of reviewed.flatMap(({ planned }) => describeUnpatchableRecords(planned)))
+      this.session.printer.note(line);
     return reviewed;
   }
 
@@ -203,4 +205,14 @@ export class KindReviewer {
     }
     return refusals;
   }
+}
+
+function describeUnpatchableRecords({ kind, records }: ReviewedOutcome): string[] {
+  if (records?.unpatchable === undefined) return [];
+  const { count, first } = records.unpatchable;
+  return [
+    `warning: a check with oldSelf would reject patches of ${count} ${count === 1 ? 'record' : 'records'} of ${kind}; ` +
+      'test optional fields with has(), or give them a default',
+    ...first.map(({ namespace, id, reason }) => `  ${namespace}/${id}: ${reason}`),
+  ];
 }

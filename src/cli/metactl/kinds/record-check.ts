@@ -13,9 +13,11 @@ import {
   canSyncClaims,
   changesCapacity,
   changesUniqueInNamespace,
+  checkPatchable,
   consumedAncestors,
   createFieldDefaultsApplier,
   describeMissingTarget,
+  hasChecks,
   KindRegistry,
   needsFinalRewrite,
   targetsOf,
@@ -38,6 +40,7 @@ import type { KindVersion } from './kind-state.js';
 const checkedRecordsMax = 2_000_000;
 const checkedBytesMax = 1024 * 1024 * 1024;
 const listedRecordsMax = 1_000;
+const listedUnpatchableMax = 10;
 
 export interface RecordReport {
   readonly checked: number;
@@ -48,6 +51,11 @@ export interface RecordReport {
   readonly blockingCount: number;
   /** The first of the blocking records. */
   readonly blocking: readonly RecordBlockingKindChange[];
+  /** The records whose patches a check with `oldSelf` would reject, if any. They block no change. */
+  readonly unpatchable?: {
+    readonly count: number;
+    readonly first: readonly RecordBlockingKindChange[];
+  };
 }
 
 export interface KindChange {
@@ -121,7 +129,27 @@ export async function checkRecords(change: KindChange, read: RecordReader): Prom
       if (blocking.length < listedRecordsMax) blocking.push(found);
     }
   }
-  return { ...countRewrites(records, was, is), blockingCount: names.size, blocking };
+  return {
+    ...countRewrites(records, was, is),
+    blockingCount: names.size,
+    blocking,
+    ...findUnpatchableRecords(records, is),
+  };
+}
+
+function findUnpatchableRecords(
+  records: RecordStore,
+  kind: KindDeclaration,
+): Pick<RecordReport, 'unpatchable'> {
+  const first: RecordBlockingKindChange[] = [];
+  let count = 0;
+  for (const { namespace, key: id, value } of hasChecks(kind) ? records.records(kind.kind) : []) {
+    const rejection = checkPatchable(kind, convertedData(kind, value));
+    if (rejection === null) continue;
+    count += 1;
+    if (count <= listedUnpatchableMax) first.push({ namespace, id, reason: rejection.message });
+  }
+  return count === 0 ? {} : { unpatchable: { count, first } };
 }
 
 const distinct = (kinds: readonly KindDeclaration[]): KindDeclaration[] => [
