@@ -20,6 +20,7 @@ import { INEXACT_NUMBER_MESSAGE, isExactNumber } from './exact-number.js';
 import type { FileWarning } from './file-warning.js';
 import { lineAt } from './text-file.js';
 import { describeAmbiguousNumber, describeAmbiguousString, readAsKubernetes } from './yaml-1-1.js';
+import { findChangedExpressions } from './yaml-expressions.js';
 
 /**
  * The parser's memory grows with the number of values and punctuation marks, which a size limit
@@ -41,7 +42,9 @@ export interface YamlOptions {
   readonly scalarsAsWritten?: boolean;
   /** Inexact numbers are rounded, not rejected. Schemas often have bounds such as 2^63 - 1. */
   readonly roundsNumbers?: boolean;
-  /** Receives a warning for each unquoted string that has another type in YAML 1.1. */
+  /** What to do if YAML changes an expression of a declaration or a CRD. By default, nothing. */
+  readonly changedExpressions?: 'reject' | 'warn';
+  /** Receives the warnings, such as for an unquoted string that has another type in YAML 1.1. */
   readonly warn?: ((warning: FileWarning) => void) | undefined;
 }
 
@@ -113,6 +116,11 @@ export function parseYamlDocuments(text: string, options: YamlOptions = {}): Yam
       if (options.scalarsAsWritten !== true) checkAmbiguity(document, report, warn);
       expandAliases(document, budget);
       checkNodes(document, options, report);
+      const { changedExpressions } = options;
+      for (const found of changedExpressions ? findChangedExpressions(document, text) : []) {
+        const rejects = found.isCertain && changedExpressions === 'reject';
+        (rejects ? report : warn)(found.offset, found.reason);
+      }
       documents.push({
         value: document.toJS() as unknown,
         positionOf: (path) => positionAt(offsetOf(document, path)),

@@ -68,3 +68,10 @@ describe('a file of declarations', () => {
     ]);
   });
 });
+
+it('rejects a rule whose negation YAML would drop', () => {
+  const door = 'kind: door\nkey: [name]\nchecks:\n  private:\n    rule: ! self.isPublic\n';
+  expect(parseKindDeclarations(door).faults).toEqual([
+    { place: '5:13', reason: expect.stringContaining('put the expression in double quotes') },
+  ]);
+});

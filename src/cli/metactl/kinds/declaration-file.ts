@@ -34,7 +34,8 @@ export function parseKindDeclarations(
   readonly faults: readonly YamlSyntaxError[];
 } {
   try {
-    const found = parseYamlDocuments(text, { warn }).flatMap((document) => {
+    const documents = parseYamlDocuments(text, { warn, changedExpressions: 'reject' });
+    const found = documents.flatMap((document) => {
       const declaration = (written: unknown, prefix: string): KindDeclarationWithLocations => ({
         written,
         placeOf: (path) => formatPosition(document.positionOf(prefix + path)),

@@ -63,9 +63,9 @@ function documentsIn(path: string): readonly unknown[] {
   try {
     const text = readTextFile(pathOrStdin(path), FILE_BYTES_MAX.schemas);
     const warn = createWarningPrinter(path === '-' ? '<stdin>' : path);
-    return parseYamlDocuments(text, { roundsNumbers: true, warn }).flatMap(({ value }) =>
-      unwrapList(value),
-    );
+    // Kubernetes reads a changed rule in the same way, so the conversion is still faithful.
+    const options = { roundsNumbers: true, warn, changedExpressions: 'warn' } as const;
+    return parseYamlDocuments(text, options).flatMap(({ value }) => unwrapList(value));
   } catch (error) {
     throw new UsageError(`${path}: ${(error as Error).message}`);
   }

@@ -1,0 +1,81 @@
+import { describe, expect, it } from '@jest/globals';
+import { parseNewKindDeclaration } from '@metad/kinds/rules';
+import { parseYamlDocument } from './yaml-file.js';
+
+const HEAD =
+  'kind: door\nabout: A door\nkey: [name]\nfields:\n  a: { type: boolean }\n  s: { type: text }\n';
+const withRule = (rule) => `${HEAD}checks:\n  c:\n    rule: ${rule.replaceAll('\n', '\n      ')}\n`;
+
+function read(text, changedExpressions: any = 'reject') {
+  const warnings: any[] = [];
+  const { value } = parseYamlDocument(text, {
+    changedExpressions,
+    warn: (one) => warnings.push(one),
+  });
+  return { value: value as any, warnings };
+}
+
+describe('an expression in YAML', () => {
+  it.each([
+    ['! self.a', 'drops it'],
+    ['! (self.a || self.a)', 'drops it'],
+    ['&name ! self.a', 'drops it'],
+    ['!self.a', 'unknown tag'],
+    ['!! self.a', 'unknown tag'],
+    ["self.s != 'a #1'", 'after #'],
+    ["'self.s == '' || self.name == '''", 'one quote'],
+    ['self.a // first\n&& self.s != "x"', 'includes the next line'],
+    [">-\nself.s != 'x' // it's first\n|| self.a", 'includes the next line'],
+    ['"self.a // first\n&& self.s != \\"x\\""', 'includes the next line'],
+  ])('is rejected with its line if it is written as %p', (rule, reason) => {
+    expect(() => read(withRule(rule))).toThrow(new RegExp(`^line 9: .*${reason}`));
+  });
+
+  it.each([
+    ['"! self.a"', '! self.a'],
+    ["! '!self.a'", '!self.a'],
+    ['!!str self.a', 'self.a'],
+    ['&name self.a', 'self.a'],
+    ["self.s != 'x' # it's a comment", "self.s != 'x'"],
+    ["'self.s == '''' || self.s == '' || '''", "self.s == '' || self.s == ' || '"],
+    ["self.s != 'http://a'\n&& self.a", "self.s != 'http://a' && self.a"],
+    ['self.a\n&& self.a // last', 'self.a && self.a // last'],
+    ['|-\n! self.a // first\n|| self.a', '! self.a // first\n|| self.a'],
+    ['>-\nself.a // first\n\n|| self.a', 'self.a // first\n|| self.a'],
+  ])('is accepted if it is written as %p', (rule, expected) => {
+    const { value, warnings } = read(withRule(rule));
+    expect([value.checks.c.rule, warnings]).toEqual([expected, []]);
+  });
+
+  it('gets a warning if a comment may have been wrapped', () => {
+    expect(read(withRule('self.a // a long\ncomment')).warnings).toMatchObject([{ line: 9 }]);
+  });
+
+  it.each([
+    '  b: { type: boolean, from: ! self.a }',
+    '  b: { type: list, of: { type: boolean, checks: { c: { rule: ! self } } } }',
+    '  b: { type: object, fields: { x: { <<: { checks: { c: { rule: ! self } } } } } }',
+    '  b: { type: boolean, about: &text ! self.a, from: *text }',
+  ])('is found in %p', (field) => {
+    expect(() => read(HEAD + field)).toThrow('line 7: YAML reads the !');
+    expect(() => read(`- ${(HEAD + field).replaceAll('\n', '\n  ')}`)).toThrow('line 7');
+  });
+
+  it.each(['5', 'true', '[self.a]', "{ 'x': self.a }", "'none'"])(
+    'cannot become another valid expression if it is written as %p',
+    (from) => {
+      const { value } = read(`${HEAD}  b: { type: json, from: ${from} }`);
+      expect(() => parseNewKindDeclaration(value, [])).toThrow('fields.b.from');
+    },
+  );
+
+  it('is not looked for in data', () => {
+    expect(read('kind: a\ndata: { fields: { b: { from: ! x } } }').warnings).toEqual([]);
+    expect(read(`${HEAD}  b: { type: json, default: { from: ! x } }`).warnings).toEqual([]);
+  });
+
+  it('gets a warning in a CRD', () => {
+    const crd = 'apiVersion: v1\nspec:\n  x-kubernetes-validations:\n    - rule: ! self.a';
+    expect(read(crd, 'warn').warnings).toMatchObject([{ line: 4 }]);
+  });
+});

@@ -1,0 +1,123 @@
+/**
+ * Finds the CEL expressions that YAML has changed into other text. Most such changes give a syntax
+ * error or a value that is not a string, which the parser of declarations rejects. The changes that
+ * this module reports can leave a valid expression with another meaning.
+ */
+import { isMap, isScalar, isSeq, visit, type Document, type Scalar } from 'yaml';
+
+export interface ChangedExpression {
+  readonly offset: number;
+  readonly reason: string;
+  /** False if the author may have meant the text that YAML has produced. */
+  readonly isCertain: boolean;
+}
+
+const STRING_OR_COMMENT = /\/\/[^\r\n]*|[rR]('''|"""|'|").*?\1|('''|"""|'|")(?:\\.|[^\\])*?\2/gs;
+const BINARY_OPERATOR = /^(&&|\|\||[=!<>]=|[?+]\s|\.\w+\()/;
+/** What `a == '' || b == ''` has between its quotes after YAML has halved them. */
+const CODE_BETWEEN_QUOTES = /^'[\s)]*(&&|\|\|).*(\b(self|oldSelf)\b.*|[=!]=\s*)'$/s;
+
+/** Examines the declarations and CRDs in a document, whose aliases must have been expanded. */
+export function findChangedExpressions(document: Document, text: string): ChangedExpression[] {
+  const expressions = new Set([...inDeclarations(document.contents), ...inCrds(document)]);
+  return [...expressions].flatMap((node) => {
+    if (!isScalar(node) || typeof node.value !== 'string' || !node.range) return [];
+    const [offset, end] = node.range;
+    const change = describeChange(node, node.value, text.slice(offset, end));
+    return change === null ? [] : [{ offset, ...change }];
+  });
+}
+
+function describeChange(
+  { type, tag, comment }: Scalar,
+  value: string,
+  written: string,
+): Omit<ChangedExpression, 'offset'> | null {
+  const certain = (reason: string) => ({ reason, isCertain: true });
+  // A number cannot be negated, so its tag serves to make it a string.
+  if (type === 'PLAIN' && tag === '!' && Number.isNaN(Number(value)))
+    return certain('YAML reads the ! as a tag and drops it; put the expression in double quotes');
+  if (type === 'PLAIN' && comment && /['"]/.test(value.replace(STRING_OR_COMMENT, '')))
+    return certain('YAML reads the text after # as a comment; put the expression in double quotes');
+  const tokens: readonly string[] = value.match(STRING_OR_COMMENT) ?? [];
+  if (type === 'QUOTE_SINGLE' && tokens.some((token) => CODE_BETWEEN_QUOTES.test(token)))
+    return certain("YAML reads '' as one quote here; put the expression in double quotes");
+  const lines = type === 'BLOCK_LITERAL' ? [] : linesInComments(tokens, written, type);
+  if (lines.length === 0) return null;
+  return {
+    reason:
+      'YAML joins the lines of this expression, so a // comment includes the next line; ' +
+      'write the expression as a block that begins with |',
+    isCertain: lines.some((line) => BINARY_OPERATOR.test(line)),
+  };
+}
+
+/** Returns the written lines that have become the continuation of a comment. */
+function linesInComments(
+  tokens: readonly string[],
+  written: string,
+  type: Scalar['type'],
+): string[] {
+  // Quoting and escaping change only these characters.
+  const simplify = (text: string): string => text.replace(/['"\\]/g, '').trim();
+  const comments = tokens.filter((token) => token.startsWith('//')).map(simplify);
+  if (comments.length === 0) return [];
+  const lines = written
+    .split('\n')
+    .slice(type === 'BLOCK_FOLDED' ? 1 : 0)
+    .map(simplify);
+  return lines.slice(1).filter((line, at) => {
+    if (line === '' || line.startsWith('//')) return false;
+    const previous = lines[at] as string;
+    const joined = `${previous.slice(Math.max(0, previous.lastIndexOf('//')))} ${line}`;
+    return comments.some((comment) => comment.includes(joined));
+  });
+}
+
+/** Returns the values of a mapping by key, including those that it merges with `<<`. */
+function membersOf(node: unknown): Map<string, unknown> {
+  const members = new Map<string, unknown>();
+  for (const { key, value } of isMap(node) ? node.items : []) {
+    const name = isScalar(key) ? (key.source ?? '') : '';
+    if (name !== '<<') members.set(name, value);
+    else
+      for (const merged of isSeq(value) ? value.items : [value])
+        for (const [inner, one] of membersOf(merged))
+          if (!members.has(inner)) members.set(inner, one);
+  }
+  return members;
+}
+
+/** A document is a declaration, a list of them, or a reply that contains them. */
+function inDeclarations(node: unknown): unknown[] {
+  if (isSeq(node)) return node.items.flatMap(inDeclarations);
+  const members = membersOf(node);
+  if (members.has('data')) return [];
+  if (members.has('key') || members.has('fields')) return inField(node);
+  return ['item', 'items'].flatMap((name) =>
+    members.has(name) ? inDeclarations(members.get(name)) : [],
+  );
+}
+
+function inField(node: unknown): unknown[] {
+  if (!isMap(node)) return [];
+  const members = membersOf(node);
+  const valuesOf = (name: string): unknown[] => [...membersOf(members.get(name)).values()];
+  return [
+    members.get('from'),
+    ...valuesOf('checks').map((check) => membersOf(check).get('rule')),
+    ...[members.get('of'), ...valuesOf('fields')].flatMap(inField),
+  ];
+}
+
+function inCrds(document: Document): unknown[] {
+  const rules: unknown[] = [];
+  if (!isMap(document.contents) || !document.has('apiVersion')) return rules;
+  visit(document, {
+    Pair(_, { key, value }) {
+      if (!isScalar(key) || key.value !== 'x-kubernetes-validations' || !isSeq(value)) return;
+      for (const validation of value.items) rules.push(membersOf(validation).get('rule'));
+    },
+  });
+  return rules;
+}
