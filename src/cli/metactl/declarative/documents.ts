@@ -47,7 +47,7 @@ export function readDocuments(paths: readonly string[], isRecursive = false): Do
       const text = readTextFile(pathOrStdin(path), documentFileBytesMax);
       bytes += Buffer.byteLength(text);
       const warn = createWarningPrinter(file);
-      for (const document of parseYamlDocuments(text, { warn })) {
+      for (const document of parseYamlDocuments(text, { warn, changedExpressions: 'reject' })) {
         ignoredKeyWarnings(document, unwrapItems(document.value)).forEach(warn);
         addDocument(documents, problems, file, document);
       }
