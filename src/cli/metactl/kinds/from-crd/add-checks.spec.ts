@@ -11,6 +11,12 @@ const rules = (...all) => ({
   'x-kubernetes-validations': all.map((rule) => (typeof rule === 'string' ? { rule } : rule)),
 });
 
+const [duration, date, byte] = ['duration', 'date', 'byte'].map((format) => ({
+  ...string,
+  format,
+}));
+const pair = (type, rule) => object({ a: type, b: type }, rules(rule));
+
 function convert(spec, top = {}, options: object = { checks: true }) {
   const source = { ...jsonSchemaSource(object({ spec }, top), 'thing'), isCrd: true };
   const [conversion] = convertSchemas([source], options);
@@ -67,6 +73,74 @@ it.each([
     [{ port: 1 }, { port: 1, note: 'n' }],
     'the same port and hostName',
   ],
+  [
+    'durations',
+    pair(duration, 'has(self.a) && self.a <= self.b'),
+    {},
+    { a: '5s', b: '30s' },
+    { a: '10m', b: '30s' },
+    'rule-1',
+  ],
+  [
+    'a duration and a literal',
+    { ...duration, ...rules("self >= duration('1m') && duration(self) != duration('0')") },
+    {},
+    '60s',
+    '9s',
+    'rule-1',
+  ],
+  [
+    'an enum of durations',
+    pair({ ...duration, enum: ['5s', '10m', '30s'] }, 'self.a < self.b'),
+    {},
+    { a: '5s', b: '30s' },
+    { a: '10m', b: '30s' },
+    'rule-1',
+  ],
+  [
+    'durations in loops',
+    list(object({ a: duration }), rules('self.filter(x, has(x.a)).all(y, y.a <= self[0].a)')),
+    {},
+    [{ a: '30s' }, {}, { a: '5s' }],
+    [{ a: '30s' }, { a: '10m' }],
+    'rule-1',
+  ],
+  [
+    'a list of durations',
+    object({ a: duration, all: list(duration) }, rules('size(self.all) > 0 && self.a in self.all')),
+    {},
+    { a: '60s', all: ['1m'] },
+    { a: '61s', all: ['1m'] },
+    'rule-1',
+  ],
+  [
+    'a map of durations',
+    {
+      type: 'object',
+      additionalProperties: duration,
+      ...rules('self.all(k, self[k] <= self.max)'),
+    },
+    {},
+    { a: '5s', max: '30s' },
+    { a: '10m', max: '30s' },
+    'rule-1',
+  ],
+  [
+    'dates',
+    pair(date, "self.b - self.a <= duration('48h')"),
+    {},
+    { a: '2026-01-31', b: '2026-02-02' },
+    { a: '2026-01-31', b: '2026-02-03' },
+    'rule-1',
+  ],
+  [
+    'the number of bytes',
+    pair(byte, 'size(self.a) == 4 && self.b.size() == 2 && self.a != self.b'),
+    {},
+    { a: 'YWJjZA==', b: 'YWI=' },
+    { a: 'YWJj', b: 'YWI=' },
+    'rule-1',
+  ],
 ])('enforces %s', async (_title, spec, top, valid, invalid, message) => {
   const { declaration } = convert(spec, top);
   const memory = new MemoryMetad({ kinds: [declaration] });
@@ -90,6 +164,9 @@ it.each([
   ['has more than 4096 characters', { ...string, ...rules('!'.repeat(5_000)) }],
   ['cannot use oldSelf inside a list', list({ ...integer, ...rules('self > oldSelf') })],
   ['reads unchecked json', object({ any: {} }, rules('self.any.count + 1 > 2'))],
+  ['reads the bytes', pair(byte, 'self.a < self.b')],
+  ['reads a from an intermediate result', pair(duration, '[self].all(x, x.a < x.b)')],
+  ['reads a from an intermediate result', pair(duration, '(self).a < (self).b')],
 ])('reports a rule that %s, and changes nothing else', (reason, spec) => {
   const { declaration, report } = convert(spec);
   expect(report).toContain(`The CEL rule is not checked, because the rule ${reason}`);
@@ -109,4 +186,13 @@ it('keeps as many checks as the limits allow', () => {
 it('reports a messageExpression', () => {
   const { report } = convert({ ...string, ...rules({ rule: 'true', messageExpression: 'self' }) });
   expect(report).toMatch(/with 1 check\..*messageExpression is not used/s);
+});
+
+it('converts a date-time that an earlier declaration keeps as text', () => {
+  const previous = [convert(pair(string, 'true')).declaration];
+  const spec = pair({ ...string, format: 'date-time' }, 'self.a < self.b');
+  const { declaration } = convert(spec, {}, { checks: true, previous });
+  expect(declaration.fields.spec.checks['rule-1'].rule).toBe(
+    'timestamp(self.a) < timestamp(self.b)',
+  );
 });

@@ -10,6 +10,7 @@ import {
   type Loss,
   type ReportLoss,
 } from './draft.js';
+import { isConvertedFormat, withFormatConversions } from './format-conversions.js';
 import { omitExcessFields } from './repair.js';
 import { Keywords } from './keywords.js';
 import { isFieldNameAllowed } from './validation.js';
@@ -54,6 +55,7 @@ export class FieldConverter {
   readonly checkedValues: CheckedValue[] = [];
   /** The properties in the order of their conversion, each with the name of its field. */
   private readonly names: [property: string, field: string][] = [];
+  private readonly formats = new Map<DraftField, string>();
   private readonly resolver: SchemaResolver;
   private fieldCount = 0;
 
@@ -79,16 +81,27 @@ export class FieldConverter {
     }
     const fields = this.fieldsOf(keywords, position, ignored);
     keywords.reportRemaining();
-    const checks = this.checksOf(rules, 0, ignored.includes('metadata'));
+    const checks = this.checksOf(
+      rules,
+      { type: 'object', fields },
+      0,
+      ignored.includes('metadata'),
+    );
     this.checkedValues.unshift({ field: null, path: '', checks });
     return { schema, fields };
   }
 
   /** `firstName` is the position in `names` of the first property inside the rules' value. */
-  private checksOf(rules: readonly unknown[], firstName: number, isResource = false): DraftCheck[] {
-    return rules.map((rule, at) =>
-      checkOfRule(rule, `rule-${at + 1}`, this.names.slice(firstName), isResource),
-    );
+  private checksOf(
+    rules: readonly unknown[],
+    self: DraftField,
+    firstName: number,
+    isResource = false,
+  ): DraftCheck[] {
+    return rules.map((rule, at) => {
+      const check = checkOfRule(rule, `rule-${at + 1}`, this.names.slice(firstName), isResource);
+      return withFormatConversions(check, self, this.formats);
+    });
   }
 
   private open(input: unknown, { path, depth, ancestors, previous }: Position) {
@@ -111,6 +124,7 @@ export class FieldConverter {
     let defaultValue: unknown = keywords.take('default') ?? null;
     const rules = listAt(keywords.take('x-kubernetes-validations'));
     const firstName = this.names.length;
+    const format = keywords.peek('format');
     const field = this.typedField(
       types.filter((type) => type !== 'null'),
       keywords,
@@ -138,8 +152,11 @@ export class FieldConverter {
       ...(of && { of }),
       ...(fields && { fields }),
     };
+    if (['text', 'enum'].includes(field.type) && isConvertedFormat(format))
+      this.formats.set(declared, format);
     const checks = this.checksOf(
       rules.filter((rule) => !isImmutableRule(rule)),
+      declared,
       firstName,
     );
     if (uniqueKeys && of)
