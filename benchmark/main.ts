@@ -33,6 +33,7 @@ import { restart } from './measures/lifecycle/restart.js';
 import { members } from './measures/lifecycle/members.js';
 import { silence } from './measures/silence.js';
 import { tenants } from './measures/tenants.js';
+import { tenantsBesideChecks } from './measures/tenants-checks.js';
 import { transactions } from './measures/transactions.js';
 import { takeOver } from './projection/take-over.js';
 import { versus } from './measures/versus.js';
@@ -74,6 +75,7 @@ const usage = `usage: npm run bench -- <what> [options]
   placement               memory and CPU per node: six nodes with three replicas against three nodes
   members                 latency while growing to five nodes, shrinking to three and killing nodes
   tenants                 one tenant's commands while another floods the same nodes
+  tenants checks          the same while the other sends the costliest checks, also as dry runs
   coordination            handover of locks and shards, and lock throughput compared with etcd
   take-over               lag of shared tables when their writer is killed, and list latency
   versus all              one workload on metad without and with tables, on etcd, ZooKeeper and
@@ -138,7 +140,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   restart,
   import: importRecords,
   members,
-  tenants,
+  tenants: (options, load) => (load === 'checks' ? tenantsBesideChecks : tenants)(options),
   coordination,
   'take-over': takeOver,
   versus,

@@ -164,6 +164,7 @@ const formatNumber = (value: number): string =>
   (Number.isInteger(value) ? value : Number(value.toPrecision(3))).toLocaleString('en-US');
 
 /** The arguments that produce a report: `versus all` for `versus-all`. */
-const argumentsOf = (what: string): string => what.replace(/^(versus|transactions)-/, '$1 ');
+const argumentsOf = (what: string): string =>
+  what.replace(/^(versus|transactions|tenants)-/, '$1 ');
 
 const commandOf = (what: string): string => `\`npm run bench -- ${argumentsOf(what)}\``;
