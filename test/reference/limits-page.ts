@@ -621,6 +621,11 @@ function nodeRows(): Row[] {
       'Further commands wait',
     ],
     [
+      'Wait of a command with costly expressions for its turn',
+      seconds(sourceConstant('src/command/work-queue.ts', 'waitMsMax')),
+      error('OVERLOADED', 'workWaitMsMax'),
+    ],
+    [
       'Waiting renewals per partition',
       `${count(sourceConstant(renewals, 'waitingMax'))}, or ${renewalBytes}`,
       error('OVERLOADED'),
