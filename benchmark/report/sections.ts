@@ -635,6 +635,20 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'tenants-checks',
+    title: 'Isolation from costly checks',
+    method:
+      'One namespace keeps 16 puts outstanding. In another, 32 callers send batches of three records ' +
+      'whose check compares 174 items pairwise, which is the most that the limits on work permit. ' +
+      "The result is the first one's throughput relative to running alone, as the median of three turns.",
+    figures: [
+      ['beside batches: kept', 'Beside the batches', ''],
+      ['beside dry runs: kept', 'Beside dry runs of the batches', ''],
+      ['beside batches: p99', 'p99 beside the batches', 'ms'],
+      ['elections', 'Elections', ''],
+    ],
+  },
+  {
     what: 'consensus',
     title: 'Raft alone',
     method:
