@@ -142,7 +142,7 @@ export {
   formatValue,
 } from './presentation/record-diff.js';
 export type { FieldChange } from './presentation/record-diff.js';
-export { formatRelationTitle } from './presentation/relations.js';
+export { formatRelationTitle, incomingRelationsOf } from './presentation/relations.js';
 export { toNestedRecord } from './presentation/flat-record.js';
 export { formatMetactlCommand } from './presentation/command-line.js';
 export {

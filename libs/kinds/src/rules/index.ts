@@ -124,6 +124,8 @@ export { keyPath } from './key-path.js';
 export { fieldSchema } from './field-rules.js';
 export { ComputationRejected, computedFieldsOf } from './computed/computed-field.js';
 export { convertForeignRecord, convertRecord, convertsRecords } from './computed/convert-record.js';
+export { presentEventRecord } from './computed/event-record.js';
+export { unknownFieldsOf } from './computed/past-record.js';
 export {
   changesReferences,
   referenceName,

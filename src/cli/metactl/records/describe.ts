@@ -54,7 +54,7 @@ export const describeRecord = subcommandWithRequestTimeout(
   },
 );
 
-async function fetchDeclarations({
+export async function fetchDeclarations({
   kinds,
 }: MetactlSession): ReturnType<DescriptionSource['kinds']> {
   const found = await Promise.all((await kinds.list()).map(({ kind }) => kinds.find(String(kind))));
