@@ -28,7 +28,7 @@ export class EncodedChange {
     private readonly entry: AppliedEntry,
     readonly change: RecordChange,
     readonly position: string,
-    private readonly records: Pick<WatchRecordSource, 'bodyText'>,
+    private readonly records: Pick<WatchRecordSource, 'encodeEventRecord'>,
     private readonly adapter: Pick<ProtocolAdapter, 'change'>,
   ) {}
 
@@ -80,13 +80,18 @@ export class EncodedChange {
     const what = `"type":"${type}","data":${stringifyJsonCached(data)}`;
     // Encode the record immediately after the event's data. The two are often the same object, in
     // which case the second encoding reuses the cached JSON text of the first.
-    const record = after === null ? 'null' : records.bodyText(after);
-    const was = withBefore && before !== null ? `,"before":${records.bodyText(before)}` : '';
+    const record = after && records.encodeEventRecord(after);
+    const previous = withBefore && before !== null ? records.encodeEventRecord(before) : null;
+    const was = previous === null ? '' : `,"before":${previous.text}`;
+    const computed =
+      (record?.computed ?? previous?.computed)
+        ? `,"computed":${JSON.stringify({ record: record?.computed, before: previous?.computed })}`
+        : '';
     const actor = entry.actor === null ? 'null' : JSON.stringify(entry.actor);
     const commandId = entry.commandId === null ? 'null' : `"${entry.commandId}"`;
     const when = `"position":"${this.position}","time":"${formatIsoTime(entry.time)}"`;
     const proof = entry.provedBy === null ? '' : `,"provedBy":${JSON.stringify(entry.provedBy)}`;
     const whose = `"commandId":${commandId},"actor":${actor}${proof}`;
-    return `{"event":"change",${named},${what}${was},"record":${record},${when},${whose}}`;
+    return `{"event":"change",${named},${what}${was},"record":${record?.text ?? 'null'}${computed},${when},${whose}}`;
   }
 }

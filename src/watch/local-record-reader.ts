@@ -1,5 +1,5 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
-import type { StoredRecord } from '@metad/eventsourcing';
+import type { JsonRecordData, StoredRecord } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
@@ -7,17 +7,20 @@ import { KnownKinds } from '../consensus/known-kinds.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import type { PartitionImage } from '../events/event-source.js';
 import { recordToJson } from '@metad/state-machine';
-import { withFieldDefaults } from '@metad/kinds/rules';
+import { presentEventRecord, withFieldDefaults } from '@metad/kinds/rules';
+
+export interface EncodedEventRecord {
+  readonly text: string;
+  /** The computed fields that the record lacks. */
+  readonly computed?: JsonRecordData | undefined;
+}
 
 /** Gives watches read access to the cluster's partitions and records. */
 @Injectable()
 export class LocalRecordReader {
-  /** Returns a record as JSON, in the form that clients receive. */
+  /** Returns a current record as JSON, in the form that clients receive. */
   readonly bodyText = (record: StoredRecord): string =>
-    this.adapter.recordJson(
-      record,
-      recordToJson(withFieldDefaults(record, this.kinds.now.registry)),
-    );
+    this.textOf(withFieldDefaults(record, this.kinds.now.registry));
 
   constructor(
     private readonly source: ClusterEntrySource,
@@ -25,6 +28,12 @@ export class LocalRecordReader {
     @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now'>,
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
   ) {}
+
+  /** Encodes the record before or after a change, which may be older than its kind's declaration. */
+  encodeEventRecord(stored: StoredRecord): EncodedEventRecord {
+    const { record, computed } = presentEventRecord(stored, this.kinds.now.registry);
+    return { text: this.textOf(record), computed };
+  }
 
   /**
    * Returns the cluster's incarnation ID. Throws NO_LEADER until this node has loaded the cluster's
@@ -70,5 +79,9 @@ export class LocalRecordReader {
     kind: string | null,
   ): Promise<Pick<PartitionImage, 'index' | 'records'>> {
     return this.source.currentRecords(partition, namespace, kind);
+  }
+
+  private textOf(record: StoredRecord): string {
+    return this.adapter.recordJson(record, recordToJson(record));
   }
 }

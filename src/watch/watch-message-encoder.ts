@@ -28,7 +28,10 @@ export class WatchMessageEncoder {
 
   constructor(
     @Inject(LocalRecordReader)
-    private readonly records: Pick<LocalRecordReader, 'bodyText' | 'incarnation'>,
+    private readonly records: Pick<
+      LocalRecordReader,
+      'bodyText' | 'encodeEventRecord' | 'incarnation'
+    >,
     @Optional() limits?: EncodedChangeCacheLimits,
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
   ) {

@@ -5,7 +5,10 @@ export type WatchPartitionStatusSource = Pick<
   LocalRecordReader,
   'incarnation' | 'partitions' | 'partitionOf' | 'onChange' | 'kindsGeneration'
 >;
-export type WatchRecordSource = Pick<LocalRecordReader, 'capture' | 'bodyText'>;
+export type WatchRecordSource = Pick<
+  LocalRecordReader,
+  'capture' | 'bodyText' | 'encodeEventRecord'
+>;
 
 /** The destination of one watcher's messages: a NATS inbox or an HTTP response. */
 export interface WatchSink {

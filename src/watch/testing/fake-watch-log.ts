@@ -209,6 +209,10 @@ export class FakeWatchLog
     return JSON.stringify({ kind, namespace, id: key, version, data: value });
   }
 
+  encodeEventRecord(record: StoredRecord): { text: string } {
+    return { text: this.bodyText(record) };
+  }
+
   private replayPorts(): LogReplayDependencies {
     const entriesOf = (partition: PartitionId) => this.logs.get(partition) ?? [];
     return {

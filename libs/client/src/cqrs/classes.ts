@@ -89,10 +89,11 @@ function defineRequestClass(name: string): unknown {
 /** The event classes that were created so far, by event name. */
 export const declaredEventClasses = new Map<string, unknown>();
 
-function defineEventClass(name: string): unknown {
+function defineEventClass(name: string, declaration?: KindDeclaration): unknown {
   const named = {
     [name]: class {
       static readonly happens = name;
+      static readonly declaration = declaration;
       constructor(
         readonly data: object,
         readonly change: ChangeMessage,
@@ -130,7 +131,7 @@ export const queriesOf = memoizeByObject((kind: KindDeclaration) =>
 
 /** Returns a class for each event of a kind. Repeated calls return the same classes. */
 export const eventsOf = memoizeByObject((kind: KindDeclaration) =>
-  classes(Object.keys(kind.events), defineEventClass),
+  classes(Object.keys(kind.events), (name) => defineEventClass(name, kind)),
 ) as <const K extends KindDeclaration>(
   kind: K,
 ) => { readonly [Name in keyof EventDataByName<K> & string]: EventClass<Name, K> };

@@ -1,7 +1,20 @@
 import { addRecordGetters } from '../compat/record-getters.js';
-import type { ChangeMessage, RestartMessage, SnapshotMessage } from '../watch/watch-types.js';
+import { convertChange } from '../watch/convert-change.js';
+import type {
+  ChangeMessage,
+  GeneratedDeclaration,
+  RestartMessage,
+  SnapshotMessage,
+} from '../watch/watch-types.js';
 
 export type SubscribedWatchMessage = ChangeMessage | SnapshotMessage | RestartMessage;
+
+/** An event class. Those that `eventsOf` creates have the declaration of their kind. */
+export interface EventConstructor {
+  readonly happens?: string;
+  readonly declaration?: GeneratedDeclaration;
+  new (...parts: unknown[]): object;
+}
 
 /**
  * Returns the arguments for the constructor of a message's event class. They are copies, because
@@ -10,6 +23,7 @@ export type SubscribedWatchMessage = ChangeMessage | SnapshotMessage | RestartMe
 export function eventArgumentsOf(
   original: SubscribedWatchMessage,
   isReplay: boolean,
+  { declaration }: EventConstructor,
 ): readonly unknown[] {
   if (original.event === 'restart') return [original.reason];
   // In Jest, `structuredClone` returns objects of another realm, which fail strict comparisons.
@@ -17,5 +31,6 @@ export function eventArgumentsOf(
   addRecordGetters(message.record);
   if (message.event === 'snapshot') return [message.record];
   addRecordGetters(message.before);
+  convertChange(message, declaration);
   return [message.data, message, isReplay];
 }

@@ -3,7 +3,11 @@ import { SetMetadata } from '@nestjs/common';
 import { ContextIdFactory, type DiscoveryService, type ModuleRef } from '@nestjs/core';
 import { CqrsModule, EventBus } from '@nestjs/cqrs';
 import type { RecordBody } from '@metad/contract';
-import { eventArgumentsOf, type SubscribedWatchMessage } from './event-arguments.js';
+import {
+  eventArgumentsOf,
+  type EventConstructor,
+  type SubscribedWatchMessage,
+} from './event-arguments.js';
 
 // The metadata keys of `@EventsHandler` and `@Saga`, which Nest does not export.
 const EVENTS_HANDLER_METADATA = '__eventsHandler__';
@@ -33,8 +37,6 @@ export class RecordFound {
   static readonly happens = 'snapshot';
   constructor(readonly record: RecordBody) {}
 }
-
-type HandledEventClass = { readonly happens?: string } & (new (...parts: unknown[]) => object);
 
 interface Handler {
   handle(event: object): unknown;
@@ -70,8 +72,7 @@ export function discoverEventConsumers(
     const instance = wrapper.instance as Handler | null;
     const type = instance?.constructor ?? wrapper.metatype;
     if (typeof type !== 'function') return [];
-    const events = (Reflect.getMetadata(EVENTS_HANDLER_METADATA, type) ??
-      []) as HandledEventClass[];
+    const events = (Reflect.getMetadata(EVENTS_HANDLER_METADATA, type) ?? []) as EventConstructor[];
     const sagas = (Reflect.getMetadata(SAGA_METADATA, type) ?? []) as string[];
     if (events.length + sagas.length === 0) return [];
     const isStatic = wrapper.isDependencyTreeStatic();
@@ -91,7 +92,9 @@ export function discoverEventConsumers(
       if (typeof event.happens !== 'string') return [];
       const take: EventListener['take'] = async (occurrence, isReplay) => {
         if (isReplay && skipsReplays) return;
-        await (await handler())?.handle(new event(...eventArgumentsOf(occurrence, isReplay)));
+        await (
+          await handler()
+        )?.handle(new event(...eventArgumentsOf(occurrence, isReplay, event)));
       };
       return [[event.happens, { take }] as const];
     });

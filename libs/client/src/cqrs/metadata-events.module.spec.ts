@@ -9,11 +9,13 @@ import {
 import { NestFactory } from '@nestjs/core';
 import { CommandHandler, CqrsModule, EventBus, EventsHandler, ofType, Saga } from '@nestjs/cqrs';
 import { map, type Observable } from 'rxjs';
+import { parseKindDeclaration } from '@metad/kinds/rules';
 import { eventually } from '../../../../test/fixtures/eventually.js';
 import type { MetadClient } from '../metad-client.js';
 import { MetadataClientModule } from '../nest/index.js';
 import { MemoryMetad } from '../testing/index.js';
 import {
+  eventsOf,
   EventSubscriptions,
   HistoryLost,
   MemoryCheckpointStore,
@@ -437,4 +439,35 @@ it("finishes a saga's commands at shutdown, even if Nest destroys the bus first"
   release();
   await closed;
   expect(rows).toEqual(['held', 'done', 'done']);
+});
+
+describe('a replay', () => {
+  it('gives each handler the fields of its generated declaration', async () => {
+    const job = (fields) => ({ kind: 'job', about: 'Jobs', key: ['name'], fields });
+    const original = job({ hours: { type: 'integer' } });
+    const paired = job({
+      hours: { type: 'integer', from: 'self.minutes / 60' },
+      minutes: { type: 'integer', from: 'self.hours * 60' },
+      tags: { type: 'list' },
+    });
+    await memory.applyKind(original);
+    await client.command('PutJob', { name: 'a', hours: 2 });
+    await client.command('DeleteJob', { name: 'a' });
+    await memory.applyKind(paired);
+    const received = [original, paired].map(() => [] as unknown[]);
+    const handlers = [original, paired].flatMap((written, at) => {
+      const kind = { ...parseKindDeclaration(written, []), keepUnknownFields: true };
+      return Object.values<any>(eventsOf(kind)).map((event) =>
+        handlerOf<any>(event, ({ data, change }) => received[at].push(data, change.before?.data)),
+      );
+    });
+    await start([subscription('a', { from: 'start' })], handlers);
+    await eventually('both events are handled', () => received[1].length === 4);
+    const stored = { name: 'a', hours: 2 };
+    const converted = { ...stored, minutes: 120, tags: [] };
+    expect(received).toEqual([
+      [stored, undefined, { name: 'a' }, { ...stored, tags: [] }],
+      [converted, undefined, { name: 'a' }, converted],
+    ]);
+  });
 });

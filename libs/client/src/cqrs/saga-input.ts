@@ -1,11 +1,10 @@
 import { merge, Subject, type Observable } from 'rxjs';
 import type { ChangeMessage } from '../watch/watch-types.js';
 import { declaredEventClasses } from './classes.js';
-import { eventArgumentsOf } from './event-arguments.js';
+import { eventArgumentsOf, type EventConstructor } from './event-arguments.js';
 import * as builtInEvents from './events.js';
 
 type Saga = (events: Observable<unknown>) => unknown;
-type EventConstructor = new (...parts: unknown[]) => object;
 
 const builtInEventClasses = new Map<string, unknown>(Object.entries(builtInEvents));
 
@@ -36,6 +35,7 @@ export class SagaInput {
   publish(change: ChangeMessage): void {
     const type = builtInEventClasses.get(change.type) ?? declaredEventClasses.get(change.type);
     if (type === undefined) return;
-    this.events.next(new (type as EventConstructor)(...eventArgumentsOf(change, false)));
+    const event = type as EventConstructor;
+    this.events.next(new event(...eventArgumentsOf(change, false, event)));
   }
 }

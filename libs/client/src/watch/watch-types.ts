@@ -1,5 +1,10 @@
 import type { Clock, Random } from '@metad/foundation';
+import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
 import type { AnyRecord } from '../compat/record-types.js';
+
+/** The part of a generated declaration that says which fields the application's types require. */
+export type GeneratedDeclaration = Pick<AnyKindDeclaration, 'kind' | 'keepUnknownFields'> &
+  Partial<Pick<KindDeclaration, 'fields' | 'events'>>;
 
 type Plain = Readonly<Record<string, unknown>>;
 
@@ -45,6 +50,8 @@ export interface ChangeMessage {
   readonly before?: AnyRecord;
   /** The record after the change, or null if it was deleted. */
   readonly record: AnyRecord | null;
+  /** The computed fields that `record` and `before` lack, because the event is older than those fields. */
+  readonly computed?: { readonly record?: Plain; readonly before?: Plain };
   readonly position: string;
   readonly previous: string;
   /** The timestamp of the log entry, in ISO 8601 format. */
@@ -103,6 +110,8 @@ export interface WatchOptions {
   readonly consistency?: 'linearizable' | undefined;
   /** If true, the watch also yields `progress` messages, starting when it opens. Default false. */
   readonly progress?: boolean;
+  /** A generated declaration. The events of its kind gain the declared fields that they predate. */
+  readonly declaration?: GeneratedDeclaration;
   readonly signal?: AbortSignal;
 }
 

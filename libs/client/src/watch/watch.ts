@@ -1,6 +1,7 @@
 import { ERROR_CODES, MetadError } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import { addRecordGetters } from '../compat/record-getters.js';
+import { convertChange } from './convert-change.js';
 import { HeartbeatMonitor } from './heartbeat-monitor.js';
 import { copyFilter } from './record-filter.js';
 import { StalenessTracker } from './staleness-tracker.js';
@@ -381,6 +382,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
       this.losses = 0;
       this.compactedErrors = 0;
       this.blockedSince = null;
+      convertChange(change, this.options.declaration);
       this.push(change, reply);
     } else if (reply !== '') this.ports.answer(reply);
   }

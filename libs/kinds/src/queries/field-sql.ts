@@ -10,6 +10,7 @@ import {
   type KindDeclaration,
   type ObjectField,
 } from '../index.js';
+import { mayReplaceField } from '../rules/computed/past-record.js';
 import { hasDefaults } from '../rules/field-values.js';
 
 /** Two SQL expressions for one value: `json` has the type `json`, and `text` is its unquoted form. */
@@ -33,18 +34,24 @@ export function hasNestedDefaults(field: FieldDeclaration): boolean {
  * fields that declare no default.
  */
 export function fieldColumnSql(
-  kind: Pick<KindDeclaration, 'fields'>,
+  kind: Pick<KindDeclaration, 'fields' | 'dropped' | 'reconciled'>,
   path: string,
   type: ColumnType,
 ): Pick<Column, 'past' | 'pastCondition' | 'derivedFrom'> {
   const [name = '', ...nested] = path.split('.');
   const field = Object.hasOwn(kind.fields, name) ? kind.fields[name] : undefined;
+  const hasDefault = field !== undefined && fieldDefaultValue(field) !== null;
+  const conditionOn = (record: string, text: string): string | null =>
+    bothConditions(
+      hasDefault && mayReplaceField(kind, name) ? knownCondition(record, name, kind.dropped) : null,
+      castCondition(text, type),
+    );
   const isPlain = nested.length === 0 && field?.default === undefined;
   if (field === undefined || (isPlain && !hasNestedDefaults(field))) {
     const value = { json: `c.record -> '${name}'`, text: `(c.record ->> '${name}')` };
     return {
       past: castSql(value, type, field === undefined ? null : fieldDefaultValue(field)),
-      pastCondition: (record) => castCondition(`(${record} ->> '${name}')`, type),
+      pastCondition: (record) => conditionOn(record, `(${record} ->> '${name}')`),
     };
   }
   const valueIn = (topLevel: string): JsonValueSql => {
@@ -55,12 +62,26 @@ export function fieldColumnSql(
   const column = columnNameForField(name);
   return {
     past: castSql(pastValue('c.record'), type),
-    pastCondition: (record) => castCondition(pastValue(record).text, type),
+    pastCondition: (record) => conditionOn(record, pastValue(record).text),
     ...(nested.length > 0 && {
       derivedFrom: { column, sql: guardedCastSql(valueIn(`"${column}"`), type) },
     }),
   };
 }
+
+/** Returns the condition that a field is not among the `unknownFieldsOf` a past version. */
+function knownCondition(
+  record: string,
+  name: string,
+  dropped: readonly string[] = [],
+): string | null {
+  if (dropped.length === 0) return null;
+  const lacks = (field: string): string => `${record} -> '${field}' IS NULL`;
+  return `(NOT ${lacks(name)} OR ${dropped.map(lacks).join(' AND ')})`;
+}
+
+const bothConditions = (one: string | null, other: string | null): string | null =>
+  one === null || other === null ? (one ?? other) : `${one} AND ${other}`;
 
 /**
  * Quotes a value as a `jsonb` literal. Apostrophes and dollar signs become JSON escapes, so that a

@@ -19,6 +19,7 @@ import {
   recordMatchesFilter,
   type WatchFilter,
 } from '@metad/kinds/queries';
+import { presentEventRecord } from '@metad/kinds/rules';
 import type { WireConnection } from '../../wire/wire-connection.js';
 import { MemoryInbox } from './memory-inbox.js';
 import type { MemoryPartitions } from './memory-partitions.js';
@@ -80,7 +81,12 @@ class MemoryWatch {
     const { incarnation } = this.partitions;
     const passing = entry.changes.filter((change) => changeMatchesFilter(this.filter, change));
     for (const [at, change] of passing.entries()) {
-      const { type, data, kind, namespace, key, before, after } = change;
+      const { type, data, kind, namespace, key } = change;
+      const { registry } = this.partitions.machine(partition).kinds;
+      const [before, after] = [change.before, change.after].map(
+        (record) => record && presentEventRecord(record, registry),
+      );
+      const computed = { record: after?.computed, before: before?.computed };
       const previous = this.previous.get(partition) ?? 0;
       this.previous.set(partition, index);
       this.send({
@@ -90,8 +96,9 @@ class MemoryWatch {
         id: key,
         type,
         data,
-        ...(before !== null && { before: toApiRecordBody(before) }),
-        record: after && toApiRecordBody(after),
+        ...(before && { before: toApiRecordBody(before.record) }),
+        record: after && toApiRecordBody(after.record),
+        ...((computed.record ?? computed.before) && { computed }),
         position: formatLogPosition(incarnation, partition, index),
         time: formatIsoTime(time),
         commandId,

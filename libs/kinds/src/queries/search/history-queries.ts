@@ -2,7 +2,7 @@ import { MetadError, parseLogPosition } from '@metad/contract';
 import { parseIsoTime, type JsonRecordData } from '@metad/eventsourcing';
 import { z } from 'zod';
 import type { KindDeclaration } from '../../index.js';
-import { createFieldDefaultsApplier } from '../../rules/declared/whole-record.js';
+import { presentPastRecord } from '../../rules/computed/past-record.js';
 import { nonEmptyTextSchema } from '../../rules/fields.js';
 import {
   defineDelegatingListQuery,
@@ -160,16 +160,13 @@ const historyColumns = `kind, namespace, record_id, partition, valid_from_index,
   valid_from, valid_to_index, valid_to, type, version, owner, fence, owned_until, expires_at,
   created_at, data, record, command, command_id, actor, proved_by, reason`;
 
-/**
- * Converts a history row to the record after that change, or null if the record was removed. Labels
- * and lists that the kind gained later are shown as empty, as in look-ups and `_as_of` functions.
- */
+/** Converts a history row to the record after that change, or null if the record was removed. */
 export function historyRowToRecord(kinds: Kinds, row: SqlRow): QueryResultItem | null {
   const { kind, record_id: id, valid_from: updated } = row;
   const stored = row['record'] as JsonRecordData | null;
   if (stored === null) return null;
   const declaration = kinds.find((one) => one.kind === kind);
-  const data = declaration ? createFieldDefaultsApplier(declaration)(stored) : stored;
+  const data = declaration ? presentPastRecord(declaration, stored) : stored;
   return rowToRecordItem(kind, id, { ...row, updated_at: updated }, data);
 }
 
