@@ -164,7 +164,10 @@ export class KindHandle<K extends AnyKindDeclaration> {
 
   /** Opens a stream of the kind's events. See `MetadClient.watch`. */
   watch(filter?: KindWatchFilter<K>, options?: WatchOptions): KindWatch<K> {
-    const watch = this.client.watch({ ...checkFilter(filter), kind: this.kind.kind }, options);
+    const watch = this.client.watch(
+      { ...checkFilter(filter), kind: this.kind.kind },
+      { declaration: this.kind, ...options },
+    );
     return watch as unknown as KindWatch<K>;
   }
 
