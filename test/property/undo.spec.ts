@@ -109,7 +109,11 @@ describe('undo', () => {
 
       const { declarations } = log.machine.kinds;
       const kinds = new Map(declarations.map((one) => [one.kind, one]));
-      const checks = { readRemainder: async () => Infinity, dryRun: async () => null };
+      const checks = {
+        readRemainder: async () => Infinity,
+        dryRun: async () => null,
+        listChildren: async () => [],
+      };
       const plan = await planUndo(
         selectReverts(changedSince(log, entries, then), kinds),
         [],

@@ -412,6 +412,19 @@ describe('undo', () => {
     expect((await get('buoy b')).data).toMatchObject({ depth: 1, status: 'afloat' });
   });
 
+  it("begins no deletion above somebody else's child", async () => {
+    await send('PutVoyage', { voyage: 'v', days: 1 }, 'ann');
+    await send('PutVoyageLeg', { voyage: 'v', name: 'own' }, 'ann');
+    await send('PutVoyageLeg', { voyage: 'v', name: 'other' });
+    expect(await undo()).toMatchObject({
+      code: 4,
+      out: expect.stringContaining('its child voyage-leg v/other would remain'),
+    });
+    expect((await get('voyage v')).data.deletingAt).toBeUndefined();
+    await send('DeleteVoyageLeg', { voyage: 'v', name: 'other' });
+    expect((await undo()).err).toContain('1 changed back, 0 in conflict');
+  });
+
   it('begins a deletion, and reverts one only when it has finished', async () => {
     await apply(voyage({ days: 1 }));
     await send('DeleteVoyage', { voyage: 'v' }, 'ann');

@@ -119,6 +119,24 @@ describe('related kinds', () => {
     expect(await hay()).toEqual([4, 1, 2, 3]);
   });
 
+  it('return with that undo even if the actor has created the parent again', async () => {
+    const since = new Date().toISOString();
+    await succeed('delete barn f/b --actor ann');
+    await succeed(`apply -f ${file([record('barn', 'f/b'), cowRecord('b/z', 1)])} --actor ann`);
+    const undo = async () => {
+      await succeed('history cow f/b/z --consistency linearizable');
+      return metactl(`undo --since ${since} --actor ann --apply --yes`);
+    };
+    expect(await undo()).toMatchObject({ code: 0, err: expect.stringContaining('2 changed back') });
+    expect((await exported()).flatMap(({ data }) => data.hay ?? [])).toEqual([10, 1, 2, 3]);
+    await apply(cowRecord('b/y', 4));
+    expect(await undo()).toMatchObject({
+      code: 4,
+      out: expect.stringMatching(/b\/y .*changed it/),
+    });
+    await apply(cowRecord('b/y', 2));
+  });
+
   it('give up what they need of each other in one input', async () => {
     await apply(
       { ...breed, ttl: 'optional' },

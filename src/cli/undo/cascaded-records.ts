@@ -1,46 +1,92 @@
 // The cluster deletes the descendants in a cascade, so the history does not list those deletions
 // under the actor who caused them.
-import type { RecordBody } from '@metad/contract';
 import { keyFieldsOf } from '@metad/kinds';
 import { fetchQueryPages } from '../metactl/records/query-request.js';
 import type { MetactlSession } from '../metactl/session/metactl-session.js';
 import { parentIdOf } from '../planner/demands.js';
-import { formatChangedRecord, type ChangedRecord } from './changed-record.js';
+import {
+  formatChangedRecord,
+  recordsMax,
+  wasDeleted,
+  type ChangedRecord,
+} from './changed-record.js';
+import type { LaterChangeReader } from './later-changes.js';
 
 type RecordName = Pick<ChangedRecord, 'kind' | 'namespace' | 'id'>;
 
-/** For each cascade, by the name of its record, the last moment before it began. */
+/** For each record that began a cascade, by its name, the last moment before the first one. */
 type Cascades = ReadonlyMap<string, string>;
 
-/** Yields the records that the cascades of `selected` have deleted, as they were before those began. */
-export async function* findCascadedRecords(
+interface ActorSelection {
+  readonly actor: string;
+  /** The records that the actor has changed. */
+  readonly selected: readonly ChangedRecord[];
+  readonly readLaterChanges: LaterChangeReader;
+}
+
+/**
+ * Adds to an actor's records those that the actor's cascades have deleted, as they were before the
+ * cascades began. Stops as soon as there are more than `recordsMax`.
+ */
+export async function addCascadedRecords(
   session: MetactlSession,
-  selected: readonly ChangedRecord[],
+  selection: ActorSelection,
+): Promise<ChangedRecord[]> {
+  const { selected, readLaterChanges } = selection;
+  const records = new Map(selected.map((record) => [formatChangedRecord(record), record]));
+  const cascades = await findCascades(session, selected, readLaterChanges);
+  for await (const cascaded of findCascadedRecords(session, cascades)) {
+    const name = formatChangedRecord(cascaded);
+    const own = records.get(name);
+    if (own === undefined) {
+      // The actor has not touched the record, so somebody else has created it again if it exists.
+      records.set(name, cascaded.now === null ? cascaded : { ...cascaded, other: cascaded.last });
+    } else if (await isFirstChangedAfter(own, cascaded, selection)) {
+      records.set(name, { ...own, before: cascaded.before });
+    }
+    if (records.size > recordsMax) break;
+  }
+  return [...records.values()];
+}
+
+/**
+ * Returns true if the actor's first change of a record came after the cascade had deleted it. That
+ * change is then a creation, and not the creation of the deleted record.
+ */
+async function isFirstChangedAfter(
+  own: ChangedRecord,
+  { before: deleted }: ChangedRecord,
+  { actor, readLaterChanges }: ActorSelection,
+): Promise<boolean> {
+  if (own.before !== null || deleted === null) return false;
+  for await (const change of readLaterChanges(own)) {
+    if (change.record !== null && [change.actor, change.provedBy].includes(actor))
+      return change.record.version > deleted.version;
+  }
+  return false;
+}
+
+/** Yields the records that existed when a cascade above them began, and were deleted since. */
+async function* findCascadedRecords(
+  session: MetactlSession,
+  cascades: Cascades,
 ): AsyncGenerator<ChangedRecord> {
-  const cascades = await findCascades(session, selected);
   const [earliest] = [...cascades.values()].sort();
   if (earliest === undefined) return;
-  const known = new Set(selected.map(formatChangedRecord));
-  for await (const { items } of fetchQueryPages(
-    session,
-    'ChangedSince',
-    { params: { since: earliest } },
-    Infinity,
-  )) {
+  const request = { params: { since: earliest } };
+  for await (const { items } of fetchQueryPages(session, 'ChangedSince', request, Infinity)) {
     for (const record of items as unknown as readonly ChangedRecord[]) {
       const { kind, namespace, id } = record;
-      if (record.now !== null || known.has(formatChangedRecord(record))) continue;
       const since = await findCascadeAbove(session, record, cascades);
-      if (since === earliest) yield record;
-      else if (since !== null) {
-        // Changes that other actors made before the record's cascade are not undone.
-        const reply = await session.query(
-          'ChangedSince',
-          { params: { since, kind, id } },
-          namespace,
-        );
-        yield* reply['items'] as unknown as readonly ChangedRecord[];
-      }
+      if (since === null) continue;
+      // Changes that other actors made before the record's cascade are not undone.
+      const found =
+        since === earliest
+          ? [record]
+          : (await session.query('ChangedSince', { params: { since, kind, id } }, namespace))[
+              'items'
+            ];
+      yield* (found as readonly ChangedRecord[]).filter(wasDeleted);
     }
   }
 }
@@ -48,24 +94,23 @@ export async function* findCascadedRecords(
 async function findCascades(
   session: MetactlSession,
   selected: readonly ChangedRecord[],
+  readLaterChanges: LaterChangeReader,
 ): Promise<Cascades> {
   const cascades = new Map<string, string>();
   for (const record of selected) {
-    const { kind, namespace, id, before, now, other } = record;
-    if (before === null || now !== null || other !== undefined) continue;
-    if ((await session.kinds.find(kind))?.cascade !== true) continue;
-    const request = { params: { kind, id, newestFirst: true } };
-    // The removal is the newest change, and the one before it has the record's last state.
-    for await (const { items } of fetchQueryPages(session, 'GetHistory', request, 2, namespace)) {
-      const began = (items.at(-1)?.['record'] as RecordBody | null)?.data['deletingAt'];
-      if (typeof began === 'string')
-        cascades.set(formatChangedRecord(record), new Date(Date.parse(began) - 1).toISOString());
+    if (!wasDeleted(record) || record.other !== undefined) continue;
+    if ((await session.kinds.find(record.kind))?.cascade !== true) continue;
+    for await (const change of readLaterChanges(record)) {
+      const began = change.record?.data['deletingAt'];
+      if (typeof began !== 'string') continue;
+      cascades.set(formatChangedRecord(record), new Date(Date.parse(began) - 1).toISOString());
+      break;
     }
   }
   return cascades;
 }
 
-/** Returns the moment before the cascade that reached a record, or null if none did. */
+/** Returns the moment before the first cascade that reached a record, or null if none did. */
 async function findCascadeAbove(
   session: MetactlSession,
   { kind: name, namespace, id }: RecordName,
@@ -78,5 +123,7 @@ async function findCascadeAbove(
     namespace,
     id: parentIdOf(kind, keyFieldsOf(kind, id) ?? {}),
   };
-  return cascades.get(formatChangedRecord(parent)) ?? findCascadeAbove(session, parent, cascades);
+  const own = cascades.get(formatChangedRecord(parent)) ?? null;
+  const above = await findCascadeAbove(session, parent, cascades);
+  return own === null || (above !== null && above < own) ? above : own;
 }

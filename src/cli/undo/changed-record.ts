@@ -2,6 +2,9 @@ import type { CommandPrecondition, RecordBody } from '@metad/contract';
 import type { Write } from '../planner/demands.js';
 import type { PlannedRequest } from '../planner/write-planner.js';
 
+/** Maximum number of records in one undo. */
+export const recordsMax = 100_000;
+
 /** A record that has changed since a given time, as returned by the `ChangedSince` query. */
 export interface ChangedRecord {
   readonly kind: string;
@@ -31,6 +34,8 @@ export interface Revert extends ChangedRecord {
   readonly expect: CommandPrecondition;
   /** The cleanups that follow, if the revert only begins a deletion. */
   readonly finalizers?: readonly string[];
+  /** The dropped fields of the earlier state, if the revert cannot tell whether others replaced them. */
+  readonly droppedFields?: readonly string[];
 }
 
 export interface RevertWrite extends Write {
@@ -42,6 +47,10 @@ export const formatChangedRecord = ({
   namespace,
   id,
 }: Pick<ChangedRecord, 'kind' | 'namespace' | 'id'>): string => `${kind} ${namespace}/${id}`;
+
+/** Returns true if the earlier record has been removed, even if its id is in use again. */
+export const wasDeleted = ({ before, now }: ChangedRecord): boolean =>
+  before !== null && before.createdAt !== now?.createdAt;
 
 /** Builds the body of the operation `record.set`, without a command id. */
 export function buildRevertRequest({ steps }: PlannedRequest<RevertWrite>): object {

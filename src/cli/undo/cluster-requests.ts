@@ -1,13 +1,21 @@
 // The requests with which `metactl undo` checks and executes its plan.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { uuidV7 } from '@metad/client';
-import { MetadError } from '@metad/contract';
+import { MetadError, type RecordBody } from '@metad/contract';
+import {
+  incomingRelationsOf,
+  isBeingDeleted,
+  toNestedRecord,
+  type KindDeclaration,
+} from '@metad/kinds';
 import { CliError, isPermanentRejection, isTransientError } from '../errors.js';
 import { readStoredRecord } from '../metactl/declarative/stored-record.js';
+import { fetchDeclarations } from '../metactl/records/describe.js';
+import { fetchQueryPages } from '../metactl/records/query-request.js';
 import { isPermissionDeniedError } from '../metactl/session/kind-declaration-resolver.js';
 import type { MetactlSession } from '../metactl/session/metactl-session.js';
 import { currentUserAtHost } from '../service-requester.js';
-import { buildRevertRequest } from './changed-record.js';
+import { buildRevertRequest, formatChangedRecord, recordsMax } from './changed-record.js';
 import type { RevertSender } from './execute-plan.js';
 import type { UndoChecks } from './plan.js';
 
@@ -87,7 +95,29 @@ export function createUndoChecks(
     const stored = kind && (await readStoredRecord(session, { kind, namespace, id }));
     return stored === null ? 0 : Number(stored.data[remainder] ?? Infinity);
   };
+  let kinds: Promise<readonly KindDeclaration[]> | undefined;
+  const listChildren: UndoChecks['listChildren'] = async ({ kind, namespace, id }) => {
+    const all = await (kinds ??= fetchDeclarations(session));
+    const names: string[] = [];
+    for (const relation of incomingRelationsOf(all, kind.kind, id)) {
+      const child = all.find((one) => one.kind === relation.kind);
+      if (relation.role !== 'children' || child === undefined) continue;
+      const params = { kind: child.kind, id: relation.id, where: relation.where };
+      const request = { params, consistency: 'linearizable' };
+      // One child more than an undo can delete is enough to find one that remains.
+      const pages = fetchQueryPages(session, 'Browse', request, recordsMax + 1, namespace);
+      for await (const { items } of pages) {
+        for (const record of (items as unknown as readonly RecordBody[]).map(toNestedRecord)) {
+          // `Browse` takes the id as a prefix.
+          if (record.id !== (relation.id ?? record.id)) continue;
+          if (!isBeingDeleted(child, record.data)) names.push(formatChangedRecord(record));
+        }
+      }
+    }
+    return names;
+  };
   return {
+    listChildren: optional('listing the children', [], listChildren),
     readRemainder: optional('reading a capacity', Infinity, readRemainder),
     dryRun: optional('a dry run', null, createRevertSender(session, reason, { dryRun: true })),
   };

@@ -37,6 +37,8 @@ export interface UndoPlan extends Omit<UndoSelection, 'writes'> {
 export interface UndoChecks {
   readonly readRemainder: RemainderReader;
   readonly dryRun: RevertSender;
+  /** Returns the names of a record's children, except those that are being deleted. */
+  readonly listChildren: (parent: RevertWrite) => Promise<readonly string[]>;
 }
 
 /**
@@ -47,7 +49,7 @@ export interface UndoChecks {
 export async function planUndo(
   { writes, ...selection }: UndoSelection,
   batches: readonly PastBatch[],
-  { readRemainder, dryRun }: UndoChecks,
+  { readRemainder, dryRun, listChildren }: UndoChecks,
 ): Promise<UndoPlan> {
   const groups = groupByBatch(
     [...writes, ...selection.conflicts].map(({ record }) => record),
@@ -70,8 +72,14 @@ export async function planUndo(
   const tryOnce = memoize(dryRun, ({ steps }) =>
     steps.map(({ write }) => formatChangedRecord(write.record)).join('\n'),
   );
+  const listOnce = memoize(listChildren, ({ record }) => formatChangedRecord(record));
   for (;;) {
     const left = writes.filter(({ record }) => !conflicts.has(record));
+    const parents = await findParentsOfKeptChildren(left, listOnce);
+    if (parents.length > 0) {
+      exclude(parents);
+      continue;
+    }
     const { rounds, rejected } = await planWrites(left, readOnce, groupOf);
     // The cluster's rejections come first: without those writes, the ones that the planner rejected may fit.
     const refused = await findRejections(rounds.flat(), tryOnce);
@@ -95,6 +103,26 @@ export async function planUndo(
     for (const write of separable) separate.add(write);
     if (separable.length === 0) exclude(failures.flatMap(conflictsOf));
   }
+}
+
+/**
+ * The deletion of a record with finalizers begins although it has children, so no dry run finds these
+ * conflicts. That deletion could neither be cancelled nor finish while a child remains.
+ */
+async function findParentsOfKeptChildren(
+  writes: readonly RevertWrite[],
+  listChildren: UndoChecks['listChildren'],
+): Promise<UndoConflict[]> {
+  const deletions = writes.filter(({ after }) => after === null);
+  const deleted = new Set(deletions.map(({ record }) => formatChangedRecord(record)));
+  const conflicts: UndoConflict[] = [];
+  for (const write of deletions) {
+    if (write.kind.finalizers === undefined) continue;
+    const kept = (await listChildren(write)).find((child) => !deleted.has(child));
+    if (kept !== undefined)
+      conflicts.push({ record: write.record, reason: `its child ${kept} would remain` });
+  }
+  return conflicts;
 }
 
 /** Returns the rejections that no earlier request resolves. `tryOnce` must remember its results. */

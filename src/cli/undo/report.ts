@@ -23,7 +23,7 @@ export interface UndoReportRow extends Data {
    * the owner has changed since the `--since` time.
    */
   readonly owner?: string;
-  /** Present if the record outlives the undo, because its deletion only begins. */
+  /** Present if the record's deletion only begins, or if it returns without a dropped field. */
   readonly note?: string;
 }
 
@@ -46,6 +46,9 @@ export function buildUndoReport(
       ...recordToReportRow(record),
       ...(owned.has(record) && { owner: ownerOf(record) }),
       ...(record.finalizers && { note: `deleted after cleanup: ${record.finalizers.join(', ')}` }),
+      ...(record.droppedFields && {
+        note: `dropped and not restored: ${record.droppedFields.join(', ')}`,
+      }),
     })),
     ...[...conflicts, ...refused].map(conflictToReportRow),
   ];

@@ -1,5 +1,6 @@
 import { isJsonEqual } from '@metad/eventsourcing';
 import { isBeingDeleted, type KindDeclaration } from '@metad/kinds';
+import { unknownFieldsOf } from '@metad/kinds/rules';
 import {
   convertedData,
   convertedDesiredState,
@@ -94,22 +95,27 @@ function toRevert(record: ChangedRecord, kind: KindDeclaration): Revert {
     },
     now: now && { ...now, data: { ...convertedDesiredState(kind, now.data), ...status } },
     expect: expectSameDesiredState(kind, now),
+    ...(before !== null &&
+      unknownFieldsOf(kind, before.data).length > 0 && {
+        droppedFields: droppedFieldsIn(kind, before.data),
+      }),
     ...(before === null && kind.finalizers && { finalizers: kind.finalizers }),
   };
 }
 
-/** After a contraction, no expression says which field took over the value of a dropped one. */
+/** A revert must neither give an unknown field its default, nor remove that field's value. */
 function findLostRename(
   original: ChangedRecord,
-  { before, now }: Revert,
+  { before, now, droppedFields }: Revert,
   kind: KindDeclaration,
 ): string | null {
-  const [dropped] = droppedFieldsIn(kind, original.before?.data ?? {});
-  if (dropped === undefined || before === null) return null;
-  const lost = Object.keys(now?.data ?? {}).find((name) => !(name in before.data));
+  if (droppedFields === undefined || before === null) return null;
+  const lost = unknownFieldsOf(kind, original.before?.data ?? {}).find(
+    (name) => name in before.data || name in (now?.data ?? {}),
+  );
   return lost === undefined
     ? null
-    : `it had the dropped field ${dropped}, which ${lost} may have replaced`;
+    : `it had the dropped field ${droppedFields.join(' and ')}, which ${lost} may have replaced`;
 }
 
 const hasSameStatus = ({ before, now }: ChangedRecord): boolean =>

@@ -46,10 +46,11 @@ function changed(
   return { kind, id, namespace: 'prod', before: was, now: is, last, ...more };
 }
 
-const planFor = (records, kinds, batches: any[] = []) =>
+const planFor = (records, kinds, batches: any[] = [], children = {}) =>
   planUndo(selectReverts(records, kinds), batches, {
     readRemainder: async () => Infinity,
     dryRun: async () => null,
+    listChildren: async ({ id }) => children[id] ?? [],
   });
 
 describe('an undo plan', () => {
@@ -110,6 +111,18 @@ describe('an undo plan', () => {
       new Map([['job', job]]),
     );
     expect(plan).toMatchObject({ rounds: [], conflicts: [] });
+  });
+
+  it('deletes a record with finalizers only together with all its descendants', async () => {
+    const job = { kind: 'job', fields: {}, events: {}, finalizers: ['cloud'] } as never;
+    const created = ['a', 'a/1', 'b', 'b/1'].map((id) => changed(['job', id], null, {}));
+    const children = { a: ['job prod/a/1'], b: ['job prod/b/1'], 'b/1': ['job prod/b/1/x'] };
+    const plan = await planFor(created, new Map([['job', job]]), [], children);
+    expect(plan.reverts.map(({ id }) => id).sort()).toEqual(['a', 'a/1']);
+    expect(plan.conflicts.map(({ reason }) => reason)).toEqual([
+      'its child job prod/b/1/x would remain',
+      'its child job prod/b/1 would remain',
+    ]);
   });
 
   it('reports the differing fields and the unchanged owner', async () => {

@@ -1,7 +1,7 @@
 import { LEVEL_OF, MetadError } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import { writesOf } from '../../planner/write-planner.js';
-import { findCascadedRecords } from '../../undo/cascaded-records.js';
+import { addCascadedRecords } from '../../undo/cascaded-records.js';
 import { createRevertSender, createUndoChecks } from '../../undo/cluster-requests.js';
 import { executeUndoPlan } from '../../undo/execute-plan.js';
 import { conflictToReportRow, buildUndoReport, type UndoReportRow } from '../../undo/report.js';
@@ -13,7 +13,9 @@ import {
   type PartialBatch,
 } from '../../undo/partial-batches.js';
 import { planUndo, type UndoPlan } from '../../undo/plan.js';
-import type { ChangedRecord } from '../../undo/changed-record.js';
+import { recordsMax, wasDeleted, type ChangedRecord } from '../../undo/changed-record.js';
+import { createLaterChangeReader } from '../../undo/later-changes.js';
+import { recoverRenamedFields } from '../../undo/renamed-fields.js';
 import { EXIT_CODES, UsageError } from '../../errors.js';
 import { NAMESPACE_OR_ALL_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { stringFlag, booleanFlag, type FlagValues } from '../flags.js';
@@ -32,8 +34,6 @@ import { isPermissionDeniedError } from '../session/kind-declaration-resolver.js
 import type { MetactlSession } from '../session/metactl-session.js';
 import { fetchQueryPages } from './query-request.js';
 import { formatFieldsAsKeyValuePairs } from '../output/record-text.js';
-
-const recordsMax = 100_000;
 
 const FLAGS = {
   since: {
@@ -74,10 +74,15 @@ export const undoChanges = subcommandWithRequestTimeout(
     const { printer } = session;
     const { since, records, request } = await fetchChangedRecords(session, which);
     if (which.kind === undefined) await warnAboutKindsWithoutHistory(session);
-    const selection = selectReverts(records, await fetchKinds(session, records));
+    const kinds = await fetchKinds(session, records);
+    const readLaterChanges = createLaterChangeReader(session, since);
+    const selection = selectReverts(
+      await recoverRenamedFields(records, kinds, readLaterChanges),
+      kinds,
+    );
     if (
       which.kind !== undefined &&
-      selection.writes.some(({ kind, before }) => kind.cascade && before === null)
+      records.some((record) => kinds.get(record.kind)?.cascade === true && wasDeleted(record))
     )
       printer.note(
         'warning: the children that a cascade has deleted are restored only without --kind',
@@ -208,15 +213,14 @@ async function fetchChangedRecords(
     );
   }
   const named = kind === undefined ? undefined : (await session.kinds.named(kind)).kind;
-  const records: ChangedRecord[] = [];
+  let records: ChangedRecord[] = [];
   const request = { params: { since, kind: named, id, actor } };
   for await (const { items } of fetchQueryPages(session, 'ChangedSince', request, recordsMax + 1)) {
     records.push(...(items as unknown as readonly ChangedRecord[]));
   }
   if (actor !== undefined && kind === undefined && records.length <= recordsMax) {
-    for await (const record of findCascadedRecords(session, [...records])) {
-      if (records.push(record) > recordsMax) break;
-    }
+    const readLaterChanges = createLaterChangeReader(session, since);
+    records = await addCascadedRecords(session, { actor, selected: records, readLaterChanges });
   }
   if (records.length <= recordsMax) return { since, records, request };
   const narrower = 'narrow the selection with --kind, --actor or a later --since';
