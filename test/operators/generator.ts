@@ -35,11 +35,11 @@ export const SCENARIOS = [
 /** Changes of a kind that has records. One of these follows the rounds. */
 export const KIND_CHANGE_SCENARIOS = [
   // A field comes back after a rollback, and a restore interrupts the rewrite.
-  'expand write-volumes undo-expand write-volumes expand restore-mid-change:60 write-volumes',
+  'mark-past expand write-volumes read-past undo-expand write-volumes expand restore-mid-change:60 write-volumes',
   // A claim that a cancelled or rejected change left behind would block its serial.
   'cancel-change set-serial:v1=s5 reject-unique add-unique drop-unique',
   // A restore finds only some of the claims. The next backup shows whether it has released them.
-  'add-unique restore-mid-change:40 back-up add-unique contract write-volumes',
+  'add-unique restore-mid-change:40 back-up add-unique mark-past contract write-volumes read-past undo-volumes',
 ];
 
 /** Returns to the initial records and constraints, whatever the random steps have done. */

@@ -1,7 +1,7 @@
 import { pause } from '../fixtures/eventually.js';
 import { INITIAL_CPU, type CpuById } from './capacity.js';
 import { initialHosting, type Hosting } from './hosting.js';
-import { initialVolumes, type VolumeState } from './volumes.js';
+import { initialVolumes, type VolumePast, type VolumeState } from './volumes.js';
 
 /** The records that the steps use, as `namespace/name`. All are of the custom kind `note`. */
 export const KEYS = ['prod/a', 'prod/b', 'prod/c', 'prod/d', 'staging/a', 'staging/b'];
@@ -67,6 +67,8 @@ export class Model {
   restoredAt = -Infinity;
   /** The time during which the kind `volume` last changed. */
   lastKindChange = { from: 0, until: 0 };
+  /** The moment to which `read-past` and `undo-volumes` go back. */
+  past: VolumePast | null = null;
   /** The highest fence that any history has given, including those that were lost. */
   highestFence = 0;
   /** The key of every value that was ever written, even if a restore has undone the write. */
@@ -98,6 +100,7 @@ export class Model {
     this.incarnation += 1;
     this.restoredAt = Date.now();
     this.periods = [];
+    this.past = null;
     this.beginPeriod();
   }
 

@@ -7,10 +7,12 @@ import { execute } from '../fixtures/test-database.js';
 import type { World } from './step.js';
 
 /** No step erases this namespace. */
-const NAMESPACE = 'storage';
+export const NAMESPACE = 'storage';
 export const VOLUMES = ['v1', 'v2', 'v3', 'v4'];
 export const SERIALS = ['s1', 's2', 's3', 's4', 's5'];
 const requestMs = 10_000;
+/** No volume has this size, so a reader that shows it has lost the real one. */
+const defaultSize = 999;
 
 /** What differs between the declarations of the kind. */
 export interface Schema {
@@ -25,6 +27,13 @@ export interface VolumeState {
   /** The schema in effect. During a change, the others that a restore may choose follow it. */
   schemas: Schema[];
   readonly records: Record<string, { size: number; serial: string; generation: number }>;
+}
+
+/** The volumes at a past moment. Their last writes are the first events after `position`. */
+export interface VolumePast {
+  readonly moment: number;
+  readonly position: string;
+  readonly volumes: VolumeState;
 }
 
 export const initialVolumes = (): VolumeState => ({
@@ -42,7 +51,9 @@ export function declarationOf({ sizes, dropped, isUnique }: Schema) {
   const fields = sizes.map((field) => {
     const partner = sizes.find((other) => other !== field);
     const [type, cast] = isText(field) ? ['text', 'string'] : ['integer', 'int'];
-    return [`size${field}`, { type, ...(partner && { from: `${cast}(self.size${partner})` }) }];
+    const [[name, fallback]] = Object.entries(sizeIn([field], defaultSize));
+    const from = partner && { from: `${cast}(self.size${partner})` };
+    return [name, { type, default: fallback, ...from }];
   });
   return {
     kind: 'volume',
@@ -56,7 +67,7 @@ export function declarationOf({ sizes, dropped, isUnique }: Schema) {
 }
 
 /** Repeats a request until its outcome is known. The reply may be an error. */
-function request({ deployment }: World, type: string, name: string, body: object) {
+export function request({ deployment }: World, type: string, name: string, body: object) {
   return deployment.until(`${name} is answered`, async () => {
     const subject = `${type}.${NAMESPACE}.${name}`;
     const reply = await deployment.cluster.requestOnce(subject, body, requestMs);
@@ -85,7 +96,7 @@ export async function putVolume(world: World, envelope: object, rule?: string) {
   return reply;
 }
 
-function dataOf({ records }: VolumeState, name: string, { sizes }: Schema) {
+export function dataOf({ records }: VolumeState, name: string, { sizes }: Schema) {
   const { size, ...others } = records[name];
   return { name, ...others, ...sizeIn(sizes, size) };
 }

@@ -10,11 +10,13 @@ import { OUTAGE_STEPS } from './outages.js';
 import { RECORD_STEPS } from './records.js';
 import { RETENTION_STEPS } from './retention.js';
 import { TRANSFER_STEP } from './transfers.js';
+import { VOLUME_PAST_STEPS } from './volume-past.js';
 import { VOLUME_WRITE_STEPS } from './volume-writes.js';
 
 export const VOLUME_STEPS: readonly Step[] = [
   ...VOLUME_WRITE_STEPS,
   ...KIND_CHANGE_STEPS,
+  ...VOLUME_PAST_STEPS,
   RESTORE_MID_CHANGE_STEP,
 ];
 

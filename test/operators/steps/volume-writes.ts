@@ -43,7 +43,7 @@ export async function setUpVolumes(world: World): Promise<void> {
 }
 
 /** Resizes each volume through a different writer. A writer of a dropped field must be rejected. */
-async function writeVolumes(world: World): Promise<void> {
+export async function writeVolumes(world: World): Promise<void> {
   await world.model.update(async ({ volumes: { schemas, records } }) => {
     const [{ sizes, dropped }] = schemas;
     for (const [at, name] of VOLUMES.entries()) {
