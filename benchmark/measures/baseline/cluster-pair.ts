@@ -15,6 +15,8 @@ export interface Comparison {
   readonly rounds: number;
   /** The number of rounds that run first and are not counted. */
   readonly warmUpRounds?: number;
+  /** True if a round is so short that waking a suspended cluster would distort it. */
+  readonly isBrief?: boolean;
   readonly measure: (side: Side, build: Build) => Promise<number>;
 }
 
@@ -43,23 +45,24 @@ export class ClusterPair {
   }
 
   /**
-   * Measures the clusters in alternating order, each while the other is suspended. Returns a line
-   * with the median of the per-round ratios and the median of each build.
+   * Measures the clusters in turn, each while the other is suspended or idle. Returns a line with
+   * the median of the per-round ratios and the median of each build.
+   *
+   * The order is the same in every round. A cluster that is measured twice in a row need not wake
+   * up the second time, and is then about a fifth faster.
    */
   async compare(comparison: Comparison): Promise<string> {
     const { name, quantity, unit, rounds, warmUpRounds = 0, measure } = comparison;
     const values: Record<keyof Builds, number[]> = { current: [], baseline: [] };
-    const order = [...this.sides];
     for (let round = 1 - warmUpRounds; round <= rounds; round += 1) {
-      for (const side of order) {
+      for (const side of this.sides) {
         const label = side.label as keyof Builds;
-        await resumeExclusively(side, this.sides);
+        if (comparison.isBrief !== true) await resumeExclusively(side, this.sides);
         const value = await measure(side, this.builds[label]);
         if (round < 1) continue;
         values[label].push(value);
         console.log(`  ${name} ${label} round ${round}: ${rounded(value)} ${unit}`);
       }
-      order.reverse();
     }
     const { current, baseline } = values;
     const ratio = median(current.map((value, round) => value / (baseline[round] as number)));
