@@ -68,6 +68,7 @@ export const SYSTEM_ONLY = [
   'test/property/written-kinds.spec.ts',
   'test/simulation/planted-bugs.spec.ts',
   'test/simulation/transactions.spec.ts',
+  'test/simulation/whole-reads.spec.ts',
 ];
 
 /** Suites that run in both sets and divide their cases with `test/fixtures/share.ts`. */

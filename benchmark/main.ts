@@ -35,6 +35,7 @@ import { silence } from './measures/silence.js';
 import { tenants } from './measures/tenants.js';
 import { tenantsBesideChecks } from './measures/tenants-checks.js';
 import { transactions } from './measures/transactions.js';
+import { wholeReads } from './measures/whole-reads.js';
 import { takeOver } from './projection/take-over.js';
 import { versus } from './measures/versus.js';
 import { lists } from './projection/lists.js';
@@ -69,6 +70,7 @@ const usage = `usage: npm run bench -- <what> [options]
   example [folder]        the example control plane on a trace, beside PostgreSQL, and under kills
   transactions            transactions over two partitions, compared with writes and with etcd's Txn
   transactions hot-key    transactions on one key, with 16 and with 512 callers
+  whole-reads             the lag of tables and the latency of lists, beside transactions
   backup                  throughput during a backup of a million records, and the restore time
   retention               disk use over ten retention periods
   trimming                throughput with a retention policy, compared with none
@@ -131,6 +133,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   'kind-change': kindChange,
   reconciler,
   transactions,
+  'whole-reads': wholeReads,
   example,
   backup,
   retention,

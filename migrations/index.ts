@@ -3,6 +3,7 @@ import { ProvedAudit1790000000023 } from './1790000000023-proved-audit.js';
 import { Erasure1790000000031 } from './1790000000031-erasure.js';
 import { HistoryHorizon1790000000100 } from './1790000000100-history-horizon.js';
 import { RequireHistory1790000000101 } from './1790000000101-require-history.js';
+import { WholeReads1790000000105 } from './1790000000105-whole-reads.js';
 
 /**
  * The schema migrations, oldest first. They only run forward, and a released one never changes.
@@ -19,4 +20,5 @@ export const MIGRATIONS = [
   Erasure1790000000031,
   HistoryHorizon1790000000100,
   RequireHistory1790000000101,
+  WholeReads1790000000105,
 ] as const;

@@ -17,6 +17,10 @@ const projectionStatus = z
       .boolean()
       .optional()
       .describe('True if the node cannot open the database until an operator removes `reason`'),
+    isWhole: z
+      .boolean()
+      .optional()
+      .describe('True if the tables show every transaction completely or not at all'),
     lagEntries: z.int(),
     lagMs: z.int(),
     heartbeatAgeMs: z.int().optional().describe('Time since the projection was last active'),

@@ -44,7 +44,7 @@ async function deliver(stored, { forks = FORKS, atStart = 31, lowest = 0 } = {})
       log: { recovered: () => [{ partition: 1 }], partition: () => ({ lastIndex: () => atStart }) },
     },
     { add: () => undefined },
-    { session: { incarnation: 'now', writes: () => true, projectedIndex: () => 40 } },
+    { session: { incarnation: 'now', deliversEvents: () => true, projectedIndex: () => 40 } },
     systemClock,
     { warn: log, error: log },
     metrics,

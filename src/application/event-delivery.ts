@@ -148,7 +148,7 @@ export class EventDelivery implements OnApplicationBootstrap {
     await this.observe(session);
     for (const partition of this.directory.map().partitions()) {
       if (this.isStopped) return;
-      if (!session.writes(partition)) {
+      if (!session.deliversEvents(partition)) {
         this.delivered.delete(partition);
         continue;
       }

@@ -81,6 +81,7 @@ export const environmentSchema = z.object({
     .regex(/^[a-z_][a-z0-9_]{0,62}$/, 'must be a plain lower-case SQL identifier')
     .optional(),
   METAD_TABLES: z.enum(['own', 'shared'], { error: 'must be "own" or "shared"' }).optional(),
+  METAD_WHOLE_READS: onOrOff.default('on'),
   METAD_FORM: z.enum(['nested', 'flat'], { error: 'must be "nested" or "flat"' }).default('nested'),
   METAD_HTTP_HOST: z.string().default('127.0.0.1'),
   METAD_HTTP_PORT: integer(0, 65_535).default(8080),
@@ -362,6 +363,7 @@ function toConfiguration(env: Environment) {
     hasEventFeed: env.METAD_EVENT_FEED === 'on',
     leaders: env.METAD_LEADERS,
     avoidsSlowNode: env.METAD_AVOID_SLOW_NODE === 'on',
+    hasWholeReads: env.METAD_WHOLE_READS === 'on',
     heartbeatMs: env.METAD_HEARTBEAT_MS,
     electionMs: env.METAD_ELECTION_MS,
     segmentBytes: env.METAD_SEGMENT_BYTES,

@@ -64,6 +64,7 @@ import { HorizonSearch } from './retention/horizon-search.js';
 import { RetentionProposer } from './retention/retention-proposer.js';
 import { DecisionJournal } from './rules/decision-journal.js';
 import { RulesChangeGuard } from './rules/rules-change-guard.js';
+import { HoldBroadcaster } from './transactions/hold-broadcaster.js';
 import { NodeTransactionPorts } from './transactions/node-transaction-ports.js';
 import { RemotePartLeaders } from './transactions/remote-part-leaders.js';
 import { TransactionMetrics } from './transactions/transaction-metrics.js';
@@ -149,6 +150,7 @@ const exported: Provider[] = [
   RetentionProposer,
   HorizonSearch,
   NodeTransactionPorts,
+  HoldBroadcaster,
   {
     provide: TransactionDriver,
     inject: [NodeTransactionPorts],

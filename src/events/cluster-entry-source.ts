@@ -22,8 +22,8 @@ import { REPLICA_ACCESS, type ReplicaAccess } from './replica-ports.js';
  * - History is read only from a replica whose move has settled, because a new one may lack part.
  * - If no replica can serve a call, the call throws NO_LEADER and names the partition.
  *
- * Remote entries arrive through one long poll per pair of nodes, which the replica filters. Only
- * replicas write live rows, so other partitions cost a node nothing unless it serves a reader.
+ * Remote entries arrive through one long poll per pair of nodes, which the replica filters. A
+ * partition without a replica costs a node nothing unless it serves a reader or is the sole writer.
  */
 @Injectable()
 export class ClusterEntrySource implements AllPartitionsEntrySource, OnModuleDestroy {

@@ -87,6 +87,10 @@ export function projectionMetrics(list: () => readonly ProjectionStatus[]): Metr
       'Time by which the tables of a projection lag behind the log entries applied on this node.',
       of((status) => status.lagMs / 1_000),
     ],
+    'metad_projection_whole{projection}': [
+      'Whether the tables of a projection show every transaction completely or not at all: 1 or 0.',
+      of((status) => Number(status.isWhole)),
+    ],
     'metad_projection_version{projection}': [
       "Version of the projection's tables that is in use.",
       of((status) => status.version),

@@ -29,6 +29,8 @@ import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
 import { requireLocalMachine } from '../consensus/placement/local-machine.js';
 import { ReplicaLocator } from '../consensus/placement/replica-locator.js';
+import { HoldBroadcaster } from '../consensus/transactions/hold-broadcaster.js';
+import { TransactionBarrier } from '../consensus/transactions/transaction-barrier.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import type { CommandTracer } from '../telemetry/tracing/command-tracer.js';
 import { BestEffortBroadcaster } from '../transport/nats/best-effort-broadcaster.js';
@@ -44,7 +46,7 @@ const LOG_HOLDER = 'projection';
 
 /** The schema of the notifications that nodes with shared tables send each other. */
 const hintSchema = z.object({
-  what: z.enum(['written', 'awaited', 'switched']),
+  what: z.enum(['written', 'awaited', 'switched', 'linked']),
   partitions: z.array(z.int().transform(asPartitionId)).max(PARTITIONS_MAX),
 });
 
@@ -66,6 +68,8 @@ export class NodeProjectionPorts {
     private readonly peerAdmin: PeerAdminClient,
     private readonly replicaLocator: ReplicaLocator,
     private readonly partitionStateMachines: PartitionStateMachines,
+    private readonly transactionBarrier: TransactionBarrier,
+    private readonly holdBroadcaster: HoldBroadcaster,
     @Inject(NODE_CONFIGURATION_TOKEN) private readonly configuration: Configuration,
     @Inject(NATS_CONNECTION) private readonly connection: NatsConnection,
     @Inject(NATS_SUBJECTS_TOKEN) private readonly subjects: NatsSubjectBuilders,
@@ -101,6 +105,19 @@ export class NodeProjectionPorts {
       trimPoint: (partition) => this.trimPoint(partition),
       erasures: (partition) => this.readErasures(partition),
       mayDeferIndexes: () => directory.cluster().featureLevel >= LEVEL_OF.deferredIndexes,
+      wholeReads: {
+        isEnabled: () =>
+          this.configuration.hasWholeReads &&
+          directory.cluster().featureLevel >= LEVEL_OF.wholeReads,
+        listIndex: (partition) =>
+          this.transactionBarrier.listIndex(
+            partition,
+            { namespace: null },
+            readIndexMs,
+            readIndexMs,
+          ),
+        setHold: (isHeld) => this.holdBroadcaster.setHold(isHeld),
+      },
       peers: {
         names: () => directory.members(),
         ask: (peer, noun, verb, body) => this.peerAdmin.ask(peer, noun, verb, body),
@@ -149,9 +166,11 @@ export class NodeProjectionPorts {
 
   /**
    * Returns the index of the newest snapshot up to the horizon, because trimming to any other index
-   * would need a replay. A node that could not obtain a base trims to the horizon without one.
+   * would need a replay. A node that could not obtain a base trims to the horizon without one,
+   * and so does a sole writer that has no replica of the partition.
    */
   private trimPoint(partition: PartitionId): LogIndex {
+    if (!this.placement.isLocal(partition)) return asLogIndex(this.source.horizon(partition).index);
     const { horizon, base, removedThrough } = this.consensus.node.retentionStatus(partition);
     return removedThrough >= horizon ? horizon : asLogIndex(Math.min(base, horizon));
   }

@@ -9,6 +9,7 @@ import type {
   RebuildRecordSource,
   PartitionRecordsAtLogIndex,
   SharedTableHintBroadcaster,
+  WholeReadPorts,
 } from '@metad/projection';
 import type { DatabaseLinkPeers } from './database-link-monitor.js';
 import type { ReadModelAdapter } from './read-model-adapter.js';
@@ -26,7 +27,7 @@ export interface ProjectionSet {
 
 /** Describes where the replicas of each partition are. */
 export interface ReplicaPlacementView {
-  /** The entries of this node's own replicas, from which the live tables are written. */
+  /** The entries of this node's own replicas, from which it writes unless it is the sole writer. */
   readonly localSource: ProjectionLogEntrySource;
   /** Returns true if this node has a replica that may serve reads. */
   isLocal(partition: PartitionId): boolean;
@@ -76,6 +77,8 @@ export interface ProjectionEngineDependencies {
   readonly trimPoint?: (partition: PartitionId) => LogIndex;
   /** Returns the erasures that a partition remembers. Defaults to none. */
   readonly erasures?: (partition: PartitionId) => Promise<RememberedErasures>;
+  /** If omitted, batches end anywhere, and no table is marked as whole. */
+  readonly wholeReads?: Pick<WholeReadPorts, 'isEnabled' | 'listIndex' | 'setHold'>;
   /** Returns true if a rebuild may create its indexes after the rows. Defaults to true. */
   readonly mayDeferIndexes?: () => boolean;
   /** The bus through which committed events reach the projections. */

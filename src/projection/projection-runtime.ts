@@ -121,6 +121,7 @@ export class ProjectionRuntime {
       onLost: loss.declare,
       isWithdrawn,
       onWritersChanged: () => onWritersChanged(),
+      onSoleWriterRequested: () => ports.hints?.publish({ what: 'linked', partitions: [] }),
       onTrouble: (reason, error) => ports.onTrouble(reason, error),
       brings: opened.map(({ name }) => name),
     });
@@ -163,6 +164,15 @@ export class ProjectionRuntime {
         ...shared,
         source: placement?.localSource ?? source,
         ...(ports.onWritten && { onWritten: ports.onWritten }),
+        ...(ports.wholeReads && {
+          wholeReads: {
+            ...ports.wholeReads,
+            source,
+            isUnreachable: shared.isUnreachable,
+            isSoleWriter: () => membership.isSoleWriter,
+            requestSoleWriter: () => membership.requestSoleWriter(),
+          },
+        }),
         inspect: (version, incarnations) => supervisor.inspect(version, incarnations),
       },
       versions,
@@ -207,6 +217,8 @@ export class ProjectionRuntime {
       ...shared,
       processor,
       jobs,
+      // The sole writer gets the base of a partition that it lacks from a complete replica.
+      hasHistory: (partition) => shared.isRemote(partition) || shared.hasHistory(partition),
       ...(ports.trimPoint && { trimPoint: ports.trimPoint }),
     });
     retention.start();

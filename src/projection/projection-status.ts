@@ -57,6 +57,8 @@ export interface ProjectionStatus {
     readonly rows: number;
     readonly position: string;
   }[];
+  /** True if the tables show every transaction completely or not at all. */
+  readonly isWhole: boolean;
   readonly lagEntries: number;
   readonly lagMs: number;
   /** Milliseconds since the processor's loop was last active. */
@@ -125,7 +127,7 @@ export function getProjectionStatus(
     const nothing = { version: 0, checkpoints: [], lagEntries, lagMs: 0, heartbeatAgeMs: 0 };
     const state = running ? 'detached' : 'connecting';
     const reason = waiting ?? running?.processor.reason ?? INITIAL_BUILD_STATUS_MESSAGE;
-    return { name, state, ...nothing, reason, failure: buildFailure };
+    return { name, state, ...nothing, isWhole: false, reason, failure: buildFailure };
   }
   const { processor, remoteLag, membership } = running;
   const { fault } = version;
@@ -156,6 +158,7 @@ export function getProjectionStatus(
       rows: checkpoint.digest.rows,
       position: formatLogPosition(incarnation, partition, checkpoint.index),
     })),
+    isWhole: version.isWhole,
     lagEntries: partitions.reduce((sum, partition) => sum + lagEntriesOf(partition), 0),
     lagMs: Math.round(Math.max(lag?.lagMs() ?? 0, remoteLag.lagMs(name))),
     heartbeatAgeMs: Math.round(ports.clock.monotonic() - processor.heartbeat),

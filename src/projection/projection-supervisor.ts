@@ -189,8 +189,10 @@ export class ProjectionSupervisor {
       (error) => this.failed(error),
     );
     this.trials.start();
-    const onHint = ({ what }: SharedTableChangeHint): void =>
-      void (what === 'switched' && this.scheduleCheck());
+    const onHint = ({ what }: SharedTableChangeHint): void => {
+      if (what === 'switched') this.scheduleCheck();
+      else if (what === 'linked') this.membership.checkSoleWriter();
+    };
     this.leave = ports.hints?.subscribe(onHint) ?? this.leave;
   }
 

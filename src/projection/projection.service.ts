@@ -43,8 +43,8 @@ interface SchemaStatus {
 export interface ConnectedReadModel {
   readonly database: SqlDatabase;
   readonly incarnation: string;
-  /** Returns true if this node is the one that writes the partition's rows. */
-  writes(partition: PartitionId): boolean;
+  /** Returns true if this node is the one that delivers the partition's events. */
+  deliversEvents(partition: PartitionId): boolean;
   /**
    * Returns the log index of a partition up to which all running projections have committed their
    * rows.
@@ -443,7 +443,7 @@ export class ProjectionService {
     this.session = {
       database: open.database,
       incarnation: history.incarnation,
-      writes: (partition) => running.membership.writes(partition),
+      deliversEvents: (partition) => running.membership.isAssigned(partition),
       projectedIndex: (partition) => running.projectedIndex(partition),
     };
     const erasures = new ErasureCleaner({

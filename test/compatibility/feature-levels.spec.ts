@@ -22,6 +22,7 @@ const GOLDEN_FILE_OF = {
   reconcilerErrors: 'deletions',
   deleteIfExists: 'deletions',
   queueGroups: 'queue-groups',
+  wholeReads: 'entry-links',
   absentPartners: 'absent-partners',
   namedCheckSteps: 'check-steps',
 };

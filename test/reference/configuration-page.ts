@@ -87,6 +87,10 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
       'Chooses the default of `DATABASE_SCHEMA`. `shared`: the nodes write one schema together. `own`: each node has its own schema, for nodes with separate databases.',
     otherwise: '`shared`, or `own` with `METAD_FORM=flat`',
   },
+  METAD_WHOLE_READS: {
+    meaning:
+      '`off`: the tables are written without waiting for the rest of a transaction. That lowers their lag under heavy load, but gives up [whole reads](sql.md#whole-reads). Use the same value on all nodes.',
+  },
   METAD_FORM: {
     meaning:
       'Form of the answers about the built-in kinds. `flat` serves programs written against release 0.1: fields also appear beside `data`, and resource ids, positions, rule ids and SQL names are those of that release. Use the same value on every node.',

@@ -10,6 +10,7 @@ import { compareReadsAfterWrites } from './read-after-write.js';
 import { compareTrimming } from './trimming.js';
 import { compareRebuilds } from './rebuild.js';
 import { compareStarts } from './start.js';
+import { compareTables } from './tables.js';
 import { compareWatches } from './watches.js';
 
 /** Runs a load on both builds, and returns the lines of the result. */
@@ -19,6 +20,7 @@ const LOADS = new Map<string, CompareBuilds>([
   ['commands', compareCommands],
   ['read-after-write', compareReadsAfterWrites],
   ['lists', compareLists],
+  ['tables', compareTables],
   ['watches', compareWatches],
   ['trimming', compareTrimming],
   ['import', compareImports],

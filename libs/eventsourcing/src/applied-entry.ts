@@ -36,6 +36,23 @@ export interface AppliedEntry {
   readonly rejected: string | null;
   /** Set only on an accepted `erase` entry. Consumers must delete the matching history. */
   readonly erased?: ErasureScope;
+  /** Set only on an entry that commits a part of a transaction which involves other partitions. */
+  readonly link?: EntryLink;
+}
+
+interface LogPlace {
+  readonly partition: PartitionId;
+  readonly index: LogIndex;
+}
+
+/** What a reader must have of other partitions if it has this entry, to see no transaction in part. */
+export interface EntryLink {
+  /** The index of the entry that prepared the part which this entry commits. */
+  readonly part: LogIndex;
+  /** The entries on which this entry depends. They were committed before it. */
+  readonly needs: readonly LogPlace[];
+  /** In a decision, the entries that prepared the other parts. Their commits come after it. */
+  readonly others: readonly LogPlace[];
 }
 
 /** The subject of an erasure: one deleted record, or a whole namespace if `kind` and `key` are absent. */

@@ -38,6 +38,7 @@ export { RecordProjection } from './handler/record-projection.js';
 export { ProjectionRegistry, sortAndValidateProjections } from './handler/projection-registry.js';
 export type { ProjectionLogEntrySource } from './processor/entry-source.js';
 export type { SharedTableChangeHint, SharedTableHintBroadcaster } from './shared/table-hints.js';
+export type { WholeReadPorts } from './cut/whole-read-ports.js';
 export { RemoteLagMonitor } from './shared/remote-lag-monitor.js';
 export { ProjectionProcessor } from './processor/projection-processor.js';
 export { ProjectionVersion } from './processor/projection-version.js';

@@ -611,7 +611,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     const { commandId, command, actor, provedBy, reason, changes, prolonged, rejected } = done;
     const { partition } = this.options;
     // Copy the fields one by one, because object spread makes applying a log entry 10% slower.
-    this.options.sink({
+    const entry = {
       partition,
       index,
       term,
@@ -624,7 +624,9 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
       changes: markChangesWithoutHistory(changes, this.state.kinds.registry),
       prolonged,
       rejected,
-    });
+    };
+    const { link } = done;
+    this.options.sink(link === undefined ? entry : Object.assign(entry, { link }));
   }
 
   private emptyState(): UserPartitionState {

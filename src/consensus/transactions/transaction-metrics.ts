@@ -20,6 +20,10 @@ export class TransactionMetrics implements OnModuleInit {
         'Transactions over several partitions, and changes of unique values, that this node decided: `committed`, `rejected` by a rule, or `aborted`.',
         () => Object.entries(this.transactionDriver.partLeader.decisions),
       ],
+      metad_transaction_hold_seconds_total: [
+        'Time for which this node has delayed its decisions, so that the tables could show whole transactions.',
+        () => this.transactionDriver.hold.heldMs / 1_000,
+      ],
       metad_transaction_oldest_seconds: [
         "Age of the oldest unfinished transaction in this node's replicas, or 0 if there is none.",
         () => this.oldestMs() / 1_000,

@@ -7,6 +7,7 @@ import {
 } from '@metad/projection';
 import { supersedes } from '@metad/raft';
 import { Raw } from 'typeorm/find-options/operator/Raw.js';
+import { SYSTEM_PARTITION } from '../../consensus/system-partition.js';
 import type { ProjectionSettings, ReplicaPlacementView } from '../projection-ports.js';
 import { AvailableWriters } from './available-writers.js';
 import { ProjectionPauseEntity } from './projection-pause.entity.js';
@@ -60,8 +61,10 @@ interface RegisterPorts {
   onLost(reason: string): void;
   /** Returns true while this node has withdrawn from the database. See `DatabaseLinkMonitor`. */
   isWithdrawn(): boolean;
-  /** Called when this node may have become the writer of further partitions. */
+  /** Called when this node may have gained or lost partitions to write. */
   onWritersChanged(): void;
+  /** Called once this node's request for a sole writer can be read by the other nodes. */
+  onSoleWriterRequested?(): void;
 }
 
 /**
@@ -75,6 +78,8 @@ const refreshIntervalMs = 1_000;
  * partitions are taken over earlier; see `AvailableWriters`.
  */
 const HEARTBEAT_TIMEOUT = "interval '5 seconds'";
+/** How long one node writes all partitions after the last request for that. */
+const soleWriterMs = 30_000;
 
 /**
  * Tracks which cluster owns a PostgreSQL schema, which nodes write to it, and which projections are
@@ -85,6 +90,9 @@ const HEARTBEAT_TIMEOUT = "interval '5 seconds'";
  * holds a replica. Nodes may disagree briefly. That is safe, because the compare-and-set on the
  * checkpoints admits only one writer. A writer that becomes unavailable may have locked checkpoints,
  * so the other nodes end its transactions.
+ *
+ * A transaction can be written whole only by a node that writes all its partitions. While any node
+ * asks for that, the node to which partition 0 is assigned in this way is the *sole writer*.
  *
  * During a rolling upgrade, old and new nodes may define a table differently. The existing tables
  * are then written only by the nodes whose definitions match them, and are not rebuilt until the
@@ -109,6 +117,10 @@ export class SchemaMembership {
    * `refresh` is reading the list of paused projections, that list may be stale and is discarded.
    */
   private pauseChanges = 0;
+  /** The monotonic time until which one node writes all partitions. */
+  private soleWriterUntil = -Infinity;
+  /** The number of this node's requests for a sole writer that no heartbeat has stored yet. */
+  private unstoredRequests = 0;
   private readonly rounds: PeriodicTask;
   private readonly writers: AvailableWriters;
 
@@ -117,10 +129,8 @@ export class SchemaMembership {
     private readonly history: ClusterLogIdentity,
     private readonly ports: RegisterPorts,
   ) {
-    const onTrouble = (error: unknown): void =>
-      ports.onTrouble('failed to read which nodes share the PostgreSQL schema', error);
     this.writers = new AvailableWriters(() => ports.clock.monotonic());
-    this.rounds = new PeriodicTask(ports.clock, refreshIntervalMs, () => this.refresh(), onTrouble);
+    this.rounds = new PeriodicTask(ports.clock, refreshIntervalMs, () => this.refreshOrReport());
   }
 
   /**
@@ -171,9 +181,35 @@ export class SchemaMembership {
     return !this.fits && [...this.others.values()].includes(true);
   }
 
+  get hasSoleWriter(): boolean {
+    return this.ports.clock.monotonic() < this.soleWriterUntil;
+  }
+
+  get isSoleWriter(): boolean {
+    return this.hasSoleWriter && this.isAssigned(SYSTEM_PARTITION);
+  }
+
+  /** Makes one node write all partitions for `soleWriterMs`. The next heartbeat renews the request. */
+  requestSoleWriter(): void {
+    this.unstoredRequests += 1;
+    if (!this.extendSoleWriter(soleWriterMs)) return;
+    void this.refreshOrReport().then(() => this.ports.onSoleWriterRequested?.());
+  }
+
+  /** Reads the schema's state at once, because another node may have asked for a sole writer. */
+  checkSoleWriter(): void {
+    if (!this.hasSoleWriter) void this.refreshOrReport();
+  }
+
   /** Whether this node should write the rows of a partition. */
   writes(partition: PartitionId): boolean {
-    const { node, placement } = this.ports;
+    return this.isAssigned(this.hasSoleWriter ? SYSTEM_PARTITION : partition);
+  }
+
+  /** Whether this node delivers a partition's events, and writes its rows if there is no sole writer. */
+  isAssigned(partition: PartitionId): boolean {
+    const { node } = this.ports;
+    const placement = partition === SYSTEM_PARTITION ? undefined : this.ports.placement;
     if (this.isKept || placement?.isLocal(partition) === false) return false;
     const leader = this.ports.leaderOf(partition);
     const isAvailable = !this.ports.isWithdrawn();
@@ -196,7 +232,7 @@ export class SchemaMembership {
   /** Returns why no node can write a partition's rows, or null if some node can. */
   whyUnwritten(partition: PartitionId): string | null {
     const replicas = this.ports.placement?.standIns(partition) ?? null;
-    if (replicas === null) return null;
+    if (replicas === null || this.hasSoleWriter) return null;
     const isConnected = (one: string | null): boolean =>
       one === this.ports.node || (one !== null && this.others.has(one));
     if (replicas.some(isConnected) || isConnected(this.ports.leaderOf(partition))) return null;
@@ -226,6 +262,20 @@ export class SchemaMembership {
     this.paused = new Set([...this.paused].filter((one) => one !== projection));
   }
 
+  /** Returns true if there was no sole writer before. */
+  private extendSoleWriter(ms: number): boolean {
+    const isNew = ms > 0 && !this.hasSoleWriter;
+    this.soleWriterUntil = Math.max(this.soleWriterUntil, this.ports.clock.monotonic() + ms);
+    if (isNew) this.ports.onWritersChanged();
+    return isNew;
+  }
+
+  private refreshOrReport(): Promise<void> {
+    return this.refresh().catch((error: unknown) =>
+      this.ports.onTrouble('failed to read which nodes share the PostgreSQL schema', error),
+    );
+  }
+
   /**
    * Writes this node's heartbeat, and rereads the schema's owner, the other nodes and the paused
    * projections. Uses no transaction, because holding locks on several tables could deadlock with a
@@ -249,15 +299,18 @@ export class SchemaMembership {
     // A withdrawn node writes no heartbeat, so that nodes of earlier releases take over too.
     const isWithdrawn = ports.isWithdrawn();
     if (!isWithdrawn) {
+      const requests = this.unstoredRequests;
       await nodes.upsert(
         {
           node: ports.node,
           fits: this.fits,
           projections: [...ports.brings],
           seenAt: currentDatabaseTimeSql,
+          ...(requests > 0 && { linkedAt: currentDatabaseTimeSql }),
         },
         ['node'],
       );
+      if (requests === this.unstoredRequests) this.unstoredRequests = 0;
     }
     const members = await nodes.findBy({
       seenAt: Raw((time) => `${time} > clock_timestamp() - ${HEARTBEAT_TIMEOUT}`),
@@ -270,6 +323,10 @@ export class SchemaMembership {
     );
     this.others = new Map(others.map(({ node, fits }) => [node, fits]));
     this.needed = [...new Set(others.flatMap(({ projections }) => projections))];
+    const now = Math.max(...members.map(({ seenAt }) => seenAt.getTime()));
+    for (const { linkedAt } of members) {
+      if (linkedAt) this.extendSoleWriter(soleWriterMs - Math.max(0, now - linkedAt.getTime()));
+    }
     for (const node of unavailable) await this.releaseCheckpointsOf(node);
     if (unavailable.length > 0) ports.onWritersChanged();
 

@@ -21,4 +21,8 @@ export class SchemaNodeEntity {
 
   @Column('timestamptz', { name: 'seen_at' })
   readonly seenAt!: Date;
+
+  /** The last time at which the node asked that one node write all partitions. */
+  @Column('timestamptz', { name: 'linked_at', nullable: true })
+  readonly linkedAt!: Date | null;
 }

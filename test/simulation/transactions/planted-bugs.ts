@@ -18,7 +18,7 @@ import { SimulatedPartition } from './simulated-partition.js';
 import { SimulatedRestore } from './simulated-restore.js';
 
 /** Replaces a method, even a private one, until `jest.restoreAllMocks`. */
-function patch(
+export function patch(
   { prototype }: { prototype: any },
   method: string,
   replacement: (self: any, original: (...args: any[]) => any, ...args: any[]) => unknown,

@@ -1,3 +1,4 @@
+import { LEVEL_OF } from '@metad/contract';
 import { TRANSACTION_LIMITS } from '@metad/state-machine';
 import { describeRecord, nameOf, NAMESPACE } from './model.js';
 import { Oracle } from './oracle.js';
@@ -5,6 +6,7 @@ import { ReferenceWorkload } from './reference-workload.js';
 import { SimulatedCluster } from './simulated-cluster.js';
 import { NODES } from './simulated-partition.js';
 import { SimulatedRestore } from './simulated-restore.js';
+import { SimulatedTables } from './simulated-tables.js';
 import {
   checkCapacity,
   checkClaims,
@@ -31,6 +33,9 @@ export async function runSchedule(seed: number, level: number, hasReferences = f
   world.spawn(workload.setUp());
   do await world.advance(1_000);
   while (world.runningTasks > 0);
+
+  const tables = level >= LEVEL_OF.wholeReads ? new SimulatedTables(world, cluster) : null;
+  tables?.injectFaults();
 
   const inBackground = (task: () => Promise<unknown>) => async () => world.spawn(task());
   const referenceWorkload = new ReferenceWorkload(world, cluster, oracle, workload);
@@ -82,6 +87,7 @@ export async function runSchedule(seed: number, level: number, hasReferences = f
     await world.advance(TRANSACTION_LIMITS.sweepIntervalMs);
   }
 
+  await tables?.checkAtRest();
   oracle.checkAtRest();
   for (const target of workload.targets) {
     const record = target.partition.committed.lookup(target.kind, NAMESPACE, target.key);
@@ -93,7 +99,7 @@ export async function runSchedule(seed: number, level: number, hasReferences = f
     await checkNoForeignValues(partition);
     await checkReplicas(world, partition);
   }
-  for (let count = 0; count < restores; count += 1)
+  for (let count = 0; count < (tables ? 0 : restores); count += 1)
     await new SimulatedRestore(world, partitions).run();
   return world.counts;
 }

@@ -84,6 +84,13 @@ export class SimulatedCluster {
     for (const driver of this.drivers) this.world.spawn(driver.sweep(MAP.partitions()));
   }
 
+  /** Sends a table writer's request to all nodes. It may be late, or lost. */
+  setHold(isHeld: boolean) {
+    for (const { hold } of this.drivers.filter(() => !this.isFault(3))) {
+      this.world.spawn(this.world.pause(3).then(() => (isHeld ? hold.begin() : hold.release())));
+    }
+  }
+
   async expireLeases(partition: SimulatedPartition) {
     const { leader, term, replicas } = partition;
     const machine = replicas[leader]!;

@@ -1,6 +1,6 @@
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
 import type { RowDigest } from '../table/row-digest.js';
-import { FencedError, type ProjectionCursor } from './checkpoint.js';
+import type { ProjectionCursor } from './checkpoint.js';
 import { compareAndSetCheckpoints, lockCheckpoints } from './checkpoint-store.js';
 
 /** Changes stored rows of one partition, and applies the same change to `digest`. */
@@ -24,9 +24,8 @@ export async function amendRows<T>(
   const work = async (session: SqlSession): Promise<T> => {
     await lockCheckpoints(session, moves);
     const result = await amendment(session, digest);
-    const lost = await compareAndSetCheckpoints(session, incarnation, moves, true);
-    if (lost.size === 0) return result;
-    throw new FencedError(`the checkpoint of partition ${cursor.partition} has changed`);
+    await compareAndSetCheckpoints(session, incarnation, moves, true);
+    return result;
   };
   const result = await database.transaction(work, { lockMs });
   Object.assign(cursor.digest, digest);

@@ -21,15 +21,15 @@ import type { SqlSession } from '../postgres/sql-database.js';
  */
 const moveWhere = (rows: string): string => `UPDATE projection_checkpoint c
   SET index = n.index, term = n.term, log_time = n.log_time, digest = n.digest,
-      row_count = n.row_count, updated_at = clock_timestamp()
+      row_count = n.row_count, is_whole = coalesce(n.is_whole, c.is_whole),
+      updated_at = clock_timestamp()
   FROM unnest($2::text[], $3::integer[], $4::integer[], $5::bigint[], $6::bigint[], $7::bigint[],
-              $8::bigint[], $9::bigint[], $10::text[], $11::bigint[], $12::text[])
-    WITH ORDINALITY AS n(projection, version, partition, from_index, from_term, index, term,
-                         log_time, digest, row_count, from_digest, place)
+              $8::bigint[], $9::bigint[], $10::text[], $11::bigint[], $12::text[], $13::boolean[])
+    AS n(projection, version, partition, from_index, from_term, index, term, log_time, digest,
+         row_count, from_digest, is_whole)
   WHERE c.projection = n.projection AND c.version = n.version AND c.partition = n.partition
     AND c.index = n.from_index AND c.term = n.from_term AND c.incarnation = $1
-    AND c.digest = n.from_digest ${rows}
-  RETURNING n.place::integer AS place`;
+    AND c.digest = n.from_digest ${rows}`;
 
 const MOVE = { name: 'move checkpoints beside', text: moveWhere('') };
 /**
@@ -83,8 +83,6 @@ export async function lockCheckpoints(
   await session.run({ name: 'lock checkpoints', text: LOCK, values });
 }
 
-const NONE: ReadonlySet<ProjectionCursor> = new Set();
-
 /**
  * Advances the checkpoints of a write batch by compare-and-set. A stored checkpoint must still have
  * the expected log index, term, cluster incarnation id and row digest (checksum). The digest is
@@ -93,15 +91,14 @@ const NONE: ReadonlySet<ProjectionCursor> = new Set();
  * Call this function first in the transaction. If two nodes write at once, the slower node then
  * waits here and detects the conflict before it writes any rows.
  *
- * Returns the in-memory checkpoints (cursors) for which the comparison failed. Their stored
- * checkpoints stay unchanged, and the caller must not write their rows.
+ * Rejects with `FencedError` if a comparison fails. The caller must then roll back.
  */
 export async function compareAndSetCheckpoints(
   session: SqlSession,
   incarnation: string,
   moves: readonly CheckpointUpdate[],
   isShared = false,
-): Promise<ReadonlySet<ProjectionCursor>> {
+): Promise<void> {
   const values = [
     incarnation,
     moves.map((m) => m.cursor.projection),
@@ -115,12 +112,14 @@ export async function compareAndSetCheckpoints(
     moves.map((m) => m.to.digest.toString()),
     moves.map((m) => m.to.digest.rows),
     moves.map((m) => m.from.digest.toString()),
+    moves.map((m) => m.isWhole ?? null),
   ];
   const statement = { ...(isShared ? MOVE_IF_LIVE : MOVE), values };
-  const { rows, count } = await session.run<{ readonly place: number }>(statement);
-  if (count === moves.length) return NONE;
-  const moved = new Set(rows.map(({ place }) => place));
-  return new Set(moves.filter((_, at) => !moved.has(at + 1)).map(({ cursor }) => cursor));
+  const { count } = await session.run(statement);
+  if (count === moves.length) return;
+  throw new FencedError(
+    `the batch was not written because the stored checkpoints have changed: only ${count} of ${moves.length} were at the expected log index`,
+  );
 }
 
 /**
@@ -137,21 +136,53 @@ export interface LastSeenLiveTableState {
   readonly indexes: number;
 }
 
-/**
- * Checks in one statement that the database still holds everything that this node wrote. Throws
- * `DatabaseWentBack` if a projection's stored checkpoints are lower than this node remembers, or if
- * the projection has no live tables. Higher checkpoints or a different table version are not
- * errors, because other nodes also write.
- */
-export async function checkForLostCommits(
-  session: SqlSession,
-  remembered: readonly LastSeenLiveTableState[],
-): Promise<void> {
-  const { rows } = await session.run<LastSeenLiveTableState>({
-    text: `SELECT v.projection, v.version, coalesce(sum(c.index), 0)::float8 AS indexes
+interface LiveTableState extends LastSeenLiveTableState {
+  readonly isWhole: boolean;
+}
+
+/** Reads the state of every projection's live tables in one statement. */
+export async function readLiveTableStates(session: SqlSession): Promise<readonly LiveTableState[]> {
+  const { rows } = await session.run<LiveTableState>({
+    text: `SELECT v.projection, v.version, coalesce(sum(c.index), 0)::float8 AS indexes,
+        coalesce(bool_and(c.is_whole OR c.index = 0), true) AS "isWhole"
       FROM projection_version v LEFT JOIN projection_checkpoint c USING (projection, version)
       WHERE v.state = 'live' GROUP BY v.projection, v.version`,
   });
+  return rows;
+}
+
+/**
+ * Records in each version whether it is whole, and stops one that another node has replaced, because
+ * every batch with its rows would fail. Returns true if such a version has become live again, in
+ * which case the caller must load its cursors.
+ */
+export function followLiveTableStates(
+  rows: readonly LiveTableState[],
+  versions: readonly ProjectionVersion[],
+): boolean {
+  let isRestored = false;
+  for (const version of versions) {
+    const live = rows.find(({ projection }) => projection === version.name);
+    if (live?.version === version.version) {
+      version.isWhole = live.isWhole;
+      if (version.fault !== REPLACED) continue;
+      version.fault = null;
+      isRestored = true;
+    } else if (live) version.fault ??= REPLACED;
+  }
+  return isRestored;
+}
+
+/**
+ * Checks that the database still holds everything that this node wrote. Throws `DatabaseWentBack`
+ * if a projection's stored checkpoints are lower than this node remembers, or if the projection has
+ * no live tables. Higher checkpoints or a different table version are not errors, because other
+ * nodes also write.
+ */
+export function checkForLostCommits(
+  rows: readonly LiveTableState[],
+  remembered: readonly LastSeenLiveTableState[],
+): void {
   for (const { projection, version, indexes } of remembered) {
     const found = rows.find((row) => row.projection === projection);
     if (!found) {
@@ -207,7 +238,6 @@ export async function loadProjectionCursors(
     values: [name, version.version],
   });
   version.cursors.clear();
-  if (version.fault === REPLACED) version.fault = null;
   for (const row of rows) setCursor(version, row);
   if (wanted && rows.length === 0) version.fault ??= REPLACED;
   return new Set(rows.map((row) => row.incarnation));
@@ -249,9 +279,9 @@ export async function reloadProjectionCursors(
  * This node stops writing the projection until it has opened the new tables. List queries are not
  * affected, because they already read the new tables.
  */
-const REPLACED: ProjectionStopReason = {
+export const REPLACED: ProjectionStopReason = {
   kind: 'ahead',
-  reason: 'another node has activated a new version of the tables and dropped this version',
+  reason: 'another node has activated a different version of the tables',
 };
 
 function setCursor(version: ProjectionVersion, row: CheckpointRow): void {

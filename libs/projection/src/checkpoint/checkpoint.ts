@@ -55,6 +55,8 @@ export interface CheckpointUpdate {
   readonly cursor: ProjectionCursor;
   readonly from: Checkpoint;
   readonly to: Checkpoint;
+  /** The new value of the column `is_whole`. If it is absent, the column keeps its value. */
+  readonly isWhole?: boolean | undefined;
 }
 
 /**

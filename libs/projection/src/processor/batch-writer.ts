@@ -1,9 +1,5 @@
 import type { ProjectionBatch, DeadLetter } from './projection-batch.js';
-import {
-  FencedError,
-  type CheckpointUpdate,
-  type ProjectionCursor,
-} from '../checkpoint/checkpoint.js';
+import { FencedError, type CheckpointUpdate } from '../checkpoint/checkpoint.js';
 import { lockCheckpoints, compareAndSetCheckpoints } from '../checkpoint/checkpoint-store.js';
 import { runErasureStep } from '../erasure/erasure-step.js';
 import { sqlStateOf, type SqlDatabase, type SqlSession } from '../postgres/sql-database.js';
@@ -83,10 +79,7 @@ const lockMs = 1_000;
 export interface BatchWriterDependencies {
   readonly database: SqlDatabase;
   readonly incarnation: string;
-  /**
-   * True if other nodes write to the same tables. After a write conflict, only the rows of the
-   * affected projection and partition are then discarded, instead of the whole batch.
-   */
+  /** True if the tables are the live ones, which other nodes may write or replace. */
   readonly isShared?: boolean;
 }
 
@@ -95,51 +88,39 @@ export interface BatchWriterDependencies {
  * each table's deletions and upserts, stores the dead letters, runs the batch's step of an erasure,
  * and runs the callback `also`.
  *
- * Rejects with `FencedError` if another writer has already advanced one of the checkpoints. If
- * several nodes share the tables, such a conflict is expected: only the rows of the affected
- * projection and partition are skipped, and their cursors are returned. Rejects with `TableFailure`
- * if a table is locked or missing.
+ * Rejects with `FencedError` if another writer has already advanced one of the checkpoints. Nothing
+ * is written then, because the rest of the batch might show a part of a transaction. Rejects with
+ * `TableFailure` if a table is locked or missing.
  */
 export async function writeBatch(
   { database, incarnation, isShared }: BatchWriterDependencies,
   { batch, moves }: RowBatchReadyToWrite,
   also?: (session: SqlSession) => Promise<void>,
-): Promise<ReadonlySet<ProjectionCursor>> {
+): Promise<void> {
   let afterCommit = (): void => undefined;
-  const lostCursors = await database.transaction(
+  await database.transaction(
     async (session) => {
       if (isShared) await lockCheckpoints(session, moves);
-      const lost = await compareAndSetCheckpoints(session, incarnation, moves, isShared);
-      if (lost.size > 0 && isShared !== true) {
-        const held = moves.length - lost.size;
-        throw new FencedError(
-          `the batch was not written because the stored checkpoints have changed: only ${held} of ${moves.length} were at the expected log index`,
-        );
-      }
-      for (const buffer of batch.tables()) await writeRows(session, buffer, lost);
-      for (const letter of batch.deadLetters()) {
-        if (!lost.has(letter.cursor)) await insertLetter(session, letter);
-      }
+      await compareAndSetCheckpoints(session, incarnation, moves, isShared);
+      for (const buffer of batch.tables()) await writeRows(session, buffer);
+      for (const letter of batch.deadLetters()) await insertLetter(session, letter);
       if (batch.erasure) {
-        const cursors = batch.erasure.cursors.filter(([, cursor]) => !lost.has(cursor));
         afterCommit = await runErasureStep(
           {
             session,
             incarnation,
             createBatch: () => batch.createEmpty(),
-            writeRows: (buffer) => writeRows(session, buffer, lost),
+            writeRows: (buffer) => writeRows(session, buffer),
             tableError,
           },
-          { ...batch.erasure, cursors },
+          batch.erasure,
         );
       }
       await also?.(session);
-      return lost;
     },
     { lockMs },
   );
   afterCommit();
-  return lostCursors;
 }
 
 /** Wraps an error in a `TableFailure` if the error means that the table is locked or missing. */
@@ -148,24 +129,17 @@ function tableError(table: VersionedTable, error: unknown): unknown {
   return fault === null ? error : new TableFailure(table, fault, error);
 }
 
-/**
- * Writes a table's buffered rows. Skips the rows of partitions that another node has already
- * written; `lost` holds the cursors of those partitions.
- */
-export async function writeRows(
-  session: SqlSession,
-  buffer: RowBuffer,
-  lost: ReadonlySet<ProjectionCursor>,
-): Promise<void> {
+/** Writes a table's buffered rows. */
+export async function writeRows(session: SqlSession, buffer: RowBuffer): Promise<void> {
   const { table } = buffer;
   try {
-    const deletes = buffer.deletes(lost);
+    const deletes = buffer.deletes();
     if (deletes.length > 0) await session.run(deleteStatement(table, deletes));
-    const upserts = buffer.upserts(lost);
+    const upserts = buffer.upserts();
     if (upserts.length > 0) await session.run(upsertStatement(table, upserts));
-    const lines = buffer.appended(lost);
+    const lines = buffer.appended();
     if (lines !== '') await session.run(copyRowsStatement(table, lines));
-    const added = buffer.added(lost);
+    const added = buffer.added();
     if (added.length > 0) await session.run(upsertStatement(table, added));
     const left = added.filter(({ row }) => Number(row[table.shape.keyColumns]) < 0);
     if (left.length > 0) await session.run(deleteStatement(table, left));

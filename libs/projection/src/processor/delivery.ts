@@ -7,7 +7,7 @@ import {
   type RowBatchReadyToWrite,
   type BatchWriterDependencies,
 } from './batch-writer.js';
-import { FencedError, type ProjectionCursor } from '../checkpoint/checkpoint.js';
+import { FencedError } from '../checkpoint/checkpoint.js';
 import { classifySqlError, sqlStateOf } from '../postgres/sql-database.js';
 import { findRejectedRows } from './rejected-rows.js';
 
@@ -45,18 +45,16 @@ export const isStatementTimeout = (error: unknown): boolean => sqlStateOf(error)
  * the reply was lost.
  *
  * Rejects if the processor stops, or after an error that a retry cannot fix: a conflict with
- * another writer, `RejectedRows` or a missing table. Returns the cursors whose rows were not written
- * because another node had advanced their checkpoints first.
+ * another writer, `RejectedRows` or a missing table.
  */
 export async function writeBatchWithRetry(
   ports: DeliveryPorts,
   sealed: RowBatchReadyToWrite,
-): Promise<ReadonlySet<ProjectionCursor>> {
-  let lost: ReadonlySet<ProjectionCursor> = new Set();
+): Promise<void> {
   for (let attempt = 0; ; attempt += 1) {
     try {
       if (attempt > 0 && (await wasBatchCommitted(ports.database, sealed))) break;
-      lost = await writeBatch(ports, sealed);
+      await writeBatch(ports, sealed);
       break;
     } catch (error) {
       if (error instanceof FencedError) throw error;
@@ -72,7 +70,6 @@ export async function writeBatchWithRetry(
     }
   }
   ports.onWaiting(null);
-  return lost;
 }
 
 /** The SQLSTATE code for a missing privilege, and for a row that row-level security rejects. */

@@ -58,6 +58,11 @@ export interface BatchReadLimits {
   readonly changesMax: number;
   /** Maximum number of log entries requested in one read. */
   readonly readEntriesMax: number;
+  /**
+   * Called for the entry at position `at` of a read if it is linked to other partitions. If it
+   * returns true, reading stops before that entry.
+   */
+  readonly defers?: (entries: readonly AppliedEntry[], at: number) => boolean;
 }
 
 /**
@@ -72,7 +77,7 @@ export type EntryReader = Pick<ProjectionLogEntrySource, 'read' | 'keepAfter'>;
  * Reads log entries of one partition into `batch`, until the batch is full or the log index given
  * by `limits.limit` is reached. Each projection receives only the entries that it has not processed
  * yet. Reading stops before an `erase` entry whose rows have not been deleted yet. Returns true if
- * any entries were read.
+ * another call may read more.
  */
 export async function readPartitionIntoBatch(
   source: EntryReader,
@@ -94,11 +99,15 @@ export async function readPartitionIntoBatch(
   const interested = subscribersByEventType(cursors);
   let expected = after + 1;
   let last: AppliedEntry | null = null;
+  let isDeferred = false;
   for (const entry of entries) {
     invariant(
       entry.index === expected,
       'an entry source must return every index once and in order',
     );
+    isDeferred =
+      entry.link !== undefined && limits.defers?.(entries, expected - after - 1) === true;
+    if (isDeferred) break;
     expected += 1;
     const erasure = erasureStepBefore(entry, cursors);
     if (erasure) {
@@ -121,7 +130,7 @@ export async function readPartitionIntoBatch(
     if (last && !version.fault && cursor.index < last.index) batch.move(cursor, last);
   }
   if (last) source.keepAfter?.(partition, last.index, reader);
-  return entries.length > 0;
+  return entries.length > 0 && !isDeferred;
 }
 
 type VersionCursor = readonly [ProjectionVersion, ProjectionCursor];

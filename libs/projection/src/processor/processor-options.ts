@@ -1,5 +1,6 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { Clock, PartitionId } from '@metad/foundation';
+import type { WholeReadPorts } from '../cut/whole-read-ports.js';
 import type { ProjectionEventBus } from '../handler/projection-event-delivery.js';
 import type { SqlDatabase } from '../postgres/sql-database.js';
 import { defaultBackOff, type BackOffOptions } from './delivery.js';
@@ -25,6 +26,8 @@ export interface ProjectionProcessorDependencies {
    * other replicas. Entries that such a replica lacks are not lost. Defaults to true.
    */
   hasHistory?(partition: PartitionId): boolean;
+  /** Without these, batches end anywhere, and no table is marked as whole. */
+  readonly wholeReads?: WholeReadPorts;
   /** Notifications between nodes that share the tables. Without them, nodes rely on polling. */
   readonly hints?: SharedTableHintBroadcaster;
   /**

@@ -76,6 +76,13 @@ export class ProjectionBatch {
    * Empty unless the batch was created with `collects` set to true.
    */
   readonly collected: AppliedEntry[] = [];
+  /** The log entries in this batch that are linked to other partitions. */
+  readonly linked: AppliedEntry[] = [];
+  /**
+   * The projections that this batch leaves as whole as they were, or makes whole. Any other
+   * checkpoint that it advances is marked as not whole.
+   */
+  readonly wholeness = new Map<string, 'kept' | 'restored'>();
   /** The origins of the rows, in order, so that a rejected row can be traced to its record. */
   readonly sources: RowSource[] = [];
   /**
@@ -99,6 +106,7 @@ export class ProjectionBatch {
 
   count(entry: AppliedEntry): void {
     this.entries += 1;
+    if (entry.link !== undefined) this.linked.push(entry);
     if (this.collects) this.collected.push(entry);
   }
 
@@ -124,6 +132,15 @@ export class ProjectionBatch {
    */
   touch(cursor: ProjectionCursor): void {
     if (!this.starts.has(cursor)) this.starts.set(cursor, cursor.checkpoint());
+  }
+
+  /** Returns true if this batch has taken `cursor` past the entry at `index`. */
+  hasPassed(cursor: ProjectionCursor, index: number): boolean {
+    return index <= cursor.index && index > (this.starts.get(cursor)?.index ?? Infinity);
+  }
+
+  cursors(): readonly ProjectionCursor[] {
+    return [...this.starts.keys()];
   }
 
   /**
@@ -211,7 +228,19 @@ export class ProjectionBatch {
    * once, before the next batch starts to advance the same cursors.
    */
   moves(): readonly CheckpointUpdate[] {
-    return [...this.starts].map(([cursor, from]) => ({ cursor, from, to: cursor.checkpoint() }));
+    return [...this.starts].map(([cursor, from]) => ({
+      cursor,
+      from,
+      to: cursor.checkpoint(),
+      isWhole: this.wholeMarkOf(cursor, from),
+    }));
+  }
+
+  private wholeMarkOf(cursor: ProjectionCursor, from: Checkpoint): boolean | undefined {
+    const wholeness = this.wholeness.get(cursor.projection);
+    if (wholeness === undefined) return cursor.index === from.index ? undefined : false;
+    // A checkpoint at index 0 counts as whole without the mark.
+    return wholeness === 'restored' || from.index === 0 ? true : undefined;
   }
 
   tables(): readonly RowBuffer[] {

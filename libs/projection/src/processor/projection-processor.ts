@@ -1,19 +1,20 @@
 import { delay, type PartitionId } from '@metad/foundation';
+import { BatchCollector } from './batch-collector.js';
 import { ProjectionBatch } from './projection-batch.js';
 import { prepareRowBatchForWrite, TableFailure } from './batch-writer.js';
 import { amendRows, type RowAmendment } from '../checkpoint/amend-rows.js';
 import { DatabaseWentBack, FencedError } from '../checkpoint/checkpoint.js';
-import { checkForLostCommits, loadProjectionCursors } from '../checkpoint/checkpoint-store.js';
+import {
+  checkForLostCommits,
+  followLiveTableStates,
+  loadProjectionCursors,
+  readLiveTableStates,
+  REPLACED,
+} from '../checkpoint/checkpoint-store.js';
+import { copyWholeMarks } from '../cut/whole-marks.js';
 import { loadDeadLetterBlockedRecords } from '../dead-letter/parked.js';
 import { backOffMs, writeBatchWithRetry, describeFailure, isStatementTimeout } from './delivery.js';
-import {
-  HandlerFailure,
-  slowestProjectionLogIndex,
-  readPartitionIntoBatch,
-  slowestProjectionVersions,
-  type BatchReadLimits,
-  type ReadEndIndexGetter,
-} from './feed.js';
+import { HandlerFailure } from './feed.js';
 import type { LagMeter } from './lag-meter.js';
 import {
   defaultProcessorOptions,
@@ -25,7 +26,6 @@ import { RejectedRows } from './rejected-rows.js';
 import { classifySqlError } from '../postgres/sql-database.js';
 import { SharedCursors } from '../shared/shared-cursors.js';
 import { InterruptibleSleep } from './interruptible-sleep.js';
-import { TimeSlicer } from './time-slicer.js';
 import type { Watermark } from './watermark.js';
 import { CheckpointCache, type DurableCheckpoint } from './checkpoint-cache.js';
 
@@ -37,8 +37,6 @@ interface ExclusiveTask {
   readonly reject: (error: Error) => void;
 }
 
-/** Lower limit of the batch size, which is halved after each statement timeout. */
-const changesMin = 16;
 /** Delay before a batch is started again after a conflict with another node. */
 const fencedMs = 50;
 /**
@@ -48,6 +46,10 @@ const fencedMs = 50;
 const amendmentsPerBatch = 4;
 /** Interval between checks that the database still holds what this node wrote. */
 const confirmMs = 1_000;
+/** Interval between searches for a cut while entries are waiting and no new ones arrive. */
+const searchMs = 20;
+/** How long the other projections wait while this node opens tables that another node has activated. */
+const openingMsMax = 2_000;
 
 const stopping = (): Error => new Error('the projection processor is stopping');
 
@@ -64,10 +66,7 @@ const stopping = (): Error => new Error('the projection processor is stopping');
  *   data loss.
  * - An error in one projection stops only that projection.
  * - An exclusive task never waits for a failing write to succeed.
- * - At most two batches and one read are in memory.
- *
- * Limitation: partitions are read one after another, so a slow replay delays the rows of other
- * partitions, though not their commands.
+ * - At most two batches, one read and the entries that wait for a cut are in memory.
  */
 export class ProjectionProcessor {
   state: ProcessorState = 'starting';
@@ -75,7 +74,7 @@ export class ProjectionProcessor {
   /** Monotonic time at which the processor's loop was last active. */
   heartbeat: number;
   private readonly checkpointCache: CheckpointCache;
-  private readonly dirty = new Set<PartitionId>();
+  private readonly collector: BatchCollector;
   private readonly exclusives: ExclusiveTask[] = [];
   private readonly amendments: ExclusiveTask[] = [];
   private readonly shared: SharedCursors;
@@ -102,12 +101,12 @@ export class ProjectionProcessor {
    */
   private isWriteFailing = false;
   private confirmedAt = 0;
+  /** The time at which each version was first found to have been replaced by another node. */
+  private readonly replacedAt = new WeakMap<ProjectionVersion, number>();
   private stopped = false;
   private reload = true;
   private running: Promise<void> = Promise.resolve();
   private readonly options: ProjectionProcessorOptions;
-  /** The current batch size limit. It halves after a timeout and doubles after each success. */
-  private changesMax: number;
 
   constructor(
     private readonly ports: ProjectionProcessorDependencies,
@@ -115,7 +114,6 @@ export class ProjectionProcessor {
     options: Partial<ProjectionProcessorOptions> = {},
   ) {
     this.options = { ...defaultProcessorOptions, ...options };
-    this.changesMax = this.options.changesMax;
     this.heartbeat = ports.clock.monotonic();
     const names = live.map(({ name }) => name);
     this.checkpointCache = new CheckpointCache(ports.source, ports.clock, names, () => {
@@ -125,6 +123,13 @@ export class ProjectionProcessor {
     this.pause = new InterruptibleSleep(ports.clock);
     const shared = { ...ports, live: () => this.live, hurry: () => this.hurry() };
     this.shared = new SharedCursors(shared, this.checkpointCache);
+    this.collector = new BatchCollector(ports, this.options, this.shared, {
+      live: () => this.live,
+      isInterrupted: () => this.exclusives.length > 0,
+      isAwaited: () => this.isAwaited(),
+      wake: () => void (this.isGathering || this.hurry()),
+      reload: () => void (this.reload = true),
+    });
   }
 
   get versions(): readonly ProjectionVersion[] {
@@ -150,12 +155,13 @@ export class ProjectionProcessor {
   start(): void {
     const leave = this.ports.source.onAdvance((partition) => {
       this.checkpointCache.advanced(partition);
-      if (!this.shared.advanced(partition)) return;
-      this.dirty.add(partition);
-      if (!this.isGathering) this.hurry();
+      if (this.shared.advanced(partition)) this.collector.reread(partition);
     });
     this.shared.start();
-    this.running = this.run().finally(leave);
+    this.running = this.run().finally(() => {
+      leave();
+      this.collector.close();
+    });
   }
 
   /** Stops after the current batch. The remaining entries are projected after the next start. */
@@ -179,8 +185,9 @@ export class ProjectionProcessor {
     return this.checkpointCache.lag(projection);
   }
 
-  /** Takes over the partitions that have become this node's to write, without the usual delay. */
+  /** Takes over or hands over partitions whose writer has changed, without the usual delay. */
   followWriters(): void {
+    this.collector.rereadAll();
     this.hurry();
   }
 
@@ -231,7 +238,7 @@ export class ProjectionProcessor {
       if (this.stopped) return reject(stopping());
       this.amendments.push({ run: () => work().then(resolve, reject), reject });
       // A node that has just become the writer takes over only partitions that are marked dirty.
-      this.dirty.add(partition);
+      this.collector.reread(partition);
       this.hurry();
     });
   }
@@ -271,12 +278,19 @@ export class ProjectionProcessor {
   }
 
   /**
-   * Throws `DatabaseWentBack` unless the database still holds what this node last wrote. Call only
-   * between two batches.
+   * Throws `DatabaseWentBack` unless the database still holds what this node last wrote. Also learns
+   * which versions are live and whole. Call it only while no batch is being written.
    */
   private async confirm(): Promise<void> {
-    this.confirmedAt = this.ports.clock.monotonic();
-    await checkForLostCommits(this.ports.database, this.checkpointCache.remembered(this.live));
+    const { database, clock } = this.ports;
+    this.confirmedAt = clock.monotonic();
+    const remembered = this.isLoaded ? this.checkpointCache.remembered(this.live) : [];
+    const states = await readLiveTableStates(database);
+    checkForLostCommits(states, remembered);
+    if (followLiveTableStates(states, this.live)) this.reload = true;
+    const running = this.live.filter(({ fault }) => fault === null);
+    const areMixed = running.some((one) => one.isWhole) && running.some((one) => !one.isWhole);
+    if (areMixed && this.ports.wholeReads?.isEnabled() === true) await copyWholeMarks(database);
   }
 
   /** Handles a failure of the processor's loop. All checkpoints are reloaded afterwards. */
@@ -285,7 +299,7 @@ export class ProjectionProcessor {
     if (error instanceof HandlerFailure || error instanceof RejectedRows)
       return error.holdBack(this.ports);
     if (error instanceof TableFailure && error.holdBack(this.live, this.ports)) return;
-    if (isStatementTimeout(error)) this.changesMax = Math.max(changesMin, this.changesMax >> 1);
+    if (isStatementTimeout(error)) this.collector.noteTimeout();
     if (error instanceof FencedError) return this.sleep(fencedMs);
     // Forget the cached checkpoints and continue from what the database holds now.
     if (error instanceof DatabaseWentBack) this.checkpointCache.forget();
@@ -306,14 +320,14 @@ export class ProjectionProcessor {
     const { database, incarnation } = this.ports;
     const partitions = this.ports.partitions();
     await this.shared.loading();
-    if (this.isLoaded) await this.confirm();
+    await this.confirm();
     for (const version of this.live) {
       const incarnations = await loadProjectionCursors(database, version, partitions, incarnation);
       await loadDeadLetterBlockedRecords(database, version);
       await this.ports.inspect?.(version, incarnations);
     }
     for (const version of this.live) this.checkpointCache.loaded(version);
-    for (const partition of partitions) this.dirty.add(partition);
+    this.collector.reset();
     this.shared.loaded();
     this.reload = false;
     if (!this.isWriteFailing) this.markRunning();
@@ -330,8 +344,8 @@ export class ProjectionProcessor {
     while (!this.stopped && !this.reload) {
       const batch = new ProjectionBatch(this.ports.eventBus, this.ports.onWritten !== undefined);
       try {
-        await this.shared.takeOver(this.dirty, writing);
-        await this.gather(batch);
+        if (this.awaitsNewVersion()) await this.sleep(this.exclusives.length > 0 ? 0 : searchMs);
+        else await this.collector.collect(batch, writing);
       } finally {
         // Wait for the previous batch's write even if reading the next batch failed, so that no
         // write is left running.
@@ -359,9 +373,20 @@ export class ProjectionProcessor {
       // rejection until then.
       writing.catch(() => undefined);
       if (batch.erasure) await writing;
-      if (!this.isFull(batch)) await this.idle(writing);
+      if (!this.collector.isFull(batch)) await this.idle(writing);
     }
     await writing;
+  }
+
+  /** A view that falls behind the others is not whole in a join with them, so they wait briefly. */
+  private awaitsNewVersion(): boolean {
+    if (this.ports.wholeReads?.isEnabled() !== true) return false;
+    const now = this.ports.clock.monotonic();
+    return this.live.some((version) => {
+      if (version.fault !== REPLACED) return false;
+      if (!this.replacedAt.has(version)) this.replacedAt.set(version, now);
+      return now - (this.replacedAt.get(version) ?? now) < openingMsMax;
+    });
   }
 
   /** Checks that the database has not lost committed rows, at most once every `confirmMs`. */
@@ -385,91 +410,19 @@ export class ProjectionProcessor {
     this.reload = true;
   }
 
-  /** Fills a batch by reading in turn from the partitions that have new entries. */
-  private async gather(batch: ProjectionBatch): Promise<void> {
-    const limit = (p: PartitionId) => this.ports.source.head(p);
-    const limits = { ...this.options, changesMax: this.changesMax, limit };
-    const slices = new TimeSlicer(this.ports.clock, this.options.sliceMs);
-    // Visit the partitions round-robin. A partition that has more entries is added to the Set
-    // again, and the loop then reaches it after all the other partitions.
-    let replayed: PartitionId | null = null;
-    for (const partition of this.dirty) {
-      if (!this.shared.isMine(partition)) continue;
-      if (this.isReplayed(partition)) {
-        replayed ??= partition;
-        continue;
-      }
-      this.dirty.delete(partition);
-      if (await this.feed(partition, batch, limits)) this.dirty.add(partition);
-      if (this.isFull(batch) || this.exclusives.length > 0) return;
-      if (slices.isOver) await slices.next();
-    }
-    // Replay the log of only one partition at a time, and finish that replay before starting
-    // another.
-    while (replayed !== null && !this.isFull(batch)) {
-      if (!(await this.feed(replayed, batch, limits))) return;
-    }
-  }
-
-  private isReplayed(partition: PartitionId): boolean {
-    const after = slowestProjectionLogIndex(partition, this.live);
-    return after !== null && this.ports.source.isReplayed?.(partition, after) === true;
-  }
-
-  /** Reads a partition's next entries into the batch. Returns false if there are none. */
-  private async feed(
-    partition: PartitionId,
-    batch: ProjectionBatch,
-    limits: BatchReadLimits & { limit: ReadEndIndexGetter },
-  ) {
-    if (!this.live.some((version) => version.cursors.has(partition))) {
-      this.reload ||= this.ports.partitions().includes(partition);
-      return false;
-    }
-    const hadHistory = this.ports.hasHistory?.(partition) !== false;
-    try {
-      return await readPartitionIntoBatch(this.ports.source, partition, this.live, batch, limits);
-    } catch (error) {
-      if (error instanceof HandlerFailure) throw error;
-      const isCompacted = this.ports.isCompacted?.(error) === true;
-      const isIncomplete = !hadHistory || this.ports.hasHistory?.(partition) === false;
-      if (isIncomplete && (isCompacted || this.ports.writes?.(partition) === false)) {
-        this.shared.postpone(partition);
-        return false;
-      }
-      if (!isCompacted) throw error;
-      const reason = describeFailure(error);
-      for (const version of slowestProjectionVersions(partition, this.live)) {
-        version.fault = { kind: 'compacted', reason };
-      }
-      this.ports.onTrouble?.(reason, error);
-      return true;
-    }
-  }
-
-  /**
-   * Returns true if a batch has reached its size limit. Log entries without changes also count,
-   * because otherwise a long run of them would never advance the stored checkpoint.
-   */
-  private isFull(batch: ProjectionBatch): boolean {
-    const { changesMax } = this;
-    if (batch.erasure) return true;
-    return batch.changes >= changesMax || batch.entries >= changesMax * 4;
-  }
-
   private async write(batch: ProjectionBatch): Promise<void> {
     if (batch.isEmpty) return;
     const sealed = prepareRowBatchForWrite(batch);
     // A retry would lock the checkpoints that the partitions' new writer needs.
     const isHandedOver = (): boolean =>
       sealed.moves.every(({ cursor }) => this.ports.writes?.(cursor.partition) === false);
-    const lost = await writeBatchWithRetry(
+    await writeBatchWithRetry(
       {
         ...this.ports,
         isShared: true,
         backOff: this.options.backOff,
         makesOthers: true,
-        isSmallest: this.changesMax <= changesMin,
+        isSmallest: this.collector.isSmallest,
         isStopped: () => this.stopped || this.exclusives.length > 0 || isHandedOver(),
         onWaiting: (reason) => {
           if (reason && this.state === 'running') this.ports.onTrouble?.(reason, null);
@@ -482,23 +435,11 @@ export class ProjectionProcessor {
     );
     this.failures = 0;
     this.isWriteFailing = false;
-    this.changesMax = Math.min(this.options.changesMax, this.changesMax * 2);
-    const written = new Set<PartitionId>();
-    for (const { cursor, to } of sealed.moves) {
-      const { projection, partition } = cursor;
-      if (lost.has(cursor)) {
-        this.shared.lost(partition);
-        this.dirty.add(partition);
-      } else {
-        written.add(partition);
-        this.checkpointCache.moved(projection, partition, to);
-      }
-    }
-    this.shared.wrote(written);
-    // Report to `onWritten` only the log entries whose rows this node wrote. If another node wrote
-    // a partition's rows first, that node reports the entries.
-    const collected = batch.collected.filter(({ partition }) => written.has(partition));
-    if (collected.length > 0) this.ports.onWritten?.(collected);
+    this.collector.noteSuccess();
+    for (const { cursor, to } of sealed.moves)
+      this.checkpointCache.moved(cursor.projection, cursor.partition, to);
+    this.shared.wrote(new Set(sealed.moves.map(({ cursor }) => cursor.partition)));
+    if (batch.collected.length > 0) this.ports.onWritten?.(batch.collected);
   }
 
   /**
@@ -512,19 +453,23 @@ export class ProjectionProcessor {
     const began = clock.monotonic();
     await Promise.all([writing, delay(clock, lingerMs)]);
     this.isGathering = true;
-    while (!this.isHurried() && this.dirty.size > 0) {
+    while (!this.isHurried() && this.collector.dirty.size > 0) {
       const leftMs = gatherMs - (clock.monotonic() - began);
       if (leftMs <= 0) break;
       await this.sleep(leftMs);
     }
     this.isGathering = false;
-    if (this.dirty.size + this.exclusives.length + this.amendments.length > 0) return;
-    await this.sleep(confirmMs);
+    if (this.collector.dirty.size + this.exclusives.length + this.amendments.length > 0) return;
+    await this.sleep(this.collector.isWaiting ? searchMs : confirmMs);
   }
 
   private isHurried(): boolean {
-    const isAwaited = this.checkpointCache.isAwaited || this.shared.isHurried;
-    return this.stopped || this.exclusives.length + this.amendments.length > 0 || isAwaited;
+    const hasTasks = this.exclusives.length + this.amendments.length > 0;
+    return this.stopped || hasTasks || this.isAwaited() || this.collector.isHolding;
+  }
+
+  private isAwaited(): boolean {
+    return this.checkpointCache.isAwaited || this.shared.isHurried;
   }
 
   /**

@@ -102,6 +102,8 @@ export class ProjectionVersion {
    * stays set until a rebuild replaces the tables.
    */
   successor: PendingTableChange | null = null;
+  /** True if the tables showed no transaction in part when this node last read or wrote that mark. */
+  isWhole = false;
 
   constructor(
     readonly definition: ProjectionDefinition,

@@ -155,7 +155,7 @@ async function tryRows(
     }
     await session.run({ text: 'SAVEPOINT trial' });
     try {
-      for (const buffer of part.tables()) await writeRows(session, buffer, new Set());
+      for (const buffer of part.tables()) await writeRows(session, buffer);
       // A deferred constraint would otherwise be checked only by a commit.
       await session.run({ text: 'SET CONSTRAINTS ALL IMMEDIATE' });
       return null;

@@ -3,6 +3,7 @@ import { In } from 'typeorm/find-options/operator/In.js';
 import { LessThan } from 'typeorm/find-options/operator/LessThan.js';
 import { Not } from 'typeorm/find-options/operator/Not.js';
 import { blockLiveTableWriters } from '../checkpoint/checkpoint-store.js';
+import { copyWholeMarks } from '../cut/whole-marks.js';
 import { DeadLetterEntity } from '../dead-letter/dead-letter.entity.js';
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
 import { currentDatabaseTimeSql } from '../postgres/columns.js';
@@ -412,6 +413,7 @@ export async function activateProjectionVersion(
     await catchUp(session, await blockLiveTableWriters(session, version.name));
     await session.run({ text: LOCK_TIMEOUT });
     await makeLive(session, version.definition, version.version);
+    await copyWholeMarks(session);
   };
   await database.transaction(work, { durable: true });
 }

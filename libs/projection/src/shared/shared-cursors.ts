@@ -26,11 +26,11 @@ interface SharedPorts extends ProjectionProcessorDependencies {
 
 /**
  * Keeps this node's log positions (cursors) correct when several nodes write to the same tables.
- * Normally each partition's leader writes its rows. If two nodes try, the compare-and-set on the
+ * Each partition's leader writes its rows, or a sole writer writes all. If two nodes try, the compare-and-set on the
  * stored checkpoint lets only one succeed.
  *
- * - When this node becomes a partition's writer, or loses a write conflict, it reloads the
- *   partition's cursors from the database before it writes.
+ * - When this node becomes a partition's writer, it reloads the partition's cursors from the
+ *   database before it writes.
  * - While another node is the writer, this node polls the partition's checkpoints, so that local
  *   queries learn when the rows that they wait for have arrived. A partition without a local
  *   replica is polled only on request, or while a query waits for its rows.
@@ -141,12 +141,9 @@ export class SharedCursors {
     return this.mine.has(partition);
   }
 
-  /**
-   * Stops treating this node as a partition's writer, after another node has advanced the
-   * partition's checkpoint or switched to new tables.
-   */
-  lost(partition: PartitionId): void {
-    this.mine.delete(partition);
+  /** True if this node writes all partitions, and has loaded their cursors. */
+  get hasAll(): boolean {
+    return this.mine.size === this.ports.partitions().length;
   }
 
   /**
@@ -169,12 +166,13 @@ export class SharedCursors {
    * Adjusts to changes in which node writes each partition. Removes the partitions that other nodes
    * write from `dirty`, the set with unprocessed entries. For partitions that this node has newly
    * taken over, waits for the write in progress (`writing`) and then reloads their checkpoints.
+   * Returns true if it has reloaded any.
    */
-  async takeOver(dirty: Set<PartitionId>, writing: Promise<void>): Promise<void> {
+  async takeOver(dirty: Set<PartitionId>, writing: Promise<void>): Promise<boolean> {
     if (this.loss) throw this.loss;
     for (const partition of this.behind) if (this.isWriter(partition)) dirty.add(partition);
     for (const partition of dirty) if (!this.advanced(partition)) dirty.delete(partition);
-    if ([...dirty].every((partition) => this.mine.has(partition))) return;
+    if ([...dirty].every((partition) => this.mine.has(partition))) return false;
     await writing;
     const gained = [...dirty].filter((partition) => !this.mine.has(partition));
     await this.read(gained);
@@ -186,6 +184,7 @@ export class SharedCursors {
       this.mine.add(partition);
       this.behind.delete(partition);
     }
+    return true;
   }
 
   /** Reloads the cursors of all partitions that other nodes write. */

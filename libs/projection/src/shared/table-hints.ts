@@ -11,7 +11,9 @@ export interface SharedTableChangeHint {
      */
     | 'awaited'
     /** The sender has activated a new version of a projection. */
-    | 'switched';
+    | 'switched'
+    /** The sender has asked that one node write all partitions. */
+    | 'linked';
   readonly partitions: readonly PartitionId[];
 }
 

@@ -24,13 +24,13 @@ export interface PartitionedRow {
  */
 export class RowBuffer {
   private readonly writes = new Map<string, Write>();
-  private readonly lines = new Map<ProjectionCursor, string>();
+  private lines = '';
   private readonly sums = new Map<ProjectionCursor, RowSumAccumulator>();
 
   constructor(readonly table: VersionedTable) {}
 
   get isEmpty(): boolean {
-    return this.writes.size === 0 && this.lines.size === 0 && this.sums.size === 0;
+    return this.writes.size === 0 && this.lines === '' && this.sums.size === 0;
   }
 
   put(cursor: ProjectionCursor, row: Row): void {
@@ -43,8 +43,7 @@ export class RowBuffer {
 
   /** Buffers a row for an append-only table. `text` is the row in COPY's text format. */
   append(cursor: ProjectionCursor, text: string): void {
-    const before = this.lines.get(cursor) ?? '';
-    this.lines.set(cursor, `${before}${text}\t${cursor.partition}\n`);
+    this.lines += `${text}\t${cursor.partition}\n`;
   }
 
   /**
@@ -57,49 +56,34 @@ export class RowBuffer {
     sums.add(row, times);
   }
 
-  /**
-   * Returns the amounts to add to the totals stored in an aggregate table. Skips the partitions in
-   * `lost`, whose rows another node has already written.
-   */
-  added(lost: ReadonlySet<ProjectionCursor>): readonly PartitionedRow[] {
+  /** Returns the amounts to add to the totals stored in an aggregate table. */
+  added(): readonly PartitionedRow[] {
     const rows: PartitionedRow[] = [];
-    for (const [cursor, sums] of this.sums) {
-      if (lost.has(cursor)) continue;
-      for (const row of sums.rows()) rows.push({ partition: cursor.partition, row });
+    for (const [{ partition }, sums] of this.sums) {
+      for (const row of sums.rows()) rows.push({ partition, row });
     }
     return rows;
   }
 
-  /**
-   * Returns the buffered rows of an append-only table as input for `COPY`, one line per row. Skips
-   * the partitions in `lost`, whose rows another node has already written.
-   */
-  appended(lost: ReadonlySet<ProjectionCursor>): string {
-    let all = '';
-    for (const [cursor, lines] of this.lines) if (!lost.has(cursor)) all += lines;
-    return all;
+  /** Returns the buffered rows of an append-only table as input for `COPY`, one line per row. */
+  appended(): string {
+    return this.lines;
   }
 
-  /**
-   * Returns the buffered rows to insert or overwrite. Skips the partitions in `lost`, whose rows
-   * another node has already written.
-   */
-  upserts(lost: ReadonlySet<ProjectionCursor>): readonly PartitionedRow[] {
+  /** Returns the buffered rows to insert or overwrite. */
+  upserts(): readonly PartitionedRow[] {
     const rows: PartitionedRow[] = [];
     for (const { cursor, row } of this.writes.values()) {
-      if (row && !lost.has(cursor)) rows.push({ partition: cursor.partition, row });
+      if (row) rows.push({ partition: cursor.partition, row });
     }
     return rows;
   }
 
-  /**
-   * Returns the buffered rows to delete. Skips the partitions in `lost`, whose rows another node has
-   * already written.
-   */
-  deletes(lost: ReadonlySet<ProjectionCursor>): readonly PartitionedRow[] {
+  /** Returns the buffered rows to delete. */
+  deletes(): readonly PartitionedRow[] {
     const rows: PartitionedRow[] = [];
     for (const { cursor, key, row } of this.writes.values()) {
-      if (!row && !lost.has(cursor)) rows.push({ partition: cursor.partition, row: key });
+      if (!row) rows.push({ partition: cursor.partition, row: key });
     }
     return rows;
   }

@@ -1,3 +1,4 @@
+import type { EntryLink } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import { CLAIM_KIND } from '@metad/kinds/rules';
 import { createDeduplicationEntry, type RequestHash } from '../deduplication/repeated-command.js';
@@ -125,7 +126,8 @@ export class TransactionParticipant {
     for (const part of parts) transactions.commitRecords.delete(part);
   }
 
-  private commit(part: StoredPart, { others = [], summary }: ResolveEntryPayload): Resolution {
+  private commit(part: StoredPart, payload: ResolveEntryPayload): Resolution {
+    const { others = [], summary } = payload;
     const { records, transactions, index, clock } = this.state;
     const effects = part.effects.read();
     const moment = { context: { index, now: clock.time }, age: clock.age };
@@ -143,7 +145,16 @@ export class TransactionParticipant {
     // Claims have no events, so they reach no table, history or watch.
     const isOfClaims = changes[0]?.kind === CLAIM_KIND.kind;
     const effect = isOfClaims ? NOTHING_DONE : effectOf(part, installed);
-    return this.resolution('committed', effect, outcome);
+    const link = this.linkOf(payload, hasAllSteps);
+    return this.resolution('committed', link ? { ...effect, link } : effect, outcome);
+  }
+
+  /** If the home has all steps, the other parts are claims, for whose commits no reader waits. */
+  private linkOf(payload: ResolveEntryPayload, hasAllSteps: boolean): EntryLink | null {
+    const isForeign = ({ partition }: EntryReference): boolean => partition !== this.partition;
+    const needs = payload.needs.filter(isForeign);
+    const others = hasAllSteps ? [] : (payload.others ?? []).filter(isForeign);
+    return needs.length === 0 ? null : { part: payload.part, needs, others };
   }
 
   /** Stores the outcome for retries, if the part is the home's. */

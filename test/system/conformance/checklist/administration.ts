@@ -8,7 +8,7 @@ import type { Fields } from './wire.js';
 const MORE: Readonly<Record<string, readonly string[]>> = {
   'partition.describe': ['state', 'reason?'],
   'log.read': ['type?'],
-  'projection.list': ['heartbeatAgeMs', 'reason?', 'failure'],
+  'projection.list': ['heartbeatAgeMs', 'isWhole', 'reason?', 'failure'],
   'projection.list checkpoint': ['rows', 'position'],
   'job.show': [
     'jobId',

@@ -16,6 +16,7 @@ import {
   type ResolveResult,
 } from '../transaction-results.js';
 import type { CommitRecord } from '../transactions-view.js';
+import type { DecisionHold } from './decision-hold.js';
 import type { LeaderCaller } from './leader-caller.js';
 import type { PartLeader } from './part-leader.js';
 import type { ReferenceProber } from './reference-prober.js';
@@ -74,6 +75,7 @@ export class TransactionCoordinator {
     private readonly partLeader: PartLeader,
     private readonly leaderCaller: LeaderCaller,
     private readonly referenceProber: ReferenceProber,
+    private readonly hold: DecisionHold,
   ) {}
 
   /** Returns null unless this node is driving the transaction that has the given part at its home. */
@@ -91,7 +93,12 @@ export class TransactionCoordinator {
     try {
       const result = await this.prepareOthers(driven, name, parts, dueAt);
       this.awaited.set(name, driven.partition);
-      if ('needs' in result) return await this.commit(driven, parts, result);
+      if ('needs' in result) {
+        // A transaction whose home has all steps changes the tables with a single entry.
+        const holdEnded = (driven.parts?.length ?? 1) > 1 ? this.hold.endBefore(dueAt) : null;
+        if (holdEnded !== null) await holdEnded;
+        return await this.commit(driven, parts, result);
+      }
       if ('outcome' in result) return await this.reject(parts, result);
       await this.abort(parts);
       return result;

@@ -11,6 +11,7 @@ import {
   type LockedResult,
 } from '../transaction-results.js';
 import { ContentionGate, type GatedKey } from './contention-gate.js';
+import { DecisionHold } from './decision-hold.js';
 import { dryRunOtherParts } from './dry-run-parts.js';
 import type { QueuedEntry } from './key-queue.js';
 import { LeaderCaller } from './leader-caller.js';
@@ -34,6 +35,7 @@ type AttemptResult = ApplyResult | Interruption;
 export class TransactionDriver {
   /** Answers the calls that other nodes make through their port `peers`. */
   readonly partLeader: PartLeader;
+  readonly hold: DecisionHold;
   private readonly leaderCaller: LeaderCaller;
   private readonly referenceProber: ReferenceProber;
   private readonly coordinator: TransactionCoordinator;
@@ -42,6 +44,7 @@ export class TransactionDriver {
 
   constructor(private readonly ports: TransactionPorts) {
     this.partLeader = new PartLeader(ports);
+    this.hold = new DecisionHold(ports.clock);
     this.leaderCaller = new LeaderCaller(this.partLeader, ports);
     this.contentionGate = new ContentionGate(ports.clock);
     this.referenceProber = new ReferenceProber(ports, this.leaderCaller);
@@ -50,6 +53,7 @@ export class TransactionDriver {
       this.partLeader,
       this.leaderCaller,
       this.referenceProber,
+      this.hold,
     );
     this.sweeper = new TransactionSweeper(ports, this.partLeader, this.coordinator);
   }
