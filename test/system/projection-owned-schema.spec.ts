@@ -8,13 +8,23 @@ import { allDefinitions, schemaName } from '../fixtures/projection/read-model.js
 import { execute } from '../fixtures/test-database.js';
 
 // A DBA creates the schema. The node's role may read and write it, but not create objects.
+// PUBLIC has no privilege of any kind, so only the documented grants apply.
 
 let postgres: OwnPostgres;
 let nodes: ProjectedNode[] = [];
 
 beforeAll(async () => {
   postgres = await OwnPostgres.start();
-  await execute(postgres.url, `CREATE ROLE metad_node LOGIN PASSWORD 'secret'`);
+  const database = new URL(postgres.url).pathname.slice(1);
+  await execute(
+    postgres.url,
+    `CREATE ROLE metad_node LOGIN PASSWORD 'secret'; CREATE ROLE reporting LOGIN PASSWORD 'secret';
+      REVOKE ALL ON DATABASE ${database} FROM PUBLIC; REVOKE ALL ON SCHEMA public FROM PUBLIC;
+      ALTER DEFAULT PRIVILEGES REVOKE ALL ON FUNCTIONS FROM PUBLIC;
+      ALTER DEFAULT PRIVILEGES FOR ROLE metad_node REVOKE ALL ON FUNCTIONS FROM PUBLIC;
+      ALTER DEFAULT PRIVILEGES REVOKE ALL ON TYPES FROM PUBLIC;
+      GRANT CONNECT ON DATABASE ${database} TO metad_node, reporting`,
+  );
 });
 afterAll(() => postgres.close());
 afterEach(async () => {
@@ -28,8 +38,8 @@ function begin(url: string, schema: string, kinds = new KnownKinds()): Projected
   return node;
 }
 
-const ofRole = (): string =>
-  Object.assign(new URL(postgres.url), { username: 'metad_node', password: 'secret' }).href;
+const ofRole = (username = 'metad_node'): string =>
+  Object.assign(new URL(postgres.url), { username, password: 'secret' }).href;
 
 async function printed(): Promise<string> {
   const schema = schemaName();
@@ -62,6 +72,20 @@ describe('a schema that its owner created from the output of `metad schema print
     const { items } = await node.query('ListResources', { consistency: 'linearizable' });
     expect(items).not.toHaveLength(0);
     expect(node.troubles).toEqual([]);
+  });
+
+  it('lets a role of `let_read` call the functions', async () => {
+    const node = begin(ofRole(), await printed());
+    node.work(1, 100);
+    await node.settled();
+    const { position } = await node.query('ListResources', { consistency: 'linearizable' });
+    await node.sql(`SELECT let_read('reporting')`);
+    const ask = (text: string) =>
+      execute(ofRole('reporting'), text, `-c search_path=${node.schema}`);
+    expect(await ask(`SELECT wait_for('${position}', 1000)`)).toEqual([{ wait_for: true }]);
+    for (const from of ['resource', 'history', 'change', `resource_as_of('infinity')`])
+      expect(await ask(`SELECT FROM ${from}`)).not.toHaveLength(0);
+    await expect(ask('SELECT share_views()')).rejects.toThrow('permission denied');
   });
 
   it('is identical to the schema that a node creates itself', async () => {

@@ -1,63 +1,61 @@
 import type { SqlDatabase } from '../postgres/sql-database.js';
 import type { ProjectionVersion } from '../processor/projection-version.js';
 import { quoteIdentifier } from '../table/statements.js';
-import { createTableStatements, LABEL_PAIR_OPERATOR_CLASS } from '../table/table-definition.js';
-import { tableName } from '../table/table-shape.js';
+import { requiredIndexesOf } from '../table/table-definition.js';
 
-/**
- * The version number in the names of the temporary reference tables, which are created to find out
- * which indexes a real table should have. Real table versions start at 1, so the names never
- * collide.
- */
-const REFERENCE_VERSION = 0;
+interface StoredIndex {
+  readonly isUnique: boolean;
+  /** The text of the index from `USING` on, as PostgreSQL prints it. */
+  readonly definition: string;
+  /** The name of each column, or null for an expression. */
+  readonly columns: readonly (string | null)[];
+}
 
-/**
- * SQL that makes the rest of the transaction create its tables in `pg_temp`. Creating temporary
- * tables needs no CREATE privilege on the schema.
- */
-const TEMPORARY = `
-  SELECT set_config('search_path', 'pg_temp, ' || quote_ident(current_schema()), true)`;
+const SELECT_INDEXES = `
+  SELECT indisunique AS "isUnique",
+    substring(pg_get_indexdef(indexrelid) FROM ' (USING .*)$') AS definition,
+    ARRAY(SELECT attname::text FROM unnest(indkey) WITH ORDINALITY part (number, place)
+      LEFT JOIN pg_attribute ON attrelid = indrelid AND attnum = number ORDER BY place) AS columns
+  FROM pg_index WHERE indisvalid AND indrelid = $1::regclass`;
 
-/** Selects the indexes that table $2 has and table $1 lacks, ignoring their names. */
-const SELECT_MISSING_INDEXES = `
-  SELECT unique_index, definition FROM (
-    SELECT indrelid, indisunique AS unique_index,
-      substring(pg_get_indexdef(indexrelid) FROM ' (USING .*)$') AS definition
-    FROM pg_index WHERE indisvalid AND indrelid IN ($1::regclass, $2::regclass)) i
-  GROUP BY unique_index, definition HAVING NOT bool_or(indrelid = $1::regclass)
-  ORDER BY definition`;
+/** Matches a part of an index that is a column, with or without options such as `DESC`. */
+const COLUMN_PART = /^[("\s]*(\w+)[)"\s]*(?:\s\w[\w\s".]*)?$/;
 
 /**
  * Returns CREATE INDEX statements for the indexes that a projection's tables should have but lack.
- * An index may have been dropped, or its creation may have failed. To learn which indexes should
- * exist, this function creates temporary empty copies of the tables.
+ * An index may have been dropped, or its creation may have failed. Names are ignored. PostgreSQL
+ * rewrites the text of expressions, so an index that has any is recognized by the positions of its
+ * columns and expressions. Only the catalog is read, which needs no privilege.
  */
-export function findMissingTableIndexes(
+export async function findMissingTableIndexes(
   database: SqlDatabase,
   version: ProjectionVersion,
 ): Promise<readonly string[]> {
-  return database.transaction(async (session) => {
-    const missing: string[] = [];
-    await session.run({ text: TEMPORARY });
-    for (const { name, shape } of version.tables) {
-      const [table, model] = [
-        quoteIdentifier(name),
-        quoteIdentifier(tableName(shape, REFERENCE_VERSION)),
-      ];
-      const statements = await createTableStatements(shape, REFERENCE_VERSION);
-      for (const text of [...statements.table, ...statements.deferredIndexes.values()])
-        await session.run({ text });
-      const { rows } = await session.run<{ unique_index: boolean; definition: string }>({
-        text: SELECT_MISSING_INDEXES,
-        values: [table, model],
-      });
-      await session.run({ text: `DROP TABLE ${model}` });
-      for (const { unique_index: isUnique, definition } of rows) {
-        // Tables that an earlier release built lack the index of label pairs, and work without it.
-        if (definition.includes(LABEL_PAIR_OPERATOR_CLASS)) continue;
+  const missing: string[] = [];
+  for (const { name, shape } of version.tables) {
+    const table = quoteIdentifier(name);
+    const { rows } = await database.run<StoredIndex>({ text: SELECT_INDEXES, values: [table] });
+    const stored = new Set(rows);
+    const { rows: names } = await database.run<Record<'name' | 'quoted', string>>({
+      text: 'SELECT name, quote_ident(name) AS quoted FROM unnest($1::text[]) name',
+      values: [[...shape.columns.map((column) => column.name), 'partition']],
+    });
+    const quotedNames = new Map(names.map((one) => [one.name, one.quoted]));
+    const quote = (part: string): string => quotedNames.get(part) ?? part;
+    for (const { isUnique, method, parts, isPartial } of requiredIndexesOf(shape)) {
+      const where = isPartial ? ` WHERE (${quote(parts[0] ?? '')} IS NOT NULL)` : '';
+      const definition = `USING ${method} (${parts.map(quote).join(', ')})${where}`;
+      const isPlain = parts.every((part) => quotedNames.has(part));
+      const columns = parts.map((part) => COLUMN_PART.exec(part)?.[1] ?? null).join();
+      const found = [...stored].find(
+        (one) =>
+          one.isUnique === isUnique &&
+          (isPlain ? one.definition === definition : one.columns.join() === columns),
+      );
+      if (!found)
         missing.push(`CREATE ${isUnique ? 'UNIQUE ' : ''}INDEX ON ${table} ${definition}`);
-      }
+      else if (!isPlain) stored.delete(found);
     }
-    return missing;
-  });
+  }
+  return [...new Set(missing)].sort();
 }

@@ -83,8 +83,36 @@ export async function createTableStatements(
   return { table, deferredIndexes };
 }
 
+interface RequiredIndex {
+  readonly isUnique: boolean;
+  readonly method: string;
+  /** Column names or, for an append-only table, SQL text. */
+  readonly parts: readonly string[];
+  /** True if the index omits the rows in which its first column is null. */
+  readonly isPartial: boolean;
+}
+
+/**
+ * Returns a table's primary key and indexes. The indexes of label pairs are left out, because tables
+ * that an earlier release built lack them and work without them.
+ */
+export function requiredIndexesOf(shape: ProjectionTableDefinition): readonly RequiredIndex[] {
+  const isAppended = shape.writes === 'append';
+  const options = (isAppended ? appendTableOptions : upsertTableOptions)(shape, shape.name);
+  const key = (options.columns ?? []).filter((one) => one.isPrimary).map(({ name }) => name);
+  const indexes: readonly TableIndexOptions[] = isAppended
+    ? (shape.indexes ?? []).map((parts) => ({ columnNames: [...parts] }))
+    : (options.indices ?? []);
+  return [{ columnNames: key, isUnique: true }, ...indexes].map((index: TableIndexOptions) => ({
+    isUnique: index.isUnique === true,
+    method: index.type ?? 'btree',
+    parts: index.columnNames,
+    isPartial: index.where !== undefined,
+  }));
+}
+
 /** The operator class of the GIN index that holds each label's name and value as one entry. */
-export const LABEL_PAIR_OPERATOR_CLASS = 'jsonb_path_ops';
+const LABEL_PAIR_OPERATOR_CLASS = 'jsonb_path_ops';
 
 /**
  * Returns the statements that create a second GIN index on each indexed column of labels. The
