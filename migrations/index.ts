@@ -4,6 +4,7 @@ import { Erasure1790000000031 } from './1790000000031-erasure.js';
 import { HistoryHorizon1790000000100 } from './1790000000100-history-horizon.js';
 import { RequireHistory1790000000101 } from './1790000000101-require-history.js';
 import { WholeReads1790000000105 } from './1790000000105-whole-reads.js';
+import { ShareFunctions1790000000120 } from './1790000000120-share-functions.js';
 
 /**
  * The schema migrations, oldest first. They only run forward, and a released one never changes.
@@ -21,4 +22,5 @@ export const MIGRATIONS = [
   HistoryHorizon1790000000100,
   RequireHistory1790000000101,
   WholeReads1790000000105,
+  ShareFunctions1790000000120,
 ] as const;
