@@ -21,6 +21,7 @@ const projectionStatus = z
       .boolean()
       .optional()
       .describe('True if the tables show every transaction completely or not at all'),
+    viewWait: text.optional().describe('Names the database sessions for which the view waits'),
     lagEntries: z.int(),
     lagMs: z.int(),
     heartbeatAgeMs: z.int().optional().describe('Time since the projection was last active'),

@@ -240,12 +240,19 @@ export class ProjectionService {
       );
       // The processor notices a silent link only after its timeouts, and a slow link not at all.
       const isHeld = withdrawal !== null && ['live', 'waiting'].includes(status.state);
+      const viewWait = this.viewWaitOf(name);
       return {
         ...status,
+        ...(viewWait !== null && { viewWait }),
         ...(isHeld && { state: 'waiting' as const, reason: withdrawal }),
         ...(reason === this.misconfiguration && { isMisconfigured: true }),
       };
     });
+  }
+
+  /** Names the database sessions for which a projection's view waits, or returns null. */
+  viewWaitOf(projection: string): string | null {
+    return this.running?.kinds.viewWaits.warningOf(projection) ?? null;
   }
 
   /** Returns the name under which admin replies and metrics show a projection. */
@@ -467,6 +474,7 @@ export class ProjectionService {
       whyUnwritten: (partition) => running.membership.whyUnwritten(partition),
       incarnation: history.incarnation,
       isSettled: () => running.kinds.isSettled,
+      definitionIfViewIsBehind: (projection) => running.kinds.definitionIfViewIsBehind(projection),
       refreshView: (projection) => running.kinds.refreshView(projection),
       whyAbsent: (projection) => running.whyWaiting(projection) ?? INITIAL_BUILD_STATUS_MESSAGE,
       onSwitch: () => running.switched(),

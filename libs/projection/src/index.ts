@@ -10,6 +10,7 @@
  */
 export { rowKeyOf } from './table/table-shape.js';
 export { SQL_JOIN_TO_MAKE_VIEW_READ_ONLY } from './table/table-view.js';
+export { findDependentViews, findViewReaders, type ViewReader } from './table/view-users.js';
 export type {
   ProjectionTableDefinition,
   Column,
@@ -92,6 +93,8 @@ export {
   dropProjectionVersion,
   dropUnknownProjections,
   areProjectionTablesWritable,
+  findViewSubstitute,
+  isViewBehind,
   openLiveProjectionVersions,
   retireForeignVersions,
   serializeTableDefinitions,

@@ -6,6 +6,8 @@ export interface ProjectionStatusReply {
   /** `live` while the tables are being updated. Otherwise `reason` says why they are not. */
   readonly state: string;
   readonly reason?: string | undefined;
+  /** Present while the view cannot be replaced. It names the database sessions that prevent it. */
+  readonly viewWait?: string | undefined;
   readonly lagEntries: number;
   readonly lagMs: number;
   readonly checkpoints: readonly {
