@@ -4,6 +4,7 @@ import {
   describeFailure,
   dropUnknownProjections,
   isLockTimeout,
+  isViewBehind,
   openLiveProjectionVersions,
   type ProjectionProcessor,
   type ProjectionDefinition,
@@ -15,13 +16,14 @@ import {
 import type { ProjectionJobRunner } from './jobs/projection-job-runner.js';
 import type { ProjectionSet, ProjectionEngineDependencies } from './projection-ports.js';
 import type { ProjectionSupervisor } from './projection-supervisor.js';
+import { ViewWaitMonitor } from './view-wait-monitor.js';
 
 /**
  * Tables that this node does not use are kept while other nodes still need them. This is the
  * interval between checks of whether they can be dropped.
  */
 const dropCheckIntervalMs = 1_000;
-/** Maximum time for which a query waits for its view to gain new columns. */
+/** Maximum time for which a query waits for the tables to be opened with a new declaration. */
 const viewWaitMsMax = 2_000;
 const viewPollIntervalMs = 10;
 
@@ -76,12 +78,25 @@ export class KindTableSynchronizer {
   private readonly suspected = new WeakSet<ProjectionDefinition>();
   /** The definitions that could not be opened, for another reason than a lock. */
   private readonly unopenable = new WeakSet<ProjectionDefinition>();
+  /** The projections whose views could not be replaced yet. Queries read their tables instead. */
+  private readonly viewsBehind = new Set<string>();
+  readonly viewWaits: ViewWaitMonitor;
 
   constructor(
     private readonly ports: KindTableSynchronizerDependencies,
     opened: readonly ProjectionDefinition[],
   ) {
     this.opened = new Map(opened.map((definition) => [definition.name, definition]));
+    this.viewWaits = new ViewWaitMonitor({
+      database: ports.database,
+      clock: ports.clock,
+      definitions: () => ports.projected().definitions,
+      isBehind: (name) => this.viewsBehind.has(name),
+      hasJob: (name) => ports.jobs.isBusy(name),
+      versionOf: (name) => ports.processor.versions.find((one) => one.name === name)?.version,
+      checkView: (definition) => this.checkView(definition),
+      retry: (definition) => this.open(definition),
+    });
   }
 
   /** Schedules a synchronization and returns immediately. Call it whenever the kinds change. */
@@ -91,7 +106,7 @@ export class KindTableSynchronizer {
 
   async stop(): Promise<void> {
     this.isStopped = true;
-    await this.pendingSync;
+    await Promise.all([this.pendingSync, this.viewWaits.stop()]);
   }
 
   /** False while the SQL views may not yet match the latest declarations of the record kinds. */
@@ -102,7 +117,7 @@ export class KindTableSynchronizer {
   /**
    * Returns true if the tables are up to date with revision `generation` of the cluster's record
    * kinds. This requires a live table for every kind. If a kind changed in that revision or later,
-   * its live table must also match its declaration.
+   * its live table and its view must also match its declaration.
    */
   shows(generation: number): boolean {
     const { processor, projected } = this.ports;
@@ -111,7 +126,9 @@ export class KindTableSynchronizer {
       if (applied?.since === null || isLateAddition) return true;
       const live = processor.versions.find((version) => version.name === name);
       return (
-        live !== undefined && (live.matchesDeclaration || (applied?.generation ?? 0) < generation)
+        live !== undefined &&
+        ((live.matchesDeclaration && !this.viewsBehind.has(name)) ||
+          (applied?.generation ?? 0) < generation)
       );
     });
   }
@@ -126,7 +143,12 @@ export class KindTableSynchronizer {
     return live?.matchesDeclaration !== true && supervisor.whyWaiting(projection) === null;
   }
 
-  /** Gives a projection's view the declared columns. Waits for at most `viewWaitMsMax`. */
+  /** Returns a projection's definition if its view is behind, and otherwise null. */
+  definitionIfViewIsBehind(projection: string): ProjectionDefinition | null {
+    return this.viewsBehind.has(projection) ? (this.opened.get(projection) ?? null) : null;
+  }
+
+  /** Tries to give a projection's view the declared columns. Waits for at most `viewWaitMsMax`. */
   async refreshView(projection: string): Promise<void> {
     const { clock } = this.ports;
     let definition = this.definitionOf(projection);
@@ -199,6 +221,7 @@ export class KindTableSynchronizer {
     await jobs.abandon(projection);
     await processor.exclusive(async () => processor.remove(projection));
     this.opened.delete(projection);
+    this.viewsBehind.delete(projection);
   }
 
   /**
@@ -211,8 +234,17 @@ export class KindTableSynchronizer {
     const { database, jobs, processor } = this.ports;
     const { name } = definition;
     const before = this.opened.get(name);
-    if (before && serializeTableDefinitions(before) !== serializeTableDefinitions(definition))
+    if (before && serializeTableDefinitions(before) !== serializeTableDefinitions(definition)) {
       await jobs.abandon(name);
+      // Opening may wait for the view, and the old table must not skip a new field meanwhile.
+      const old = processor.versions.find((version) => version.name === name);
+      if (
+        old &&
+        !old.isFrozen &&
+        serializeTableDefinitions(old.definition) !== serializeTableDefinitions(definition)
+      )
+        old.successor = new PendingTableChange(definition, old.definition);
+    }
     const [found] = await openLiveProjectionVersions(database, [definition]);
     const live = processor.versions.find((version) => version.name === name);
     if (found && live?.version === found.version && !live.isFrozen) {
@@ -227,11 +259,17 @@ export class KindTableSynchronizer {
         }
       });
     }
+    if (found) await this.checkView(definition);
     this.opened.set(name, definition);
     this.suspected.delete(definition);
     // If the kind has changed meanwhile, the synchronization for that change may already be over,
     // and this call may have undone it.
     if (!this.isCurrent(definition)) this.follow();
+  }
+
+  private async checkView(definition: ProjectionDefinition): Promise<void> {
+    if (await isViewBehind(this.ports.database, definition)) this.viewsBehind.add(definition.name);
+    else this.viewsBehind.delete(definition.name);
   }
 
   private isCurrent(definition: ProjectionDefinition): boolean {

@@ -12,6 +12,7 @@ function selecting(found) {
     processor: { isLoaded: true, versions: [{ name: 'item', version: 1 }], durable: () => [] },
     incarnation: 'abc',
     isSettled: () => true,
+    definitionIfViewIsBehind: () => null,
   });
   return () => reader.select('item', 'SELECT id FROM item', []);
 }

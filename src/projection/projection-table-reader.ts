@@ -2,6 +2,10 @@ import { invalidFieldError, MetadError } from '@metad/contract';
 import { asLogIndex, asPartitionId, type LogIndex, type PartitionId } from '@metad/foundation';
 import {
   describeFailure,
+  findViewSubstitute,
+  quoteIdentifier,
+  type ProjectionDefinition,
+  type SqlDatabase,
   classifySqlError,
   sqlStateOf,
   classifyTableError,
@@ -16,7 +20,7 @@ import { isMissingSchemaObjectError } from './schema/read-model-schema.js';
 
 /** The resources that queries use while the database is open. */
 export interface TableReaderDependencies {
-  readonly queries: SqlSession;
+  readonly queries: SqlDatabase;
   readonly processor: ProjectionProcessor;
   readonly incarnation: string;
   /** Returns why no node can write a partition's rows, or null if some node can. */
@@ -26,7 +30,9 @@ export interface TableReaderDependencies {
    * kinds.
    */
   isSettled(): boolean;
-  /** Gives a projection's view the declared columns, and waits a limited time for that. */
+  /** Returns a projection's definition if its view could not be replaced yet, and otherwise null. */
+  definitionIfViewIsBehind(projection: string): ProjectionDefinition | null;
+  /** Tries to give a projection's view the declared columns, and waits a limited time for that. */
   refreshView(projection: string): Promise<void>;
   /** Returns the reason why a projection has no tables yet. */
   readonly whyAbsent: (projection: string) => string;
@@ -46,6 +52,14 @@ export interface QueryRowsWithPartitionCheckpoints {
   readonly rows: readonly Row[];
   readonly at: ReadonlyMap<PartitionId, LogIndex>;
 }
+
+/** Runs the statements of one read. The arguments are those of `ProjectionTableReader.select`. */
+export type StatementRunner = Pick<ProjectionTableReader, 'select'>;
+
+type Select = (
+  text: string,
+  values: readonly unknown[],
+) => Promise<QueryRowsWithPartitionCheckpoints>;
 
 /** Runs queries on the projection tables, and checks that the tables are readable and current. */
 export class ProjectionTableReader {
@@ -83,26 +97,72 @@ export class ProjectionTableReader {
     values: readonly unknown[],
     joined?: string,
   ): Promise<QueryRowsWithPartitionCheckpoints> {
+    const result = await this.read(projection, joined, false, (select) => select(text, values));
+    await this.waitForEndOfTurn();
+    return result;
+  }
+
+  /**
+   * Runs all statements of `work` on one snapshot of the database, and checks each as `select` does.
+   * `work` may be called twice. It must not use this reader, because PGlite has only one session.
+   */
+  frozen<T>(
+    projection: string,
+    joined: string | undefined,
+    work: (runner: StatementRunner) => Promise<T>,
+  ): Promise<T> {
+    return this.read(projection, joined, true, (select) =>
+      work({ select: (_projection, text, values) => select(text, values) }),
+    );
+  }
+
+  private async read<T>(
+    projection: string,
+    joined: string | undefined,
+    isFrozen: boolean,
+    work: (select: Select) => Promise<T>,
+  ): Promise<T> {
     const serving = this.mustServe();
-    const { queries, processor, incarnation, onLoss, onSwitch } = serving;
     const version = readable(serving, projection);
     if (joined !== undefined) readable(serving, joined);
     const wasUnsettled = !serving.isSettled();
     const isChanging = !version.matchesDeclaration || wasUnsettled;
-    const written = processor.durable(projection);
-    const whole = withCheckpoints(text, values.length + 1);
-    const name = this.names.nameOf(whole);
-    const statement = { text: whole, values: [...values, projection], ...(name && { name }) };
+    // A snapshot need not contain what is written after it was taken.
+    const written = serving.processor.durable(projection);
+    const selectIn =
+      (session: SqlSession, substitute = ''): Select =>
+      async (text, values) => {
+        const whole = substitute + withCheckpoints(text, values.length + 1);
+        // An outdated prepared statement would abort a transaction.
+        const name = session === serving.queries ? this.names.nameOf(whole) : undefined;
+        const statement = { text: whole, values: [...values, projection], ...(name && { name }) };
+        return checkResult(serving, version, written, (await session.run<Row>(statement)).rows);
+      };
+    const attempt = (): Promise<T> => {
+      const behind = serving.definitionIfViewIsBehind(projection);
+      if (!isFrozen && behind === null) return work(selectIn(serving.queries));
+      return inSnapshot(serving.queries, async (session) => {
+        // The views are locked before the snapshot is taken. A switch in between would redirect them
+        // to a table that the snapshot shows incomplete.
+        const views = [behind === null ? projection : undefined, joined].flatMap((view) =>
+          view === undefined ? [] : quoteIdentifier(view),
+        );
+        if (views.length > 0)
+          await session.run({ text: `LOCK TABLE ${views.join(', ')} IN ACCESS SHARE MODE` });
+        const substitute = behind && (await findViewSubstitute(session, behind));
+        return work(selectIn(session, substitute ? `${substitute} ` : ''));
+      });
+    };
     const lacksColumn = (error: unknown): boolean =>
       sqlStateOf(error) === UNDEFINED_COLUMN && !isCompiledInProjection(version.definition);
     // Queries follow a new declaration at once, and the view follows it a moment later.
-    const result = queries.run<Row>(statement).catch(async (error: unknown) => {
+    const result = attempt().catch(async (error: unknown) => {
       const mayHaveOldType = wasUnsettled && TYPE_MISMATCH.test(sqlStateOf(error) ?? '');
       if (!lacksColumn(error) && !mayHaveOldType) throw error;
       await serving.refreshView(projection);
-      return queries.run<Row>(statement);
+      return attempt();
     });
-    const found = await rowsOf(result, (error) => {
+    return translateErrors(result, (error) => {
       const reason = describeFailure(error);
       if (lacksColumn(error) || (isChanging && isMissingSchemaObjectError(error))) {
         throw tablesUnreadableError(
@@ -113,28 +173,10 @@ export class ProjectionTableReader {
       // The error may concern the joined table, which must not stop this projection.
       if (kind !== null && joined !== undefined) throw tablesUnreadableError(reason);
       if (kind !== null) version.fault ??= { kind, reason };
-      else if (isMissingSchemaObjectError(error)) onLoss(reason);
+      else if (isMissingSchemaObjectError(error)) serving.onLoss(reason);
       else return;
       throw tablesUnreadableError(reason);
     });
-    await this.waitForEndOfTurn();
-    const checkpointRow = found.findLast((row) => row[AT] !== null);
-    const { at, inUse } = parseCheckpoints(checkpointRow?.[AT], incarnation);
-    // If another node has activated rebuilt tables, the query returned the checkpoints of those new
-    // tables. Skip the check for lost data, because this node's cached checkpoints describe the old
-    // tables.
-    const isSwitched = inUse !== null && inUse !== version.version;
-    if (isSwitched) onSwitch();
-    for (const { partition, checkpoint } of isSwitched ? [] : written) {
-      const { index } = checkpoint;
-      const held = at.get(partition);
-      if (held !== undefined && held >= index) continue;
-      const holds = `the tables of ${projection} have reached only log index ${held ?? 0} of partition ${partition}`;
-      const reason = `the database has lost committed data: ${holds}, although rows up to index ${index} were written`;
-      onLoss(reason);
-      throw tablesUnreadableError(reason);
-    }
-    return { rows: found.filter((row) => row !== checkpointRow), at };
   }
 
   /**
@@ -225,6 +267,49 @@ function readable(
   return version;
 }
 
+/** Separates the checkpoints from the rows. Throws RESTORING if they are behind `written`. */
+function checkResult(
+  { incarnation, onLoss, onSwitch }: TableReaderDependencies,
+  version: ProjectionVersion,
+  written: ReturnType<ProjectionProcessor['durable']>,
+  found: readonly Row[],
+): QueryRowsWithPartitionCheckpoints {
+  const checkpointRow = found.findLast((row) => row[AT] !== null);
+  const { at, inUse } = parseCheckpoints(checkpointRow?.[AT], incarnation);
+  // If another node has activated rebuilt tables, the query returned the checkpoints of those new
+  // tables. Skip the check for lost data, because this node's cached checkpoints describe the old
+  // tables.
+  const isSwitched = inUse !== null && inUse !== version.version;
+  if (isSwitched) onSwitch();
+  for (const { partition, checkpoint } of isSwitched ? [] : written) {
+    const { index } = checkpoint;
+    const held = at.get(partition);
+    if (held !== undefined && held >= index) continue;
+    const holds = `the tables of ${version.name} have reached only log index ${held ?? 0} of partition ${partition}`;
+    const reason = `the database has lost committed data: ${holds}, although rows up to index ${index} were written`;
+    onLoss(reason);
+    throw tablesUnreadableError(reason);
+  }
+  return { rows: found.filter((row) => row !== checkpointRow), at };
+}
+
+/** Runs `work` in a frozen transaction. A rejected request leaves the connection usable. */
+async function inSnapshot<T>(
+  database: SqlDatabase,
+  work: (session: SqlSession) => Promise<T>,
+): Promise<T> {
+  const result = await database.transaction(
+    (session) =>
+      work(session).catch((error: unknown) => {
+        if (error instanceof MetadError) return error;
+        throw error;
+      }),
+    { frozen: true },
+  );
+  if (result instanceof MetadError) throw result;
+  return result;
+}
+
 const AT = '@at';
 
 /**
@@ -249,13 +334,11 @@ function parseCheckpoints(text: unknown, incarnation: string) {
   return { at, inUse: inUse === undefined ? null : Number(inUse) };
 }
 
-async function rowsOf(
-  result: Promise<{ readonly rows: readonly Row[] }>,
-  judge: (error: unknown) => void,
-): Promise<readonly Row[]> {
+async function translateErrors<T>(result: Promise<T>, judge: (error: unknown) => void): Promise<T> {
   try {
-    return (await result).rows;
+    return await result;
   } catch (error) {
+    if (error instanceof MetadError) throw error;
     judge(error);
     if (classifySqlError(error) === 'unavailable')
       throw tablesUnreadableError(describeFailure(error));

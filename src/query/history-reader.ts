@@ -36,6 +36,11 @@ export class HistoryReader implements Pick<ReadModel, 'select'> {
     private readonly incarnation: string,
   ) {}
 
+  /** Returns a reader for the same request that runs its statements with `model`. */
+  using(model: Pick<ReadModel, 'select'>): HistoryReader {
+    return new HistoryReader(model, this.scope, this.partitions, this.incarnation);
+  }
+
   async select(
     projection: string,
     text: string,

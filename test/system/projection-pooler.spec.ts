@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { describeWith } from '../fixtures/needs.js';
+import { expectPageOfOneState } from '../fixtures/projection/page-of-one-state.js';
 import { missingPgBouncer, PgBouncer } from '../fixtures/projection/pg-bouncer.js';
 import { fromLog, ProjectedNode } from '../fixtures/projection/projected-node.js';
 import { execute, openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
@@ -47,6 +48,8 @@ describeWith(missingPgBouncer(), 'two nodes behind PgBouncer in transaction mode
       expect(items).toHaveLength(wanted.length);
     }
   });
+
+  it('show one state in a page of several statements', () => expectPageOfOneState(nodes[0]));
 
   it('leave no settings on pooled connections', async () => {
     for (let connection = 0; connection < 8; connection += 1) {

@@ -5,6 +5,7 @@ import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
 import { buildBrowseRecordsQuery, type DelegatingListQuery } from '@metad/kinds/queries';
 import { buildPageStatement } from '../../src/query/page/page-reader.js';
 import { assigned, placed } from '../fixtures/projection/applied-log.js';
+import { expectPageOfOneState } from '../fixtures/projection/page-of-one-state.js';
 import { ProjectedNode } from '../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
@@ -419,3 +420,5 @@ describe('bad requests', () => {
     expect(error.message).toContain('belongs to another query');
   });
 });
+
+it('shows one state in a page of several statements', () => expectPageOfOneState(node));

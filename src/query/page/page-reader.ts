@@ -1,5 +1,4 @@
 import { ALL_NAMESPACES } from '@metad/contract';
-import type { LogIndex } from '@metad/foundation';
 import type {
   BindSqlParameter,
   CursorKey,
@@ -51,6 +50,9 @@ const chunkRows = 250;
  *
  * The index of a sort field omits the rows that lack the field. A separate statement reads those rows
  * after all others. A query of the history passes `history`, which then runs the statements.
+ *
+ * A page shows one state of the tables. If the checkpoints move between two statements, the page is
+ * read again on one snapshot. Most pages need one statement, which is faster without a transaction.
  */
 export async function readPage(
   model: ReadModel,
@@ -58,6 +60,22 @@ export async function readPage(
   request: PageRequest,
   history: HistoryReader | null = null,
 ): Promise<Page> {
+  const page = await readChunks(model, query, request, history, haveSameCheckpoints);
+  if (page !== null) return page;
+  return model.frozen(query.projection, query.joinedProjection, async (snapshot) => {
+    const reader = history?.using(snapshot) ?? null;
+    return (await readChunks(snapshot, query, request, reader, () => true)) as Page;
+  });
+}
+
+/** Returns null as soon as `isSameState` rejects the checkpoints of two statements. */
+async function readChunks(
+  model: Pick<ReadModel, 'select'>,
+  query: ListQuery,
+  request: PageRequest,
+  history: HistoryReader | null,
+  isSameState: typeof haveSameCheckpoints,
+): Promise<Page | null> {
   const hash = hashQueryForPageCursor(query.name, request.namespace, request.params);
   const { cursor } = request;
   const order = resolveListOrder(query, request.params);
@@ -78,7 +96,8 @@ export async function readPage(
       query.joinedProjection,
     );
     if (last) history?.requireNoGapAfter(columnsOf(order, last), horizon);
-    at = at ? lower(at, read.at) : read.at;
+    if (at !== null && !isSameState(at, read.at)) return null;
+    at = read.at;
     const added = page.addRows(read.rows);
     const lastRow = read.rows[added - 1];
     if (lastRow !== undefined) {
@@ -95,15 +114,11 @@ export async function readPage(
   }
 }
 
-/**
- * Combines two sets of checkpoints by taking the lower log index for each partition. A page that is
- * read with several SQL statements is only as fresh as the oldest state that any of them saw.
- */
-const lower = (
+const haveSameCheckpoints = (
   one: ProjectionCheckpointsByPartition,
   other: ProjectionCheckpointsByPartition,
-): ProjectionCheckpointsByPartition =>
-  new Map([...one].map(([p, index]) => [p, Math.min(index, other.get(p) ?? 0) as LogIndex]));
+): boolean =>
+  one.size === other.size && [...one].every(([partition, index]) => other.get(partition) === index);
 
 /**
  * Builds the SQL statement for one chunk of a page. Identifiers come from the query definition, and

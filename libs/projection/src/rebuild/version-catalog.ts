@@ -8,15 +8,22 @@ import { DeadLetterEntity } from '../dead-letter/dead-letter.entity.js';
 import type { ProjectionDefinition } from '../handler/projection-handler.js';
 import { currentDatabaseTimeSql } from '../postgres/columns.js';
 import { typeOrmRepositoryForSession } from '../postgres/repository.js';
-import { sqlStateOf } from '../postgres/sql-database.js';
+import { isLockTimeout, sqlStateOf } from '../postgres/sql-database.js';
 import type { SqlDatabase, SqlSession } from '../postgres/sql-database.js';
 import { ProjectionVersion, type ProjectionStopReason } from '../processor/projection-version.js';
 import { quoteIdentifier } from '../table/statements.js';
 import { createTableStatements } from '../table/table-definition.js';
 import { statisticsTargetStatements } from '../table/table-statistics.js';
-import { viewHasAllColumns } from '../table/view-columns.js';
-import { createOrReplaceView, extendView, replaceFunctions } from '../table/table-view.js';
-import { tableName, type ProjectionTableDefinition } from '../table/table-shape.js';
+import { readViewColumns, viewHasAllColumns } from '../table/view-columns.js';
+import { dropViewFeed, hasViewFeed, startViewFeed } from '../table/view-feed.js';
+import {
+  createOrReplaceView,
+  extendView,
+  replaceFunctions,
+  viewSubstituteSql,
+  withSavepoint,
+} from '../table/table-view.js';
+import { tableName, type Column, type ProjectionTableDefinition } from '../table/table-shape.js';
 import { ProjectionJobEntity } from './projection-job.entity.js';
 import {
   ProjectionVersionEntity,
@@ -152,19 +159,65 @@ async function openLive(
   // The view of a dynamic kind may lack columns that were pending when its table was built.
   const mayLackColumns = !isCustom && (!isSame || definition.applied !== undefined);
   for (const table of mayLackColumns ? definition.tables : []) {
-    if (table.view || (await viewHasAllColumns(session, table))) continue;
-    const held = (JSON.parse(shape) as ProjectionTableDefinition[]).find(
-      ({ name }) => name === table.name,
-    );
-    await extendView(session, table, version, held?.columns ?? table.columns).catch(
-      ignoreAccessRuleViolation,
-    );
+    if (table.view) continue;
+    const isFed = await hasViewFeed(session, table);
+    if (!isFed && (await viewHasAllColumns(session, table))) continue;
+    const replace = (): Promise<void> =>
+      isFed && isSame
+        ? createOrReplaceView(session, table, version)
+        : extendView(session, table, version, heldColumns(shape, table));
+    await withSavepoint(session, replace, 'opened').catch((error: unknown) => {
+      // The caller finds out with `isViewBehind`, and tries again when the readers have finished.
+      if (!isLockTimeout(error) || !hasOneView(definition)) ignoreAccessRuleViolation(error);
+    });
   }
   for (const table of isSame ? definition.tables : []) {
     // A missing view is reported by the next query, which also starts its repair.
     await replaceFunctions(session, table).catch(ignoreAccessRuleViolation);
   }
   return isSame ? new ProjectionVersion(definition, version) : faulty(definition, version, CHANGED);
+}
+
+/** Returns the columns that a table has according to `shape`, a version's stored declaration. */
+const heldColumns = (shape: string, table: ProjectionTableDefinition): readonly Column[] =>
+  (
+    (JSON.parse(shape) as ProjectionTableDefinition[]).find(({ name }) => name === table.name) ??
+    table
+  ).columns;
+
+/** Returns true for the projection of a kind, whose only view shows the columns of its only table. */
+const hasOneView = ({ name, tables, applied }: ProjectionDefinition): boolean =>
+  applied?.since !== null && tables.every((table) => table.name === name && !table.view);
+
+/** Returns true if a kind's view lacks a declared column, or does not show the live table yet. */
+export async function isViewBehind(
+  session: SqlSession,
+  definition: ProjectionDefinition,
+): Promise<boolean> {
+  const [table] = definition.tables;
+  if (!table || !hasOneView(definition)) return false;
+  // A missing view is reported by the next query, which also starts its repair.
+  if ((await readViewColumns(session, table)).length === 0) return false;
+  return (await hasViewFeed(session, table)) || !(await viewHasAllColumns(session, table));
+}
+
+/**
+ * Returns a `WITH` clause with which a statement reads a kind's live table in place of its view.
+ * Returns null for other projections, and if no version is live.
+ */
+export async function findViewSubstitute(
+  session: SqlSession,
+  definition: ProjectionDefinition,
+): Promise<string | null> {
+  const [table] = definition.tables;
+  if (!table || !hasOneView(definition)) return null;
+  const { rows } = await session.run<Pick<ProjectionVersionEntity, 'version' | 'shape'>>({
+    text: `SELECT version, shape FROM projection_version WHERE projection = $1 AND state = 'live'`,
+    values: [definition.name],
+  });
+  if (!rows[0]) return null;
+  const { version, shape } = rows[0];
+  return viewSubstituteSql(table, version, heldColumns(shape, table));
 }
 
 /**
@@ -280,6 +333,7 @@ async function forgetProjection(session: SqlSession, projection: string): Promis
   for (const { version, shape } of await deleteVersions(session, { projection })) {
     await dropTables(session, version, shape, 'CASCADE');
   }
+  await dropViewFeed(session, { name: projection });
   for (const table of PROGRESS_TABLES) {
     await session.run({ text: `DELETE FROM ${table} WHERE projection = $1`, values: [projection] });
   }
@@ -386,6 +440,8 @@ export async function dropProjectionVersion(
 ): Promise<void> {
   const [deleted] = await deleteVersions(session, { projection, version, state: NOT_LIVE });
   if (!deleted) return;
+  // A view may still show the table. Its readers and its feed would wait behind the DROP.
+  if (await hasViewFeed(session, { name: projection })) await session.run({ text: LOCK_TIMEOUT });
   for (const table of PROGRESS_TABLES) {
     const text = `DELETE FROM ${table} WHERE projection = $1 AND version = $2`;
     await session.run({ text, values: [projection, version] });
@@ -401,7 +457,8 @@ export async function dropProjectionVersion(
  * the old tables or the new ones. It first blocks the writers of the old tables, and then calls
  * `catchUp` to bring the new tables to the same log position. Finally it locks the views briefly to
  * redirect them. If a long query holds a lock on a view, the switch fails with SQLSTATE 55P03
- * instead of making new queries wait, and the caller retries.
+ * instead of making new queries wait, and the caller retries. A dynamic kind's table with a new
+ * shape becomes live nevertheless, because lists need it; see `startViewFeed`.
  */
 export async function activateProjectionVersion(
   database: SqlDatabase,
@@ -425,11 +482,27 @@ async function makeLive(
 ): Promise<void> {
   const { name: projection } = definition;
   const catalog = await typeOrmRepositoryForSession(session, ProjectionVersionEntity);
-  // The update comes first, because its lock keeps other nodes from extending the views meanwhile.
+  // The updates come first, because their lock keeps other nodes from extending the views meanwhile.
+  const replaced = await catalog.findOneBy({ projection, state: 'live' });
   await catalog.update({ projection, state: 'live' }, { state: 'previous' });
   await catalog.update(
     { projection, version },
     { state: 'live', activatedAt: currentDatabaseTimeSql },
   );
-  for (const shape of definition.tables) await createOrReplaceView(session, shape, version);
+  // Only the table of a dynamic kind accepts rows that lack some of its columns.
+  const mayFeed =
+    definition.applied !== undefined &&
+    hasOneView(definition) &&
+    replaced !== null &&
+    replaced.shape !== serializeTableDefinitions(definition);
+  for (const shape of definition.tables) {
+    const redirect = (): Promise<void> => createOrReplaceView(session, shape, version);
+    await withSavepoint(session, redirect, 'switched').catch(async (error: unknown) => {
+      const fed =
+        mayFeed && isLockTimeout(error) ? await startViewFeed(session, shape, version) : null;
+      if (fed === null) throw error;
+      // The rows of that table no longer match its own checkpoints, so no rollback may use it.
+      await catalog.update({ projection, version: fed }, { state: 'outdated' });
+    });
+  }
 }

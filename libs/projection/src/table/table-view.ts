@@ -15,6 +15,7 @@ import {
   readViewColumns,
   withoutPendingColumns,
 } from './view-columns.js';
+import { dropViewFeed } from './view-feed.js';
 
 /** The SQLSTATE code for a CREATE OR REPLACE VIEW that would drop or reorder columns. */
 const COLUMNS_DIFFER = '42P16';
@@ -65,12 +66,16 @@ export function extendView(
 }
 
 /** Undoes `work` if it fails, so that the caller may ignore the error and continue its transaction. */
-async function withSavepoint(session: SqlSession, work: () => Promise<void>): Promise<void> {
-  await session.run({ text: 'SAVEPOINT shown' });
+export async function withSavepoint(
+  session: SqlSession,
+  work: () => Promise<void>,
+  name = 'shown',
+): Promise<void> {
+  await session.run({ text: `SAVEPOINT ${name}` });
   try {
     await work();
   } catch (error) {
-    await session.run({ text: 'ROLLBACK TO SAVEPOINT shown' });
+    await session.run({ text: `ROLLBACK TO SAVEPOINT ${name}` });
     throw error;
   }
 }
@@ -87,6 +92,7 @@ async function defineView(
   await session.run({
     text: `CREATE OR REPLACE VIEW ${view} AS ${selectOf(shape, version, names, held)}`,
   });
+  await dropViewFeed(session, shape);
   for (const { name } of shown.filter(isRemovedColumn)) {
     if (!shape.columns.some((column) => column.name === name)) continue;
     await session.run({ text: `COMMENT ON COLUMN ${view}.${quoteIdentifier(name)} IS NULL` });
@@ -200,6 +206,17 @@ function columnsOf(shape: ProjectionTableDefinition, shown: readonly string[]): 
   const names = viewedColumns(shape).map(({ name }) => name);
   return [...new Set([...shown.filter((name) => names.includes(name)), ...names])];
 }
+
+/**
+ * Returns a `WITH` clause that takes the place of a table's view in one statement. It shows the
+ * declared columns of the given version, which has the columns `held`.
+ */
+export const viewSubstituteSql = (
+  shape: ProjectionTableDefinition,
+  version: number,
+  held: readonly Column[],
+): string =>
+  `WITH ${quoteIdentifier(shape.name)} AS NOT MATERIALIZED (${selectOf(shape, version, [], held)})`;
 
 function selectOf(
   shape: ProjectionTableDefinition,

@@ -1,0 +1,54 @@
+// Finds the sessions and the objects of other users that stand in the way of a change to a view.
+import type { SqlSession } from '../postgres/sql-database.js';
+import { quoteIdentifier } from './statements.js';
+
+/** Maximum number of transactions or views that are returned for one view. */
+const usersMax = 20;
+
+export interface ViewReader {
+  /** Identifies the transaction among all that the server has run. */
+  readonly transaction: string;
+  /** Names the session for an operator. */
+  readonly session: string;
+}
+
+/** Returns the open transactions that hold a lock on a view. Any role may read these columns. */
+export async function findViewReaders(
+  session: SqlSession,
+  views: readonly string[],
+): Promise<readonly ViewReader[]> {
+  const { rows } = await session.run<ViewReader>({
+    text: `SELECT DISTINCT l.virtualtransaction AS transaction, l.pid,
+        CASE WHEN l.pid IS NULL THEN 'a prepared transaction'
+          ELSE format('database session %s (%s)', l.pid, concat_ws(', ', 'role ' || a.usename,
+            'application ' || nullif(a.application_name, ''))) END AS session
+      FROM pg_locks l LEFT JOIN pg_stat_activity a USING (pid)
+      WHERE l.granted AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())
+        AND l.relation IN (SELECT to_regclass(name) FROM unnest($1::text[]) name)
+      ORDER BY l.pid LIMIT ${usersMax}`,
+    values: [views.map(quoteIdentifier)],
+  });
+  return rows;
+}
+
+/** Returns the views and materialized views that use a column, directly or through each other. */
+export async function findDependentViews(
+  session: SqlSession,
+  view: string,
+  column: string,
+): Promise<readonly string[]> {
+  const { rows } = await session.run<{ readonly name: string }>({
+    text: `WITH RECURSIVE uses AS NOT MATERIALIZED (
+        SELECT r.ev_class AS dependent, d.refobjid AS used, d.refobjsubid AS attnum
+        FROM pg_depend d JOIN pg_rewrite r ON r.oid = d.objid AND r.ev_class <> d.refobjid
+        WHERE d.classid = 'pg_rewrite'::regclass AND d.refclassid = 'pg_class'::regclass),
+      found AS (
+        SELECT dependent FROM uses JOIN pg_attribute a ON a.attrelid = used AND a.attnum = uses.attnum
+          WHERE used = to_regclass($1) AND a.attname = $2
+        UNION SELECT uses.dependent FROM uses JOIN found ON used = found.dependent)
+      SELECT format('%s.%I', relnamespace::regnamespace, relname) AS name
+      FROM found JOIN pg_class c ON c.oid = dependent ORDER BY 1 LIMIT ${usersMax + 1}`,
+    values: [quoteIdentifier(view), column],
+  });
+  return rows.map(({ name }, at) => (at < usersMax ? name : 'and others'));
+}
