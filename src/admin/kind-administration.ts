@@ -21,7 +21,7 @@ import {
   kindNotChangedError,
   type KindDeclarationCommand,
 } from '@metad/state-machine';
-import type { KindDeclaration } from '@metad/kinds';
+import { viewNameForKind, type KindDeclaration } from '@metad/kinds';
 import type { CompiledInKinds } from '@metad/kinds/custom';
 import {
   diffKindDeclarations,
@@ -40,6 +40,7 @@ import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { SYSTEM_PARTITION } from '../consensus/system-partition.js';
 import { ProjectionService } from '../projection/projection.service.js';
 import { ClusterRecords } from './cluster-records.js';
+import { findDependentViewWarnings } from './dependent-view-warnings.js';
 import { SystemLeaderRouter } from './system-leader-router.js';
 
 const pollMs = 20;
@@ -155,12 +156,14 @@ export class KindAdministration {
     const declaration = this.declarationOf(name);
     const { kind } = declaration;
     const applied = this.kinds.now.find(kind);
+    const viewWait = this.projections?.viewWaitOf(viewNameForKind(declaration));
     return {
       kind,
       declaration,
       written: applied?.written ?? null,
       ...(await this.statusOf(applied)),
       ...(applied?.next !== undefined && { next: applied.next }),
+      ...(viewWait && { viewWait }),
       ...confirmation,
     };
   }
@@ -204,10 +207,15 @@ export class KindAdministration {
     const outcome = known === null ? 'created' : changes.length === 0 ? 'unchanged' : 'changed';
     const isChecked = after.applied.some((one) => one.kind === kind && one.next !== undefined);
     const about = { kind, changes, ...(isChecked && { checksRecords: true }) };
-    if (dryRun) return { ...about, outcome, generation: before.generation, dryRun };
+    const viewWarnings = outcome === 'changed' ? await this.checkViews(assumed, written) : [];
+    if (dryRun) {
+      const warnings = viewWarnings.length > 0 && { warnings: viewWarnings };
+      return { ...about, outcome, ...warnings, generation: before.generation, dryRun };
+    }
     const isSettled = await this.waitUntilSettled(kind, await this.change(command));
     const [nodes, report] = await Promise.all([this.waitForNodes(), this.askCoordinator(known)]);
-    const warnings = report?.warnings && { warnings: report.warnings };
+    const allWarnings = [...viewWarnings, ...(report?.warnings ?? [])];
+    const warnings = allWarnings.length > 0 && { warnings: allWarnings };
     if (isSettled) return { ...about, outcome, ...warnings, ...nodes };
     const now = this.kinds.now.registry.kind(kind);
     const isManaged = [before.registry.kind(kind), now, now?.next].some(
@@ -220,6 +228,19 @@ export class KindAdministration {
       ...warnings,
       ...nodes,
     };
+  }
+
+  /** Returns warnings about the users' views that read a column which a declaration removes. */
+  private async checkViews(
+    kinds: ActiveKinds,
+    written: ApplyRequest['written'],
+  ): Promise<readonly string[]> {
+    if (!this.projections) return [];
+    const kind = String(written['kind']);
+    const changed = asIfApplied(kinds, written, this.directory.cluster().featureLevel);
+    const [before, after] = [kinds, changed].map((one) => one.registry.kind(kind)?.declaration);
+    const database = this.projections.session?.database ?? null;
+    return before && after ? findDependentViewWarnings(database, this.clock, before, after) : [];
   }
 
   /**

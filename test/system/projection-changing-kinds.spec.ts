@@ -1,11 +1,17 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { systemClock } from '@metad/client';
 import { asPartitionId } from '@metad/foundation';
 import { PgDatabase } from '@metad/projection';
+import { Client } from 'pg';
+import { findDependentViewWarnings } from '../../src/admin/dependent-view-warnings.js';
 import { AdminRouter } from '../../src/admin/admin-router.js';
 import { PendingTableOperations } from '../../src/admin/projections/pending-table.operations.js';
 import { arePendingTablesReady } from '../../src/consensus/kinds/pending-tables.js';
+import { findViewWaits } from '../../src/cli/metactl/cluster/table-problems.js';
 import { KnownKinds } from '../../src/consensus/known-kinds.js';
+import { findPostgres } from '../../tools/dev-cluster/index.js';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { OwnPostgres } from '../fixtures/own-postgres.js';
 import { fromLog, ProjectedNode } from '../fixtures/projection/projected-node.js';
@@ -189,7 +195,111 @@ describe('a computed field', () => {
   });
 });
 
+describe('a reader that keeps its transaction open', () => {
+  const zoned = { gb: { type: 'integer' }, zone: { type: 'text', optional: true } };
+  const viewed = () => node.sql('SELECT name, gb FROM disk');
+  const waits = () => findViewWaits({ projections: node.projections.list() });
+
+  // Each returns a function that ends the reader.
+  const readers = {
+    report: async () => {
+      const client = new Client({ connectionString: postgres.url, application_name: 'report' });
+      await client.connect();
+      await client.query(`BEGIN; SELECT FROM ${node.schema}.disk`);
+      return () => client.end();
+    },
+    pg_dump: async () => {
+      // The dump stops in this table, because nobody reads its output.
+      await node.sql(`CREATE TABLE big AS SELECT repeat('x', 1000) FROM generate_series(1, 5000)`);
+      const dump = spawn(`${await findPostgres()}/pg_dump`, [postgres.url], {
+        stdio: ['ignore', 'pipe', 'inherit'],
+      });
+      const closed = once(dump, 'close');
+      await once(dump.stdout, 'readable');
+      return async () => {
+        dump.stdout.resume();
+        expect(await closed).toEqual([0, null]);
+      };
+    },
+  };
+
+  it.each(Object.keys(readers))('stops neither lists nor the view: %s', async (reader) => {
+    const end = await readers[reader]();
+    try {
+      declare(disk(zoned));
+      expect(await list()).toEqual([{ name: 'a', gb: 1 }]);
+      put({ gb: 2, zone: 'eu' });
+      expect(await list()).toEqual([{ name: 'a', gb: 2, zone: 'eu' }]);
+      expect(await viewed()).toEqual([{ name: 'a', gb: '2' }]);
+      put(null);
+      expect([await list(), await viewed()]).toEqual([[], []]);
+      declare(disk({ ...zoned, rack: { type: 'text', optional: true } }));
+      await list();
+      put({ gb: 3, rack: 'r' });
+      expect(await list()).toEqual([{ name: 'a', gb: 3, rack: 'r' }]);
+      expect(await viewed()).toEqual([{ name: 'a', gb: '3' }]);
+      const [{ pid }] = await node.sql(
+        `SELECT pid FROM pg_stat_activity WHERE application_name = '${reader}'`,
+      );
+      await eventually('the warning', () => waits().length > 0);
+      expect(waits()).toEqual([
+        `the view disk cannot be replaced until a transaction ends in database session ${pid} (role metad, application ${reader})`,
+      ]);
+      expect(await node.projections.shows(kinds.now, 0)).toBe(false);
+    } finally {
+      await end();
+    }
+    await shown();
+    await eventually('the warning ends', () => waits().length === 0);
+    put({ gb: 4, rack: 's' });
+    await node.proven();
+    expect(await node.sql('SELECT gb, zone, rack FROM disk')).toEqual([
+      { gb: '4', zone: null, rack: 's' },
+    ]);
+    expect(await node.sql(`SELECT FROM pg_trigger WHERE tgname = 'feed'`)).toEqual([]);
+  });
+
+  it('delays the switch if the view would show null for a field that has a value', async () => {
+    await node.sql('CREATE VIEW report AS SELECT gb FROM disk');
+    declare(disk({}));
+    put({});
+    await shown();
+    const { version } = node.status('disk');
+    const end = await readers.report();
+    try {
+      declare(original);
+      expect(await list()).toEqual([{ name: 'a' }]);
+      put({ gb: 5 });
+      await eventually('the warning', () => waits().length > 0);
+      expect(node.status('disk')).toMatchObject({ version, state: 'detached' });
+    } finally {
+      await end();
+    }
+    expect(await list()).toEqual([{ name: 'a', gb: 5 }]);
+    expect(await viewed()).toEqual([{ name: 'a', gb: '5' }]);
+  });
+});
+
 describe("a user's objects", () => {
+  it('are named before a column that they read is removed', async () => {
+    await node.sql(`CREATE VIEW large AS SELECT name FROM disk WHERE gb > 100;
+      CREATE MATERIALIZED VIEW indirect AS SELECT * FROM large;
+      CREATE VIEW past AS SELECT gb FROM disk_as_of('infinity');
+      CREATE VIEW unaffected AS SELECT name FROM disk`);
+    const declared = () => kinds.now.registry.kind('disk').declaration;
+    const before = declared();
+    const warn = (after, database = node.projections.session.database) =>
+      findDependentViewWarnings(database, systemClock, before, after);
+    expect(await warn(before)).toEqual([]);
+    const views = ['indirect', 'large', 'past'].map((name) => `${node.schema}.${name}`).join(', ');
+    expect(await warn({ ...before, fields: {} })).toEqual([
+      `the column disk.gb becomes null, and these views depend on it: ${views}`,
+    ]);
+    expect(await warn({ ...before, fields: {} }, null)).toEqual([
+      expect.stringContaining('not checked'),
+    ]);
+  });
+
   it('stop no list when fields are removed, added and retyped', async () => {
     await node.sql(`CREATE VIEW report AS SELECT name, gb FROM disk;
       CREATE MATERIALIZED VIEW copied AS SELECT * FROM disk;

@@ -70,7 +70,10 @@ export interface KindOutcome {
    * has finished. Repeat the request to wait for that.
    */
   readonly usesManagedFields?: boolean;
-  /** One sentence for each namespace that the kind's last change has taken over its quota. */
+  /**
+   * One sentence for each removed column on which a user's view depends, and for each namespace that
+   * the kind's last change has taken over its quota.
+   */
   readonly warnings?: readonly string[];
   /** Nodes that have not confirmed the new declaration. */
   readonly silent?: readonly string[];

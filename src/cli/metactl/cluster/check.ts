@@ -13,7 +13,12 @@ import { integerFlag, timeSpanFlag } from '../flags.js';
 import { formatDuration } from '../output/progress-bar.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { fetchClusterOverview, fetchHistoryCopies, type ClusterOverview } from './overview.js';
-import { fetchTableReports, findProjectionFailures, findTableProblems } from './table-problems.js';
+import {
+  fetchTableReports,
+  findProjectionFailures,
+  findTableProblems,
+  findViewWaits,
+} from './table-problems.js';
 
 /**
  * Prints the result of a check as one line for monitoring tools. The exit code is 0, or 7 if there
@@ -125,7 +130,10 @@ export const checkHealth = subcommandWithRequestTimeout({}, async (session) => {
     ...findProjectionFailures(tables),
     ...findJobProblems(jobs, nodes),
   ];
-  printCheckResult(session, 'health', faults, findHealthWarnings(overview.reports));
+  printCheckResult(session, 'health', faults, [
+    ...findHealthWarnings(overview.reports),
+    ...findViewWaits(tables),
+  ]);
 });
 
 export const checkTables = subcommandWithRequestTimeout(

@@ -36,6 +36,11 @@ export async function fetchTableReports(
   return { projections, verifications, errors: [...errors].sort() };
 }
 
+/** Names the database sessions for which views wait. Nodes that share tables report the same ones. */
+export const findViewWaits = ({ projections }: TableReports): string[] => [
+  ...new Set(projections.flatMap(({ viewWait }) => viewWait ?? [])),
+];
+
 /** Lists the projections that an error has stopped, and the verifications that have failed. */
 export function findProjectionFailures({ projections, verifications }: TableReports): string[] {
   const stopped = projections.flatMap(({ node, name, failure }) => {

@@ -23,13 +23,14 @@ const absenceMsMax = 60_000;
 export async function applyKind(session: MetactlSession, plan: KindPlan): Promise<ReviewedOutcome> {
   const {
     source,
-    planned: { kind, loosens, records },
+    planned: { kind, loosens, records, warnings: printed = [] },
   } = plan;
   const progress = new ChangeProgress(kind, (text) => session.printer.note(text));
   try {
     const outcome = await submitAndWait(session, plan, progress);
-    if (outcome.outcome !== 'unchanged')
-      for (const warning of outcome.warnings ?? []) session.printer.note(`warning: ${warning}`);
+    const warnings = outcome.outcome === 'unchanged' ? [] : (outcome.warnings ?? []);
+    for (const warning of warnings.filter((one) => !printed.includes(one)))
+      session.printer.note(`warning: ${warning}`);
     return { ...outcome, ...(loosens && { loosens }), ...(records && { records }) };
   } catch (error) {
     if (error instanceof MetadError && error.details['rule'] === 'records-fit') {

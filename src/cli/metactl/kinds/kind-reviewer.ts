@@ -76,7 +76,8 @@ export class KindReviewer {
     if (noLoosening && loosened.length > 0)
       refusals.unshift('--no-loosening refuses the input; nothing was changed', ...loosened);
     if (refusals.length > 0) throw new CliRejectedError(refusals.join('\n'));
-    for (const line of loosened) this.session.printer.note(`warning: ${line}`);
+    const warnings = [...loosened, ...reviewed.flatMap(({ planned }) => planned.warnings ?? [])];
+    for (const line of warnings) this.session.printer.note(`warning: ${line}`);
     for (const line of reviewed.flatMap(({ planned }) => describeUnpatchableRecords(planned)))
       this.session.printer.note(line);
     return reviewed;

@@ -50,6 +50,7 @@ export const showKind = subcommandWithRequestTimeout({}, async (session, _values
     printer.note('this kind is being changed: --output json shows the pending declaration');
   const progress = shown['progress'] as KindStatus['progress'];
   if (progress !== undefined) printer.note(formatProgress(progress));
+  if (typeof shown['viewWait'] === 'string') printer.note(`warning: ${shown['viewWait']}`);
   const reason = reasonOf(shown['refused']);
   if (reason !== undefined) printer.note(`the last change to this kind was rejected: ${reason}`);
 });
