@@ -41,6 +41,25 @@ export class UpcomingErasures {
     this.ranges.set(partition, known);
   }
 
+  /** Calls `load` for many partitions. One statement finds those that have erasures at all. */
+  async loadAll(
+    ranges: readonly { partition: PartitionId; after: number; end: number }[],
+  ): Promise<void> {
+    const { rows } = await this.database.run<{ partition: number }>({
+      text: `SELECT partition FROM unnest($2::integer[], $3::bigint[]) AS n(partition, after)
+        WHERE EXISTS (SELECT FROM erasure__log e
+          WHERE e.incarnation = $1 AND e.partition = n.partition AND e.index > n.after)`,
+      values: [
+        this.incarnation,
+        ranges.map((one) => one.partition),
+        ranges.map((one) => one.after),
+      ],
+    });
+    const erasing = new Set(rows.map(({ partition }) => partition));
+    for (const { partition, after, end } of ranges)
+      if (erasing.has(partition)) await this.load(partition, after, end);
+  }
+
   covers(partition: PartitionId, row: Row): boolean {
     return this.ranges.get(partition)?.some(({ isErased }) => isErased(row)) ?? false;
   }
