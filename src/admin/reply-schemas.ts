@@ -84,6 +84,7 @@ const job = z
     done: count,
     total: count,
     rate: z.number().optional().describe('Log entries per second'),
+    distance: count.optional().describe('Log entries that an unfinished job has yet to apply'),
     remainingMs: z.number().nullable(),
     report: z
       .object({

@@ -69,6 +69,7 @@ export { tlsVerificationWarning } from './postgres/connection-url.js';
 export { StatementNames } from './postgres/statement-names.js';
 export { PgDatabase, pgClientTimeoutOptions, resolveDatabaseUrl } from './postgres/pg-database.js';
 export type { PgDatabaseOptions } from './postgres/pg-database.js';
+export { describeRates } from './rebuild/pass-series.js';
 export { ProjectionRebuilder } from './rebuild/projection-rebuilder.js';
 export { VerificationFailed } from './rebuild/rebuild-verifier.js';
 export type { RebuildRecordSource, RebuildOptions } from './rebuild/rebuild-ports.js';
