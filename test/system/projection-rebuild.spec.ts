@@ -31,6 +31,7 @@ import { ReplayedLog } from '../fixtures/projection/replayed-log.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
 
 const incarnation = 'abc';
+const stopped = { kind: 'paused', reason: 'paused by the test' } as const;
 let postgres: TestDatabase;
 let model: Awaited<ReturnType<typeof openTestReadModel>>;
 let log: AppliedLog;
@@ -262,6 +263,87 @@ describe('a rebuild', () => {
     expect(await verified(live('resource'))).toMatchObject({ version: 2, equal: true });
   });
 
+  it.each([
+    ['a running version', null],
+    ['no running version', stopped],
+  ])('ends although entries arrive during every batch, with %s', async (_, fault) => {
+    work(1, 300);
+    await caughtUp();
+    await processor.exclusive(async () => void (live('resource').fault = fault));
+    const run = await begin('resource', { source: 'log', compareWithLive: false });
+    // A target that moved would be ahead again after each of these batches.
+    let remainingBatches = 40;
+    const throttle = run['throttle'];
+    jest.spyOn(throttle, 'spend').mockImplementation(() => void (remainingBatches -= 1));
+    jest.spyOn(throttle, 'turn').mockImplementation(async () => {
+      if (remainingBatches <= 0) return;
+      work(remainingBatches, 12);
+      if (!fault) await caughtUp();
+    });
+    await run.build();
+    await run.activate();
+    expect(remainingBatches).toBeGreaterThan(0);
+    await caughtUp();
+    expect(await verified(live('resource'))).toMatchObject({ version: 2, equal: true });
+  });
+
+  it('catches up in many partitions with one transaction', async () => {
+    await processor.stop();
+    startProcessor(32);
+    const throttle = new ProjectionJobThrottle(systemClock, null);
+    const run = await begin('resource', { source: 'log' }, throttle);
+    await run.build();
+    work(1, 500);
+    await caughtUp();
+    const batches = jest.spyOn(throttle, 'spend');
+    expect(await run.activate()).toBe(true);
+    expect(batches).toHaveBeenCalledTimes(1);
+  });
+
+  describe('that is not compared', () => {
+    const indexesOf = (version: number) =>
+      query(`SELECT index::int FROM projection_checkpoint
+        WHERE projection = 'resource' AND version = ${version} ORDER BY partition`);
+    let run: ProjectionRebuilder;
+    /** Keeps the live tables where they are, as if their writer were another node that is slow. */
+    let holdLive: { mockRestore(): void };
+
+    beforeEach(async () => {
+      work(1, 200);
+      await caughtUp();
+      run = await begin('resource', { source: 'log', compareWithLive: false });
+      holdLive = jest.spyOn(processor as never, 'gather').mockResolvedValue(undefined as never);
+      work(2, 200);
+      await run.build();
+    });
+
+    it('switches at the checkpoints of the running version, not at the head', async () => {
+      const before = await indexesOf(1);
+      await run.activate();
+      expect(await indexesOf(2)).toEqual(before);
+      expect(before).not.toEqual(log.partitions.map((p) => ({ index: log.head(p) })));
+    });
+
+    it('retries a switch that finds it beyond the running version', async () => {
+      await run.verify();
+      jest
+        .spyOn(run['switcher']['targets'], 'waitForRunningVersion')
+        .mockResolvedValueOnce('reached');
+      const switching = run.activate();
+      await eventually('the retry', () => run.progress().reason?.includes('have not reached'));
+      holdLive.mockRestore();
+      await switching;
+      expect(await indexesOf(1)).toEqual(await indexesOf(2));
+    });
+
+    it('switches although the live tables have stopped on another node', async () => {
+      await run.verify();
+      await run.activate();
+      expect(live('resource').version).toBe(2);
+      expect(await indexesOf(2)).toEqual(log.partitions.map((p) => ({ index: log.head(p) })));
+    });
+  });
+
   it('writes the last entries during the switch, also after a failed attempt', async () => {
     work(6, 200);
     await caughtUp();
@@ -309,6 +391,7 @@ describe('a rebuild', () => {
     const limits = { entriesMax: 2_000, bytesMax: 1e9, entriesMin: 2_000 };
     entrySource = new LocalEntrySource(replayed.ports(), limits);
     work(1, 2_500);
+    live('resource').fault = stopped;
     const run = await begin('resource', { source: 'log', compareWithLive: false });
     jest.spyOn(entrySource, 'atOldestSnapshot').mockImplementation(async (partition) => {
       work(10 + partition, 1_200);

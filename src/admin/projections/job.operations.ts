@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { MetadError, type AdminReply, type JobReply, type DetailedJobReply } from '@metad/contract';
-import type { Job } from '../../projection/jobs/job-store.js';
+import { isJobUnfinished, type Job } from '../../projection/jobs/job-store.js';
 import { ProjectionService } from '../../projection/projection.service.js';
 import {
   MutatingAdminOperation,
@@ -66,8 +66,15 @@ export class JobOperations {
     }
   }
 
-  private describe({ reason, ...rest }: Job): DetailedJobReply {
-    const projection = requireProjectionService(this.projections).publicName(rest.projection);
-    return { ...rest, projection, ...(reason !== null && { reason }) };
+  private describe(job: Job): DetailedJobReply {
+    const { reason, ...rest } = job;
+    const projection = requireProjectionService(this.projections).publicName(job.projection);
+    const hasDistance = isJobUnfinished(job) && job.kind !== 'verify';
+    return {
+      ...rest,
+      projection,
+      ...(hasDistance && { distance: job.total - job.done }),
+      ...(reason !== null && { reason }),
+    };
   }
 }

@@ -499,13 +499,7 @@ export class ProjectionJobRunner {
       job.projection === 'history' ? findInheritedHistory(this.ports, partition, throttle) : null;
     const keepHistory = async (partition: PartitionId, state: PartitionRecordsAtLogIndex) =>
       job.projection === 'history' ? keepLiveHistory(this.ports, partition, state, throttle) : null;
-    const options = {
-      source,
-      compareWithLive,
-      inherit,
-      keepHistory,
-      prefersOldestSnapshot: isAutomatic,
-    };
+    const options = { source, compareWithLive, inherit, keepHistory, isAutomatic };
     return new ProjectionRebuilder(this.ports, version, throttle, options);
   }
 

@@ -30,7 +30,10 @@ export const createPendingNodeRebuild = (node: string): NodeRebuildProgress => (
 });
 
 /** The state of a rebuild job as another node reports it. */
-type NodeJob = Pick<Job, 'jobId' | 'kind' | 'projection' | 'state' | 'done' | 'total' | 'rate'> & {
+type NodeJob = Pick<
+  Job,
+  'jobId' | 'kind' | 'projection' | 'state' | 'done' | 'total' | 'rate' | 'remainingMs'
+> & {
   readonly reason?: string;
   readonly createdAt: string;
 };
@@ -151,7 +154,8 @@ export class RollingRebuild {
     job.total = part.total * steps.length;
     job.done = part.total * (isOver ? before - 1 : before) + part.done;
     job.rate = part.rate;
-    job.remainingMs = part.rate > 0.01 ? ((job.total - job.done) / part.rate) * 1_000 : null;
+    const isGaining = part.remainingMs !== null && part.rate > 0.01;
+    job.remainingMs = isGaining ? ((job.total - job.done) / part.rate) * 1_000 : null;
     job.state = part.state === 'paused' ? 'paused' : 'running';
     job.reason = part.reason === undefined ? null : `${this.nodeAtWork()}: ${part.reason}`;
   }

@@ -1,14 +1,29 @@
 import type { Clock } from '@metad/foundation';
-import type { ProjectionJobThrottle, ProjectionRebuilder } from '@metad/projection';
+import {
+  describeRates,
+  type ProjectionJobThrottle,
+  type ProjectionRebuilder,
+} from '@metad/projection';
 import type { Job } from './job-store.js';
 
-/** Weight of the newest measurement in the moving average of a job's rate. */
-const smoothing = 0.3;
+/** The period over which the rates of a job and of the log are averaged. */
+const windowMs = 10_000;
+const sampleIntervalMs = 500;
+/** Minimum period over which a job must have failed to gain on the log before it reports that. */
+const behindMsMin = 3_000;
+
+interface Sample {
+  readonly at: number;
+  readonly done: number;
+  readonly total: number;
+}
 
 /** A job that is running in this process, with its throttle and its measured rate. */
 export class RunningProjectionJob {
-  private lastDone = -1;
-  private lastAt: number;
+  /** The job's progress during the last `windowMs`, oldest first. */
+  private readonly samples: Sample[] = [];
+  /** The last time at which the job was paused or did other work than applying entries. */
+  private interruptedAt: number;
   private isComplete = false;
 
   constructor(
@@ -17,7 +32,7 @@ export class RunningProjectionJob {
     readonly run: ProjectionRebuilder | null,
     private readonly clock: Clock,
   ) {
-    this.lastAt = clock.monotonic();
+    this.interruptedAt = clock.monotonic();
     if (job.state === 'paused') pace.pause();
   }
 
@@ -26,20 +41,22 @@ export class RunningProjectionJob {
     const progress = this.run?.progress();
     if (!progress || this.isComplete) return;
     const { job } = this;
-    const now = this.clock.monotonic();
-    const elapsed = (now - this.lastAt) / 1_000;
-    job.done = progress.done;
-    job.total = progress.total;
-    if (job.state === 'running') job.reason = progress.reason;
-    if (elapsed < 0.5) return;
-    if (this.lastDone >= 0) {
-      const rate = Math.max(0, progress.done - this.lastDone) / elapsed;
-      job.rate = job.rate === 0 ? rate : job.rate + smoothing * (rate - job.rate);
-    }
-    this.lastDone = progress.done;
-    this.lastAt = now;
-    const left = job.total - job.done;
-    job.remainingMs = job.rate > 0.01 ? (left / job.rate) * 1_000 : left === 0 ? 0 : null;
+    const { done, total } = progress;
+    const at = this.clock.monotonic();
+    if (!progress.isCatchingUp || progress.reason !== null) this.interruptedAt = at;
+    const oldest = this.addSample({ at, done, total });
+    const seconds = Math.max(at - oldest.at, sampleIntervalMs) / 1_000;
+    const writeRate = Math.max(0, total - oldest.total) / seconds;
+    job.done = done;
+    job.total = total;
+    job.rate = Math.max(0, done - oldest.done) / seconds;
+    // The distance shrinks only by the difference between the two rates.
+    const gain = job.rate - writeRate;
+    job.remainingMs = done === total ? 0 : gain > 0.01 ? ((total - done) / gain) * 1_000 : null;
+    if (job.state !== 'running') return;
+    const isBehind =
+      job.remainingMs === null && writeRate > 0 && at - this.interruptedAt >= behindMsMin;
+    job.reason = isBehind ? this.describeLag(writeRate) : progress.reason;
   }
 
   /**
@@ -52,5 +69,19 @@ export class RunningProjectionJob {
     this.isComplete = true;
     this.job.total = this.job.done;
     this.job.remainingMs = 0;
+  }
+
+  /** Returns the oldest sample of the window. */
+  private addSample(sample: Sample): Sample {
+    const { samples } = this;
+    if (sample.at - (samples.at(-1)?.at ?? -Infinity) >= sampleIntervalMs) samples.push(sample);
+    while (sample.at - (samples[1]?.at ?? Infinity) >= windowMs) samples.shift();
+    return samples[0] ?? sample;
+  }
+
+  private describeLag(writeRate: number): string {
+    const { throttle } = this.job.options;
+    const limit = throttle === null ? '' : ` at its throttle of ${throttle} changes per second`;
+    return `the job is not catching up${limit}: ${describeRates(this.job.rate, writeRate)}`;
   }
 }

@@ -13,6 +13,11 @@ import { isMissingSchemaObjectError } from '../schema/read-model-schema.js';
 import type { ProjectionJobDependencies } from './jobs-ports.js';
 
 const pollIntervalMs = 500;
+/**
+ * Number of polls in a row without progress after which a verification fails. This node cannot see
+ * that the writer of a partition has stopped the projection.
+ */
+const stalledPollsMax = 120;
 /** Passing this attempt number to `sleepBeforeRetry` makes it wait for its maximum delay of 2 s. */
 const longest = 6;
 
@@ -36,8 +41,17 @@ export async function verifyLiveProjectionTables(
   const isMoving = (): boolean => live().fault === null;
   for (const [partition, head] of heads) {
     const watermark = processor.watermark(live().name);
-    while (isMoving() && !(await watermark?.wait(partition, head, pollIntervalMs)))
+    for (let stalledPolls = 0; isMoving();) {
+      const index = watermark?.at(partition);
+      if (await watermark?.wait(partition, head, pollIntervalMs)) break;
       await throttle.turn();
+      const isStalled = processor.state === 'running' && watermark?.at(partition) === index;
+      stalledPolls = isStalled ? stalledPolls + 1 : 0;
+      if (stalledPolls < stalledPollsMax) continue;
+      throw new Error(
+        `cannot verify the projection: its tables stay at index ${index} of partition ${partition}, whose log has reached index ${head}; metactl projection list shows which node has stopped writing them`,
+      );
+    }
   }
   const { database, clock } = ports;
   const turn = (): Promise<void> => throttle.turn();

@@ -10,8 +10,13 @@ export class RunSuspended extends Error {
   override readonly name = 'RunSuspended';
 }
 
+/** A job that reaches this share of its rate limit counts as held back by the limit. */
+const limitedShare = 0.75;
+
 /** Throttles, pauses and cancels a projection job. The job calls `turn` between two batches. */
 export class ProjectionJobThrottle {
+  /** Number of times that the job has been paused. */
+  pauses = 0;
   private paused = false;
   private ending: Error | null = null;
   /** The functions that wake the waiting calls of `turn`. */
@@ -22,7 +27,7 @@ export class ProjectionJobThrottle {
   constructor(
     private readonly clock: Clock,
     /** Maximum rows written per second, or null for no limit. */
-    private readonly rowsPerSecond: number | null,
+    readonly rowsPerSecond: number | null,
   ) {}
 
   get isPaused(): boolean {
@@ -35,6 +40,7 @@ export class ProjectionJobThrottle {
 
   pause(): void {
     this.paused = true;
+    this.pauses += 1;
   }
 
   resume(): void {
@@ -56,6 +62,12 @@ export class ProjectionJobThrottle {
     if (this.rowsPerSecond === null) return;
     const now = this.clock.monotonic();
     this.notBefore = Math.max(now, this.notBefore) + (rows / this.rowsPerSecond) * 1_000;
+  }
+
+  /** Returns true if the rate limit is the reason why writing `rows` took `durationMs`. */
+  hasLimited(rows: number, durationMs: number): boolean {
+    if (this.rowsPerSecond === null || rows === 0) return false;
+    return (rows / this.rowsPerSecond) * 1_000 >= durationMs * limitedShare;
   }
 
   /** Resolves when the job may continue. Throws if the job was cancelled or suspended. */

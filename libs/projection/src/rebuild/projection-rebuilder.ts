@@ -4,6 +4,7 @@ import type { ProjectionJobThrottle } from './job-throttle.js';
 import { RebuildLoader } from './rebuild-loader.js';
 import type { RebuildOptions, RebuildPorts } from './rebuild-ports.js';
 import { RebuildSwitcher } from './rebuild-switcher.js';
+import { RebuildTargets } from './rebuild-targets.js';
 import { RebuildVerifier } from './rebuild-verifier.js';
 import { RebuildWriter } from './rebuild-writer.js';
 import type { VerificationReport } from './verification.js';
@@ -14,6 +15,8 @@ interface RebuildProgress {
   readonly total: number;
   readonly rows: number;
   readonly reason: string | null;
+  /** False while the rebuild loads a snapshot, creates indexes or verifies its tables. */
+  readonly isCatchingUp: boolean;
 }
 
 /**
@@ -37,12 +40,13 @@ export class ProjectionRebuilder {
     private readonly throttle: ProjectionJobThrottle,
     options: RebuildOptions,
   ) {
-    this.writer = new RebuildWriter(ports, version, throttle, options);
+    const job = [ports, version, throttle, options] as const;
+    const targets = new RebuildTargets(ports, version, throttle);
+    this.writer = new RebuildWriter(...job, targets);
     this.indexes = new DeferredIndexes(ports, version, throttle);
-    this.loader = new RebuildLoader(ports, version, throttle, options, this.writer);
-    const { writer, loader, indexes } = this;
-    this.verifier = new RebuildVerifier(ports, version, throttle, writer, loader, indexes);
-    this.switcher = new RebuildSwitcher(ports, version, throttle, options, writer, loader, indexes);
+    this.loader = new RebuildLoader(...job, this.writer, targets);
+    this.verifier = new RebuildVerifier(...job, targets, this.writer, this.loader, this.indexes);
+    this.switcher = new RebuildSwitcher(...job, targets, this.writer, this.loader, this.indexes);
   }
 
   get hasCopiedRows(): boolean {
@@ -54,7 +58,8 @@ export class ProjectionRebuilder {
     const total = partitions.reduce((sum, p) => sum + this.ports.source.head(p), 0);
     const done = partitions.reduce((sum, p) => sum + (this.version.cursors.get(p)?.index ?? 0), 0);
     const reason = this.throttle.isPaused ? 'paused' : this.writer.waitReason;
-    return { done: Math.min(done, total), total, rows: this.writer.rows, reason };
+    const { isCatchingUp } = this.loader;
+    return { done: Math.min(done, total), total, rows: this.writer.rows, reason, isCatchingUp };
   }
 
   build(): Promise<void> {

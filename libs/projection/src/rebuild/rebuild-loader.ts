@@ -1,29 +1,15 @@
 import { delay, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { ProjectionVersion } from '../processor/projection-version.js';
 import type { ProjectionJobThrottle } from './job-throttle.js';
-import { LOAD_PHASE, type RebuildPhase } from './rebuild-phase.js';
+import { PassSeries, shrinkFactor } from './pass-series.js';
+import { LOAD_PHASE } from './rebuild-phase.js';
 import type { RebuildOptions, RebuildPorts } from './rebuild-ports.js';
-import {
-  NodeBehindError,
-  overtakenMax,
-  pollIntervalMs,
-  type RebuildWriter,
-} from './rebuild-writer.js';
+import { pollIntervalMs, type RebuildTargets, type Targets } from './rebuild-targets.js';
+import { NodeBehindError, overtakenMax, type RebuildWriter } from './rebuild-writer.js';
 import { receiveRecords } from './record-pages.js';
 import { loadPartitionRows, type RebuildStart } from './snapshot-load.js';
 import type { PartitionRecordsAtLogIndex } from './verification.js';
 
-/**
- * The new tables of a rebuild are nearly up to date once a catch-up pass over all partitions applies
- * at most this many entries.
- */
-export const nearEntries = 1_000;
-/**
- * The load also ends once a catch-up pass applies at most this many entries per partition, on
- * average. A pass takes one transaction for each partition that has new entries, so with many busy
- * partitions more than `nearEntries` arrive during every pass.
- */
-const nearEntriesPerPartition = 125;
 /**
  * Number of times that the horizon may overtake a rebuild in one partition before the rebuild starts
  * that partition from the newest snapshot instead of the base.
@@ -39,6 +25,8 @@ export class RebuildLoader {
   hasCopiedRows = false;
   /** The partitions whose load has begun and has not been completed. */
   private readonly incompleteLoads = new Set<PartitionId>();
+  /** True during the load and the approach, and false while the tables are indexed or verified. */
+  private isPursuing = false;
 
   constructor(
     private readonly ports: RebuildPorts,
@@ -46,7 +34,13 @@ export class RebuildLoader {
     private readonly throttle: ProjectionJobThrottle,
     private readonly options: RebuildOptions,
     private readonly writer: RebuildWriter,
+    private readonly targets: RebuildTargets,
   ) {}
+
+  /** True while the rebuild's only work is to gain on the log, so that the two rates compare. */
+  get isCatchingUp(): boolean {
+    return this.isPursuing && this.incompleteLoads.size === 0;
+  }
 
   /**
    * Loads the checkpoints of the new tables, and applies log entries until the new tables have
@@ -62,39 +56,66 @@ export class RebuildLoader {
         await this.ports.applyMissedErasures?.(this.throttle);
       }
       await this.loadAllPartitions();
+      await this.approach();
     });
   }
 
-  /** Catches up in every partition once. Returns the number of entries that were applied. */
-  async catchUpAll(): Promise<number> {
-    const before = this.writer.countAppliedEntries();
-    for (const partition of this.ports.partitions()) await this.catchUp(partition);
-    return this.writer.countAppliedEntries() - before;
+  /** Repeats passes over all partitions until `PassSeries` ends them. Throws `CannotCatchUp`. */
+  async approach(): Promise<void> {
+    const { clock } = this.ports;
+    const { throttle, writer } = this;
+    const series = new PassSeries(this.options.isAutomatic === true);
+    this.isPursuing = true;
+    for (let targets = await this.targets.copy(); ;) {
+      const before = { time: clock.monotonic(), rows: writer.rows, pauses: throttle.pauses };
+      const applied = this.targets.distanceTo(targets);
+      await this.advance(targets);
+      targets = await this.targets.copy();
+      // The duration of a pass that was paused says nothing about the job's speed.
+      if (throttle.pauses !== before.pauses) continue;
+      const arrived = this.targets.distanceTo(targets);
+      const durationMs = clock.monotonic() - before.time;
+      const isThrottled = throttle.hasLimited(writer.rows - before.rows, durationMs);
+      if (series.endsWith({ applied, arrived, durationMs, isThrottled })) break;
+    }
+    this.isPursuing = false;
   }
 
   /**
-   * Replays a partition. If the horizon has overtaken the new tables, or an earlier load was
-   * interrupted, the partition is loaded again first.
+   * Runs one pass, and waits until the rate limit allows further rows. If the horizon has overtaken
+   * the new tables in a partition, that partition is loaded again.
    */
-  async catchUp(partition: PartitionId, phase: RebuildPhase = LOAD_PHASE): Promise<void> {
-    const { source } = this.ports;
-    for (let restarts = 0; ; restarts += 1) {
+  async advance(
+    targets: Targets,
+    afterBatch?: (writing: Promise<void>) => Promise<void>,
+  ): Promise<void> {
+    const restarts = new Map<PartitionId, number>();
+    // Rows without a checkpoint are left over from a load that was interrupted.
+    const unloaded = [...targets.keys()].filter((partition) => {
+      const cursor = this.version.cursors.get(partition);
+      return cursor?.index === 0 && cursor.digest.rows > 0;
+    });
+    for (;;) {
+      const [partition] = unloaded;
       try {
-        // Rows without a checkpoint are left over from a load that was interrupted.
-        const cursor = this.version.cursors.get(partition);
-        if (restarts > 0 || (cursor?.index === 0 && cursor.digest.rows > 0)) {
-          const from = restarts > baseRestartsMax ? 'atSnapshot' : 'atOldestSnapshot';
-          await this.loadPartition(partition, phase, async () =>
-            this.withKeptHistory(partition, await source[from](partition)),
-          );
+        if (partition === undefined) {
+          await this.writer.replay(targets, LOAD_PHASE, afterBatch);
+          return await this.throttle.turn();
         }
-        return await this.writer.replayPartition(partition, phase, async (writing) => {
-          if (phase.name === 'load') await this.drainBacklog(writing);
-        });
+        const isSlow = (restarts.get(partition) ?? 0) > baseRestartsMax;
+        const from = isSlow ? 'atSnapshot' : 'atOldestSnapshot';
+        await this.loadPartition(partition, async () =>
+          this.withKeptHistory(partition, await this.ports.source[from](partition)),
+        );
+        unloaded.shift();
       } catch (error) {
-        const isOvertaken = this.ports.isCompacted?.(error) === true;
-        if (!isOvertaken || restarts === overtakenMax) throw error;
-        // The discarded batch has advanced the cursor beyond the stored checkpoint.
+        const overtaken = partition ?? this.writer.lastReadPartition;
+        if (this.ports.isCompacted?.(error) !== true || overtaken === null) throw error;
+        const count = restarts.get(overtaken) ?? 0;
+        if (count === overtakenMax) throw error;
+        restarts.set(overtaken, count + 1);
+        if (partition === undefined) unloaded.push(overtaken);
+        // The discarded batch has advanced the cursors beyond the stored checkpoints.
         await this.writer.loadCheckpoints();
       }
     }
@@ -108,35 +129,47 @@ export class RebuildLoader {
     const { backlog } = this.writer;
     if (!backlog.isLarge) return;
     await writing;
-    for (const [partition, index] of backlog.startDrain()) {
-      // A partition without a checkpoint must be loaded first.
-      if (!this.version.cursors.get(partition)?.index) continue;
-      await this.catchUp(partition, { name: 'advance', index });
-    }
+    // A partition without a checkpoint must be loaded first.
+    const loaded = backlog.startDrain().filter(([one]) => this.version.cursors.get(one)?.index);
+    const remote = loaded.map(([one]) => one).filter((one) => this.ports.isRemote?.(one) === true);
+    if (remote.length > 0) await this.ports.processor.pollCheckpoints(remote);
+    await this.advance(this.targets.limit(loaded));
   }
 
   private async loadAllPartitions(): Promise<void> {
     const findStart = await this.chooseStartSource();
+    this.isPursuing = true;
     // A resumed rebuild needs the new entries of the partitions that it has already loaded.
     for (const { partition, index } of this.version.cursors.values())
       if (index > 0) this.writer.backlog.keepAfter(partition, index);
     // Each partition is replayed directly after its load, before the horizon can move on.
     for (const partition of this.ports.partitions()) {
       if (this.version.cursors.get(partition)?.index === 0)
-        await this.loadPartition(partition, LOAD_PHASE, () => findStart(partition));
-      await this.catchUp(partition);
+        await this.loadPartition(partition, () => findStart(partition));
+      await this.replayUntilBuffered(partition);
     }
-    // The log grows during the rebuild, so repeat until a pass applies only a few new entries.
-    const near = Math.max(nearEntries, nearEntriesPerPartition * this.ports.partitions().length);
-    let applied: number;
-    do applied = await this.catchUpAll();
-    while (applied > near);
+  }
+
+  /**
+   * Replays a partition until its next entries are in memory, where the backlog can follow them.
+   * Otherwise a later pass would have to restore the partition's state again. Gives up if the
+   * replay does not gain on the writers.
+   */
+  private async replayUntilBuffered(partition: PartitionId): Promise<void> {
+    for (let previous = Infinity; ;) {
+      const targets = await this.targets.copy([partition]);
+      const distance = this.targets.distanceTo(targets);
+      await this.advance(targets, (writing) => this.drainBacklog(writing));
+      const index = this.version.cursors.get(partition)?.index;
+      if (index === undefined || this.ports.source.isReplayed?.(partition, index) !== true) return;
+      if (distance === 0 || distance > previous * shrinkFactor) return;
+      previous = distance;
+    }
   }
 
   /** Replaces a partition's rows in the new tables with the rows from which its replay starts. */
   private async loadPartition(
     partition: PartitionId,
-    phase: RebuildPhase,
     findStart: () => Promise<RebuildStart | null>,
   ): Promise<void> {
     // A replica discards records that are read too slowly, which a low rate limit can cause. A
@@ -151,7 +184,7 @@ export class RebuildLoader {
         this.writer.backlog.keepAfter(partition, start.index);
         if (isRepeated && !('rows' in start))
           start = { ...start, records: await receiveRecords(start.records) };
-        await this.writer.loadUpcomingErasures(partition, start.index, phase);
+        await this.writer.loadUpcomingErasures(partition, start.index);
         return start;
       },
       horizon: () => this.ports.source.horizon(partition),
@@ -163,7 +196,7 @@ export class RebuildLoader {
         return present.time;
       },
       createBatch: () => this.writer.createBatch(partition),
-      write: (batch) => this.writer.write(batch, phase),
+      write: (batch) => this.writer.write(batch, LOAD_PHASE),
       turn: () => this.throttle.turn(),
     });
     this.incompleteLoads.delete(partition);
@@ -188,9 +221,9 @@ export class RebuildLoader {
    *
    * A rebuild from the log starts at the base, or with empty tables if the whole log exists. Any
    * other rebuild normally starts with the records in the newest snapshot. The current records are used
-   * instead if the tables hold no history and will not be compared with the live tables. For a
-   * comparison, the rebuilt tables must not get ahead of the live tables, and the current records
-   * may already be ahead.
+   * instead if the tables hold no history and will not be compared with the live tables. The
+   * current records may be ahead of the live tables, which prevents a comparison if those tables
+   * have stopped on another node.
    */
   private async chooseStartSource(): Promise<
     (partition: PartitionId) => Promise<RebuildStart | null>
@@ -208,7 +241,7 @@ export class RebuildLoader {
   > {
     const { ports } = this;
     const { handler, applied } = this.version.definition;
-    if (!handler.rowsOf && this.options.prefersOldestSnapshot === true) {
+    if (!handler.rowsOf && this.options.isAutomatic === true) {
       return (partition) => ports.source.atOldestSnapshot(partition);
     }
     if (this.options.compareWithLive !== false || !handler.rowsOf) {

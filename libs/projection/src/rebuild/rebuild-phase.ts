@@ -1,23 +1,12 @@
-/**
- * The phases of a rebuild. The phases `load`, `advance` and `switch` all apply log entries to the
- * new tables. They differ in the index at which they stop, and in how long they may wait.
- */
-import type { LogIndex, PartitionId } from '@metad/foundation';
-import type { Checkpoint } from '../checkpoint/checkpoint.js';
+/** The two phases in which a rebuild applies log entries. They differ in how long they may wait. */
 import type { SqlSession } from '../postgres/sql-database.js';
 
 /**
  * The new tables are filled, and then follow the live tables at the job's rate limit. A rebuild
- * returns to this phase after `advance` and after a failed `switch`, because the log keeps growing.
+ * returns to this phase after a failed `switch`, because the log keeps growing.
  */
 interface LoadPhase {
   readonly name: 'load';
-}
-
-/** One partition advances to a fixed index, such as the one at which its rows will be verified. */
-interface AdvancePhase {
-  readonly name: 'advance';
-  readonly index: LogIndex;
 }
 
 /**
@@ -26,12 +15,10 @@ interface AdvancePhase {
  */
 interface SwitchPhase {
   readonly name: 'switch';
-  /** A copy of the live tables' checkpoints. It is empty if there are no usable live tables. */
-  readonly liveCheckpoints: ReadonlyMap<PartitionId, Checkpoint>;
   /** The open transaction that switches the tables. */
   readonly session: SqlSession;
 }
 
-export type RebuildPhase = LoadPhase | AdvancePhase | SwitchPhase;
+export type RebuildPhase = LoadPhase | SwitchPhase;
 
 export const LOAD_PHASE: RebuildPhase = { name: 'load' };

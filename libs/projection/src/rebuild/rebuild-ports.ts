@@ -65,10 +65,12 @@ export interface RebuildOptions {
    */
   readonly compareWithLive?: boolean;
   /**
-   * If true, history tables start from the oldest usable snapshot instead of the newest, so that
-   * they get every change that can still be replayed.
+   * True if a node needs the new tables and has started the rebuild by itself. History tables then
+   * start from the oldest usable snapshot instead of the newest, so that they get every change that
+   * can still be replayed. The rebuild also switches if it is slower than the writers, because
+   * another attempt would be no faster.
    */
-  readonly prefersOldestSnapshot?: boolean;
+  readonly isAutomatic?: boolean;
   /** Supplies existing rows that a rebuild from a snapshot uses in place of the snapshot's records. */
   readonly inherit?: (partition: PartitionId) => Promise<InheritedRows | null>;
   /**

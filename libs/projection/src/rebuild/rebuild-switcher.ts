@@ -5,9 +5,10 @@ import type { SqlSession } from '../postgres/sql-database.js';
 import { ProjectionVersion } from '../processor/projection-version.js';
 import type { DeferredIndexes } from './deferred-indexes.js';
 import type { ProjectionJobThrottle } from './job-throttle.js';
-import { nearEntries, type RebuildLoader } from './rebuild-loader.js';
+import type { RebuildLoader } from './rebuild-loader.js';
 import type { RebuildOptions, RebuildPorts } from './rebuild-ports.js';
-import { NodeBehindError, type RebuildWriter } from './rebuild-writer.js';
+import type { RebuildTargets } from './rebuild-targets.js';
+import { AheadOfLiveError, NodeBehindError, type RebuildWriter } from './rebuild-writer.js';
 import { countDifferingRows, type TableSwitch } from './replaced-rows.js';
 import { activateProjectionVersion } from './version-catalog.js';
 
@@ -16,6 +17,12 @@ interface Comparison {
   readonly tables: TableSwitch;
   /** Null if the checkpoints may differ only because history was trimmed differently. */
   readonly areCheckpointsEqual: boolean | null;
+}
+
+/** The version that a switch replaces, and the checkpoints at which both versions are. */
+interface RunningVersion {
+  readonly version: number;
+  readonly checkpoints: ReadonlyMap<PartitionId, Checkpoint>;
 }
 
 /** The last step of a rebuild: switches queries to the new tables, and compares both versions. */
@@ -28,6 +35,7 @@ export class RebuildSwitcher {
     private readonly version: ProjectionVersion,
     private readonly throttle: ProjectionJobThrottle,
     private readonly options: RebuildOptions,
+    private readonly targets: RebuildTargets,
     private readonly writer: RebuildWriter,
     private readonly loader: RebuildLoader,
     private readonly indexes: DeferredIndexes,
@@ -52,12 +60,17 @@ export class RebuildSwitcher {
       await this.indexes.analyzeOnce();
       // Indexes are absent if the job skipped `verify`, or if the database has lost commits since.
       await this.indexes.createAll(() => this.loader.drainBacklog());
-      await this.approachLiveTables();
+      // A load from current records and a verification can take the new tables beyond the live ones.
+      const outcome = await this.targets.waitForRunningVersion(
+        new Map([...this.version.cursors].map(([partition, { index }]) => [partition, index])),
+      );
+      await this.loader.approach();
       return processor.exclusive(async () => {
         let comparison = null as Comparison | null;
         await activateProjectionVersion(database, this.version, async (session, inUse) => {
           wasJoined = session.isExclusive === true;
-          comparison = await this.catchUpWithLive(session, inUse);
+          const running = await this.catchUpWithLive(session, inUse, outcome === 'stalled');
+          if (running && this.options.compareWithLive !== false) comparison = this.compare(running);
         });
         processor.replace(this.version);
         this.writer.backlog.release();
@@ -79,25 +92,18 @@ export class RebuildSwitcher {
     return countDifferingRows(ports, comparison.tables, (one) => source.horizon(one).index);
   }
 
-  /** Catches up for as long as that reduces the entries to apply while the writers are blocked. */
-  private async approachLiveTables(): Promise<void> {
-    for (let previous = Infinity; ;) {
-      const applied = await this.loader.catchUpAll();
-      if (applied <= nearEntries || applied >= previous) return;
-      previous = applied;
-    }
-  }
-
   /**
-   * Advances the rebuilt tables to the checkpoints of the live tables, whose writers are blocked.
-   * Returns null if the two versions are not compared.
+   * Advances the rebuilt tables to the checkpoints of the running version, whose writers are
+   * blocked, and returns that version. Returns null if there is none: the live version is absent,
+   * has stopped on this node, or has stopped advancing before it reached the rebuilt tables.
    */
   private async catchUpWithLive(
     session: SqlSession,
     inUse: number | null,
-  ): Promise<Comparison | null> {
+    isLiveStalled: boolean,
+  ): Promise<RunningVersion | null> {
     const partitions = this.ports.partitions();
-    const live = this.writer.findLiveVersion();
+    const live = this.targets.findLiveVersion();
     // Another node has just switched the projection to a different table version. Retry, because
     // this node will start using that version shortly.
     if (inUse !== null && inUse !== live?.version)
@@ -108,21 +114,31 @@ export class RebuildSwitcher {
     // Copy the live tables' log positions now. A checkpoint poll that is already running could
     // overwrite them with older values.
     const cursors = live && !live.fault ? [...live.cursors.values()] : [];
-    const liveCheckpoints = new Map(
-      cursors.map((cursor) => [cursor.partition, cursor.checkpoint()]),
+    const checkpoints = new Map(cursors.map((cursor) => [cursor.partition, cursor.checkpoint()]));
+    const targets = new Map(
+      partitions.map((one) => [one, checkpoints.get(one)?.index ?? this.targets.current(one)]),
     );
-    const phase = { name: 'switch', liveCheckpoints, session } as const;
-    for (const partition of partitions) await this.writer.replayPartition(partition, phase);
-    if (!live || liveCheckpoints.size === 0 || this.options.compareWithLive === false) return null;
+    const ahead = [...checkpoints].find(
+      ([partition, { index }]) => (this.version.cursors.get(partition)?.index ?? 0) > index,
+    );
+    if (ahead && !isLiveStalled) throw new AheadOfLiveError(ahead[0]);
+    await this.writer.replay(targets, { name: 'switch', session }, async () => {
+      // PostgreSQL ends a transaction that stays idle, and the batches use other connections.
+      if (!session.isExclusive) await session.run({ text: 'SELECT 1' });
+    });
+    return live && checkpoints.size > 0 && !ahead ? { version: live.version, checkpoints } : null;
+  }
+
+  private compare(running: RunningVersion): Comparison {
     const digests = new Map(
       [...this.version.cursors].map(([partition, { index, digest }]) => [
         partition,
         { index, digest: digest.clone() },
       ]),
     );
-    const replaced = new ProjectionVersion(this.version.definition, live.version);
+    const replaced = new ProjectionVersion(this.version.definition, running.version);
     const tables = { replaced, rebuilt: this.version, digests };
-    const areCheckpointsEqual = this.compareCheckpoints(liveCheckpoints);
+    const areCheckpointsEqual = this.compareCheckpoints(running.checkpoints);
     return { tables, areCheckpointsEqual };
   }
 

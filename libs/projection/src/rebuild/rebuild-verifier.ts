@@ -7,8 +7,9 @@ import type { DeferredIndexes } from './deferred-indexes.js';
 import type { ProjectionJobThrottle } from './job-throttle.js';
 import { findMissingTableIndexes } from './missing-indexes.js';
 import type { RebuildLoader } from './rebuild-loader.js';
-import type { RebuildPorts } from './rebuild-ports.js';
-import { pollIntervalMs, type RebuildWriter } from './rebuild-writer.js';
+import type { RebuildOptions, RebuildPorts } from './rebuild-ports.js';
+import { pollIntervalMs, type RebuildTargets, type Targets } from './rebuild-targets.js';
+import type { RebuildWriter } from './rebuild-writer.js';
 import {
   digestRecords,
   frozenCursors,
@@ -32,18 +33,14 @@ export class VerificationFailed extends Error {
   }
 }
 
-/**
- * Maximum number of polls while a rebuild waits to reach the log index at which it will be
- * verified. If the rebuild does not get there, verification replays the log instead.
- */
-const maxPolls = 500;
-
 /** The second step of a rebuild: verifies the new tables while their indexes are created. */
 export class RebuildVerifier {
   constructor(
     private readonly ports: RebuildPorts,
     private readonly version: ProjectionVersion,
     private readonly throttle: ProjectionJobThrottle,
+    private readonly options: RebuildOptions,
+    private readonly targets: RebuildTargets,
     private readonly writer: RebuildWriter,
     private readonly loader: RebuildLoader,
     private readonly indexes: DeferredIndexes,
@@ -115,7 +112,7 @@ export class RebuildVerifier {
         while (isRunning()) if (!(await this.indexes.createNext({ isBTreeOnly: true }))) return;
       },
     );
-    for (const [partition, { index }] of digests) await this.catchUpTo(index, partition);
+    await this.advanceTo(new Map([...digests].map(([partition, { index }]) => [partition, index])));
     return digests;
   }
 
@@ -131,11 +128,15 @@ export class RebuildVerifier {
     return digests;
   }
 
-  private async catchUpTo(index: LogIndex, partition: PartitionId): Promise<void> {
-    for (let look = 0; look < maxPolls; look += 1) {
-      await this.loader.catchUp(partition, { name: 'advance', index });
-      if ((this.version.cursors.get(partition)?.index ?? index) >= index) return;
-      await delay(this.ports.clock, pollIntervalMs);
-    }
+  /**
+   * Tables that will be compared stay at the checkpoints of a running version that does not reach
+   * `indexes`. The verification then replays the log instead.
+   */
+  private async advanceTo(indexes: Targets): Promise<void> {
+    if (this.options.compareWithLive === false) return this.loader.advance(indexes);
+    // Most entries can be written before the running version has reached the last ones.
+    await this.loader.advance(this.targets.limit(indexes));
+    await this.targets.waitForRunningVersion(indexes);
+    await this.loader.advance(this.targets.limit(indexes));
   }
 }

@@ -1,4 +1,4 @@
-import { delay, asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
+import { delay, type LogIndex, type PartitionId } from '@metad/foundation';
 import { loadProjectionCursors } from '../checkpoint/checkpoint-store.js';
 import { FencedError } from '../checkpoint/checkpoint.js';
 import { loadDeadLetterBlockedRecords } from '../dead-letter/parked.js';
@@ -23,6 +23,7 @@ import { EntryBacklog } from './entry-backlog.js';
 import type { ProjectionJobThrottle } from './job-throttle.js';
 import { LOAD_PHASE, type RebuildPhase } from './rebuild-phase.js';
 import type { RebuildOptions, RebuildPorts } from './rebuild-ports.js';
+import { pollIntervalMs, type RebuildTargets, type Targets } from './rebuild-targets.js';
 
 /**
  * Thrown to abort the switch to rebuilt tables when this node has applied fewer log entries than
@@ -35,8 +36,13 @@ export class NodeBehindError extends Error {
   }
 }
 
-/** Interval between checks of how far this node has applied the log. */
-export const pollIntervalMs = 20;
+/** Thrown to abort the switch when the rebuilt tables are beyond the running version. */
+export class AheadOfLiveError extends Error {
+  constructor(partition: PartitionId) {
+    super(`the live tables have not reached the rebuilt tables in partition ${partition}`);
+  }
+}
+
 /** Maximum number of times that the horizon may overtake a rebuild in a row before it fails. */
 export const overtakenMax = 10;
 /**
@@ -55,6 +61,8 @@ export class RebuildWriter {
   rows = 0;
   /** The reason why the rebuild is waiting, or null if it is not. */
   waitReason: string | null = null;
+  /** The partition whose entries were requested last. A failed read concerns this partition. */
+  lastReadPartition: PartitionId | null = null;
   readonly backlog: EntryBacklog;
   /** Null for record tables, which are dropped if a job leaves them behind an erasure. */
   private readonly upcomingErasures: UpcomingErasures | null;
@@ -66,10 +74,12 @@ export class RebuildWriter {
     private readonly version: ProjectionVersion,
     private readonly throttle: ProjectionJobThrottle,
     private readonly options: RebuildOptions,
+    private readonly targets: RebuildTargets,
   ) {
     this.backlog = new EntryBacklog(ports.source);
     const read: EntryReader['read'] = async (partition, after, entriesMax, reader) => {
       await throttle.turn();
+      this.lastReadPartition = partition;
       return (
         this.backlog.peek(partition, after, entriesMax) ??
         ports.source.read(partition, after, entriesMax, reader)
@@ -101,40 +111,41 @@ export class RebuildWriter {
     if (this.version.fault) throw new Error(this.version.fault.reason);
   }
 
-  countAppliedEntries(): number {
-    return [...this.version.cursors.values()].reduce((sum, cursor) => sum + cursor.index, 0);
-  }
-
-  findLiveVersion(): ProjectionVersion | undefined {
-    return this.ports.processor.versions.find((version) => version.name === this.version.name);
-  }
-
   /**
-   * Writes the rows of a partition's log entries to the new tables, up to `targetIndex`.
-   * `afterBatch` receives the pending write of each batch.
+   * Writes the rows of the log entries up to `targets` to the new tables. A batch spans partitions,
+   * and is read while the previous one is being written. The partitions are read one after another,
+   * because a replay holds a partition's whole state in memory. `afterBatch` receives the pending
+   * write of each batch.
    */
-  async replayPartition(
-    partition: PartitionId,
+  async replay(
+    targets: Targets,
     phase: RebuildPhase,
     afterBatch?: (writing: Promise<void>) => Promise<void>,
   ): Promise<void> {
-    const isSwitching = phase.name === 'switch';
     let writing: Promise<void> = Promise.resolve();
-    await this.waitForTarget(partition, phase);
+    if (phase.name === 'switch') await this.waitWhileBlocking(targets, phase);
+    for (const partition of targets.keys()) {
+      const cursor = this.version.cursors.get(partition);
+      if (cursor) this.backlog.keepAfter(partition, cursor.index);
+    }
     try {
       for (;;) {
-        if (!isSwitching) {
+        if (phase.name === 'load') {
           await this.throttle.turn();
-          const after = this.version.cursors.get(partition)?.index ?? 0;
-          await this.loadUpcomingErasures(partition, after, phase);
+          const ranges = this.findUnfinished(targets).map(([partition]) => ({
+            partition,
+            after: this.indexOf(partition),
+            end: this.erasuresEnd(partition),
+          }));
+          if (ranges.length > 0) await this.upcomingErasures?.loadAll(ranges);
         }
-        const batch = await this.readBatch(partition, phase, writing);
+        const batch = await this.readBatch(targets, phase, writing);
         await writing;
         if (batch.isEmpty) return;
-        const index = this.version.cursors.get(partition)?.index ?? 0;
-        writing = this.write(batch, phase).then(() =>
-          this.backlog.discardThrough(partition, index),
-        );
+        const reached = [...targets.keys()].map((one) => [one, this.indexOf(one)] as const);
+        writing = this.write(batch, phase).then(() => {
+          for (const [partition, index] of reached) this.backlog.discardThrough(partition, index);
+        });
         // The next loop iteration awaits this write. Prevent an unhandled rejection until then.
         writing.catch(() => undefined);
         if (batch.erasure) await writing;
@@ -145,19 +156,13 @@ export class RebuildWriter {
     }
   }
 
-  async loadUpcomingErasures(
-    partition: PartitionId,
-    after: number,
-    phase: RebuildPhase,
-  ): Promise<void> {
-    // The live tables can be ahead of the entries that this node can read.
-    const end = Math.min(this.targetIndex(partition, phase), this.ports.source.head(partition));
-    await this.upcomingErasures?.load(partition, after, end);
+  async loadUpcomingErasures(partition: PartitionId, after: number): Promise<void> {
+    await this.upcomingErasures?.load(partition, after, this.erasuresEnd(partition));
   }
 
   createBatch(partition: PartitionId): ProjectionBatch {
     const batch = this.ports.processor.createBatch();
-    batch.omitsRow = (row) => this.upcomingErasures?.covers(partition, row) === true;
+    this.omitErasedRows(batch, partition);
     return batch;
   }
 
@@ -192,7 +197,8 @@ export class RebuildWriter {
         const isTransient = classifySqlError(error) === 'unavailable' && isRetryableError(error);
         const isUnread =
           error instanceof NodeBehindError || this.ports.isUnreachable?.(error) === true;
-        if (!isFenced && !isOvertaken && !isTransient && !isUnread) throw error;
+        const isAhead = error instanceof AheadOfLiveError;
+        if (!isFenced && !isOvertaken && !isTransient && !isUnread && !isAhead) throw error;
         if (isOvertaken) this.overtakenRetries += 1;
         this.waitReason = describeFailure(error);
         await sleepBeforeRetry(this.ports.clock, attempt);
@@ -206,46 +212,41 @@ export class RebuildWriter {
     }
   }
 
+  private indexOf(partition: PartitionId): number {
+    return this.version.cursors.get(partition)?.index ?? 0;
+  }
+
+  private findUnfinished(targets: Targets): [PartitionId, LogIndex][] {
+    return [...targets].filter(([partition, index]) => this.indexOf(partition) < index);
+  }
+
   /**
-   * Returns the log index up to which the rebuild applies a partition's entries. The new tables
-   * must reach at least the checkpoint of the live tables. If the two will be compared, the new
-   * tables must not go beyond that checkpoint either. The `advance` phase never passes its own index.
+   * Returns the index up to which erasures are anticipated. It is not the target of the pass,
+   * because the job must not write rows that the live tables have erased since the pass began.
    */
-  private targetIndex(partition: PartitionId, phase: RebuildPhase): LogIndex {
-    const live = this.findLiveVersion();
-    const wanted = phase.name === 'advance' ? phase.index : this.ports.source.head(partition);
-    if (!live || live.fault) return wanted;
-    const checkpoints = phase.name === 'switch' ? phase.liveCheckpoints : live.cursors;
-    const liveIndex = checkpoints.get(partition)?.index ?? asLogIndex(0);
-    if (wanted < liveIndex) return phase.name === 'advance' ? wanted : liveIndex;
-    return this.options.compareWithLive === false ? wanted : liveIndex;
+  private erasuresEnd(partition: PartitionId): number {
+    // The live tables can be ahead of the entries that this node can read.
+    const written = this.targets.findRunningVersion()?.cursors.get(partition)?.index ?? Infinity;
+    return Math.min(written, this.ports.source.head(partition));
   }
 
-  private async waitForTarget(partition: PartitionId, phase: RebuildPhase): Promise<void> {
-    const isSwitching = phase.name === 'switch';
-    if (!isSwitching && this.ports.isRemote?.(partition) === true) {
-      await this.ports.processor.pollCheckpoints([partition]);
-      await this.refreshHead(partition, phase);
-    }
-    // Another node may have written rows to the live tables for log entries that this node cannot
-    // read yet. Wait until those entries are readable.
-    for (
-      let looks = 0;
-      this.ports.source.head(partition) < this.targetIndex(partition, phase);
-      looks += 1
-    ) {
-      if (isSwitching && looks === maxPollsWhileBlocking)
-        throw new NodeBehindError(`partition ${partition}`);
-      const isHeadStale = looks === 0 && this.ports.isRemote?.(partition) === true;
-      if (!isHeadStale) await delay(this.ports.clock, pollIntervalMs);
-      if (!isSwitching) await this.throttle.turn();
-      await this.refreshHead(partition, phase);
-    }
+  /** Makes `batch` omit the erased rows among those that are added next, which are of `partition`. */
+  private omitErasedRows(batch: ProjectionBatch, partition: PartitionId): void {
+    batch.omitsRow = (row) => this.upcomingErasures?.covers(partition, row) === true;
   }
 
-  private async refreshHead(partition: PartitionId, phase: RebuildPhase): Promise<void> {
-    const refreshed = this.ports.source.refresh?.([partition]);
-    if (refreshed) await this.waitForReply(partition, phase, refreshed);
+  /** Waits briefly until this node can read the entries up to `targets`. Throws `NodeBehindError`. */
+  private async waitWhileBlocking(targets: Targets, phase: RebuildPhase): Promise<void> {
+    for (let polls = 0; ; polls += 1) {
+      const unreadable = this.targets.findUnreadable(targets);
+      const remote = unreadable.find((one) => this.ports.isRemote?.(one) === true);
+      if (unreadable.length === 0) return;
+      if (polls === maxPollsWhileBlocking) throw new NodeBehindError(`partition ${unreadable[0]}`);
+      // The known head of a remote partition may merely be out of date.
+      if (polls > 0 || remote === undefined) await delay(this.ports.clock, pollIntervalMs);
+      if (remote !== undefined && this.ports.source.refresh)
+        await this.waitForReply(remote, phase, this.ports.source.refresh(unreadable));
+    }
   }
 
   /**
@@ -271,24 +272,31 @@ export class RebuildWriter {
    * batch. If a handler fails, this method waits for that write and then reloads the checkpoints.
    */
   private async readBatch(
-    partition: PartitionId,
+    targets: Targets,
     phase: RebuildPhase,
     writing: Promise<void>,
   ): Promise<ProjectionBatch> {
-    const changesMax = this.options.changesMax ?? 2_000;
-    const limit = (): LogIndex => this.targetIndex(partition, phase);
+    // A throttled job writes at most one second's rows at a time, so that its rate is even.
+    const allowed = phase.name === 'load' ? this.throttle.rowsPerSecond : null;
+    const changesMax = Math.min(this.options.changesMax ?? 2_000, allowed ?? Infinity);
     const { backlog, version } = this;
     const source: EntryReader = {
-      read: (_, after, entriesMax) =>
-        this.waitForReply(partition, phase, backlog.read(partition, after, entriesMax)),
-      keepAfter: (_, index) => backlog.keepAfter(partition, index),
+      read: (partition, after, entriesMax) => {
+        this.lastReadPartition = partition;
+        return this.waitForReply(partition, phase, backlog.read(partition, after, entriesMax));
+      },
+      keepAfter: (partition, index) => backlog.keepAfter(partition, index),
     };
     for (;;) {
-      const batch = this.createBatch(partition);
+      const batch = this.ports.processor.createBatch();
       try {
-        const limits = { changesMax, readEntriesMax: 512, limit };
-        while (!batch.erasure && batch.changes < changesMax && batch.entries < changesMax * 4) {
-          if (!(await readPartitionIntoBatch(source, partition, [version], batch, limits))) break;
+        for (const [partition, target] of this.findUnfinished(targets)) {
+          const limits = { changesMax, readEntriesMax: 512, limit: () => target };
+          this.omitErasedRows(batch, partition);
+          while (await readPartitionIntoBatch(source, partition, [version], batch, limits)) {
+            if (batch.erasure || batch.changes >= changesMax || batch.entries >= changesMax * 4)
+              return batch;
+          }
         }
         return batch;
       } catch (error) {

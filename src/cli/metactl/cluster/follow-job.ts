@@ -8,7 +8,7 @@ import type { MetactlSession } from '../session/metactl-session.js';
 /** A job as metactl prints it. A job that could not be started has no progress and no report. */
 export type JobRow = OutputTableRow &
   Pick<DetailedJobReply, 'state' | 'reason'> &
-  Partial<Pick<DetailedJobReply, 'done' | 'total' | 'report'>>;
+  Partial<Pick<DetailedJobReply, 'done' | 'total' | 'remainingMs' | 'report'>>;
 
 const pollMs = 200;
 /**
@@ -43,7 +43,7 @@ export async function showJobProgressUntilDone(
       if (facts !== null) {
         heardAt = performance.now();
         const note = facts.reason ?? (facts.state === 'running' ? '' : facts.state);
-        progress.update(facts.done ?? 0, facts.total ?? 0, note);
+        progress.update(facts.done ?? 0, facts.total ?? 0, note, facts.remainingMs);
         if (hasJobEnded(facts)) return facts;
       } else if (performance.now() - heardAt > absenceMsMax) {
         throw new CliTimeoutError(

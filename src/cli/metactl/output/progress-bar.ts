@@ -12,7 +12,12 @@ export class ProgressBar {
   private readonly startedAt = performance.now();
   private readonly isTerminal: boolean;
   private saidAt: number;
-  private latest: { done: number; total: number; note: string } | null = null;
+  private latest: {
+    done: number;
+    total: number;
+    note: string;
+    remainingMs: number | null | undefined;
+  } | null = null;
 
   constructor(
     private readonly title: string,
@@ -23,10 +28,13 @@ export class ProgressBar {
     this.saidAt = this.isTerminal ? -Infinity : this.startedAt;
   }
 
-  /** `total` is Infinity if it is unknown. */
-  update(done: number, total: number, note = ''): void {
+  /**
+   * `total` is Infinity if it is unknown. `remainingMs` replaces the estimate from the average rate,
+   * which is wrong if `total` grows. It is null if no end is in sight.
+   */
+  update(done: number, total: number, note = '', remainingMs?: number | null): void {
     const now = performance.now();
-    this.latest = { done, total, note };
+    this.latest = { done, total, note, remainingMs };
     if (now - this.saidAt < (this.isTerminal ? drawMs : sayMs)) return;
     this.saidAt = now;
     this.draw();
@@ -34,12 +42,12 @@ export class ProgressBar {
 
   private text(): string {
     if (this.latest === null) return '';
-    const { done, total, note } = this.latest;
+    const { done, total, note, remainingMs } = this.latest;
     if (total === Infinity) return `${this.title} ${done} ${this.unit} ${note}`;
     const share = total === 0 ? 0 : Math.min(1, done / total);
     const filled = Math.floor(share * barCells);
     const bar = this.isTerminal ? `${'█'.repeat(filled)}${'░'.repeat(barCells - filled)} ` : '';
-    const pace = formatRateAndEta(done, total, performance.now() - this.startedAt);
+    const pace = formatRateAndEta(done, total, performance.now() - this.startedAt, remainingMs);
     const percent = `${Math.floor(share * 100)}%`;
     return `${this.title} ${bar}${percent} ${done}/${total} ${this.unit}, ${pace} ${note}`;
   }
@@ -71,11 +79,17 @@ export class ProgressBar {
 }
 
 /** Formats the rate and the remaining time, such as `1,234/s, 12 s left`. */
-export function formatRateAndEta(done: number, total: number, elapsedMs: number): string {
+export function formatRateAndEta(
+  done: number,
+  total: number,
+  elapsedMs: number,
+  remainingMs?: number | null,
+): string {
   if (done === 0 || elapsedMs <= 0) return 'starting';
   const rate = done / (elapsedMs / 1_000);
-  const left = Math.max(0, total - done) / rate;
-  return `${formatRate(rate)}/s, ${formatDuration(left * 1_000)} left`;
+  if (remainingMs === null) return `${formatRate(rate)}/s`;
+  const leftMs = remainingMs ?? (Math.max(0, total - done) / rate) * 1_000;
+  return `${formatRate(rate)}/s, ${formatDuration(leftMs)} left`;
 }
 
 export function formatRate(rate: number): string {
