@@ -26,6 +26,7 @@ import {
 import { connectReadModel, createProbePool, type ReadModelPools } from './read-model-connection.js';
 import { ProjectionRuntime } from './projection-runtime.js';
 import { adoptSchema, type ClusterLogIdentity } from './schema/schema-membership.js';
+import { readSchemaId } from './schema/schema-id.js';
 import { generateSchemaSetupScript } from './schema/schema-script.js';
 import { ProjectionTableReader } from './projection-table-reader.js';
 import { canBePaused, OPERATOR_PAUSE_STOP_REASON } from './projection-supervisor.js';
@@ -76,6 +77,8 @@ export class ProjectionService {
   readonly tables = new ProjectionTableReader();
   /** The open database and the state that belongs to it, or null while the database is not open. */
   session: ConnectedReadModel | null = null;
+  /** Identifies the schema that this node opened last. See `readSchemaId`. */
+  schemaId: string | null = null;
   readonly link: DatabaseLinkMonitor;
   private readonly probePool: PgDatabase;
   private pools: ReadModelPools | null = null;
@@ -447,6 +450,7 @@ export class ProjectionService {
       isWithdrawn,
     );
     this.running = running;
+    void readSchemaId(open.database).then((id) => (this.schemaId = id));
     this.session = {
       database: open.database,
       incarnation: history.incarnation,
