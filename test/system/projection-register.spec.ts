@@ -76,6 +76,8 @@ describe('nodes that share a schema', () => {
     await first.proven();
     await second.proven();
     expect(first.projections.schema()).toEqual({ schema, nodes: ['n1', 'n2'] });
+    const id = await eventually('the id of the schema', () => first.projections.schemaId);
+    await eventually('the same id on n2', () => second.projections.schemaId === id);
     await second.stop();
     work(2);
     await first.proven();

@@ -20,7 +20,9 @@ export class SchemaOperations {
 
   @ReadOnlyAdminOperation('schema.show', EMPTY_BODY_SCHEMA)
   show(): object {
-    return requireProjectionService(this.projections).schema();
+    const projections = requireProjectionService(this.projections);
+    const id = projections.schemaId;
+    return { ...projections.schema(), ...(id !== null && { id }) };
   }
 
   @ReadOnlyAdminOperation('schema.print', printBody)

@@ -14,6 +14,7 @@ import { resolveConnectionSettings } from './context.js';
 import { firstReply } from './first-reply.js';
 import { KindDeclarationResolver } from './kind-declaration-resolver.js';
 import { retryQuery } from './retry-query.js';
+import { chooseSchemaWriters, type SchemaReply } from './schema-writers.js';
 
 /** Flag values shared by all subcommands that connect to the cluster. */
 interface SessionValues {
@@ -178,13 +179,9 @@ export class MetactlSession {
    */
   async writers(): Promise<string[]> {
     const answers = await this.each(undefined, 'schema', 'show');
-    const covered = new Set<unknown>();
-    return answers.flatMap(({ node, reply }) => {
-      if (covered.has(node)) return [];
-      const { nodes } = reply;
-      for (const each of Array.isArray(nodes) ? nodes : []) covered.add(each);
-      return [node];
-    });
+    return chooseSchemaWriters(
+      answers.map(({ node, reply }) => ({ ...(reply as SchemaReply), node })),
+    );
   }
 
   /**
