@@ -26,6 +26,7 @@ import { placement } from './measures/placement.js';
 import { profile } from './measures/profile.js';
 import { projection } from './measures/projection.js';
 import { rebuild } from './measures/rebuild.js';
+import { rebuildUnderLoad } from './measures/rebuild-under-load.js';
 import { retention, trimming } from './measures/retention/retention.js';
 import { backup } from './measures/lifecycle/backup.js';
 import { recovery } from './measures/lifecycle/recovery.js';
@@ -53,6 +54,7 @@ import { saveReport } from './report/save.js';
 const usage = `usage: npm run bench -- <what> [options]
   commands | reads        metad alone: closed and open loops, with and without projections
   watch | look-ups | projection | rebuild | failover | idle | recovery | growth
+  rebuild load[-N]        rebuilds under full write load, with 8 and 1,024 partitions; N is not saved
   partitions [release]    writes with 1,024 partitions compared with 8; a release's are not saved
   silence                 slow calls while a node or a zone is frozen, cut off or slow
   cache-failover          time until 100 caches are current after a node is killed or frozen
@@ -118,7 +120,11 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   tables,
   lists,
   selectors,
-  rebuild,
+  rebuild: (options, load) => {
+    const count = /^load-(\d+)$/.exec(load)?.[1];
+    if (count) return nothing(rebuildUnderLoad(options, Number(count)).then(printFigures));
+    return load === 'load' ? rebuildUnderLoad(options, null) : rebuild(options);
+  },
   failover,
   silence,
   idle,
