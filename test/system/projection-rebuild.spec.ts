@@ -38,6 +38,8 @@ let log: AppliedLog;
 let replayed: ReplayedLog;
 let entrySource: LocalEntrySource;
 let processor: ProjectionProcessor;
+/** If false, the live tables stay where they are, as if their writer were another, slow node. */
+let isWriter: boolean;
 
 beforeAll(async () => {
   postgres = await openTestDatabase();
@@ -59,8 +61,10 @@ function startProcessor(partitions: number): void {
   replayed = new ReplayedLog(log);
   const limits = { entriesMax: 500, bytesMax: 1e9, entriesMin: 500 };
   entrySource = new LocalEntrySource(replayed.ports(), limits);
+  isWriter = true;
+  const writes = () => isWriter;
   processor = new ProjectionProcessor(
-    { eventBus: directCallProjectionEventBus, ...ports(), source: entrySource },
+    { eventBus: directCallProjectionEventBus, ...ports(), source: entrySource, writes },
     model.versions,
   );
   processor.start();
@@ -305,14 +309,12 @@ describe('a rebuild', () => {
       query(`SELECT index::int FROM projection_checkpoint
         WHERE projection = 'resource' AND version = ${version} ORDER BY partition`);
     let run: ProjectionRebuilder;
-    /** Keeps the live tables where they are, as if their writer were another node that is slow. */
-    let holdLive: { mockRestore(): void };
 
     beforeEach(async () => {
       work(1, 200);
       await caughtUp();
       run = await begin('resource', { source: 'log', compareWithLive: false });
-      holdLive = jest.spyOn(processor as never, 'gather').mockResolvedValue(undefined as never);
+      isWriter = false;
       work(2, 200);
       await run.build();
     });
@@ -331,7 +333,8 @@ describe('a rebuild', () => {
         .mockResolvedValueOnce('reached');
       const switching = run.activate();
       await eventually('the retry', () => run.progress().reason?.includes('have not reached'));
-      holdLive.mockRestore();
+      isWriter = true;
+      processor.followWriters();
       await switching;
       expect(await indexesOf(1)).toEqual(await indexesOf(2));
     });

@@ -15,6 +15,10 @@ import type { PartitionRecordsAtLogIndex } from './verification.js';
  * that partition from the newest snapshot instead of the base.
  */
 const baseRestartsMax = 2;
+/** Maximum number of groups in which the partitions with short logs are first replayed. */
+const groupsMax = 16;
+/** Maximum number of entries to replay at which a partition's log counts as short. */
+const shortLogEntriesMax = 1_000;
 
 /**
  * The first step of a rebuild: fills the new tables, and keeps them close to the end of the log.
@@ -142,12 +146,24 @@ export class RebuildLoader {
     // A resumed rebuild needs the new entries of the partitions that it has already loaded.
     for (const { partition, index } of this.version.cursors.values())
       if (index > 0) this.writer.backlog.keepAfter(partition, index);
-    // Each partition is replayed directly after its load, before the horizon can move on.
-    for (const partition of this.ports.partitions()) {
+    // Each partition is replayed soon after its load, before the horizon can move on. Among many
+    // partitions, those with short logs are replayed in groups, so that they share transactions.
+    const partitions = this.ports.partitions();
+    const groupSize = Math.ceil(partitions.length / groupsMax);
+    const group: PartitionId[] = [];
+    const replayGroup = async (): Promise<void> =>
+      this.advance(await this.targets.copy(group.splice(0)), (writing) =>
+        this.drainBacklog(writing),
+      );
+    for (const partition of partitions) {
       if (this.version.cursors.get(partition)?.index === 0)
         await this.loadPartition(partition, () => findStart(partition));
-      await this.replayUntilBuffered(partition);
+      const index = this.version.cursors.get(partition)?.index ?? 0;
+      if (groupSize === 1 || this.ports.source.head(partition) - index > shortLogEntriesMax)
+        await this.replayUntilBuffered(partition);
+      else if (group.push(partition) === groupSize) await replayGroup();
     }
+    if (group.length > 0) await replayGroup();
   }
 
   /**
