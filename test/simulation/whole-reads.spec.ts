@@ -1,5 +1,6 @@
 import { afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { LEVEL_OF, loadKeyHashFunction } from '@metad/contract';
+import { delay } from '@metad/foundation';
 import { CutPlanner } from '../../libs/projection/src/cut/cut-planner.js';
 import { CutRepair } from '../../libs/projection/src/cut/cut-repair.js';
 import { HoldRequester } from '../../libs/projection/src/cut/hold-requester.js';
@@ -12,7 +13,7 @@ import { patch } from './transactions/planted-bugs.js';
 import { runSchedule } from './transactions/run-schedule.js';
 import { SimulatedCluster } from './transactions/simulated-cluster.js';
 import { SimulatedTables } from './transactions/simulated-tables.js';
-import { check, World } from './transactions/world.js';
+import { check, ignoreFault, World } from './transactions/world.js';
 
 // METAD_SCHEDULES sets the number of schedules. A failure names its seed.
 const schedules = Number(process.env['METAD_SCHEDULES'] ?? 4);
@@ -95,6 +96,19 @@ async function runWithLag(name: keyof typeof CHANGES, hidden: number, ms: number
   return tables.database.states.every(isWhole);
 }
 
+/** A commit is logged long after its decision, so the writer gives up while its part is open. */
+async function runWithLateCommit() {
+  const { world, tables, run, writeNotes } = await startCluster();
+  patch(PartLeader, 'resolve', async (_, resolve, partition, payload) => {
+    if (payload.others === undefined) await delay(world.clock, 7_000);
+    return resolve(partition, payload);
+  });
+  await run(writeNotes(1, 2).catch(ignoreFault));
+  await world.advance(8_000);
+  await tables.checkAtRest();
+  return tables.database.states.every(isWhole);
+}
+
 /** Commits are slow, so some transaction is always between its decision and its last commit. */
 async function runOverlapping() {
   const { world, tables, writeNotes } = await startCluster();
@@ -143,6 +157,10 @@ describe('the tables in the simulation of transactions', () => {
     const counts = await runOverlapping();
     expect(counts.get('hold')).toBeGreaterThan(0);
     expect(counts.has(GAVE_UP)).toBe(false);
+  });
+
+  it('are not repaired while a decided part is open', async () => {
+    expect(await runWithLateCommit()).toBe(false);
   });
 
   it('let a resumed projection catch up by cuts, and give up on it alone', async () => {
@@ -215,6 +233,11 @@ describe('the simulation finds that', () => {
   it('the repair ignores the list indexes', async () => {
     patch(CutRepair, 'hasReachedIndexes', () => true);
     await expect(runWithLag('transaction', 1, 6_000)).rejects.toThrow('is partial');
+  });
+
+  it('the repair ignores open parts', async () => {
+    patch(SimulatedTables, 'listIndex', ({ cluster }, _, id) => cluster.partition(id).readIndex());
+    await expect(runWithLateCommit()).rejects.toThrow('is partial');
   });
 
   it('a search omits commits', async () => {

@@ -344,8 +344,7 @@ export class ProjectionProcessor {
     while (!this.stopped && !this.reload) {
       const batch = new ProjectionBatch(this.ports.eventBus, this.ports.onWritten !== undefined);
       try {
-        if (this.awaitsNewVersion()) await this.sleep(this.exclusives.length > 0 ? 0 : searchMs);
-        else await this.collector.collect(batch, writing);
+        if (!this.awaitsNewVersion()) await this.collector.collect(batch, writing);
       } finally {
         // Wait for the previous batch's write even if reading the next batch failed, so that no
         // write is left running.
