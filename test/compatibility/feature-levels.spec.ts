@@ -25,6 +25,7 @@ const GOLDEN_FILE_OF = {
   wholeReads: 'entry-links',
   absentPartners: 'absent-partners',
   namedCheckSteps: 'check-steps',
+  fieldHistory: 'field-history',
 };
 
 const featuresUpTo = (last: number) =>

@@ -102,4 +102,6 @@ export const LEVEL_OF = {
   absentPartners: 6,
   /** The rejection of a check step names the kind and id of its record. */
   namedCheckSteps: 6,
+  /** A dynamic kind remembers its ended computations and its removed fields. */
+  fieldHistory: 6,
 } as const;
