@@ -139,6 +139,18 @@ describe('a command', () => {
     expect(await error).toMatchObject({ code: 'OUTCOME_UNKNOWN', definite: false });
   });
 
+  it('keeps that code in a dry run, but says that nothing has changed', async () => {
+    scripted(null);
+    const client = await clientWith({ attemptTimeoutMs: 300 });
+    const options = { timeoutMs: 1_000, dryRun: true };
+    const error = failure(client.command('AssignResource', assign, options));
+    await clock.advance(2_000);
+    expect(await error).toMatchObject({
+      code: 'OUTCOME_UNKNOWN',
+      message: 'the dry run returned no result; it changed nothing, and can be repeated',
+    });
+  });
+
   it('has an unknown outcome if it is rejected before the log after an unanswered attempt', async () => {
     scripted(null, refusal('FORBIDDEN'));
     const client = await clientWith({ attemptTimeoutMs: 300 });

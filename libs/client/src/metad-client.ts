@@ -8,7 +8,7 @@ import {
 } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
-import { noReplyError, type SerializedRequest } from './call/call.js';
+import { noReplyError, toDryRunError, type SerializedRequest } from './call/call.js';
 import type { ClientStatistics } from './call/call-statistics.js';
 import { SessionPositions } from './call/session-positions.js';
 import { uuidV7 } from './call/uuid-v7.js';
@@ -171,8 +171,8 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
 
   /**
    * Sends a command and returns the reply. Throws a MetadError on failure. If the error code is
-   * OUTCOME_UNKNOWN, the command may have taken effect. With any other code, the command had no
-   * effect.
+   * OUTCOME_UNKNOWN, the command may have taken effect, unless it was a dry run. With any other
+   * code, the command had no effect.
    */
   async command<Name extends string>(
     name: Name,
@@ -185,7 +185,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     try {
       reply = await sendCommand(this.core, call, data);
     } catch (error) {
-      throw withComparisonHint(error, call.payload);
+      throw withComparisonHint(dryRun === true ? toDryRunError(error) : error, call.payload);
     }
     const { position } = reply;
     // A dry run writes nothing, so later read-your-writes queries need not wait for its position.

@@ -71,6 +71,16 @@ export function noReplyError(
 }
 
 /**
+ * Corrects the message of a dry run's OUTCOME_UNKNOWN, because a dry run never takes effect. The code
+ * stays, because programs test for it.
+ */
+export function toDryRunError(error: unknown): unknown {
+  if (!(error instanceof MetadError) || error.code !== 'OUTCOME_UNKNOWN') return error;
+  const message = 'the dry run returned no result; it changed nothing, and can be repeated';
+  return new MetadError(error.code, message, error.details);
+}
+
+/**
  * Error codes that a node returns before it checks whether the command is already in the log. These
  * errors do not reveal whether an earlier attempt took effect.
  */

@@ -43,7 +43,10 @@ export async function sendCommand(
   try {
     return await client.command(name, data, { ...rest, ...until, timeoutMs });
   } catch (error) {
-    throw error instanceof MetadError ? toCliError(error, request.commandId) : error;
+    if (!(error instanceof MetadError)) throw error;
+    if (request.dryRun === true && error.code === 'OUTCOME_UNKNOWN')
+      throw new OutcomeUnknown(error.message);
+    throw toCliError(error, request.commandId);
   }
 }
 
