@@ -31,6 +31,7 @@ import type { MemoryPartitions } from './memory-partitions.js';
  */
 class MemoryWatch {
   readonly previous = new Map<PartitionId, number>();
+  private isProgressDue = false;
 
   constructor(
     private readonly partitions: MemoryPartitions,
@@ -80,6 +81,7 @@ class MemoryWatch {
     const { partition, index, time, commandId, actor, provedBy } = entry;
     const { incarnation } = this.partitions;
     const passing = entry.changes.filter((change) => changeMatchesFilter(this.filter, change));
+    if (passing.length === 0 && this.previous.has(partition)) this.scheduleProgress();
     for (const [at, change] of passing.entries()) {
       const { type, data, kind, namespace, key } = change;
       const { registry } = this.partitions.machine(partition).kinds;
@@ -110,6 +112,21 @@ class MemoryWatch {
         ...(changeLeavesFilter(this.filter, change) && { left: true }),
       });
     }
+  }
+
+  /**
+   * Only a progress message takes a consumer past entries without a matching change. A node sends one
+   * every few seconds. Here it follows the entries at once, because time passes only on request.
+   */
+  private scheduleProgress(): void {
+    if (this.isProgressDue) return;
+    this.isProgressDue = true;
+    void Promise.resolve().then(() => {
+      this.isProgressDue = false;
+      for (const partition of this.previous.keys())
+        this.previous.set(partition, this.partitions.machine(partition).appliedIndex());
+      this.send({ event: 'progress', position: this.position() });
+    });
   }
 }
 
