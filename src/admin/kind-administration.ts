@@ -161,6 +161,7 @@ export class KindAdministration {
       kind,
       declaration,
       written: applied?.written ?? null,
+      ...(applied?.fieldHistory && { fieldHistory: applied.fieldHistory }),
       ...(await this.statusOf(applied)),
       ...(applied?.next !== undefined && { next: applied.next }),
       ...(viewWait && { viewWait }),

@@ -183,9 +183,8 @@ describe('renamed, retyped and computed fields', () => {
     expect(await metactl(`apply -f ${file([silo('s5', { tons: 5, crop: 'rye' })])}`)).toMatchObject(
       refusal('data.crop  has been dropped'),
     );
-    expect((await succeed(`undo --kind silo --id s1 --since ${since}`)).out).toContain(
-      'dropped field crop',
-    );
+    await succeed(`undo --kind silo --id s1 --since ${since} --apply --yes`);
+    expect((await get('s1')).data).toMatchObject({ tons: 1, grain: 'rye' });
     await succeed(`undo --kind silo --id s4 --since ${since} --apply --yes`);
     expect((await get('s4')).data).toMatchObject({ tons: 4, grain: 'rye' });
     for (const [at, source] of [exported, `${exported}.csv --command PutSilo`].entries()) {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { parseKindDeclaration } from '@metad/kinds/rules';
+import { parseKindDeclaration, withFieldHistory } from '@metad/kinds/rules';
 import { recoverRenamedFields } from './renamed-fields.js';
 import { selectReverts } from './select-reverts.js';
 
@@ -20,7 +20,7 @@ async function undo(fields, first, ...changes) {
   return conflicts[0]?.reason ?? writes[0]?.after ?? 'unchanged';
 }
 
-describe('an undo across a finished rename', () => {
+describe('an undo across a rename that the cluster does not remember', () => {
   const renamed = [rewrite({ gb: 500, mb: 512_000 }), rewrite({ mb: 512_000 })];
 
   it('leaves a record alone that was only rewritten', async () => {
@@ -62,5 +62,36 @@ describe('an undo across a finished rename', () => {
       zone: 'a',
       mb: 1024,
     });
+  });
+});
+
+describe('an undo of a deletion that preceded a remembered change', () => {
+  const optional = { type: 'integer', optional: true };
+  const pair = {
+    gb: { ...optional, from: 'self.mb / 1024' },
+    mb: { ...optional, from: 'self.gb * 1024' },
+  };
+  function restore(fields, ended, gb) {
+    const written = { kind: 'volume', about: 'Volumes', key: ['name'], dropped: ['gb'], fields };
+    const history = [{ removed: ['gb'], fields: ended }];
+    const kind = withFieldHistory(parseKindDeclaration(written, []), history);
+    const before = { version: 1, data: { name: 'a', gb } };
+    const record = { kind: 'volume', namespace: 'prod', id: 'a', before, now: null, last: {} };
+    const { writes, conflicts } = selectReverts([record as never], new Map([['volume', kind]]));
+    return conflicts[0]?.reason ?? writes[0]?.after;
+  }
+
+  it('restores a renamed optional field', () => {
+    expect(restore({ mb: optional }, pair, 500)).toEqual({ name: 'a', mb: 512_000 });
+  });
+
+  it('reports a value that cannot be converted', () => {
+    expect(restore({ mb: optional }, pair, 2 ** 52)).toBe(
+      'its earlier value of mb cannot be computed',
+    );
+  });
+
+  it('uses the default of a field that did not replace the dropped one', () => {
+    expect(restore({ mb }, {}, 500)).toEqual({ name: 'a', mb: 1024 });
   });
 });

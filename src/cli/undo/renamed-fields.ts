@@ -1,8 +1,8 @@
-// After a rename has ended, no expression converts the dropped field. The history may still have
-// the converted value, because the rename rewrote every record that existed.
+// No expression converts a field that was dropped below feature level 6, or that the kind's field history
+// has forgotten. The record's history may still have the value, because a rename rewrites every record.
 import { isJsonEqual } from '@metad/eventsourcing';
 import { desiredStateOf, type KindDeclaration } from '@metad/kinds';
-import { unknownFieldsOf } from '@metad/kinds/rules';
+import { convertPastRecord } from '@metad/kinds/rules';
 import { convertedData, droppedFieldsIn } from '../metactl/declarative/computed-data.js';
 import type { RecordData } from '../metactl/declarative/record-document.js';
 import { isPermissionDeniedError } from '../metactl/session/kind-declaration-resolver.js';
@@ -20,7 +20,8 @@ export async function recoverRenamedFields(
 ): Promise<ChangedRecord[]> {
   const recover = async (record: ChangedRecord): Promise<ChangedRecord> => {
     const [kind, { before }] = [kinds.get(record.kind), record];
-    if (!kind || !before || unknownFieldsOf(kind, before.data).length === 0) return record;
+    if (!kind || !before || convertPastRecord(kind, before.data).unknown.length === 0)
+      return record;
     const desired = desiredStateOf(kind, before.data);
     const others = Object.entries(before.data).filter(([name]) => !(name in desired));
     try {
@@ -57,7 +58,7 @@ async function followState(
 ): Promise<RecordData> {
   let state = first;
   /** Null while the record has not been changed. Then the unknown fields that have yet to appear. */
-  let awaited: string[] | null = null;
+  let awaited: readonly string[] | null = null;
   for await (const change of changes) {
     if (change.record?.createdAt !== createdAt) break;
     const data = desiredStateOf(kind, change.record.data);
@@ -69,7 +70,7 @@ async function followState(
     const dropped = droppedFieldsIn(kind, state);
     const isContraction = isRewrite(change) && dropped.every((name) => !(name in data));
     if (!isContraction && dropped.some(differs)) break;
-    awaited ??= unknownFieldsOf(kind, state);
+    awaited ??= convertPastRecord(kind, state).unknown;
     const assumed = convertedData(kind, state);
     for (const name of awaited) {
       if (name in data && isJsonEqual(data[name], assumed[name]))

@@ -1,6 +1,6 @@
 import { isJsonEqual } from '@metad/eventsourcing';
 import { isBeingDeleted, type KindDeclaration } from '@metad/kinds';
-import { unknownFieldsOf } from '@metad/kinds/rules';
+import { convertPastRecord } from '@metad/kinds/rules';
 import {
   convertedData,
   convertedDesiredState,
@@ -58,7 +58,7 @@ export function selectReverts(
     const reason =
       isDeleting && before !== null
         ? DELETION_BEGUN
-        : (reasonAgainst(record, kind) ?? findLostRename(original, record, kind));
+        : (reasonAgainst(record, kind) ?? findLostValue(original, record, kind));
     if (reason !== null) conflicts.push({ record, reason });
     else if (before !== null && before.owner !== now?.owner) owners.push(record);
     if (kind.reconciled && before && now && !hasSameStatus(original)) keptStatuses += 1;
@@ -87,16 +87,17 @@ function toRevert(record: ChangedRecord, kind: KindDeclaration): Revert {
     state !== null && isBeingDeleted(kind, state.data) ? null : state,
   );
   const status = requiredStatusOf(kind, now);
+  const past = convertPastRecord(kind, before?.data ?? {});
   return {
     ...record,
     before: before && {
       ...before,
-      data: { ...writableData(kind, convertedData(kind, before.data), now), ...status },
+      data: { ...writableData(kind, convertedData(kind, past.data), now), ...status },
     },
     now: now && { ...now, data: { ...convertedDesiredState(kind, now.data), ...status } },
     expect: expectSameDesiredState(kind, now),
     ...(before !== null &&
-      unknownFieldsOf(kind, before.data).length > 0 && {
+      past.unknown.length > 0 && {
         droppedFields: droppedFieldsIn(kind, before.data),
       }),
     ...(before === null && kind.finalizers && { finalizers: kind.finalizers }),
@@ -104,18 +105,18 @@ function toRevert(record: ChangedRecord, kind: KindDeclaration): Revert {
 }
 
 /** A revert must neither give an unknown field its default, nor remove that field's value. */
-function findLostRename(
+function findLostValue(
   original: ChangedRecord,
   { before, now, droppedFields }: Revert,
   kind: KindDeclaration,
 ): string | null {
   if (droppedFields === undefined || before === null) return null;
-  const lost = unknownFieldsOf(kind, original.before?.data ?? {}).find(
-    (name) => name in before.data || name in (now?.data ?? {}),
-  );
-  return lost === undefined
+  const { unknown, lost } = convertPastRecord(kind, original.before?.data ?? {});
+  if (lost.length > 0) return `its earlier value of ${lost.join(' and ')} cannot be computed`;
+  const changed = unknown.find((name) => name in before.data || name in (now?.data ?? {}));
+  return changed === undefined
     ? null
-    : `it had the dropped field ${droppedFields.join(' and ')}, which ${lost} may have replaced`;
+    : `it had the dropped field ${droppedFields.join(' and ')}, which ${changed} may have replaced`;
 }
 
 const hasSameStatus = ({ before, now }: ChangedRecord): boolean =>

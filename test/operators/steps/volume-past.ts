@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { expect } from '@jest/globals';
 import { parseLogPosition } from '@metad/contract';
-import { isJsonEqual } from '@metad/eventsourcing';
 import { parseKindDeclaration } from '@metad/kinds/rules';
 import { withClientOptions } from '../../../src/cli/metactl/kinds/typescript.js';
 import { runMetactl } from '../../fixtures/cli/metactl.js';
@@ -61,11 +60,19 @@ async function readPast(world: World): Promise<void> {
   const [[then], [now]] = [volumes.schemas, model.state.volumes.schemas];
   const at = new Date(moment).toISOString();
   const stored = VOLUMES.map((name) => dataOf(volumes, name, then));
+  const converted = stored.map((data) => ({
+    ...data,
+    ...sizeIn(now.sizes, volumes.records[data.name].size),
+  }));
+  // History shows a size that it lacks only when the field is no longer computed.
+  const presented = now.sizes.length === 1 ? converted : stored;
 
   const replies = await Promise.all(
     VOLUMES.map((id) => request(world, 'query', 'GetAsOf', { params: { kind: 'volume', id, at } })),
   );
-  expect({ asOf: replies.map(({ item, error }) => item?.data ?? error) }).toEqual({ asOf: stored });
+  expect({ asOf: replies.map(({ item, error }) => item?.data ?? error) }).toEqual({
+    asOf: presented,
+  });
 
   const columns = now.sizes.map((field) => `size${field}`);
   const cells = columns.map((name) => `'${name}', ${name}`).join(', ');
@@ -75,12 +82,6 @@ async function readPast(world: World): Promise<void> {
     sql: stored.map((data) => Object.fromEntries(columns.map((one) => [one, data[one] ?? null]))),
   });
 
-  // New types receive both fields of a pair if the event has one of them.
-  const gained = now.sizes.some((field) => then.sizes.includes(field)) ? now.sizes : [];
-  const converted = stored.map((data) => ({
-    ...data,
-    ...sizeIn(gained, volumes.records[data.name].size),
-  }));
   const generated = withClientOptions(parseKindDeclaration(declarationOf(now), []));
   const handle = deployment.cluster.client.in(NAMESPACE).kind(generated);
   const first = new Map();
@@ -94,23 +95,10 @@ async function readPast(world: World): Promise<void> {
   });
 }
 
-/**
- * A volume must return to its past values if one of the current fields has held its past size. That
- * includes the fields that rewrites added before the next write. Any other volume is a conflict.
- */
+/** Every volume must return to its past values, however often its size has been renamed since. */
 async function undoVolumes(world: World): Promise<void> {
   const { deployment, model } = world;
   const { moment, volumes } = await findPast(world);
-  const states = model.statesBetween(moment, Date.now()).map(({ state }) => state.volumes);
-  const [{ sizes }] = model.state.volumes.schemas;
-  const isConvertible = (name: string): boolean => {
-    const unchanged = states.findLast(({ records }) =>
-      isJsonEqual(records[name], volumes.records[name]),
-    );
-    return [volumes, unchanged].some((one) =>
-      one?.schemas[0].sizes.some((field) => sizes.includes(field)),
-    );
-  };
   await model.update(async ({ volumes: { records } }) => {
     const since = new Date(moment).toISOString();
     const args = `undo -n ${NAMESPACE} --kind volume --since ${since} --apply --yes -o json`;
@@ -120,8 +108,8 @@ async function undoVolumes(world: World): Promise<void> {
       return JSON.parse(out);
     });
     const conflicts = report.records.filter(({ conflict }) => conflict).map(({ id }) => id);
-    expect({ conflicts }).toEqual({ conflicts: VOLUMES.filter((name) => !isConvertible(name)) });
-    for (const name of VOLUMES.filter(isConvertible)) {
+    expect({ conflicts }).toEqual({ conflicts: [] });
+    for (const name of VOLUMES) {
       const { size, serial } = volumes.records[name];
       if (size === records[name].size && serial === records[name].serial) continue;
       records[name] = { size, serial, generation: (await readVolume(world, name)).version };

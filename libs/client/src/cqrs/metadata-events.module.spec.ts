@@ -470,4 +470,46 @@ describe('a replay', () => {
       [converted, undefined, { name: 'a' }, converted],
     ]);
   });
+
+  it('gives a handler the renamed field after the old one has been dropped', async () => {
+    const job = (fields, more = {}) => ({
+      kind: 'job',
+      about: 'Jobs',
+      key: ['name'],
+      fields,
+      ...more,
+    });
+    const integer = { type: 'integer' };
+    await memory.applyKind(job({ hours: integer }));
+    await client.command('PutJob', { name: 'a', hours: 2 });
+    await client.command('DeleteJob', { name: 'a' });
+    await memory.applyKind(
+      job({
+        hours: { ...integer, from: 'self.minutes / 60' },
+        minutes: { ...integer, from: 'self.hours * 60' },
+      }),
+    );
+    const renamed = job({ minutes: integer }, { dropped: ['hours'] });
+    await memory.applyKind(renamed);
+    const kind = { ...parseKindDeclaration(renamed, []), keepUnknownFields: true };
+    const minutes: unknown[] = [];
+    const handlers = Object.values<any>(eventsOf(kind)).map((event) =>
+      handlerOf<any>(event, ({ data, change }) =>
+        minutes.push((change.before?.data ?? data).minutes),
+      ),
+    );
+    await caughtUp(await start([subscription('a', { from: 'start' })], handlers));
+    expect(minutes).toEqual([120, 120]);
+  });
+});
+
+it('has no lag after entries that hold no event of its namespace', async () => {
+  const subscriptions = await start([subscription('a')], [writes('a')]);
+  await deliverOne(subscriptions, ['a']);
+  await memory.applyKind({ kind: 'job', about: 'Jobs', key: ['name'] });
+  await client.in('other').command('PutJob', { name: 'a' });
+  await caughtUp(subscriptions);
+  await assign('2');
+  await caughtUp(subscriptions);
+  expect([rows, warnings]).toEqual([['a', 'a'], []]);
 });

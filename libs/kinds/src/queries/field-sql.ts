@@ -1,5 +1,6 @@
 // SQL expressions that compute a field's column from a JSON document. They must give the same
 // values as the cell functions in `table.ts`, including the defaults of absent fields.
+import { isJsonEqual } from '@metad/eventsourcing';
 import { canonicalJson } from '@metad/foundation';
 import type { Column, ColumnType } from '@metad/projection';
 import {
@@ -10,8 +11,10 @@ import {
   type KindDeclaration,
   type ObjectField,
 } from '../index.js';
-import { mayReplaceField } from '../rules/computed/past-record.js';
-import { hasDefaults } from '../rules/field-values.js';
+import { fieldHistoryOf } from '../rules/computed/field-history.js';
+import { mayReplaceField, presentPastRecord } from '../rules/computed/past-record.js';
+import { sourcesOf } from '../rules/computed/recover-fields.js';
+import { hasDefaults, withDefaults } from '../rules/field-values.js';
 
 /** Two SQL expressions for one value: `json` has the type `json`, and `text` is its unquoted form. */
 interface JsonValueSql {
@@ -34,7 +37,7 @@ export function hasNestedDefaults(field: FieldDeclaration): boolean {
  * fields that declare no default.
  */
 export function fieldColumnSql(
-  kind: Pick<KindDeclaration, 'fields' | 'dropped' | 'reconciled'>,
+  kind: KindDeclaration,
   path: string,
   type: ColumnType,
 ): Pick<Column, 'past' | 'pastCondition' | 'derivedFrom'> {
@@ -43,7 +46,7 @@ export function fieldColumnSql(
   const hasDefault = field !== undefined && fieldDefaultValue(field) !== null;
   const conditionOn = (record: string, text: string): string | null =>
     bothConditions(
-      hasDefault && mayReplaceField(kind, name) ? knownCondition(record, name, kind.dropped) : null,
+      hasDefault && mayReplaceField(kind, name) ? defaultCondition(record, kind, name) : null,
       castCondition(text, type),
     );
   const isPlain = nested.length === 0 && field?.default === undefined;
@@ -69,15 +72,20 @@ export function fieldColumnSql(
   };
 }
 
-/** Returns the condition that a field is not among the `unknownFieldsOf` a past version. */
-function knownCondition(
-  record: string,
-  name: string,
-  dropped: readonly string[] = [],
-): string | null {
-  if (dropped.length === 0) return null;
+/**
+ * Returns the condition that a past version has a field, or that `presentPastRecord` gives the field
+ * its default. SQL cannot evaluate expressions, so a value that a conversion would give is null.
+ */
+function defaultCondition(record: string, kind: KindDeclaration, name: string): string | null {
+  const { targets, untraced } = fieldHistoryOf(kind);
   const lacks = (field: string): string => `${record} -> '${field}' IS NULL`;
-  return `(NOT ${lacks(name)} OR ${dropped.map(lacks).join(' AND ')})`;
+  const followsFromOtherDefaults =
+    targets.includes(name) &&
+    !isJsonEqual(presentPastRecord(kind, {})[name], withDefaults(kind.fields, {})[name]);
+  if (followsFromOtherDefaults) return `(NOT ${lacks(name)})`;
+  const sources = [...untraced, ...sourcesOf(kind, name)];
+  if (sources.length === 0) return null;
+  return `(NOT ${lacks(name)} OR ${sources.map(lacks).join(' AND ')})`;
 }
 
 const bothConditions = (one: string | null, other: string | null): string | null =>

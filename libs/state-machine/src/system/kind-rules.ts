@@ -14,6 +14,7 @@ import {
   constraintName,
   constraintsOnlyIn,
   consumedRemainderErrors,
+  extendFieldHistory,
   intermediateKindNames,
   isStricterKindDeclaration,
   HISTORY_RESUMED_ERROR,
@@ -82,7 +83,7 @@ export function decideKindCommand(
     case 'RemoveKind':
       return removeKind(state, command);
     case 'SettleKind':
-      return settleKind(state, command);
+      return settleKind(state, command, featureLevel);
   }
 }
 
@@ -135,7 +136,8 @@ function applyKind(
     throw featureLevelError('a change between text and enum', LEVEL_OF.enumChanges, featureLevel);
   }
   const current = withoutChange(known, generation);
-  if (!isStricterKindDeclaration(before, after)) return becomes(state, { ...current, written });
+  if (!isStricterKindDeclaration(before, after))
+    return becomes(state, withDeclaration(current, written, [before, after], featureLevel));
   const syncsClaims =
     featureLevel >= LEVEL_OF.claimHolders &&
     changesUniqueInNamespace(before, after) &&
@@ -146,7 +148,7 @@ function applyKind(
 
 /** Returns a kind in a new generation, without the state of its pending or rejected change. */
 export const withoutChange = (
-  { kind, written, since, constraintsSince, referencesSince }: DynamicKind,
+  { kind, written, since, constraintsSince, referencesSince, fieldHistory }: DynamicKind,
   generation: number,
 ): DynamicKind => ({
   kind,
@@ -155,7 +157,22 @@ export const withoutChange = (
   generation,
   ...(constraintsSince && { constraintsSince }),
   ...(referencesSince && { referencesSince }),
+  ...(fieldHistory && { fieldHistory }),
 });
+
+/** Replaces a kind's declaration, and remembers the computations and fields that end with it. */
+function withDeclaration(
+  known: DynamicKind,
+  written: RawKindDeclaration,
+  [before, after]: readonly [KindDeclaration, KindDeclaration],
+  featureLevel: number,
+): DynamicKind {
+  if (featureLevel < LEVEL_OF.fieldHistory) return { ...known, written };
+  const { fieldHistory: earlier = [], ...kind } = known;
+  const fields = (known.written['fields'] ?? {}) as RawKindDeclaration;
+  const fieldHistory = extendFieldHistory(earlier, fields, before, after);
+  return { ...kind, written, ...(fieldHistory.length > 0 && { fieldHistory }) };
+}
 
 /** Returns the current and the pending declarations of all kinds except one. */
 const otherDeclarations = ({ registry }: ActiveKinds, except: string): KindDeclaration[] =>
@@ -223,6 +240,7 @@ function removeKind(
 function settleKind(
   state: ActiveKinds,
   { kind, generation: begun, refused }: CommandOf<'SettleKind'>,
+  featureLevel: number,
 ): DynamicKindSet {
   const known = state.applied.find((one) => one.kind === kind);
   if (known?.next === undefined || known.generation !== begun) return state;
@@ -235,7 +253,7 @@ function settleKind(
     const lastStep = claiming.length > 0 && { next: written, releasing: claiming };
     return becomes(state, { ...withoutChange(known, generation), refused, ...lastStep });
   }
-  if (next !== null) return becomes(state, afterStep(state, known, next));
+  if (next !== null) return becomes(state, afterStep(state, known, next, featureLevel));
   const applied = state.applied.filter((one) => one !== known);
   if (written['history'] !== false) return { generation, applied };
   const names = new Set([...(state.removedWithoutHistory ?? []), kind]);
@@ -247,17 +265,19 @@ function settleKind(
 }
 
 /** Returns a kind after all partitions have finished the check or the last step of its change. */
-function afterStep(state: ActiveKinds, known: DynamicKind, next: RawKindDeclaration): DynamicKind {
+function afterStep(
+  state: ActiveKinds,
+  known: DynamicKind,
+  next: RawKindDeclaration,
+  featureLevel: number,
+): DynamicKind {
   const { claiming, refused } = known;
   const generation = state.generation + 1;
-  let settled: DynamicKind = {
-    ...withoutChange(known, generation),
-    written: next,
-    ...(refused && { refused }),
-  };
+  const current = { ...withoutChange(known, generation), ...(refused && { refused }) };
   const definition = state.registry.kind(known.kind);
-  if (!definition?.next) return settled;
+  if (!definition?.next) return { ...current, written: next };
   const [before, after] = [definition.declaration, definition.next.declaration];
+  let settled = withDeclaration(current, next, [before, after], featureLevel);
   // Even a last step without work brings this generation to every partition, as a restore requires.
   if (changesReferences(before, after)) {
     const referencesSince = { ...known.referencesSince };

@@ -1,6 +1,7 @@
 import { formatNameSuggestion, MetadError } from '@metad/contract';
 import { findClosestName } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, lockKindDeclaration, type KindDeclaration } from '@metad/kinds';
+import { withFieldHistory, type FieldHistory } from '@metad/kinds/rules';
 import { NotPermitted, UsageError } from '../../errors.js';
 import type { OutputTableRow } from '../output/table.js';
 
@@ -117,7 +118,11 @@ export class KindDeclarationResolver {
 
   private async show(kind: string): Promise<KindDeclaration | null> {
     try {
-      return (await this.ask('show', { kind }))['declaration'] as KindDeclaration;
+      const { declaration, fieldHistory } = await this.ask('show', { kind });
+      return withFieldHistory(
+        declaration as KindDeclaration,
+        fieldHistory as FieldHistory | undefined,
+      );
     } catch (error) {
       if (isUnknown(error)) return null;
       throw error;

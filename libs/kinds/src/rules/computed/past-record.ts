@@ -1,37 +1,57 @@
 // Presents a past version of a record under its kind's current declaration. History queries, undo
 // and replayed events use these functions, and `fieldColumnSql` states the same rule in SQL.
 //
-// Once a rename has ended, the declaration no longer says which field replaced the dropped one. Any
-// field that a version lacks may then have had the dropped field's value, so it gets no default.
+// The kind's field history says which field replaced a dropped one. If it knows nothing of a dropped
+// field, any field that a version lacks may have had that field's value, and so gets no default.
 import type { JsonRecordData } from '@metad/eventsourcing';
 import type { KindDeclaration } from '../../declaration.js';
 import { withDefaults } from '../field-values.js';
 import { ComputationRejected, computedFieldsOf } from './computed-field.js';
 import { convertRecord } from './convert-record.js';
+import { fieldHistoryOf } from './field-history.js';
+import { recoverFields } from './recover-fields.js';
 
 /** Returns false for the fields that cannot be one of a pair. */
-export const mayReplaceField = (
-  { fields, reconciled }: Pick<KindDeclaration, 'fields' | 'reconciled'>,
-  name: string,
-): boolean => fields[name]?.managed !== true && !(reconciled === true && name === 'status');
+export const mayReplaceField = ({ fields, reconciled }: KindDeclaration, name: string): boolean =>
+  fields[name]?.managed !== true && !(reconciled === true && name === 'status');
 
-/** Returns the fields whose values in a past version follow neither from it nor from a default. */
-export function unknownFieldsOf(kind: KindDeclaration, stored: JsonRecordData): string[] {
-  const has = (name: string): boolean => Object.hasOwn(stored, name);
-  if (kind.dropped?.some(has) !== true) return [];
-  const isComputable = (name: string): boolean =>
-    computedFieldsOf(kind).all.some((field) => field.name === name && field.inputs.every(has));
-  return Object.keys(kind.fields).filter(
-    (name) => !has(name) && mayReplaceField(kind, name) && !isComputable(name),
-  );
+export interface PastRecord {
+  /** The version with the values of its ended computations. It is `stored` itself if it lacks none. */
+  readonly data: JsonRecordData;
+  /** The fields whose values follow neither from the version nor from a default. */
+  readonly unknown: readonly string[];
+  /** The unknown fields that are known to be computed from values of the version. */
+  readonly lost: readonly string[];
 }
 
-/** Adds the defaults that a past version had. Returns `stored` itself if it lacks none. */
+export function convertPastRecord(kind: KindDeclaration, stored: JsonRecordData): PastRecord {
+  const { values, lost } = recoverFields(kind, stored);
+  const data = Object.keys(values).length === 0 ? stored : { ...stored, ...values };
+  const has = (name: string): boolean => Object.hasOwn(data, name);
+  const isUntraced = fieldHistoryOf(kind).untraced.some(has);
+  if (!isUntraced && lost.length === 0) return { data, unknown: lost, lost };
+  const isUnknown = (name: string): boolean => {
+    if (has(name) || !mayReplaceField(kind, name)) return false;
+    if (lost.includes(name)) return true;
+    const inputs = computedFieldsOf(kind).all.find((field) => field.name === name)?.inputs;
+    if (isUntraced) return inputs?.every(has) !== true;
+    return inputs?.some((input) => lost.includes(input)) === true;
+  };
+  return { data, unknown: Object.keys(kind.fields).filter(isUnknown), lost };
+}
+
+/**
+ * Adds the defaults that a past version had, and the values of the fields that are no longer computed.
+ * Returns `stored` itself if it lacks none.
+ */
 export function presentPastRecord(kind: KindDeclaration, stored: JsonRecordData): JsonRecordData {
-  const data = withDefaults(kind.fields, stored);
-  const unknown = data === stored ? [] : unknownFieldsOf(kind, stored);
-  if (unknown.length === 0) return data;
-  return Object.fromEntries(Object.entries(data).filter(([name]) => !unknown.includes(name)));
+  const { data, unknown } = convertPastRecord(kind, stored);
+  const presented = withDefaults(kind.fields, data);
+  if (presented === stored || (data === stored && unknown.length === 0)) return presented;
+  const isShown = ([name]: [string, unknown]): boolean =>
+    Object.hasOwn(stored, name) ||
+    (!unknown.includes(name) && kind.fields[name]?.from === undefined);
+  return Object.fromEntries(Object.entries(presented).filter(isShown));
 }
 
 /** Returns the computed fields that a past version lacks, or undefined if none can be computed. */
@@ -39,12 +59,12 @@ export function computePastFields(
   kind: KindDeclaration,
   stored: JsonRecordData,
 ): JsonRecordData | undefined {
-  const converted = convertRecord(kind, stored);
-  if (converted === stored || converted instanceof ComputationRejected) return undefined;
-  const unknown = unknownFieldsOf(kind, stored);
-  const names = computedFieldsOf(kind)
-    .all.map(({ name }) => name)
-    .filter((name) => name in converted && !(name in stored) && !unknown.includes(name));
-  if (names.length === 0) return undefined;
-  return Object.fromEntries(names.map((name) => [name, converted[name]]));
+  const missing = computedFieldsOf(kind).all.filter(({ name }) => !(name in stored));
+  if (missing.length === 0) return undefined;
+  const { data, unknown } = convertPastRecord(kind, stored);
+  const converted = convertRecord(kind, data);
+  if (converted instanceof ComputationRejected) return undefined;
+  const known = missing.filter(({ name }) => name in converted && !unknown.includes(name));
+  if (known.length === 0) return undefined;
+  return Object.fromEntries(known.map(({ name }) => [name, converted[name]]));
 }

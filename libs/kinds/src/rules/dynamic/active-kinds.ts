@@ -1,6 +1,7 @@
 import { LEVEL_OF } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import type { KindDeclaration } from '../../index.js';
+import { withFieldHistory, type FieldHistory } from '../computed/field-history.js';
 import { buildKindDefinition } from '../define-kind.js';
 import type { KindDefinition } from '../kind.js';
 import { KindRegistry } from '../kind-registry.js';
@@ -45,6 +46,8 @@ export interface DynamicKind {
   readonly constraintsSince?: Readonly<Record<string, number>>;
   /** The generation in which each reference that a change added took effect, by `referenceName`. */
   readonly referencesSince?: Readonly<Record<string, number>>;
+  /** The ended computations and removed fields, through which past versions are converted. */
+  readonly fieldHistory?: FieldHistory;
 }
 
 /**
@@ -244,12 +247,12 @@ const FIRST = new WeakMap<KindRegistry, ActiveKinds>();
  * parent kind, `before` must contain the parent's definition.
  */
 function definitionOf(
-  { written, next, claiming, releasing }: DynamicKind,
+  { written, next, claiming, releasing, fieldHistory }: DynamicKind,
   before: readonly KindDefinition[],
 ): KindDefinition {
   const others = before.map(({ declaration }) => declaration);
   const made = (one: RawKindDeclaration): KindDefinition =>
-    buildKindDefinition(parseKindDeclaration(one, others));
+    buildKindDefinition(withFieldHistory(parseKindDeclaration(one, others), fieldHistory));
   if (!next) return withRecordValidation(made(written), next);
   const isRich = [written, next].some(
     (one) => declarationLevel(one).level >= LEVEL_OF.richDeclarations,

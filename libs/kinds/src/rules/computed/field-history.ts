@@ -1,0 +1,88 @@
+// From feature level 6, the cluster remembers the changes of a kind that ended a computation or removed
+// a field. The current declaration alone does not say which field took over a dropped field's value.
+import { memoizeByObject } from '@metad/foundation';
+import type { KindDeclaration } from '../../declaration.js';
+import { parseFields } from '../dynamic/read-fields.js';
+import { computedFieldsOf, type ComputedField } from './computed-field.js';
+
+type WrittenFields = Readonly<Record<string, unknown>>;
+
+/** What one change of a kind has ended. This is a stored format. */
+export interface PastFieldChange {
+  /** The top-level fields that the change removed. */
+  readonly removed: readonly string[];
+  /** The remaining fields whose computation ended, and their inputs, as submitted before the change. */
+  readonly fields: WrittenFields;
+}
+
+/** The past changes of a kind, oldest first. */
+export type FieldHistory = readonly PastFieldChange[];
+
+/** Beyond either limit, the oldest changes are forgotten. */
+export const FIELD_HISTORY_LIMITS = { changesMax: 32, bytesMax: 32 * 1_024 } as const;
+
+/** Adds the change from `before`, whose submitted fields are `written`, to `after`, if it ends anything. */
+export function extendFieldHistory(
+  history: FieldHistory,
+  written: WrittenFields,
+  before: KindDeclaration,
+  after: KindDeclaration,
+): FieldHistory {
+  const remains = (name: string): boolean => Object.hasOwn(after.fields, name);
+  const removed = Object.keys(before.fields).filter(
+    (name) => !remains(name) && Object.hasOwn(written, name),
+  );
+  const continues = ({ name, inputs }: ComputedField): boolean =>
+    computedFieldsOf(after).all.some(
+      (field) => field.name === name && inputs.every((input) => field.inputs.includes(input)),
+    );
+  const needed = computedFieldsOf(before)
+    .all.filter((field) => remains(field.name) && !continues(field))
+    .flatMap(({ name, inputs }) => [name, ...inputs.filter((one) => !before.key.includes(one))]);
+  if (removed.length + needed.length === 0) return history;
+  const fields = Object.fromEntries(
+    Object.entries(written).filter(([name]) => needed.includes(name)),
+  );
+  const { changesMax, bytesMax } = FIELD_HISTORY_LIMITS;
+  const kept = [...history, { removed, fields }].slice(-changesMax);
+  while (new TextEncoder().encode(JSON.stringify(kept)).length > bytesMax) kept.shift();
+  return kept;
+}
+
+/** A symbol keeps the history out of every serialized declaration. */
+const HISTORY = Symbol('fieldHistory');
+type KindWithHistory = KindDeclaration & { readonly [HISTORY]?: FieldHistory };
+
+/** Returns a declaration through which past versions are converted with `history`. */
+export const withFieldHistory = (
+  kind: KindDeclaration,
+  history: FieldHistory | undefined,
+): KindWithHistory => (history === undefined ? kind : { ...kind, [HISTORY]: history });
+
+/** A `PastFieldChange` whose fields are compiled as a declaration of their own. */
+export interface CompiledFieldChange {
+  readonly removed: readonly string[];
+  readonly declaration: KindDeclaration;
+  /** The computed fields that outlasted the change. */
+  readonly computed: readonly ComputedField[];
+}
+
+export const fieldHistoryOf = memoizeByObject((kind: KindWithHistory) => {
+  const changes = (kind[HISTORY] ?? []).map(({ removed, fields }): CompiledFieldChange => {
+    const declaration = { ...kind, fields: parseFields(fields, 'fields', kind.key) };
+    const computed = computedFieldsOf(declaration).all.filter(
+      ({ name }) => !removed.includes(name),
+    );
+    return { removed, declaration, computed };
+  });
+  const names = changes.flatMap(({ computed }) => computed.map(({ name }) => name));
+  return {
+    changes,
+    /** The current fields that the changes can compute. */
+    targets: Object.keys(kind.fields).filter((name) => names.includes(name)),
+    /** The dropped fields of which the history knows nothing. Any field may have replaced them. */
+    untraced: (kind.dropped ?? []).filter(
+      (name) => !changes.some(({ removed }) => removed.includes(name)),
+    ),
+  };
+});

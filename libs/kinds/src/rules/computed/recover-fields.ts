@@ -1,0 +1,111 @@
+// Computes the fields that a past version lacks with the expressions that its kind once had.
+//
+// A version does not say under which declaration it was written, so its fields must show that it is
+// older than a computation. A field that is not optional shows this by its absence. An optional field
+// may also have been left out after the computation ended, unless the version holds an input that was
+// removed in the same change.
+import { LEVEL_OF } from '@metad/contract';
+import type { JsonRecordData } from '@metad/eventsourcing';
+import type { FieldDeclaration, KindDeclaration } from '../../declaration.js';
+import { WorkBudget } from '../expressions/work-budget.js';
+import { withDefaults } from '../field-values.js';
+import { storedTypeOf } from '../options/field-pairs.js';
+import {
+  catchRejection,
+  ComputationRejected,
+  computedFieldsOf,
+  type ComputedField,
+} from './computed-field.js';
+import { completePair, type MutableData } from './convert-record.js';
+import { fieldHistoryOf } from './field-history.js';
+
+export interface RecoveredFields {
+  readonly values: JsonRecordData;
+  /** The fields that had, or may have had, a value which cannot be recovered. */
+  readonly lost: readonly string[];
+}
+
+interface Result {
+  readonly field: FieldDeclaration;
+  /** True if the expression, or that of an input, failed on the version's values. */
+  readonly hasFailed: boolean;
+  /** True if the version is certainly older than the end of the computation. */
+  readonly isOlder: boolean;
+  /** The fields of the version from which the value derives, without the key. */
+  readonly sources: readonly string[];
+}
+
+const NOTHING: RecoveredFields = { values: {}, lost: [] };
+
+export function recoverFields(kind: KindDeclaration, stored: JsonRecordData): RecoveredFields {
+  const has = (name: string): boolean => Object.hasOwn(stored, name);
+  const isGone = (name: string): boolean => !Object.hasOwn(kind.fields, name);
+  const { changes, targets } = fieldHistoryOf(kind);
+  if (targets.every(has)) return NOTHING;
+
+  const data: MutableData = { ...stored };
+  const results = new Map<string, Result>();
+  for (const { removed, declaration, computed } of changes) {
+    const budget = new WorkBudget();
+    for (const field of computed) {
+      if (has(field.name) || results.has(field.name)) continue;
+      const inputs = field.inputs.filter((name) => !kind.key.includes(name));
+      const earlier = inputs.flatMap((name) => results.get(name) ?? []);
+      const sources = [...inputs.filter(has), ...earlier.flatMap((one) => one.sources)];
+      const isBlocked = earlier.some((one) => one.hasFailed);
+      const value = isBlocked ? undefined : compute(declaration, field, data, budget);
+      const hasFailed = isBlocked || value instanceof ComputationRejected;
+      // A failure without any source only shows that the version is older than the inputs too.
+      if (hasFailed ? sources.length === 0 : value === undefined) continue;
+      if (!hasFailed) data[field.name] = value;
+      const isOlder =
+        inputs.some((name) => has(name) && removed.includes(name) && isGone(name)) ||
+        earlier.some((one) => one.isOlder);
+      results.set(field.name, { field: field.declaration, hasFailed, isOlder, sources });
+    }
+  }
+
+  const values: MutableData = {};
+  const lost: string[] = [];
+  for (const name of targets) {
+    const [result, field] = [results.get(name), kind.fields[name] as FieldDeclaration];
+    // A field of another type is unrelated, and only reuses the name.
+    if (result === undefined || storedTypeOf(result.field) !== storedTypeOf(field)) continue;
+    const applies = result.isOlder || field.optional !== true;
+    if (applies && !result.hasFailed) values[name] = data[name];
+    else if (applies || result.sources.some(isGone)) lost.push(name);
+  }
+  return { values, lost };
+}
+
+/** Returns the fields from which `recoverFields` can derive a field, including key fields. */
+export function sourcesOf(kind: KindDeclaration, name: string): string[] {
+  const sources = new Set<string>();
+  for (const { computed } of fieldHistoryOf(kind).changes.toReversed()) {
+    const needed = computed.filter((field) => field.name === name || sources.has(field.name));
+    for (const input of needed.flatMap(({ inputs }) => inputs)) sources.add(input);
+  }
+  sources.delete(name);
+  return [...sources];
+}
+
+/** Returns the value that a rewrite under `kind` gives a missing field, unless that is its own default. */
+function compute(
+  kind: KindDeclaration,
+  field: ComputedField,
+  data: JsonRecordData,
+  budget: WorkBudget,
+): unknown {
+  const completed: MutableData = { ...withDefaults(kind.fields, data) };
+  const pair = computedFieldsOf(kind).pairs.find(({ older, newer }) =>
+    [older, newer].includes(field),
+  );
+  return catchRejection(() => {
+    if (pair === undefined) return field.compute(completed, budget);
+    const { older, newer } = pair;
+    const hasInput =
+      field === older ? newer.name in data : older.name in data || older.fallback !== undefined;
+    if (hasInput) completePair(pair, completed, budget, LEVEL_OF.fieldHistory);
+    return completed[field.name];
+  });
+}
