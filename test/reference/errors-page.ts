@@ -41,7 +41,8 @@ const MEANINGS: Readonly<Record<ErrorCode, string>> = {
   RESTORING: 'The SQL tables cannot be read at the moment. The message names the cause.',
   STORAGE_FULL:
     'Disk space or memory is nearly exhausted, as `limit` says. Renewals and removals are still accepted.',
-  OUTCOME_UNKNOWN: 'The command may have taken effect. Retry it with the same `commandId`.',
+  OUTCOME_UNKNOWN:
+    'The command may have taken effect, unless it was a dry run. Retry it with the same `commandId`.',
   DEADLINE_EXCEEDED: "The command's deadline passed before it was applied.",
 };
 
