@@ -305,6 +305,15 @@ describe('a restore during a change of computed, dropped or unique fields', () =
     }
   });
 
+  it('remembers the pair exactly if the restored declaration has ended it', async () => {
+    const contracted = { fields: { units: optional }, dropped: ['size'] };
+    const restores = await restoresDuring({ fields: pair }, contracted);
+    const kinds = restores.map(({ kinds: { applied } }) => applied[0]!);
+    for (const { written, fieldHistory } of kinds)
+      expect(fieldHistory).toEqual(written['dropped'] && [{ removed: ['size'], fields: pair }]);
+    expect(kinds.at(-1)!.fieldHistory).toHaveLength(1);
+  });
+
   it('keeps a constraint only if it is in effect in every partition', async () => {
     const restores = await restoresDuring({ ...original, uniqueInNamespace: ['size'] });
     const results = restores.map(({ kinds: { applied }, notes }) => [

@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { fieldColumnSql } from '../../queries/field-sql.js';
 import { parseKindDeclaration } from '../dynamic/read-kind.js';
 import { extendFieldHistory, FIELD_HISTORY_LIMITS, withFieldHistory } from './field-history.js';
 import { computePastFields, convertPastRecord, presentPastRecord } from './past-record.js';
@@ -115,8 +116,18 @@ describe('a past version of a kind with a field history', () => {
     expect(past({ gb }, pair, second, { kb, zones })).toEqual({ gb, zones: [] });
   });
 
-  it('is not converted into a field of another type that reuses the name', () => {
+  it('is not converted into a later field that reuses the name', () => {
     expect(past({ gb: 2 }, pair, { mb }, {}, { mb: zones })).toEqual({ gb: 2, mb: [] });
+  });
+
+  it('hides only the default of the renamed field in SQL, and needs no other table', () => {
+    const { kind } = after(pair, { mb, zones });
+    const sql = (declaration, name) => fieldColumnSql(declaration, name, 'json');
+    expect(sql(kind, 'zones').pastCondition?.('r')).toBeNull();
+    expect(sql(kind, 'mb').pastCondition?.('r')).toBe(
+      "(NOT r -> 'mb' IS NULL OR r -> 'gb' IS NULL)",
+    );
+    expect(sql(kind, 'mb').past).toBe(sql(volume({ mb, zones }, ['gb']), 'mb').past);
   });
 
   it('shows no default once the rename has been forgotten', () => {

@@ -6,10 +6,9 @@
 // removed in the same change.
 import { LEVEL_OF } from '@metad/contract';
 import type { JsonRecordData } from '@metad/eventsourcing';
-import type { FieldDeclaration, KindDeclaration } from '../../declaration.js';
+import type { KindDeclaration } from '../../declaration.js';
 import { WorkBudget } from '../expressions/work-budget.js';
 import { withDefaults } from '../field-values.js';
-import { storedTypeOf } from '../options/field-pairs.js';
 import {
   catchRejection,
   ComputationRejected,
@@ -26,7 +25,6 @@ export interface RecoveredFields {
 }
 
 interface Result {
-  readonly field: FieldDeclaration;
   /** True if the expression, or that of an input, failed on the version's values. */
   readonly hasFailed: boolean;
   /** True if the version is certainly older than the end of the computation. */
@@ -61,17 +59,18 @@ export function recoverFields(kind: KindDeclaration, stored: JsonRecordData): Re
       const isOlder =
         inputs.some((name) => has(name) && removed.includes(name) && isGone(name)) ||
         earlier.some((one) => one.isOlder);
-      results.set(field.name, { field: field.declaration, hasFailed, isOlder, sources });
+      results.set(field.name, { hasFailed, isOlder, sources });
     }
+    // A later field of the same name has its own conversion.
+    for (const name of removed) if (results.delete(name)) delete data[name];
   }
 
   const values: MutableData = {};
   const lost: string[] = [];
   for (const name of targets) {
-    const [result, field] = [results.get(name), kind.fields[name] as FieldDeclaration];
-    // A field of another type is unrelated, and only reuses the name.
-    if (result === undefined || storedTypeOf(result.field) !== storedTypeOf(field)) continue;
-    const applies = result.isOlder || field.optional !== true;
+    const result = results.get(name);
+    if (result === undefined) continue;
+    const applies = result.isOlder || kind.fields[name]?.optional !== true;
     if (applies && !result.hasFailed) values[name] = data[name];
     else if (applies || result.sources.some(isGone)) lost.push(name);
   }
@@ -81,9 +80,14 @@ export function recoverFields(kind: KindDeclaration, stored: JsonRecordData): Re
 /** Returns the fields from which `recoverFields` can derive a field, including key fields. */
 export function sourcesOf(kind: KindDeclaration, name: string): string[] {
   const sources = new Set<string>();
-  for (const { computed } of fieldHistoryOf(kind).changes.toReversed()) {
-    const needed = computed.filter((field) => field.name === name || sources.has(field.name));
-    for (const input of needed.flatMap(({ inputs }) => inputs)) sources.add(input);
+  const needed = new Set([name]);
+  for (const { removed, computed } of fieldHistoryOf(kind).changes.toReversed()) {
+    for (const one of removed) needed.delete(one);
+    const inputs = computed.flatMap((field) => (needed.has(field.name) ? field.inputs : []));
+    for (const input of inputs) {
+      sources.add(input);
+      needed.add(input);
+    }
   }
   sources.delete(name);
   return [...sources];
