@@ -12,6 +12,7 @@ import {
   EXPRESSION_LIMITS,
   MAX_FILLED_DEFAULTS_BYTES,
   MAX_PATTERN_WORK,
+  FIELD_HISTORY_LIMITS,
 } from '@metad/kinds/rules';
 import {
   DEFAULT_NAMESPACE_QUOTA,
@@ -398,6 +399,11 @@ function kindRows(): Row[] {
       `${INVALID}; after a patch, ${error('RULE_VIOLATED', 'record-fits')}; in a batch, ${error('TOO_LARGE', 'patternWork')}`,
     ],
     ['Names in `dropped`', form('fieldsMax'), INVALID],
+    [
+      'Remembered changes of a kind that ended a computation or removed a field',
+      `${count(FIELD_HISTORY_LIMITS.changesMax)}, and ${bytes(FIELD_HISTORY_LIMITS.bytesMax)} together`,
+      'The oldest is [forgotten](reference/history.md#past-versions-after-a-kind-has-changed)',
+    ],
     [
       'Expression',
       `${form('expressionCharsMax')} characters; ${count(EXPRESSION_LIMITS.allCharsMax)} for the computed fields of a kind`,
@@ -859,7 +865,7 @@ function metactlRows(): Row[] {
     ],
     [
       'Records of one `undo`, including those that cascades deleted',
-      constant('records/undo', 'recordsMax'),
+      constant('../undo/changed-record', 'recordsMax'),
       'Nothing is undone',
     ],
   ];

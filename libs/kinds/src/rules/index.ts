@@ -125,7 +125,11 @@ export { fieldSchema } from './field-rules.js';
 export { ComputationRejected, computedFieldsOf } from './computed/computed-field.js';
 export { convertForeignRecord, convertRecord, convertsRecords } from './computed/convert-record.js';
 export { presentEventRecord } from './computed/event-record.js';
-export { extendFieldHistory, withFieldHistory } from './computed/field-history.js';
+export {
+  extendFieldHistory,
+  FIELD_HISTORY_LIMITS,
+  withFieldHistory,
+} from './computed/field-history.js';
 export type { FieldHistory } from './computed/field-history.js';
 export { convertPastRecord } from './computed/past-record.js';
 export {
