@@ -32,11 +32,13 @@ import type { MemoryPartitions } from './memory-partitions.js';
 class MemoryWatch {
   readonly previous = new Map<PartitionId, number>();
   private isProgressDue = false;
+  /** The number of messages sent, by which the client detects a lost one. */
+  private messages = 0;
 
   constructor(
     private readonly partitions: MemoryPartitions,
     readonly filter: WatchFilter,
-    private readonly send: (message: object) => void,
+    private readonly deliver: (message: object) => void,
   ) {
     for (const partition of partitionsForFilter(filter, partitions)) {
       this.previous.set(partition, partitions.machine(partition).appliedIndex());
@@ -50,7 +52,6 @@ class MemoryWatch {
 
   snapshot(): void {
     const { partitions: state, filter } = this;
-    let messages = 0;
     for (const [partition, index] of this.previous) {
       const { records } = state.machine(partition);
       for (const record of records.records(filter.kind, filter.namespace)) {
@@ -58,10 +59,9 @@ class MemoryWatch {
         if (!recordMatchesFilter(filter, record)) continue;
         const position = formatLogPosition(state.incarnation, partition, index);
         this.send({ event: 'snapshot', record: toApiRecordBody(record), position });
-        messages += 1;
       }
     }
-    this.send({ event: 'snapshot-end', position: this.position(), messages });
+    this.send({ event: 'snapshot-end', position: this.position(), messages: this.messages });
   }
 
   /**
@@ -125,8 +125,13 @@ class MemoryWatch {
       this.isProgressDue = false;
       for (const partition of this.previous.keys())
         this.previous.set(partition, this.partitions.machine(partition).appliedIndex());
-      this.send({ event: 'progress', position: this.position() });
+      this.send({ event: 'progress', position: this.position(), messages: this.messages });
     });
+  }
+
+  private send(message: object): void {
+    this.messages += 1;
+    this.deliver(message);
   }
 }
 
