@@ -117,9 +117,10 @@ class MemoryWatch {
   /**
    * Only a progress message takes a consumer past entries without a matching change. A node sends one
    * every few seconds. Here it follows the entries at once, because time passes only on request.
+   * Only a watch of all kinds gets it, as a subscription measures its lag by the whole log.
    */
   private scheduleProgress(): void {
-    if (this.isProgressDue) return;
+    if (this.isProgressDue || this.filter.kind !== null) return;
     this.isProgressDue = true;
     void Promise.resolve().then(() => {
       this.isProgressDue = false;
