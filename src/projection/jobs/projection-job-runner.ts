@@ -42,7 +42,11 @@ import type { ProjectionJobDependencies } from './jobs-ports.js';
 import { countLostHistoryRows } from './lost-history.js';
 import { RETAINED_HISTORY_TABLE } from './retained-history.js';
 import { loadVerificationStatuses, type VerificationStatus } from './verification-status.js';
-import { RollingRebuild, createPendingNodeRebuild } from './rolling-rebuild.js';
+import {
+  RollingRebuild,
+  createPendingNodeRebuild,
+  findNodesWithOtherSchemas,
+} from './rolling-rebuild.js';
 import { verifyLiveProjectionTables } from './verify-live-version.js';
 
 type JobOutcome = Pick<Job, 'state' | 'reason' | 'report'>;
@@ -259,8 +263,7 @@ export class ProjectionJobRunner {
   async rebuildAll(projection: string, options: ProjectionJobOptions): Promise<Job> {
     this.definition(projection);
     const { peers, node } = this.ports;
-    const sharing = this.ports.sharing();
-    const others = peers?.names().filter((name) => !sharing.includes(name));
+    const others = peers && (await findNodesWithOtherSchemas(peers, node, this.ports.sharing()));
     if (others?.length === 0) return this.rebuild(projection, options);
     const isRolling = [...this.rollOuts.values()].some(({ job }) => job.projection === projection);
     if (!others || isRolling) {

@@ -172,3 +172,23 @@ const isPendingState = (state: string): boolean =>
 /** True if the node rejected the request with an error that a retry would repeat. */
 const isPermanentError = (error: unknown): boolean =>
   error instanceof MetadError && ['INVALID_ARGUMENT', 'NOT_FOUND'].includes(error.code);
+
+/**
+ * Returns the members that are not known to use this node's schema. `sharing` lists the nodes with a
+ * recent heartbeat, so it lacks one that has just restarted. That node is recognized by its reply.
+ */
+export async function findNodesWithOtherSchemas(
+  peers: PeerNodeAdminClient,
+  node: string,
+  sharing: readonly string[],
+): Promise<string[]> {
+  const candidates = peers.names().filter((name) => !sharing.includes(name));
+  if (candidates.length === 0) return [];
+  const idOf = (name: string): Promise<string | undefined> =>
+    peers.ask<{ readonly id?: string }>(name, 'schema', 'show', {}).then(
+      ({ id }) => id,
+      () => undefined,
+    );
+  const [own, ...ids] = await Promise.all([node, ...candidates].map(idOf));
+  return candidates.filter((_, at) => own === undefined || ids[at] !== own);
+}
