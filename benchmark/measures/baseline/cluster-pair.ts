@@ -26,7 +26,10 @@ export class ClusterPair {
 
   private constructor(private readonly builds: Builds) {}
 
-  /** Starts both clusters, and kills them when `work` has ended. */
+  /**
+   * Starts both clusters, and kills them when `work` has ended. They start at the same time, because
+   * the writes to the log of a cluster that started first took ten times as long as the other's.
+   */
   static async use<T>(
     builds: Builds,
     options: MetadOptions,
@@ -34,10 +37,12 @@ export class ClusterPair {
   ): Promise<T> {
     const pair = new ClusterPair(builds);
     try {
-      for (const [place, [label, build]] of Object.entries(builds).entries()) {
+      const starts = Object.entries(builds).map(async ([label, build], place) => {
         const start = (directory: string) => startMetad({ ...options, directory, build, place });
-        pair.sides.push(await SystemUnderTest.start(label, options.directory, start));
-      }
+        pair.sides[place] = await SystemUnderTest.start(label, options.directory, start);
+      });
+      await Promise.allSettled(starts);
+      await Promise.all(starts);
       return await work(pair);
     } finally {
       await Promise.all(pair.sides.map((side) => side.kill()));

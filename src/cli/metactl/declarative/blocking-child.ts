@@ -43,14 +43,18 @@ export async function findBlockingChild(
         id,
         message: `${kind.kind} ${id} ${text}`,
       });
+      const becauseOf = ({ message }: Error): BlockingChild =>
+        message.startsWith(`${kind.kind} ${id} cannot be deleted`)
+          ? { kind: kind.kind, id, message }
+          : because(`cannot be deleted: ${message}`);
       if (!isBeingDeleted(kind, data)) {
         const rejected = await dryRun(client, child, 'delete');
-        if (rejected !== null) return because(`cannot be deleted: ${rejected.message}`);
+        if (rejected !== null) return becauseOf(rejected);
       } else if (!awaitsChildren(kind, data)) {
         const owed = owedFinalizersOf(kind, data);
         const [last, ...others] = owed;
         const rejected = others.length === 0 ? await dryRun(client, child, 'finalize', last) : null;
-        if (rejected !== null) return because(`cannot be deleted: ${rejected.message}`);
+        if (rejected !== null) return becauseOf(rejected);
         const error = kind.lastError && (data['lastError'] as { message: string } | undefined);
         const text = `waits for ${formatCleanups(owed)}`;
         if (error) return because(`${text} (last error: ${error.message})`);
