@@ -29,7 +29,7 @@ export async function rebuildUnderLoad(
   for (const count of partitions === null ? PARTITION_COUNTS : [partitions])
     rows.push(...(await measure({ ...options, partitions: count })));
   const note = 'three nodes, shared tables, 256 outstanding puts to 10,000 records';
-  return { what: 'rebuild-under-load', machine: describeMachine(), note, rows };
+  return { what: 'rebuild-load', machine: describeMachine(), note, rows };
 }
 
 async function measure(options: VersusOptions): Promise<Figure[]> {

@@ -165,6 +165,6 @@ const formatNumber = (value: number): string =>
 
 /** The arguments that produce a report: `versus all` for `versus-all`. */
 const argumentsOf = (what: string): string =>
-  what.replace(/^(versus|transactions|tenants)-/, '$1 ');
+  what.replace(/^(versus|transactions|tenants|rebuild)-/, '$1 ');
 
 const commandOf = (what: string): string => `\`npm run bench -- ${argumentsOf(what)}\``;

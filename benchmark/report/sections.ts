@@ -497,6 +497,34 @@ export const SECTIONS: readonly Section[] = [
     figures: [['its rows are in the tables', 'Time until new rows appear, median', 'ms']],
   },
   {
+    what: 'whole-reads',
+    title: 'Whole reads',
+    method:
+      'Three nodes with shared tables run transactions over two partitions, for 8 seconds per figure. ' +
+      'The lag is the age of the oldest entry that the tables lack. The lists are linearizable, have ' +
+      '50 rows, and are sent one at a time in a separate run.',
+    figures: [8, 32, 512].flatMap((callers): Section['figures'] => [
+      [`${callers} callers: rate`, `${callers} callers, transactions`, 'per second'],
+      [`${callers} callers: median lag`, `${callers} callers, median lag`, 'ms'],
+      [`${callers} callers: p99 lag`, `${callers} callers, p99 of the lag`, 'ms'],
+      [`${callers} callers: median list`, `${callers} callers, median list latency`, 'ms'],
+      [`${callers} callers: whole`, `${callers} callers, statements with \`is_whole\``, '%'],
+    ]),
+  },
+  {
+    what: 'rebuild-load',
+    title: 'Rebuilding under full load',
+    method:
+      'Three nodes share the tables, and a client keeps 256 puts to 10,000 records outstanding. The ' +
+      'time runs until the rebuild job has ended.',
+    figures: [
+      ['8 partitions: time until the job ends', '8 partitions', 's'],
+      ['8 partitions: writes meanwhile', '8 partitions, writes meanwhile', 'per second'],
+      ['1024 partitions: time until the job ends', '1,024 partitions', 's'],
+      ['1024 partitions: writes meanwhile', '1,024 partitions, writes meanwhile', 'per second'],
+    ],
+  },
+  {
     what: 'rebuild',
     title: 'Rebuilding a table',
     method:

@@ -224,8 +224,8 @@ describe('the simulation finds that', () => {
   it('a writer that has given up leaves the marks set', async () => {
     patch(CutPlanner, 'seal', (_, seal, batch) => {
       seal(batch);
-      for (const { projection } of batch.cursors())
-        if (!batch.wholeness.has(projection)) batch.wholeness.set(projection, 'kept');
+      for (const [name, wholeness] of batch.wholeness)
+        if (wholeness === 'lost') batch.wholeness.set(name, 'kept');
     });
     await expect(runWithLag('transaction', 1, 6_000)).rejects.toThrow('is partial');
   });

@@ -157,15 +157,15 @@ export class CutPlanner {
     if (isEnabled && batch.linked.length > 0) ports.requestSoleWriter();
     const { origin } = repair;
     const requirements = isEnabled ? requirementsOf(batch.linked, origin) : [];
+    const linking = this.isSole || !isEnabled ? null : findLinkingProjections(batch);
     for (const version of ports.versions()) {
       // Only the sole writer knows the current cursors of all partitions.
-      const isMet = this.isSole
-        ? meetsRequirements(batch, version, requirements)
-        : !requirements.some(({ entry }) => hasPassed(batch, version, entry));
+      const isMet = linking
+        ? !linking.has(version.name)
+        : meetsRequirements(batch, version, requirements);
       // During a repair, some requirements are left out, so meeting the others proves nothing yet.
       const isKept = isEnabled && isMet && (origin === null || batch.linked.length === 0);
-      if (isKept) batch.wholeness.set(version.name, 'kept');
-      else if (!batch.isEmpty) version.isWhole = false;
+      if (!batch.isEmpty) batch.wholeness.set(version.name, isKept ? 'kept' : 'lost');
       if (!isMet && origin !== null) repair.cancel();
     }
     if (repair.isComplete(rangeOf(this.searching))) this.restore(batch);
@@ -175,7 +175,6 @@ export class CutPlanner {
     for (const version of this.searching) {
       for (const cursor of version.cursors.values()) batch.touch(cursor);
       batch.wholeness.set(version.name, 'restored');
-      version.isWhole = true;
     }
     this.abandoned.clear();
     this.isWhole = true;
@@ -208,13 +207,16 @@ export class CutPlanner {
   }
 }
 
-function hasPassed(
-  batch: ProjectionBatch,
-  version: ProjectionVersion,
-  entry: AppliedEntry,
-): boolean {
-  const cursor = version.cursors.get(entry.partition);
-  return cursor === undefined || batch.hasPassed(cursor, entry.index);
+/** Returns the names of the projections that have passed a linked entry in a batch. */
+function findLinkingProjections(batch: ProjectionBatch): ReadonlySet<string> {
+  const linking = batch
+    .cursors()
+    .filter((cursor) =>
+      batch.linked.some(
+        ({ partition, index }) => partition === cursor.partition && batch.hasPassed(cursor, index),
+      ),
+    );
+  return new Set(linking.map(({ projection }) => projection));
 }
 
 function rangeOf(versions: readonly ProjectionVersion[]): CursorRange {

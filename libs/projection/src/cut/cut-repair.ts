@@ -14,8 +14,8 @@ interface CutRepairPorts {
 
 /** The cursors of the running projections in each partition. */
 export interface CursorRange {
-  lowest(partition: PartitionId): number;
-  highest(partition: PartitionId): number;
+  readonly lowest: (partition: PartitionId) => number;
+  readonly highest: (partition: PartitionId) => number;
 }
 
 /**

@@ -78,11 +78,8 @@ export class ProjectionBatch {
   readonly collected: AppliedEntry[] = [];
   /** The log entries in this batch that are linked to other partitions. */
   readonly linked: AppliedEntry[] = [];
-  /**
-   * The projections that this batch leaves as whole as they were, or makes whole. Any other
-   * checkpoint that it advances is marked as not whole.
-   */
-  readonly wholeness = new Map<string, 'kept' | 'restored'>();
+  /** The effect of this batch on each projection's marks of whole reads. The default is `lost`. */
+  readonly wholeness = new Map<string, 'kept' | 'lost' | 'restored'>();
   /** The origins of the rows, in order, so that a rejected row can be traced to its record. */
   readonly sources: RowSource[] = [];
   /**
@@ -237,8 +234,8 @@ export class ProjectionBatch {
   }
 
   private wholeMarkOf(cursor: ProjectionCursor, from: Checkpoint): boolean | undefined {
-    const wholeness = this.wholeness.get(cursor.projection);
-    if (wholeness === undefined) return cursor.index === from.index ? undefined : false;
+    const wholeness = this.wholeness.get(cursor.projection) ?? 'lost';
+    if (wholeness === 'lost') return cursor.index === from.index ? undefined : false;
     // A checkpoint at index 0 counts as whole without the mark.
     return wholeness === 'restored' || from.index === 0 ? true : undefined;
   }

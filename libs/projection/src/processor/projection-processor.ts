@@ -352,6 +352,11 @@ export class ProjectionProcessor {
       }
       this.heartbeat = this.ports.clock.monotonic();
       await this.confirmIfDue();
+      // The next batch is collected before this one is written, and the database does not know it yet.
+      for (const version of this.live) {
+        const wholeness = batch.wholeness.get(version.name) ?? 'kept';
+        if (wholeness !== 'kept') version.isWhole = wholeness === 'restored';
+      }
       if (this.exclusives.length > 0) {
         await this.write(batch);
         await this.runExclusives();
