@@ -6,6 +6,7 @@ export { queriesForKind } from './coded-queries.js';
 export { buildBrowseRecordsQuery } from './search/browse.js';
 export { failingRecordStatement, longestWaitsStatement } from './search/stuck-records.js';
 export type { WaitRow } from './search/stuck-records.js';
+export { kindNamedIn, kindReadByQuery, limitWatchRequestToKind } from './kind-access.js';
 export { queryCatalogOf } from './query-catalog.js';
 export type { QueryCatalog } from './query-catalog.js';
 export { catchupQueryParamsSchema, outcomeNotFoundError } from './shared-queries.js';
