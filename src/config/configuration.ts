@@ -118,6 +118,7 @@ export const environmentSchema = z.object({
     .pipe(z.array(z.string().min(1, 'must not contain an empty secret')).max(2))
     .optional(),
   METAD_EVENT_FEED: onOrOff.default('on'),
+  METAD_WATCH_KINDS: onOrOff.default('off'),
   METAD_LEADERS: z
     .enum(['together', 'apart'], { error: 'must be "together" or "apart"' })
     .default('together'),
@@ -361,6 +362,7 @@ function toConfiguration(env: Environment) {
     nodeSecrets: env.METAD_NODE_SECRET ?? [],
     nodeSecretFile: env.METAD_NODE_SECRET_FILE ?? null,
     hasEventFeed: env.METAD_EVENT_FEED === 'on',
+    servesKindWatches: env.METAD_WATCH_KINDS === 'on',
     leaders: env.METAD_LEADERS,
     avoidsSlowNode: env.METAD_AVOID_SLOW_NODE === 'on',
     hasWholeReads: env.METAD_WHOLE_READS === 'on',

@@ -178,6 +178,10 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
     meaning:
       '`off` stops publishing events on `evt.>`, which makes commands cheaper. Watches and tables do not need the feed. Use the same value on all nodes.',
   },
+  METAD_WATCH_KINDS: {
+    meaning:
+      '`on` also serves `watch.<namespace>.<kind>`, with which the broker can [grant one kind](access-control.md#access-to-one-kind). Use the same value on all nodes.',
+  },
   METAD_LEADERS: {
     meaning:
       '`together`: one node leads all partitions until it is busy, which takes less CPU time. `apart`: leaderships are always spread, even if only one node has this value. It has no effect with a replication factor.',
