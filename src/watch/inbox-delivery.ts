@@ -21,7 +21,11 @@ const HEARTBEAT = Buffer.from('{"event":"heartbeat"}');
 type DeliveryRequest = Pick<OpenWatch, 'watchId' | 'inbox' | 'heartbeat'>;
 
 interface InboxWatch extends DeliveryRequest {
-  readonly namespace: string;
+  /**
+   * The end of the subject on which the watch was opened: `<namespace>` or `<namespace>.<kind>`.
+   * Only a request on that subject reaches the watch, because the broker grants each separately.
+   */
+  readonly scope: string;
   watcher: Watcher | null;
 }
 
@@ -72,14 +76,14 @@ export class InboxDelivery {
    * creates the watcher. Any error that `begin` throws is rethrown.
    */
   open(
-    namespace: string,
+    scope: string,
     { watchId, inbox, heartbeat }: DeliveryRequest,
     begin: (sink: WatchSink) => Watcher,
   ): Watcher {
     // A watch with the same id and inbox replaces the earlier one.
-    this.closeHere(namespace, watchId, inbox);
+    this.closeHere(scope, watchId, inbox);
     const token = randomBytes(16).toString('hex');
-    const watch: InboxWatch = { namespace, watchId, inbox, heartbeat, watcher: null };
+    const watch: InboxWatch = { scope, watchId, inbox, heartbeat, watcher: null };
     this.byToken.set(token, watch);
     try {
       const watcher = begin(this.sinkOf(token, inbox));
@@ -91,9 +95,9 @@ export class InboxDelivery {
     }
   }
 
-  close(namespace: string, watchId: string, inbox?: string): void {
-    if (this.closeHere(namespace, watchId, inbox)) return;
-    const names = inbox === undefined ? [namespace, watchId] : [namespace, watchId, inbox];
+  close(scope: string, watchId: string, inbox?: string): void {
+    if (this.closeHere(scope, watchId, inbox)) return;
+    const names = inbox === undefined ? [scope, watchId] : [scope, watchId, inbox];
     this.connection.publish(this.closeSubject(), names.join(' '));
   }
 
@@ -160,10 +164,10 @@ export class InboxDelivery {
     else watcher.answered(Number(mark));
   }
 
-  private closeHere(namespace: string, watchId: string, inbox: string | undefined): boolean {
+  private closeHere(scope: string, watchId: string, inbox: string | undefined): boolean {
     const watchers: Watcher[] = [];
     for (const watch of this.byToken.values()) {
-      if (watch.watchId !== watchId || watch.namespace !== namespace) continue;
+      if (watch.watchId !== watchId || watch.scope !== scope) continue;
       if (watch.watcher && (inbox === undefined || watch.inbox === inbox))
         watchers.push(watch.watcher);
     }
@@ -176,8 +180,8 @@ export class InboxDelivery {
   }
 
   private onClose(text: string): void {
-    const [namespace = '', watchId = '', inbox] = text.split(' ');
-    this.closeHere(namespace, watchId, inbox);
+    const [scope = '', watchId = '', inbox] = text.split(' ');
+    this.closeHere(scope, watchId, inbox);
   }
 
   private closeSubject(): string {

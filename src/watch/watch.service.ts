@@ -4,6 +4,7 @@ import { resolveRequestNamespace } from '@metad/contract/requests';
 import { delay, PeriodicTask, type Clock } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
 import {
+  limitWatchRequestToKind,
   omitEmptyWatchFields,
   partitionsForFilter,
   type WatchConsistency,
@@ -95,13 +96,16 @@ export class WatchService implements OnModuleInit {
 
   /** Handles a NATS request that opens or closes a watch on an inbox, or a ping. */
   async openOrClose(incoming: IncomingRequest): Promise<object> {
-    const { namespace: inBody, ...request } = omitEmptyWatchFields(incoming.read().value);
+    const { namespace: inBody, ...given } = omitEmptyWatchFields(incoming.read().value);
     incoming.rejectRepeatedNames();
     const namespace = resolveRequestNamespace(incoming.names[0] ?? '', inBody);
+    const request = limitWatchRequestToKind(given, incoming.names[1]);
+    const scope = incoming.names.join('.');
     if (request['ping'] === true) return this.answerPing(namespace, request['filter']);
     const closing = parseCloseWatchRequest(request);
-    if (closing === null) return this.kinds.withRefresh(() => this.openInbox(namespace, request));
-    this.inboxDelivery.close(namespace, closing.close, closing.inbox);
+    if (closing === null)
+      return this.kinds.withRefresh(() => this.openInbox(namespace, scope, request));
+    this.inboxDelivery.close(scope, closing.close, closing.inbox);
     return { closed: closing.close };
   }
 
@@ -161,6 +165,7 @@ export class WatchService implements OnModuleInit {
 
   private async openInbox(
     namespace: string,
+    scope: string,
     value: Readonly<Record<string, unknown>>,
   ): Promise<object> {
     const incarnation = this.partitions.incarnation();
@@ -170,7 +175,7 @@ export class WatchService implements OnModuleInit {
     );
     const { watchId, filter, from, consistency, heartbeat } = request;
     await this.prepare(filter, from, consistency);
-    const watcher = this.inboxDelivery.open(namespace, request, (sink) =>
+    const watcher = this.inboxDelivery.open(scope, request, (sink) =>
       this.sessions.open(filter, from, sink),
     );
     // A consumer that has left a failed node learns from `progress` that it is current again.
