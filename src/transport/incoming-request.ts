@@ -74,6 +74,12 @@ export abstract class IncomingRequest {
    */
   markParked(): void {}
 
+  /**
+   * Throws FORBIDDEN unless the caller may read the kind that `findKind` returns, or all kinds if it
+   * returns null. Over NATS, the broker has already decided that by the subject.
+   */
+  requireKindAccess(_findKind: () => string | null): void {}
+
   /** Returns the parsed body. Throws TOO_LARGE or INVALID_ARGUMENT. */
   read(): RequestBody {
     if (this.body !== null) return this.body;

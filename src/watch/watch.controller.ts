@@ -9,7 +9,7 @@ import { WatchService } from './watch.service.js';
 export class WatchController {
   constructor(private readonly watches: WatchService) {}
 
-  /** Handles `watch.<namespace>`. */
+  /** Handles `watch.<namespace>` and `watch.<namespace>.<kind>`. */
   @MessagePattern(MESSAGE_PATTERNS.watch)
   openOrClose(@Ctx() request: IncomingRequest): Promise<object> {
     return this.watches.openOrClose(request);

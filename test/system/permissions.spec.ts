@@ -172,6 +172,15 @@ describeWith(missingNatsServer(), 'each user', () => {
     await connection.close();
   });
 
+  it('finds no node on the subject of a kind without METAD_WATCH_KINDS', async () => {
+    const connection = await acme.open();
+    const asked = connection.request(`${own.watch}.tenant`, '{"ping":true}', {
+      timeout: patienceMs,
+    });
+    await expect(asked).rejects.toThrow(/no responders/i);
+    await connection.close();
+  });
+
   it('can ping the nodes, and receive heartbeats from the node that it names', async () => {
     const connection = await acme.open();
     const ask = async (body) =>

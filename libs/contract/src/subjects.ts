@@ -29,6 +29,9 @@ export function createNatsSubjectBuilders(prefix: string) {
     audit: (node: string, kind: string) => `${prefix}.audit.${node}.${kind}`,
     watch: (namespace: string) => `${prefix}.watch.${namespace}`,
     watches: `${prefix}.watch.*`,
+    /** Subject for the watches of one kind, which a broker can grant without the other kinds. */
+    kindWatch: (namespace: string, kind: string) => `${prefix}.watch.${namespace}.${kind}`,
+    kindWatches: `${prefix}.watch.*.*`,
     event: (namespace: string, kind: string, id: string) =>
       `${prefix}.evt.${namespace}.${kind}.${tokensOf(id)}`,
     admin: (node: string, noun: string, verb: string) => `${prefix}.admin.${node}.${noun}.${verb}`,

@@ -172,7 +172,9 @@ export class NatsServerStrategy extends HandlerRegistry {
     this.subscribeInGroup(this.subjects.commands, MESSAGE_PATTERNS.command);
     this.subscribeInGroup(this.subjects.commandsBy, MESSAGE_PATTERNS.command);
     this.subscribeInGroup(this.subjects.queries, MESSAGE_PATTERNS.query);
-    this.subscribeToWatches();
+    this.subscribeToWatches(this.subjects.watches);
+    // This subject is opt-in, because a broker's denial of `watch.<namespace>` does not cover it.
+    if (this.configuration.servesKindWatches) this.subscribeToWatches(this.subjects.kindWatches);
     this.subscribeInGroup(this.subjects.adminOf('_any'), MESSAGE_PATTERNS.admin);
     for (const { subject, queue, changesQueue, receive } of this.application.subscriptions) {
       if (changesQueue) {
@@ -215,8 +217,9 @@ export class NatsServerStrategy extends HandlerRegistry {
   }
 
   async closeShared(): Promise<void> {
-    const { commands, commandsBy, queries, watches } = this.subjects;
-    const shared = [commands, commandsBy, queries, watches, this.subjects.adminOf('_any')];
+    const { commands, commandsBy, queries, watches, kindWatches } = this.subjects;
+    const admin = this.subjects.adminOf('_any');
+    const shared = [commands, commandsBy, queries, watches, kindWatches, admin];
     shared.push(...this.application.subscriptions.map(({ subject }) => subject));
     await Promise.all(shared.map((subject) => this.unsubscribe(subject)));
   }
@@ -287,8 +290,7 @@ export class NatsServerStrategy extends HandlerRegistry {
     this.addToGroup(subject, this.createReceiver(this.createEndpoint(subject, pattern), pattern));
   }
 
-  private subscribeToWatches(): void {
-    const subject = this.subjects.watches;
+  private subscribeToWatches(subject: string): void {
     const endpoint = this.createEndpoint(subject, MESSAGE_PATTERNS.watch);
     const receiver = this.createReceiver(endpoint, MESSAGE_PATTERNS.watch);
     const isFor = (recipient: 'queue-group' | 'this-node', message: Msg): boolean =>

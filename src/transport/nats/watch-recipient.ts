@@ -3,7 +3,7 @@ import { isObject } from '@metad/foundation';
 import type { Msg } from '@nats-io/transport-node';
 
 /**
- * Returns who must answer a request on `watch.<namespace>`, from the view of the node `self`.
+ * Returns who must answer a request on a watch subject, from the view of the node `self`.
  *
  * A frozen node gets its share of the requests until its peers change their queue group, and a stale
  * node for longer. Each node therefore also subscribes outside the group. All nodes answer a ping

@@ -10,6 +10,7 @@ import { QUEUE, queueNameOf } from './group-status.js';
 export async function mayUseNumberedGroups(
   monitor: Pick<NatsConnectionMonitor, 'findDeniedSubjects'>,
   subjects: NatsSubjectBuilders,
+  servesKindWatches: boolean,
 ): Promise<boolean> {
   const any = PROBE_TOKEN;
   const samples = [
@@ -17,6 +18,7 @@ export async function mayUseNumberedGroups(
     subjects.commandBy(any, any, any),
     subjects.query(any, any),
     subjects.watch(any),
+    ...(servesKindWatches ? [subjects.kindWatch(any, any)] : []),
     subjects.admin('_any', any, any),
     ...['cmd', `cmd.by.${any}`, 'query'].map((rest) => `${subjects.prefix}.p.${any}.${rest}`),
   ];
