@@ -62,6 +62,12 @@ export interface ClientOptions<
    */
   readonly user?: string;
   /**
+   * If true, a cache or watch of one kind uses the subject `watch.<namespace>.<kind>`, so that the
+   * broker need not grant the other kinds. The nodes must run with `METAD_WATCH_KINDS=on`. Default
+   * false.
+   */
+  readonly watchKinds?: boolean;
+  /**
    * If true, a query with `session` consistency never returns data older than what this client has
    * already read. Default false.
    */
