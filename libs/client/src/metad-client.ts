@@ -307,7 +307,8 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
    */
   watch(filter: RecordFilter = {}, options: WatchOptions = {}): Watch {
     const normalized = this.core.requestSerializer.normalizeFilter('watch', filter);
-    return new Watch(createWatchTransport(this.core, this.namespace), normalized, options);
+    const transport = createWatchTransport(this.core, this.namespace, normalized);
+    return new Watch(transport, normalized, options);
   }
 
   /**

@@ -6,6 +6,7 @@ import type { ClientCore } from '../client-core.js';
 import { readReply } from '../wire/reply.js';
 import type { RequestOutcome } from '../wire/nats-requester.js';
 import type { NatsPublishOptions } from '../wire/wire-connection.js';
+import { warnIfKindIsNotServed, watchSubjectOf } from './watch-subject.js';
 import type { PingReply, RecordFilter, WatchTransport } from './watch-types.js';
 
 const openTimeoutMs = 5_000;
@@ -16,8 +17,12 @@ const backoff = { baseMs: 50, capMs: 2_000 };
  * Creates the functions through which a `Watch` communicates over NATS. These functions never
  * resend a request to open a watch, because the server would open a second watch.
  */
-export function createWatchTransport(core: ClientCore, namespace: string): WatchTransport {
-  const subject = core.subjects.watch(namespace);
+export function createWatchTransport(
+  core: ClientCore,
+  namespace: string,
+  watched: RecordFilter,
+): WatchTransport {
+  const subject = watchSubjectOf(core, namespace, watched);
   return {
     clock: core.clock,
     random: core.random,
@@ -31,8 +36,8 @@ export function createWatchTransport(core: ClientCore, namespace: string): Watch
       return { subject: inbox, unsubscribe: () => unsubscribe(core, subscription) };
     },
     answer: (reply) => publish(core, reply, ''),
-    open: (request) => open(core, namespace, request),
-    ping: (filter) => ping(core, namespace, filter),
+    open: (request) => open(core, namespace, subject, request),
+    ping: (filter) => ping(core, namespace, subject, filter),
     // A node ignores a request without a reply subject, although nobody waits for this reply.
     close: (watchId) =>
       publish(core, subject, JSON.stringify({ close: watchId }), {
@@ -48,13 +53,13 @@ export function createWatchTransport(core: ClientCore, namespace: string): Watch
   };
 }
 
-async function open(core: ClientCore, namespace: string, request: object) {
-  const subject = core.subjects.watch(namespace);
+async function open(core: ClientCore, namespace: string, subject: string, request: object) {
   const { follower, requester } = core;
   await follower.untilConnected(openTimeoutMs);
   const outcome: RequestOutcome = follower.connected
     ? await requester.request(subject, JSON.stringify(request), openTimeoutMs, namespace)
     : { kind: 'noResponders', reason: 'disconnected' };
+  warnIfKindIsNotServed(core, namespace, subject, outcome);
   if (outcome.kind !== 'reply') throw noReplyError('query', subject, outcome, follower.failure);
   const reply = readReply(outcome.message.data);
   if (reply instanceof MetadError) throw explainMissingConsistency(reply, request);
@@ -64,10 +69,10 @@ async function open(core: ClientCore, namespace: string, request: object) {
 async function ping(
   core: ClientCore,
   namespace: string,
+  subject: string,
   filter: RecordFilter | undefined,
 ): Promise<PingReply | null> {
   if (!core.follower.connected) return null;
-  const subject = core.subjects.watch(namespace);
   const payload = JSON.stringify({ ping: true, filter });
   const outcome = await core.requester.request(subject, payload, pingTimeoutMs, namespace);
   if (outcome.kind !== 'reply') return null;

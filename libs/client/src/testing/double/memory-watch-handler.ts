@@ -12,6 +12,7 @@ import type { PartitionId } from '@metad/foundation';
 import {
   changeLeavesFilter,
   changeMatchesFilter,
+  limitWatchRequestToKind,
   omitEmptyWatchFields,
   parseWatchConsistency,
   parseWatchFilter,
@@ -149,11 +150,10 @@ export class MemoryWatchHandler {
    * Handles a request to open or close a watch. Throws the same MetadError as a real node would for
    * an invalid request.
    */
-  take([sentTo = '']: readonly string[], data: Uint8Array): object {
+  take([sentTo = '', kind]: readonly string[], data: Uint8Array): object {
     const { partitions: state } = this;
-    const value = omitEmptyWatchFields(
-      readRequestBody(data, DEFAULT_API_LIMITS.requestBytesMax).value,
-    );
+    const given = readRequestBody(data, DEFAULT_API_LIMITS.requestBytesMax).value;
+    const value = limitWatchRequestToKind(omitEmptyWatchFields(given), kind);
     const namespace = resolveRequestNamespace(sentTo, value['namespace']);
     const { close, watchId, filter, from, inbox } = value as Readonly<Record<string, string>>;
     if (value['ping'] === true) return { node: 'memory' };
