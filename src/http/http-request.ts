@@ -4,7 +4,7 @@ import {
   IncomingRequest,
   type NodeRequestHandlingSettings,
 } from '../transport/incoming-request.js';
-import { callerName } from './access/caller.js';
+import { callerName, requireKindAccess } from './access/caller.js';
 
 const apiRequests = new WeakMap<Request, HttpRequest>();
 
@@ -31,6 +31,10 @@ export class HttpRequest extends IncomingRequest {
 
   header(name: string): string {
     return this.request.header(name) ?? '';
+  }
+
+  override requireKindAccess(findKind: () => string | null): void {
+    requireKindAccess(this.request, findKind);
   }
 }
 

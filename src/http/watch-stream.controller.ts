@@ -2,11 +2,12 @@ import { Controller, Get, Optional, Param, Query, Req, Res } from '@nestjs/commo
 import type * as express from 'express';
 import { invalidFieldError, MetadError } from '@metad/contract';
 import { isObject } from '@metad/foundation';
-import { isWatchFilterName, parseWatchConsistency } from '@metad/kinds/queries';
+import { isWatchFilterName, kindNamedIn, parseWatchConsistency } from '@metad/kinds/queries';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { rejectRepeatedJsonNames } from '../files/json-file.js';
 import { WatchService } from '../watch/index.js';
+import { requireKindAccess } from './access/caller.js';
 import { EventStream } from './event-stream.js';
 
 /**
@@ -41,8 +42,10 @@ export class WatchStreamController {
     const from = request.header('last-event-id') ?? start;
     if (typeof from !== 'string') throw twice('from');
     const wanted = parseFilter(filter, fields);
-    const open = (conditions: unknown, level: unknown) =>
-      this.watches.open(namespace, conditions, from, stream, parseWatchConsistency(level));
+    const open = (conditions: unknown, level: unknown) => {
+      requireKindAccess(request, () => kindNamedIn(conditions));
+      return this.watches.open(namespace, conditions, from, stream, parseWatchConsistency(level));
+    };
     const watcher = await open(wanted, consistency).catch((error: unknown) => {
       // The parameters that are not conditions are identified only now, because the rejected attempt
       // has refreshed this node's kinds.

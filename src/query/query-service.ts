@@ -35,6 +35,7 @@ import {
 } from './read-consistency-enforcer.js';
 import { buildPageStatement, readPage } from './page/page-reader.js';
 import {
+  kindReadByQuery,
   outcomeNotFoundError,
   queryCatalogOf,
   requireKindWithHistory,
@@ -177,6 +178,13 @@ export class QueryService {
   isLookUp(name: string): boolean {
     const mode = this.catalog.find(name)?.mode;
     return mode === 'record' || mode === 'outcome';
+  }
+
+  /** Returns the only kind that a query can reveal, or null for any kind. Throws UNKNOWN_QUERY. */
+  kindReadBy(name: string, params: unknown): string | null {
+    const query = this.catalog.find(name);
+    if (!query) throw this.unknownQueryError(name);
+    return kindReadByQuery(this.kinds.now, query, params);
   }
 
   /** Returns true if the query reads the PostgreSQL tables. */

@@ -44,11 +44,12 @@ export class RunQueryHandler implements IQueryHandler<RunQuery> {
       const query = resolveRequestName('query', queryInAddress, queryInBody);
       label = query;
       if (!this.service.isLookUp(query)) request.rejectRepeatedNames();
-      const reply = await this.kinds.withRefresh(() =>
-        partition === null
+      const reply = await this.kinds.withRefresh(() => {
+        request.requireKindAccess(() => this.service.kindReadBy(query, envelope['params']));
+        return partition === null
           ? this.answerAtAnyNode(namespace, query, envelope, body)
-          : this.service.execute(namespace, query, envelope, partition),
-      );
+          : this.service.execute(namespace, query, envelope, partition);
+      });
       this.metrics.queryAnswered(label, 'ok', startedAt);
       return reply;
     } catch (exception) {

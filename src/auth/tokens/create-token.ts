@@ -3,7 +3,7 @@ import { formatYaml } from '../../files/yaml-text.js';
 import { hashToken, generateApiToken, parseTokensFile } from './tokens-file.js';
 
 export const TOKEN_COMMAND_USAGE = `metad token create --name <name> --role reader|writer|operator
-                   [--namespace <namespace>]… [--expires <duration, 90d>]
+                   [--namespace <namespace>]… [--kind <kind>]… [--expires <duration, 90d>]
 
 Prints a new token, which is not stored, and its entry for METAD_HTTP_TOKENS_FILE.
 `;
@@ -21,13 +21,14 @@ export function createToken(
   args: readonly string[],
   now: number,
 ): { readonly token: string; readonly entry: string } {
-  const { name, role, namespace, expires } = flagsOf(args);
+  const { name, role, namespace, kind, expires } = flagsOf(args);
   if (role === undefined) throw new TokenUsageError('--role is required');
   const token = generateApiToken();
   const raw = {
     name: name ?? `${role}-${new Date(now).toISOString().slice(0, 10)}`,
     role,
     ...(namespace !== undefined && { namespaces: namespace.flatMap((each) => each.split(',')) }),
+    ...(kind !== undefined && { kinds: kind.flatMap((each) => each.split(',')) }),
     sha256: hashToken(token).toString('hex'),
     ...(expires !== undefined && { expires: expiry(expires, now) }),
   };
@@ -46,6 +47,7 @@ function flagsOf(args: readonly string[]) {
         name: { type: 'string' },
         role: { type: 'string' },
         namespace: { type: 'string', multiple: true },
+        kind: { type: 'string', multiple: true },
         expires: { type: 'string' },
       },
     }).values;

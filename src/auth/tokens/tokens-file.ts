@@ -10,6 +10,8 @@ export interface AccessRight {
   readonly role: AccessRole;
   /** The namespaces that the role applies to. Null means all namespaces, including `_all`. */
   readonly namespaces: readonly string[] | null;
+  /** The only kinds that a reader may read. Absent if the role applies to all kinds. */
+  readonly kinds?: readonly string[];
 }
 
 /** An API token's name, hash, expiry and rights. */
@@ -45,11 +47,13 @@ const listOf = <Item extends z.ZodType>(item: Item, max: number) =>
 const right = {
   role: z.enum(['reader', 'writer', 'operator']),
   namespaces: z.array(token).min(1).max(1_000).optional(),
+  kinds: z.array(token).min(1).max(1_000).optional(),
 };
 
 interface RawRight {
   readonly role: AccessRole;
   readonly namespaces?: string[] | undefined;
+  readonly kinds?: string[] | undefined;
 }
 
 const bounded = <Entry extends z.ZodType<RawRight>>(entry: Entry) =>
@@ -61,6 +65,11 @@ const bounded = <Entry extends z.ZodType<RawRight>>(entry: Entry) =>
     .refine(({ role, namespaces }) => role !== 'operator' || namespaces === undefined, {
       path: ['namespaces'],
       error: 'is not allowed for the operator role',
+    })
+    // A command can reveal other kinds through its steps, preconditions and errors.
+    .refine(({ role, kinds }) => role === 'reader' || kinds === undefined, {
+      path: ['kinds'],
+      error: 'is allowed only for the reader role',
     });
 
 const tokenSchema = z.strictObject({
@@ -89,8 +98,8 @@ export function readTokensFile(path: string): TokensFile {
 
 /**
  * Parses the YAML or JSON file that configures HTTP access. The file has `tokens: [{name, role,
- * namespaces?, sha256, expires?}]` and `groups: [{group, role, namespaces?}]`. The result lists the
- * first validation errors together. Syntax errors do not quote the file's values.
+ * namespaces?, kinds?, sha256, expires?}]` and `groups: [{group, role, namespaces?, kinds?}]`. The
+ * result lists the first validation errors together. Syntax errors do not quote the file's values.
  */
 export function parseTokensFile(text: string): TokensFile {
   let document: YamlDocument;
@@ -133,9 +142,10 @@ const invalidFile = (faults: readonly string[]): TokensFile => ({
   faults,
 });
 
-const toRight = ({ role, namespaces }: RawRight): AccessRight => ({
+const toRight = ({ role, namespaces, kinds }: RawRight): AccessRight => ({
   role,
   namespaces: namespaces ?? null,
+  ...(kinds !== undefined && { kinds }),
 });
 
 /**

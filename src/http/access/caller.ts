@@ -32,3 +32,17 @@ export const callerName = (request: Request): string | null => callers.get(reque
 /** Returns the caller's permissions, so that the dashboard can hide forbidden actions. */
 export const callerPermissions = (request: Request): CallerPermissions =>
   callers.get(request)?.permitted ?? { mayOperate: false, writesIn: [] };
+
+const kindChecks = new WeakMap<Request, (kind: string | null) => void>();
+
+/** Attaches the function that `requireKindAccess` calls for a request that has a token. */
+export const setKindCheck = (request: Request, check: (kind: string | null) => void): void => {
+  kindChecks.set(request, check);
+};
+
+/**
+ * Throws FORBIDDEN unless the caller may read the kind that `findKind` returns, or all kinds if it
+ * returns null. `findKind` is not called if the node checks no tokens.
+ */
+export const requireKindAccess = (request: Request, findKind: () => string | null): void =>
+  kindChecks.get(request)?.(findKind());

@@ -288,6 +288,13 @@ describe('every response', () => {
 });
 
 describe('a new token', () => {
+  it('can have a list of kinds only as a reader', () => {
+    const { entry } = createToken(['--role', 'reader', '--kind', 'placement,cell'], 0);
+    expect(parseTokensFile(entry).entries).toMatchObject([{ kinds: ['placement', 'cell'] }]);
+    const writer = ['--role', 'writer', '--namespace', 'prod', '--kind', 'cell'];
+    expect(() => createToken(writer, 0)).toThrow('kinds: is allowed only for the reader role');
+  });
+
   it('is printed once and stored as a hash', () => {
     const made = createToken(['--role', 'writer', '--namespace', 'prod', '--expires', '90d'], 0);
     const { entries, faults } = parseTokensFile(made.entry);

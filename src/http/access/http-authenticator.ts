@@ -1,5 +1,5 @@
 import type { TLSSocket } from 'node:tls';
-import { MetadError, formatIdentity } from '@metad/contract';
+import { MetadError, NAME_PATTERN, formatIdentity } from '@metad/contract';
 import { FailedAttemptCounter } from '../../limits/failed-attempt-counter.js';
 import {
   BearerTokenAuthenticator,
@@ -11,10 +11,11 @@ import type { TokenStore } from '../../auth/tokens/token-store.js';
 import type { NextFunction, Request, Response } from 'express';
 import { sendJsonError } from '../http-answer.js';
 import { setSecurityHeaders } from '../security-headers.js';
-import { callerName, setRequestCaller } from './caller.js';
+import { callerName, setKindCheck, setRequestCaller } from './caller.js';
 import {
   requiredPermissionOf,
   hasPermission,
+  permissionForKind,
   summarizePermissions,
   type RequiredPermission,
   type IsReadOnlyOperation,
@@ -61,7 +62,8 @@ export interface HttpAuthenticatorOptions {
 interface GrantedAccess {
   readonly request: Request;
   readonly holder: TokenHolder;
-  readonly need: RequiredPermission;
+  /** Becomes more precise when the handler has found the kind that the request reads. */
+  need: RequiredPermission;
 }
 
 const bearer = /^Bearer +([\x21-\x7e]+) *$/i;
@@ -75,6 +77,8 @@ const notKnown = 'the token is not known, or has expired';
  * Invariants:
  * - Access is denied by default. An unknown route needs the operator role, except that an unknown
  *   GET under `/api/v1` needs read access to all namespaces.
+ * - A right with a list of kinds passes only to the handlers of queries and watches, which check
+ *   the kind.
  * - An open stream is closed within a second after its token loses the required rights.
  *
  * This is a middleware because a guard can be forgotten on a controller. Callers send bearer tokens
@@ -172,13 +176,28 @@ export class HttpAuthenticator {
       if (error instanceof KeysUnavailableError) throw this.unavailableError(request, error);
       throw this.authenticationError(request, notKnown, `${notKnown}: ${error.message}`);
     });
-    const { kind, name, missingClaim } = holder;
     const rights = holder.rights();
-    setRequestCaller(request, formatIdentity(kind, name), summarizePermissions(rights));
-    if (hasPermission(rights, need)) return { request, holder, need };
+    const identity = formatIdentity(holder.kind, holder.name);
+    setRequestCaller(request, identity, summarizePermissions(rights));
+    const access: GrantedAccess = { request, holder, need };
+    this.requirePermission(access, rights);
+    setKindCheck(request, (kind) => {
+      access.need = permissionForKind(need, kind);
+      this.requirePermission(access, rights);
+    });
+    return access;
+  }
+
+  /** Reports the request and throws FORBIDDEN unless `rights` grant what it needs. */
+  private requirePermission(
+    { request, holder, need }: GrantedAccess,
+    rights: readonly AccessRight[],
+  ): void {
+    if (hasPermission(rights, need)) return;
+    const { kind, name, missingClaim } = holder;
     const reason =
       missingClaim === undefined
-        ? `${describeRoles(rights)} may not ${describeNeed(need)}`
+        ? `${describeRoles(rights)} may not ${describeNeed(need)}${describeKind(need, rights)}`
         : `the token grants no role, because it has no claim "${missingClaim}" that lists groups (see METAD_OIDC_GROUPS_CLAIM)`;
     this.report(request, formatIdentity(kind, name), 'FORBIDDEN', reason);
     throw new MetadError('FORBIDDEN', reason, { [kind]: name });
@@ -248,7 +267,9 @@ function certificateName({ socket }: Request): string | null {
 }
 
 function describeRoles(rights: readonly AccessRight[]): string {
-  const roles = new Set(rights.map(({ role }) => `a ${role}`));
+  const roles = new Set(
+    rights.map(({ role, kinds }) => (kinds ? `a ${role} of listed kinds` : `a ${role}`)),
+  );
   return roles.size === 0 ? 'a user who is in no configured group' : [...roles].join(' and ');
 }
 
@@ -256,4 +277,14 @@ function describeNeed(need: RequiredPermission): string {
   if (need.kind === 'operate') return 'administer';
   if (need.kind !== 'read' && need.kind !== 'write') return 'do this';
   return `${need.kind} ${need.namespace === null ? 'all namespaces' : `in ${need.namespace}`}`;
+}
+
+/** Names the kinds that a denied request reads, if the caller has a list of kinds. */
+function describeKind(need: RequiredPermission, rights: readonly AccessRight[]): string {
+  if (need.kind !== 'read' || rights.every(({ kinds }) => kinds === undefined)) return '';
+  const { recordKind } = need;
+  if (recordKind === undefined) return ' (the request is not limited to one kind)';
+  return typeof recordKind === 'string' && NAME_PATTERN.test(recordKind)
+    ? ` (the request reads the kind ${recordKind})`
+    : '';
 }

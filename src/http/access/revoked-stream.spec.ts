@@ -8,6 +8,7 @@ import express from 'express';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { hashToken, generateApiToken } from '../../auth/tokens/tokens-file.js';
 import { TokenStore } from '../../auth/tokens/token-store.js';
+import { requireKindAccess } from './caller.js';
 import { HttpAuthenticator } from './http-authenticator.js';
 
 // A token is checked when an event stream opens, but may be revoked while the stream is open.
@@ -42,7 +43,8 @@ beforeEach(async () => {
   });
   const app = express();
   app.use(door.handle);
-  app.get('/api/v1/watch/prod', (_request, response) => {
+  app.get('/api/v1/watch/prod', (request, response) => {
+    requireKindAccess(request, () => 'resource');
     response.setHeader('Content-Type', 'text/event-stream');
     response.write('retry: 1000\n\n');
   });
@@ -69,6 +71,7 @@ describe('a stream whose token', () => {
   it.each([
     ['was revoked', () => write(null)],
     ['may not read there any more', () => write({ namespaces: ['test'] })],
+    ['may not read that kind any more', () => write({ kinds: ['tenant'] })],
     ['has expired', () => void (now += 2 * 86_400_000)],
   ])('%s is cut off', async (_what, change) => {
     const stream = await openStream();

@@ -3,11 +3,22 @@ import { decodeUrlComponent } from '@metad/foundation';
 import type { AccessRight } from '../../auth/tokens/tokens-file.js';
 import type { CallerPermissions } from './caller.js';
 
+/**
+ * Stands for a kind that the path does not show. The route's handler must call `requireKindAccess`
+ * before it reads anything.
+ */
+const KIND_IN_REQUEST = Symbol('KIND_IN_REQUEST');
+
 /** The permission that a request requires. A null `namespace` means all namespaces. */
 export type RequiredPermission =
   | { readonly kind: 'nothing' }
   | { readonly kind: 'token' }
-  | { readonly kind: 'read' | 'write'; readonly namespace: string | null }
+  | {
+      readonly kind: 'read' | 'write';
+      readonly namespace: string | null;
+      /** The only kind of record that the request reads. Absent if it may read any kind. */
+      readonly recordKind?: string | typeof KIND_IN_REQUEST;
+    }
   | { readonly kind: 'operate' };
 
 /**
@@ -47,13 +58,27 @@ export function requiredPermissionOf(
   const [first = '', second = '', third = ''] = rest.map((segment) =>
     decodeUrlComponent(segment, ''),
   );
-  if (area === 'queries') return { kind: 'read', namespace: allOr(first) };
+  if (area === 'queries' || area === 'watch') {
+    // An application's own route below these paths does not check the kind.
+    const checksKind =
+      area === 'watch' ? isRead && rest.length === 1 : method === 'POST' && rest.length === 2;
+    const need = { kind: 'read', namespace: allOr(first) } as const;
+    return checksKind && !rest.includes('') ? { ...need, recordKind: KIND_IN_REQUEST } : need;
+  }
   if (area === 'commands') return { kind: 'write', namespace: first };
-  if (area === 'watch') return { kind: 'read', namespace: allOr(first) };
   if (area === 'admin' && rest.length === 3) {
     return onlyReads(second, third) ? { kind: 'read', namespace: null } : OPERATE;
   }
   return isRead ? { kind: 'read', namespace: null } : OPERATE;
+}
+
+/** Returns the permission to read one kind or, for null, all kinds where `need` reads. */
+export function permissionForKind(
+  need: RequiredPermission,
+  kind: string | null,
+): RequiredPermission {
+  if (need.kind !== 'read') return need;
+  return { kind: 'read', namespace: need.namespace, ...(kind !== null && { recordKind: kind }) };
 }
 
 /** Returns true if any of the rights grants the required permission. */
@@ -72,13 +97,17 @@ export function summarizePermissions(rights: readonly AccessRight[]): CallerPerm
 type Guarded = Exclude<RequiredPermission, { readonly kind: 'nothing' }>;
 
 /**
- * Returns true if a role, limited to its namespaces, grants the required permission. The writer
- * role also grants read access in the same namespaces.
+ * Returns true if a role, limited to its namespaces and kinds, grants the required permission. The
+ * writer role also grants read access in the same namespaces.
  */
-function isEnough({ role, namespaces }: AccessRight, need: Guarded): boolean {
+function isEnough({ role, namespaces, kinds }: AccessRight, need: Guarded): boolean {
   if (need.kind === 'token' || role === 'operator') return true;
   if (need.kind === 'operate') return false;
   if (need.kind === 'write' && role !== 'writer') return false;
+  const { recordKind } = need;
+  const allowsKind = (kind: string): boolean =>
+    recordKind === KIND_IN_REQUEST || recordKind === kind;
+  if (kinds !== undefined && !kinds.some(allowsKind)) return false;
   if (namespaces === null) return true;
   return need.namespace !== null && namespaces.includes(need.namespace);
 }
