@@ -5,6 +5,7 @@ import { HistoryHorizon1790000000100 } from './1790000000100-history-horizon.js'
 import { RequireHistory1790000000101 } from './1790000000101-require-history.js';
 import { WholeReads1790000000105 } from './1790000000105-whole-reads.js';
 import { ShareFunctions1790000000120 } from './1790000000120-share-functions.js';
+import { LetReadViews1790000000130 } from './1790000000130-let-read-views.js';
 
 /**
  * The schema migrations, oldest first. They only run forward, and a released one never changes.
@@ -23,4 +24,5 @@ export const MIGRATIONS = [
   RequireHistory1790000000101,
   WholeReads1790000000105,
   ShareFunctions1790000000120,
+  LetReadViews1790000000130,
 ] as const;

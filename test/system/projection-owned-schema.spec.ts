@@ -88,6 +88,34 @@ describe('a schema that its owner created from the output of `metad schema print
     await expect(ask('SELECT share_views()')).rejects.toThrow('permission denied');
   });
 
+  it('limits a role of `let_read` to the listed views, also after the views are shared again', async () => {
+    const node = begin(ofRole(), await printed());
+    node.work(1, 100);
+    await node.settled();
+    const { position } = await node.query('ListResources', { consistency: 'linearizable' });
+    await node.sql(`SELECT let_read('reporting', ARRAY['resource', 'checkpoint'])`);
+    await node.sql('CREATE VIEW later AS SELECT 1; SELECT share_views()');
+    const ask = (text: string) =>
+      execute(ofRole('reporting'), text, `-c search_path=${node.schema}`);
+    expect(await ask(`SELECT wait_for('${position}', 1000, 'resource')`)).toEqual([
+      { wait_for: true },
+    ]);
+    expect(await ask('SELECT FROM resource')).not.toHaveLength(0);
+    const readable = `SELECT relname FROM pg_class WHERE relnamespace = current_schema()::regnamespace
+      AND has_table_privilege(oid, 'SELECT')`;
+    expect(await ask(readable)).toEqual([{ relname: 'resource' }]);
+    // By default, PUBLIC may execute functions, so that privilege must not be what protects the rows.
+    await node.sql(`GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA ${node.schema} TO PUBLIC`);
+    for (const from of [`tenant_as_of('infinity')`, `record_as_of('tenant', 'infinity')`])
+      await expect(ask(`SELECT FROM ${from}`)).rejects.toThrow('permission denied for view change');
+
+    const letRead = (views: string) => node.sql(`SELECT let_read('reporting', ${views})`);
+    await expect(letRead(`'{projection_version}'`)).rejects.toThrow('no view called projection_v');
+    await expect(letRead('NULL')).rejects.toThrow('at least one view');
+    await node.sql(`SELECT let_read('reporting')`);
+    await expect(letRead(`'{resource}'`)).rejects.toThrow('may already read all views');
+  });
+
   it('is identical to the schema that a node creates itself', async () => {
     const byHand = begin(ofRole(), await printed());
     const byItself = begin(postgres.url, schemaName());
