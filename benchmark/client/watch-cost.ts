@@ -79,7 +79,7 @@ class Stage {
       configuration,
       new LifecycleHooks(),
       { expose: () => undefined },
-      { wait: () => Promise.resolve() },
+      { wait: () => Promise.resolve(new Map()) },
     );
     connection.subscribe(subjects.watches, {
       callback: (_error, message) => {

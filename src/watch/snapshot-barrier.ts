@@ -25,9 +25,13 @@ export class SnapshotBarrier {
   /**
    * Ensures that every later snapshot of the partitions contains all matching writes that
    * took effect before this call. A snapshot is never older than its partition's head, so it is
-   * enough to advance the head. Throws NO_LEADER or POSITION_NOT_REACHED.
+   * enough to advance the head. Returns the index that covers those writes in each partition. Throws
+   * NO_LEADER or POSITION_NOT_REACHED.
    */
-  async wait(partitions: readonly PartitionId[], filter: WatchFilter): Promise<void> {
+  async wait(
+    partitions: readonly PartitionId[],
+    filter: WatchFilter,
+  ): Promise<ReadonlyMap<PartitionId, number>> {
     const { consensusService, transactionBarrier, clusterEntrySource } = this;
     const { namespace, kind, id, partitionKeys } = filter;
     const scope: ListScope = {
@@ -38,7 +42,7 @@ export class SnapshotBarrier {
       selects: (record) =>
         (id === null || id === record.key) && recordMatchesFilter(filter, record),
     };
-    await Promise.all(
+    const indexes = await Promise.all(
       partitions.map(async (partition) => {
         const index = await transactionBarrier.listIndex(
           partition,
@@ -48,7 +52,9 @@ export class SnapshotBarrier {
         );
         if (!clusterEntrySource.isLocal(partition)) clusterEntrySource.raiseHead(partition, index);
         else await consensusService.reach(partition, index, stepTimeoutMs);
+        return [partition, index] as const;
       }),
     );
+    return new Map(indexes);
   }
 }

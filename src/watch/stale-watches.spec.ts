@@ -35,7 +35,7 @@ function startNode() {
     { node: 'n1', nats: { inboxPrefix: null } } as Configuration,
     new LifecycleHooks(),
     { expose: () => undefined },
-    { wait: () => Promise.resolve() },
+    { wait: () => Promise.resolve(new Map()) },
   );
   const request = (body: object) =>
     service.openOrClose(new TestRequest(['prod'], Buffer.from(JSON.stringify(body))));

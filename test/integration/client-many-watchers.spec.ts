@@ -37,7 +37,7 @@ class WatchingNode {
       ...parts,
       new LifecycleHooks(),
       { expose: () => undefined },
-      { wait: () => Promise.resolve() },
+      { wait: () => Promise.resolve(new Map()) },
     );
     service.start();
     connection.subscribe(subjects.watches, {

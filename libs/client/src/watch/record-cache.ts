@@ -1,14 +1,22 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { RecordBody } from '@metad/contract';
+import type { MetadError, RecordBody } from '@metad/contract';
 import { deepFreeze, type Clock } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import { fullIdOf } from '../compat/record-identity.js';
 import type { Cached } from '../compat/record-types.js';
+import { systemClock } from '../wire/system-clock.js';
 import type { Watch } from './watch.js';
 import { IndexedRecords, type IndexFunction } from './indexed-records.js';
 import { buildWatchFilterTest, copyFilter } from './record-filter.js';
 import { RequiredPosition } from './required-position.js';
-import type { ChangeMessage, RecordFilter, WatchMessage, WatchOptions } from './watch-types.js';
+import { StalenessBound } from './staleness-bound.js';
+import type {
+  ChangeMessage,
+  ProgressMessage,
+  RecordFilter,
+  WatchMessage,
+  WatchOptions,
+} from './watch-types.js';
 
 /**
  * How long a cache waits for a lagging node to deliver the client's own writes before it loads
@@ -30,6 +38,11 @@ interface CacheContext {
 export interface CacheOptions<R extends RecordBody> extends Pick<WatchOptions, 'consistency'> {
   /** Caches only the records that match this watch filter. */
   readonly filter?: RecordFilter;
+  /**
+   * Makes every read either reflect all writes that were acknowledged, to any client, more than this
+   * many milliseconds ago, or throw the retryable error POSITION_NOT_REACHED. At least 100.
+   */
+  readonly maxStaleMs?: number | undefined;
   /** Secondary indexes by name. Each function returns zero, one or several keys for a record. */
   readonly indexes?: Readonly<Record<string, IndexFunction<R>>>;
   /**
@@ -64,14 +77,19 @@ export interface CacheStatus {
    * records have been loaded.
    */
   readonly staleMs: number | null;
+  /**
+   * Present only with `maxStaleMs`. The cache reflects every write that was acknowledged more than
+   * this many milliseconds ago. Null before the first confirmation.
+   */
+  readonly confirmedMs?: number | null;
   readonly position: string;
 }
 
 /**
  * A local copy of the records of one kind, kept up to date by a watch (a stream of changes). Reads
  * are synchronous and do not contact the cluster, so they can be stale; `standing()` reports how
- * stale. If the watch has to reload all records, reads use the old copy until the reload is
- * complete.
+ * stale, and the option `maxStaleMs` sets a bound. If the watch has to reload all records, reads use
+ * the old copy until the reload is complete.
  */
 export class RecordCache<R extends RecordBody> {
   private copy: IndexedRecords<R>;
@@ -91,7 +109,12 @@ export class RecordCache<R extends RecordBody> {
     readonly matches: (record: RecordBody) => boolean;
   } | null = null;
   private readonly filter: RecordFilter;
+  private readonly stalenessBound: StalenessBound | null;
+  /** True once `copy` is complete. */
+  private isLoaded = false;
+  /** True once the cache has been readable, which with `maxStaleMs` also needs a confirmation. */
   private isReady = false;
+  private hasReportedUnsupported = false;
   private failure: Error | null = null;
   private readonly waiting: { resolve: () => void; reject: (error: Error) => void }[] = [];
   private readonly running: Promise<void>;
@@ -107,12 +130,20 @@ export class RecordCache<R extends RecordBody> {
     this.ownWrites = context?.position();
     this.copy = this.emptyCopy();
     this.coming = this.emptyCopy();
+    const { maxStaleMs } = options;
+    this.stalenessBound =
+      maxStaleMs === undefined
+        ? null
+        : new StalenessBound(maxStaleMs, watch, context?.clock ?? systemClock, (error) =>
+            this.reportUnsupported(error),
+          );
     this.running = this.run();
   }
 
   /**
    * Resolves when the cache holds a snapshot and the writes that the client had completed when the
-   * cache was created. Rejects if the server rejects the watch.
+   * cache was created. With `maxStaleMs`, also waits for the first confirmation. Rejects if the server
+   * rejects the watch or cannot confirm it.
    */
   ready(): Promise<void> {
     if (this.failure !== null) return Promise.reject(this.failure);
@@ -125,6 +156,7 @@ export class RecordCache<R extends RecordBody> {
    * cache spans several namespaces.
    */
   get(id: string, namespace = this.namespace): Cached<R> | null {
+    this.stalenessBound?.check();
     return this.copy.byKey.get(`${namespace}/${id}`) ?? null;
   }
 
@@ -132,20 +164,29 @@ export class RecordCache<R extends RecordBody> {
    * Returns the records with this value in a secondary index. Throws if the index is not defined.
    */
   by(index: string, value: string): readonly Cached<R>[] {
+    this.stalenessBound?.check();
     return this.copy.find(index, value);
   }
 
   all(): IterableIterator<Cached<R>> {
+    this.stalenessBound?.check();
     return this.copy.byKey.values();
   }
 
   get size(): number {
+    this.stalenessBound?.check();
     return this.copy.byKey.size;
   }
 
   standing(): CacheStatus {
     const { live, staleMs, position } = this.watch.standing();
-    return { ready: this.isReady, live, staleMs: this.isReady ? staleMs : null, position };
+    return {
+      ready: this.isReady,
+      live,
+      staleMs: this.isLoaded ? staleMs : null,
+      ...(this.stalenessBound && { confirmedMs: this.stalenessBound.ageMs }),
+      position,
+    };
   }
 
   /** True while the cache receives the changes of a node, even of a stale one. */
@@ -158,7 +199,7 @@ export class RecordCache<R extends RecordBody> {
     return this.running;
   }
 
-  /** Closes the watch. The cached records remain readable but are no longer updated. */
+  /** Closes the watch. The records are no longer updated, but remain readable within `maxStaleMs`. */
   async close(): Promise<void> {
     this.watch.close();
     await this.running;
@@ -169,9 +210,10 @@ export class RecordCache<R extends RecordBody> {
       for await (const message of this.watch) this.receive(message);
       this.settle(new Error('the cache was closed before it finished loading its records'));
     } catch (error) {
-      if (this.isReady) this.report(error);
+      if (this.isLoaded) this.report(error);
       this.settle(toError(error));
     } finally {
+      this.stalenessBound?.stop();
       this.cancelReload?.();
     }
   }
@@ -185,14 +227,38 @@ export class RecordCache<R extends RecordBody> {
         return void this.coming?.put(keyOf(message.record), message.record as R);
       case 'snapshot-end':
         this.required = new RequiredPosition(this.ownWrites, message.position);
+        this.stalenessBound?.requestIfReopened();
         return this.required.isReached ? this.complete() : this.scheduleReload();
       case 'change':
         this.change(message);
         if (message.more !== true) this.advance(message.position);
         return;
       case 'progress':
-        return this.advance(message.position);
+        return this.progress(message);
     }
+  }
+
+  private progress({ position, confirmed }: ProgressMessage): void {
+    this.advance(position);
+    const { stalenessBound } = this;
+    stalenessBound?.requestIfReopened();
+    // During a reload, the confirmed changes are in a copy that reads do not use yet.
+    if (stalenessBound === null || confirmed === undefined || this.coming !== null) return;
+    stalenessBound.recordConfirmation(confirmed);
+    if (stalenessBound.isMet) this.becomeReady();
+  }
+
+  private becomeReady(): void {
+    this.isReady = true;
+    this.failure = null;
+    for (const { resolve } of this.waiting.splice(0)) resolve();
+  }
+
+  /** The cache keeps running, because its watch moves to another node when this one is upgraded. */
+  private reportUnsupported(error: MetadError): void {
+    if (!this.hasReportedUnsupported && this.waiting.length === 0) this.report(error);
+    this.hasReportedUnsupported = true;
+    this.settle(error);
   }
 
   private restart(): void {
@@ -225,17 +291,17 @@ export class RecordCache<R extends RecordBody> {
   }
 
   private complete(): void {
-    const { copy: previous, isReady: wasReady } = this;
+    const { copy: previous, isLoaded: wasLoaded } = this;
     this.copy = this.coming ?? previous;
     this.coming = null;
     this.required = null;
     this.reloadMs = reloadMsMin;
     this.cancelReload?.();
-    this.isReady = true;
+    this.isLoaded = true;
     // A ready cache must stay current, so its watch must not give up on a large message.
     this.watch.retryLargeMessages();
-    for (const { resolve } of this.waiting.splice(0)) resolve();
-    if (wasReady && this.options.onChange !== undefined) this.notifyDifferences(previous);
+    if (this.stalenessBound === null) this.becomeReady();
+    if (wasLoaded && this.options.onChange !== undefined) this.notifyDifferences(previous);
   }
 
   private notifyDifferences(previous: IndexedRecords<R>): void {

@@ -1,0 +1,106 @@
+import { invalidFieldError, MetadError } from '@metad/contract';
+import type { Clock } from '@metad/foundation';
+import type { Watch } from './watch.js';
+import { rejectsField } from './watch-wire.js';
+
+/** A smaller bound would expire during an ordinary round trip to the leaders. */
+const boundMsMin = 100;
+/** With this many requests per bound, reads continue if one request is lost. */
+const requestsPerBound = 3;
+const intervalMsMax = 5_000;
+
+export function checkMaxStaleMs(maxStaleMs: number | undefined): void {
+  if (maxStaleMs === undefined || (Number.isFinite(maxStaleMs) && maxStaleMs >= boundMsMin)) return;
+  throw invalidFieldError('maxStaleMs', `must be a number of at least ${boundMsMin}`);
+}
+
+/**
+ * Enforces the option `maxStaleMs` of a cache.
+ *
+ * The age of a cache counts from the moment at which it sent its latest confirmed request, and
+ * never from the arrival of a message. A message can wait in the network, or in the socket of a
+ * paused process, for any length of time. The request's token is the time of sending.
+ */
+export class StalenessBound {
+  /** The monotonic time before which every acknowledged write is in the cache. */
+  private confirmedAt: number | null = null;
+  /** The error of the latest failed request, unless a confirmation has followed it. */
+  private failure: MetadError | null = null;
+  /** The value of `watch.reopened` at the latest request that was sent. */
+  private requestedOpening = -1;
+  private cancelRequest: (() => void) | null = null;
+  private isStopped = false;
+
+  /** `onUnsupported` is called whenever a node rejects a request because it cannot confirm. */
+  constructor(
+    private readonly maxStaleMs: number,
+    private readonly watch: Pick<Watch, 'requestConfirmation' | 'reopened'>,
+    private readonly clock: Clock,
+    private readonly onUnsupported: (error: MetadError) => void,
+  ) {}
+
+  /** Milliseconds since the latest confirmed request was sent, or null before the first. */
+  get ageMs(): number | null {
+    return this.confirmedAt === null ? null : this.clock.monotonic() - this.confirmedAt;
+  }
+
+  get isMet(): boolean {
+    return (this.ageMs ?? Infinity) <= this.maxStaleMs;
+  }
+
+  /** Throws POSITION_NOT_REACHED unless the cache may be read now. */
+  check(): void {
+    if (!this.isMet) throw this.buildError();
+  }
+
+  /** Sends a request at once if none has been sent since the watch was last opened. */
+  requestIfReopened(): void {
+    if (this.requestedOpening !== this.watch.reopened) this.request();
+  }
+
+  /** Call this method only after the readable copy has applied every message before the token. */
+  recordConfirmation(token: string): void {
+    const sentAt = Number(token);
+    if (!(sentAt <= this.clock.monotonic())) return;
+    this.confirmedAt = Math.max(this.confirmedAt ?? sentAt, sentAt);
+    this.failure = null;
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.cancelRequest?.();
+  }
+
+  private request(): void {
+    const { clock, watch } = this;
+    this.cancelRequest?.();
+    const intervalMs = Math.min(Math.floor(this.maxStaleMs / requestsPerBound), intervalMsMax);
+    this.cancelRequest = clock.after(intervalMs, () => this.request());
+    const reply = watch.requestConfirmation(String(clock.monotonic()));
+    if (reply === null) return;
+    this.requestedOpening = watch.reopened;
+    reply.catch((error: unknown) => this.recordFailure(error));
+  }
+
+  private recordFailure(error: unknown): void {
+    if (this.isStopped || !(error instanceof MetadError)) return;
+    if (!rejectsField(error, 'confirm')) return void (this.failure = error);
+    const message = 'the option maxStaleMs needs metad 0.6; upgrade every node';
+    this.failure = new MetadError(error.code, message, error.details);
+    this.onUnsupported(this.failure);
+  }
+
+  private buildError(): MetadError {
+    const { ageMs, maxStaleMs, failure } = this;
+    const status =
+      ageMs === null
+        ? 'the cache has not been confirmed as current yet'
+        : `the cache was last confirmed as current ${Math.ceil(ageMs)} ms ago, and maxStaleMs is ${maxStaleMs}`;
+    const cause = this.isStopped ? 'the cache is closed' : failure?.message;
+    return new MetadError('POSITION_NOT_REACHED', cause ? `${status}: ${cause}` : status, {
+      limit: 'maxStaleMs',
+      max: maxStaleMs,
+      retryAfterMs: 100,
+    });
+  }
+}
