@@ -25,6 +25,9 @@ interface InboxWatch extends DeliveryRequest {
   watcher: Watcher | null;
 }
 
+const nameOf = (watch: Pick<InboxWatch, 'namespace' | 'watchId' | 'inbox'>): string =>
+  `${watch.namespace} ${watch.watchId} ${watch.inbox}`;
+
 /**
  * Delivers watch messages to clients' NATS inboxes. A message that needs an acknowledgement has a
  * reply subject that ends with the watch's token and the message's sequence number. The token is
@@ -38,6 +41,7 @@ interface InboxWatch extends DeliveryRequest {
 export class InboxDelivery {
   private readonly answers = `${createNodeInboxPrefix()}.`;
   private readonly byToken = new Map<string, InboxWatch>();
+  private readonly byName = new Map<string, Watcher>();
   private readonly subscriptions: Subscription[] = [];
 
   constructor(
@@ -84,11 +88,16 @@ export class InboxDelivery {
     try {
       const watcher = begin(this.sinkOf(token, inbox));
       watch.watcher = watcher;
+      if (!watcher.ended) this.byName.set(nameOf(watch), watcher);
       return watcher;
     } catch (error) {
       this.byToken.delete(token);
       throw error;
     }
+  }
+
+  find(namespace: string, watchId: string, inbox: string): Watcher | null {
+    return this.byName.get(nameOf({ namespace, watchId, inbox })) ?? null;
   }
 
   close(namespace: string, watchId: string, inbox?: string): void {
@@ -135,7 +144,11 @@ export class InboxDelivery {
         } else if (mark === null) this.connection.publish(inbox, message);
         else this.connection.publish(inbox, message, { reply: `${answers}${mark}` });
       },
-      close: () => void this.byToken.delete(token),
+      close: () => {
+        const watch = this.byToken.get(token);
+        if (watch !== undefined) this.byName.delete(nameOf(watch));
+        this.byToken.delete(token);
+      },
     };
   }
 

@@ -116,6 +116,7 @@ export class WatchMessageEncoder {
     messages: number,
     behind: boolean,
     staleMs: number | null,
+    confirmed?: string,
   ): Uint8Array {
     return encode({
       event: 'progress',
@@ -123,6 +124,7 @@ export class WatchMessageEncoder {
       messages,
       ...(behind && { behind }),
       ...(staleMs !== null && { staleMs }),
+      ...(confirmed !== undefined && { confirmed }),
     });
   }
 

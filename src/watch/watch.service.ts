@@ -21,6 +21,7 @@ import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { LocalRecordReader } from './local-record-reader.js';
 import { watchMetrics } from './session/watch-metrics.js';
 import { SnapshotBarrier } from './snapshot-barrier.js';
+import { WatchConfirmer } from './watch-confirmer.js';
 import type { WatchPartitionStatusSource, WatchSink } from './watch-ports.js';
 import {
   parseCloseWatchRequest,
@@ -44,6 +45,7 @@ const stalePingDelayMs = 300;
 /** Opens and closes watches, for both NATS and HTTP clients. */
 @Injectable()
 export class WatchService implements OnModuleInit {
+  private readonly watchConfirmer: WatchConfirmer;
   private readonly sweeps: PeriodicTask;
   private readonly heartbeats: PeriodicTask;
   private readonly places: ReplySubjectPolicy;
@@ -63,6 +65,13 @@ export class WatchService implements OnModuleInit {
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
   ) {
     this.places = new ReplySubjectPolicy(configuration.nats.inboxPrefix);
+    this.watchConfirmer = new WatchConfirmer(
+      inboxDelivery,
+      sessions,
+      snapshotBarrier,
+      partitions,
+      clock,
+    );
     this.sweeps = new PeriodicTask(clock, sweepMs, () => sessions.sweep());
     this.heartbeats = new PeriodicTask(clock, heartbeatMs, () => inboxDelivery.sendHeartbeats());
   }
@@ -99,6 +108,7 @@ export class WatchService implements OnModuleInit {
     incoming.rejectRepeatedNames();
     const namespace = resolveRequestNamespace(incoming.names[0] ?? '', inBody);
     if (request['ping'] === true) return this.answerPing(namespace, request['filter']);
+    if (request['confirm'] !== undefined) return this.watchConfirmer.confirm(namespace, request);
     const closing = parseCloseWatchRequest(request);
     if (closing === null) return this.kinds.withRefresh(() => this.openInbox(namespace, request));
     this.inboxDelivery.close(namespace, closing.close, closing.inbox);

@@ -90,6 +90,7 @@ import type {
 import { openConnection, type OpenConnectionOptions } from './wire/open-connection.js';
 import { readReply, type ParsedReplyBody } from './wire/reply.js';
 import { RecordCache, type CacheOptions } from './watch/record-cache.js';
+import { checkMaxStaleMs } from './watch/staleness-bound.js';
 import { Watch } from './watch/watch.js';
 import type { RecordFilter, WatchOptions } from './watch/watch-types.js';
 import { createWatchTransport } from './watch/watch-wire.js';
@@ -324,6 +325,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       ...this.core.requestSerializer.normalizeFilter('cache', options.filter),
       kind,
     };
+    checkMaxStaleMs(options.maxStaleMs);
     const { consistency } = options;
     const watch = this.watch(filter, { from: 'snapshot', progress: true, consistency });
     const context = {

@@ -145,6 +145,31 @@ export class WatchSessions {
   }
 
   /**
+   * Sends a progress message with `token` if the watch has been sent every event up to `indexes`.
+   * Returns false if it has not, or if its flow-control window is full.
+   */
+  sendConfirmation(
+    watcher: Watcher,
+    indexes: ReadonlyMap<PartitionId, number>,
+    token: string,
+  ): boolean {
+    const { hub, messages } = this;
+    if (!hub.follows(watcher) || !watcher.hasRoom) return false;
+    const isSent = (partition: PartitionId): boolean =>
+      watcher.positionIn(partition, hub.cursorOf(partition)) >=
+      (indexes.get(partition) ?? Infinity);
+    if (!partitionsForFilter(watcher.filter, this.partitions).every(isSent)) return false;
+    const staleMs = this.staleMsOf(watcher.filter);
+    const isBehind = watcher.behind.size > 0;
+    if (!isBehind) watcher.progressAt = this.clock.monotonic();
+    watcher.isReportedStale = staleMs !== null;
+    watcher.send(
+      messages.progress(hub.positionOf(watcher), watcher.messages, isBehind, staleMs, token),
+    );
+    return true;
+  }
+
+  /**
    * Examines all partitions once, and returns a function that gives the `staleMs` of a filter: that
    * of its most stale partition, or null if all of its partitions are current.
    */

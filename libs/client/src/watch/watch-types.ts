@@ -79,6 +79,8 @@ export interface ChangeMessage {
 export interface ProgressMessage {
   readonly event: 'progress';
   readonly position: string;
+  /** The token of the `requestConfirmation` call that this message answers. */
+  readonly confirmed?: string;
 }
 
 /**

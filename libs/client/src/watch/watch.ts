@@ -91,6 +91,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
    * every later request names a node that has answered a ping.
    */
   private choosesNode = false;
+  /** The node on which the watch was last opened. */
+  private node: unknown;
   private upgradeCheckedAt = 0;
   /** Number of snapshots that were begun since the last complete one. */
   private snapshotAttempts = 0;
@@ -172,6 +174,16 @@ export class Watch implements AsyncIterable<WatchMessage> {
     if (this.ended || this.opening) return;
     this.restart(reason);
     this.reopen();
+  }
+
+  /**
+   * Asks for a `progress` message with `confirmed: token`, which follows every change that took
+   * effect before this call. Returns null while the watch is not open or is loading a snapshot.
+   */
+  requestConfirmation(token: string): Promise<unknown> | null {
+    const { session, node } = this;
+    if (session === null || this.opening || this.inSnapshot) return null;
+    return this.ports.open({ confirm: session.id, inbox: session.inbox.subject, node, token });
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<WatchMessage, void, void> {
@@ -311,6 +323,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
         this.moveTo(node),
       );
     }
+    this.node = reply['node'];
     this.stalenessTracker.opened(reply['node']);
     this.stalenessTracker.recordReport(reply['staleMs']);
     this.setInSnapshot(from === 'snapshot');
@@ -387,12 +400,16 @@ export class Watch implements AsyncIterable<WatchMessage> {
     } else if (reply !== '') this.ports.answer(reply);
   }
 
-  private onProgress({ position, behind, staleMs }: Wire, reply: string): void {
+  private onProgress({ position, behind, staleMs, confirmed }: Wire, reply: string): void {
     this.stalenessTracker.recordReport(staleMs);
     if (behind !== true) this.stalenessTracker.recordCaughtUp();
     this.blockedSince = null;
     this.cursor.reach(String(position));
-    const message: WatchMessage = { event: 'progress', position: String(position) };
+    const message: WatchMessage = {
+      event: 'progress',
+      position: String(position),
+      ...(typeof confirmed === 'string' && { confirmed }),
+    };
     const hidden = this.options.progress !== true;
     if (hidden && this.buffer.length === 0 && this.taken === null) {
       if (reply !== '') this.ports.answer(reply);

@@ -3,6 +3,7 @@ import {
   formatMultiPartitionPosition,
   validateLogPosition,
   DEFAULT_API_LIMITS,
+  MetadError,
   parseLogPosition,
 } from '@metad/contract';
 import { resolveRequestNamespace, readRequestBody } from '@metad/contract/requests';
@@ -124,10 +125,14 @@ class MemoryWatch {
     this.isProgressDue = true;
     void Promise.resolve().then(() => {
       this.isProgressDue = false;
-      for (const partition of this.previous.keys())
-        this.previous.set(partition, this.partitions.machine(partition).appliedIndex());
-      this.send({ event: 'progress', position: this.position(), messages: this.messages });
+      this.sendProgress();
     });
+  }
+
+  sendProgress(confirmed?: string): void {
+    for (const partition of this.previous.keys())
+      this.previous.set(partition, this.partitions.machine(partition).appliedIndex());
+    this.send({ event: 'progress', position: this.position(), messages: this.messages, confirmed });
   }
 
   private send(message: object): void {
@@ -138,7 +143,7 @@ class MemoryWatch {
 
 /** Opens and closes the watches of `MemoryMetad`. */
 export class MemoryWatchHandler {
-  private readonly open = new Map<string, () => void>();
+  private readonly open = new Map<string, { readonly watch: MemoryWatch; close(): void }>();
 
   constructor(
     private readonly partitions: MemoryPartitions,
@@ -157,8 +162,9 @@ export class MemoryWatchHandler {
     const namespace = resolveRequestNamespace(sentTo, value['namespace']);
     const { close, watchId, filter, from, inbox } = value as Readonly<Record<string, string>>;
     if (value['ping'] === true) return { node: 'memory' };
+    if (typeof value['confirm'] === 'string') return this.confirm(value['confirm'], value['token']);
     if (close !== undefined) {
-      this.open.get(close)?.();
+      this.open.get(close)?.close();
       this.open.delete(close);
       return { closed: close };
     }
@@ -176,14 +182,26 @@ export class MemoryWatchHandler {
     if (indexes !== null) watch.replay(indexes);
     if (from === 'snapshot') watch.snapshot();
     const stopListening = state.onApplied((entry) => watch.sendChanges(entry));
-    this.open.set(watchId ?? '', () => {
-      stopListening();
-      memoryInbox.close();
+    this.open.set(watchId ?? '', {
+      watch,
+      close: () => {
+        stopListening();
+        memoryInbox.close();
+      },
     });
     return {
       watchId,
       node: 'memory',
       ...(indexes === null && from !== 'snapshot' && { position }),
     };
+  }
+
+  /** Confirms at once, because a watch here is sent each change when it is applied. */
+  private confirm(watchId: string, token: unknown): object {
+    const open = this.open.get(watchId);
+    if (open === undefined)
+      throw new MetadError('NOT_FOUND', 'there is no open watch with that id');
+    open.watch.sendProgress(String(token));
+    return { watchId };
   }
 }
