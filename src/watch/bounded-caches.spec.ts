@@ -1,0 +1,209 @@
+import { afterEach, describe, expect, it } from '@jest/globals';
+import { MetadClient } from '@metad/client';
+import { ManualClock, MemoryBroker } from '@metad/client/testing';
+import { createNatsSubjectBuilders, invalidFieldError, MetadError } from '@metad/contract';
+import { LifecycleHooks } from '../common/lifecycle-hooks.js';
+import { createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
+import { TestRequest } from '../transport/testing/test-request.js';
+import { InboxDelivery } from './inbox-delivery.js';
+import { FakeWatchLog } from './testing/fake-watch-log.js';
+import { WatchTestNode } from './testing/watched-node.js';
+import { WatchService } from './watch.service.js';
+
+const maxStaleMs = 900;
+const cleanups: (() => unknown)[] = [];
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0)) await cleanup();
+});
+
+/** Connects the real client to a node's real watch service, with a manual clock and faults. */
+async function start() {
+  const clock = new ManualClock();
+  const broker = new MemoryBroker();
+  const subjects = createNatsSubjectBuilders('metad.v1');
+  const log = new FakeWatchLog(2);
+  const faults = {
+    delayMs: 0,
+    isPaused: false,
+    isCutOff: false,
+    isOld: false,
+    lags: false,
+    losesChanges: false,
+  };
+  const counts = { barriers: 0 };
+  const acknowledgedAt: number[] = [];
+  /** The node knows the leaders' indexes before it has passed their entries to its watches. */
+  const wait = async (partitions) => {
+    counts.barriers += 1;
+    if (faults.isCutOff) throw new MetadError('NO_LEADER', 'no leader answers');
+    return new Map(partitions.map((id) => [id, id === 2 ? acknowledgedAt.length : 0]));
+  };
+  const { sessions, kinds } = new WatchTestNode(log);
+  const node = Object.assign(broker.connect(), { isDraining: () => false });
+  const service = new WatchService(
+    sessions,
+    new InboxDelivery(node as never, subjects, sessions),
+    log,
+    createStubKindsRefresher(kinds),
+    clock,
+    { node: 'n1', nats: { inboxPrefix: null } } as never,
+    new LifecycleHooks(),
+    { expose: () => undefined },
+    { wait } as never,
+  );
+  service.start();
+  const answer = async (data) => {
+    if (faults.isOld && Buffer.from(data).includes('"confirm"'))
+      throw invalidFieldError('confirm', 'is unknown');
+    return service.openOrClose(new TestRequest(['prod'], data));
+  };
+  node.subscribe(subjects.watches, {
+    callback: (_error, { data, reply = '' }) =>
+      void answer(data)
+        .catch((error) => error.toBody())
+        .then((body) => node.publish(reply, JSON.stringify(body))),
+  });
+
+  // A paused process runs no timers and reads no messages, but its clock advances.
+  const waiting: (() => void)[] = [];
+  const run = (task) => (faults.isPaused ? waiting.push(task) : task());
+  const connection = broker.connect();
+  const subscribe = connection.subscribe.bind(connection);
+  connection.subscribe = (subject, { callback } = {}) =>
+    subscribe(subject, {
+      callback: (error, message) => {
+        if (faults.losesChanges && Buffer.from(message.data).includes('"change"')) return;
+        const deliver = () => run(() => callback?.(error, message));
+        if (faults.delayMs > 0) clock.after(faults.delayMs, deliver);
+        else deliver();
+      },
+    });
+  const client = await MetadClient.over(connection, {
+    namespace: 'prod',
+    clock: {
+      now: () => clock.now(),
+      monotonic: () => clock.monotonic(),
+      after: (ms, callback) => clock.after(ms, () => run(callback)),
+    },
+  });
+  cleanups.push(
+    () => client.close(),
+    () => service.stop(),
+  );
+
+  const applyWrites = () => {
+    while (log.head(2 as never) < acknowledgedAt.length)
+      log.append(2, {
+        kind: 'tenant',
+        key: 'acme',
+        value: { tenantId: 'acme', epoch: log.head(2 as never) + 1 },
+      });
+  };
+  /** Writes and reads every 100 ms. Counts the reads that failed, and those that broke the bound. */
+  async function load(ms, read) {
+    const result = { failed: 0, violations: 0 };
+    for (let passed = 0; passed < ms; passed += 100) {
+      acknowledgedAt.push(clock.now());
+      if (!faults.isCutOff && !faults.lags) applyWrites();
+      await clock.advance(100);
+      if (faults.isPaused) continue;
+      const required = acknowledgedAt.filter((at) => clock.now() - at > maxStaleMs).length;
+      try {
+        if ((read()?.data.epoch ?? 0) < required) result.violations += 1;
+      } catch (error) {
+        expect(error).toMatchObject({ code: 'POSITION_NOT_REACHED' });
+        result.failed += 1;
+      }
+    }
+    return result;
+  }
+  async function open(options: object = { maxStaleMs }) {
+    const cache = client.cache('tenant', options);
+    await clock.advance(50);
+    await cache.ready();
+    return cache;
+  }
+  return { clock, client, faults, counts, waiting, load, open };
+}
+
+describe('a cache with maxStaleMs', () => {
+  it.each([
+    ['messages are delayed', { delayMs: 1_100 }],
+    ['its node is cut off', { isCutOff: true }],
+    ['its node has not applied what the leaders confirm', { lags: true }],
+    ['changes are lost', { losesChanges: true }],
+  ])('keeps the bound while %s, and recovers', async (_name, fault) => {
+    const { faults, load, open } = await start();
+    const cache = await open();
+    const read = () => cache.get('acme');
+    expect(await load(2_000, read)).toEqual({ failed: 0, violations: 0 });
+    const healthy = { ...faults };
+    Object.assign(faults, fault);
+    const during = await load(3_000, read);
+    expect(during.violations).toBe(0);
+    expect(during.failed).toBeGreaterThan(0);
+    Object.assign(faults, healthy);
+    expect((await load(3_000, read)).violations).toBe(0);
+    expect(await load(1_000, read)).toEqual({ failed: 0, violations: 0 });
+  });
+
+  it('is needed: an age that counts from the last message breaks the bound', async () => {
+    const { faults, load, open } = await start();
+    const cache = await open({});
+    const read = () => {
+      if (cache.standing().staleMs! > maxStaleMs) throw new MetadError('POSITION_NOT_REACHED', '');
+      return cache.get('acme');
+    };
+    faults.delayMs = 1_100;
+    expect((await load(3_000, read)).violations).toBeGreaterThan(0);
+  });
+
+  it('does not trust a confirmation that waited while the process was paused', async () => {
+    const { clock, faults, waiting, load, open } = await start();
+    const cache = await open();
+    await clock.advance(260); // The second request has been sent, but not answered.
+    faults.isPaused = true;
+    await load(1_100, null);
+    const before = cache.standing().confirmedMs!;
+    for (const task of waiting.splice(0)) task();
+    await clock.advance(0);
+    expect(cache.standing().confirmedMs).toBeLessThan(before);
+    for (const read of [
+      () => cache.get('acme'),
+      () => cache.all(),
+      () => cache.size,
+      () => cache.by('a', 'b'),
+    ])
+      expect(read).toThrow(/last confirmed as current 1110 ms ago, and maxStaleMs is 900/);
+    faults.isPaused = false;
+    expect(await load(1_000, () => cache.get('acme'))).toEqual({ failed: 0, violations: 0 });
+  });
+
+  it('shares one read barrier with the caches that ask at the same time', async () => {
+    const { clock, client, counts } = await start();
+    const caches = Array.from({ length: 20 }, () => client.cache('tenant', { maxStaleMs }));
+    await clock.advance(50);
+    expect(caches.map(({ size }) => size)).toEqual(Array(20).fill(0));
+    expect(counts.barriers).toBe(1);
+  });
+
+  it('fails closed on a node that cannot confirm, until that node is upgraded', async () => {
+    const { clock, client, faults } = await start();
+    faults.isOld = true;
+    const cache = client.cache('tenant', { maxStaleMs });
+    await expect(cache.ready()).rejects.toThrow('maxStaleMs needs metad 0.6');
+    expect(() => cache.get('acme')).toThrow('maxStaleMs needs metad 0.6');
+    faults.isOld = false;
+    await clock.advance(maxStaleMs);
+    await cache.ready();
+    expect(cache.get('acme')).toBeNull();
+  });
+
+  it('rejects an invalid bound', async () => {
+    const { client } = await start();
+    for (const invalid of [0, 99, NaN, Infinity, '2000'])
+      expect(() => client.cache('tenant', { maxStaleMs: invalid as number })).toThrow(
+        'at least 100',
+      );
+  });
+});
