@@ -1,11 +1,13 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { MetadError, RecordBody } from '@metad/contract';
+import { MetadError, type RecordBody } from '@metad/contract';
 import { deepFreeze, type Clock } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import { fullIdOf } from '../compat/record-identity.js';
 import type { Cached } from '../compat/record-types.js';
 import { systemClock } from '../wire/system-clock.js';
 import type { Watch } from './watch.js';
+import type { CacheFile, SavedCache } from './cache-file.js';
+import { CacheSaver } from './cache-saver.js';
 import { IndexedRecords, type IndexFunction } from './indexed-records.js';
 import { buildWatchFilterTest, copyFilter } from './record-filter.js';
 import { RequiredPosition } from './required-position.js';
@@ -26,6 +28,9 @@ import type {
 const reloadMsMin = 200;
 const reloadMsMax = 10_000;
 
+/** The option in which a kind handle passes its declaration, which the client may not have. */
+export const CACHED_DECLARATION = Symbol('declaration');
+
 /** What a cache needs from the client that created it. */
 interface CacheContext {
   readonly clock: Clock;
@@ -33,6 +38,9 @@ interface CacheContext {
   readonly declaration: KindDeclaration | undefined;
   /** Returns the log position of the client's acknowledged writes, if there are any. */
   position(): string | undefined;
+  /** The file of the option `persist`, and the result of reading it. */
+  readonly file?: CacheFile | undefined;
+  readonly saved?: SavedCache | Error | null | undefined;
 }
 
 export interface CacheOptions<R extends RecordBody> extends Pick<WatchOptions, 'consistency'> {
@@ -43,11 +51,16 @@ export interface CacheOptions<R extends RecordBody> extends Pick<WatchOptions, '
    * many milliseconds ago, or throw the retryable error POSITION_NOT_REACHED. At least 100.
    */
   readonly maxStaleMs?: number | undefined;
+  /**
+   * The path of a file in which the cache saves its records. The next cache with this path serves
+   * them at once, even without a broker, and is not `live` until it has caught up.
+   */
+  readonly persist?: string | undefined;
   /** Secondary indexes by name. Each function returns zero, one or several keys for a record. */
   readonly indexes?: Readonly<Record<string, IndexFunction<R>>>;
   /**
    * Freezes the cached records, so that an attempt to modify one throws. All readers of a cache share
-   * its records. Default: false.
+   * its records. Default: true with `persist`, which would save the modification, and otherwise false.
    */
   readonly freeze?: boolean;
   /**
@@ -57,7 +70,8 @@ export interface CacheOptions<R extends RecordBody> extends Pick<WatchOptions, '
   readonly onChange?: (record: R | null, before: R | null) => void;
   /**
    * Receives the errors of `onChange` and of index functions, after which the cache keeps running,
-   * and an error that ends the watch of a ready cache. Default: `process.emitWarning`.
+   * the errors of the `persist` file, and an error that ends the watch of a loaded cache.
+   * Default: `process.emitWarning`.
    */
   readonly onError?: (error: Error) => void;
 }
@@ -115,6 +129,15 @@ export class RecordCache<R extends RecordBody> {
   /** True once the cache has been readable, which with `maxStaleMs` also needs a confirmation. */
   private isReady = false;
   private hasReportedUnsupported = false;
+  private readonly cacheSaver: CacheSaver | null = null;
+  /**
+   * Whether the records come from a file that no node has accepted yet, or from one that has turned
+   * out to belong to another cluster or incarnation.
+   */
+  private fileStatus: 'unchecked' | 'foreign' | null = null;
+  /** The generation of the kind's declaration when the latest snapshot was requested. */
+  private kindGeneration: number | undefined;
+  private readonly freezes: boolean;
   private failure: Error | null = null;
   private readonly waiting: { resolve: () => void; reject: (error: Error) => void }[] = [];
   private readonly running: Promise<void>;
@@ -126,6 +149,7 @@ export class RecordCache<R extends RecordBody> {
     private readonly options: CacheOptions<R> = {},
     private readonly context?: CacheContext,
   ) {
+    this.freezes = options.freeze ?? options.persist !== undefined;
     this.filter = copyFilter(filter);
     this.ownWrites = context?.position();
     this.copy = this.emptyCopy();
@@ -137,6 +161,17 @@ export class RecordCache<R extends RecordBody> {
         : new StalenessBound(maxStaleMs, watch, context?.clock ?? systemClock, (error) =>
             this.reportUnsupported(error),
           );
+    if (context?.file !== undefined) {
+      const { file, saved, clock } = context;
+      const usable = saved instanceof Error ? null : saved;
+      const capture = (): Omit<SavedCache, 'position'> | null => this.capture(clock);
+      this.cacheSaver = new CacheSaver(file, usable?.position, clock, capture, (error) =>
+        this.report(error),
+      );
+      if (usable) this.load(usable, clock);
+      // The application's handler may refer to the cache, which does not exist yet.
+      else if (saved) queueMicrotask(() => this.report(saved));
+    }
     this.running = this.run();
   }
 
@@ -156,7 +191,7 @@ export class RecordCache<R extends RecordBody> {
    * cache spans several namespaces.
    */
   get(id: string, namespace = this.namespace): Cached<R> | null {
-    this.stalenessBound?.check();
+    this.checkReadable();
     return this.copy.byKey.get(`${namespace}/${id}`) ?? null;
   }
 
@@ -164,17 +199,17 @@ export class RecordCache<R extends RecordBody> {
    * Returns the records with this value in a secondary index. Throws if the index is not defined.
    */
   by(index: string, value: string): readonly Cached<R>[] {
-    this.stalenessBound?.check();
+    this.checkReadable();
     return this.copy.find(index, value);
   }
 
   all(): IterableIterator<Cached<R>> {
-    this.stalenessBound?.check();
+    this.checkReadable();
     return this.copy.byKey.values();
   }
 
   get size(): number {
-    this.stalenessBound?.check();
+    this.checkReadable();
     return this.copy.byKey.size;
   }
 
@@ -205,9 +240,55 @@ export class RecordCache<R extends RecordBody> {
     await this.running;
   }
 
+  private checkReadable(): void {
+    if (this.fileStatus === 'foreign') {
+      const message =
+        'the saved records are from another cluster or from before a restore, and the cache is reloading';
+      throw new MetadError('POSITION_NOT_REACHED', message, { retryAfterMs: 100 });
+    }
+    this.stalenessBound?.check();
+  }
+
+  private load({ records, position, currentAt, kindGeneration }: SavedCache, clock: Clock): void {
+    this.watch.markResumed(position, Math.max(0, clock.now() - currentAt));
+    for (const record of records) {
+      if (this.freezes) deepFreeze(record);
+      this.coming?.put(keyOf(record), record as R);
+    }
+    const end: WatchMessage = { event: 'snapshot-end', position };
+    this.receive(end);
+    this.cacheSaver?.recordApplied(end);
+    this.kindGeneration = kindGeneration;
+    this.fileStatus = 'unchecked';
+  }
+
+  /** Compares the file with the cluster, when the first message shows that a node has answered. */
+  private checkFile(first: WatchMessage): void {
+    const isForeign = first.event === 'restart' && first.reason === 'INCARNATION_CHANGED';
+    this.fileStatus = isForeign ? 'foreign' : null;
+    if (isForeign) this.isReady = false;
+    // A change of the declaration can alter records without events, for example by a new default.
+    if (first.event !== 'restart' && this.watch.kindGeneration !== this.kindGeneration)
+      this.watch.reload('KIND_CHANGED');
+  }
+
+  private capture(clock: Clock): Omit<SavedCache, 'position'> | null {
+    if (this.coming !== null) return null;
+    const currentAt = Math.floor(clock.now() - (this.watch.standing().staleMs ?? 0));
+    return {
+      currentAt,
+      kindGeneration: this.kindGeneration,
+      records: [...this.copy.byKey.values()],
+    };
+  }
+
   private async run(): Promise<void> {
     try {
-      for await (const message of this.watch) this.receive(message);
+      for await (const message of this.watch) {
+        if (this.fileStatus === 'unchecked') this.checkFile(message);
+        this.receive(message);
+        this.cacheSaver?.recordApplied(message);
+      }
       this.settle(new Error('the cache was closed before it finished loading its records'));
     } catch (error) {
       if (this.isLoaded) this.report(error);
@@ -215,17 +296,19 @@ export class RecordCache<R extends RecordBody> {
     } finally {
       this.stalenessBound?.stop();
       this.cancelReload?.();
+      if (this.cacheSaver !== null) await this.cacheSaver.close();
     }
   }
 
   private receive(message: WatchMessage): void {
-    if (this.options.freeze === true && 'record' in message) deepFreeze(message.record);
+    if (this.freezes && 'record' in message) deepFreeze(message.record);
     switch (message.event) {
       case 'restart':
         return this.restart();
       case 'snapshot':
         return void this.coming?.put(keyOf(message.record), message.record as R);
       case 'snapshot-end':
+        this.kindGeneration = this.watch.kindGeneration;
         this.required = new RequiredPosition(this.ownWrites, message.position);
         this.stalenessBound?.requestIfReopened();
         return this.required.isReached ? this.complete() : this.scheduleReload();
@@ -298,6 +381,7 @@ export class RecordCache<R extends RecordBody> {
     this.reloadMs = reloadMsMin;
     this.cancelReload?.();
     this.isLoaded = true;
+    this.fileStatus = null;
     // A ready cache must stay current, so its watch must not give up on a large message.
     this.watch.retryLargeMessages();
     if (this.stalenessBound === null) this.becomeReady();
