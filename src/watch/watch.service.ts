@@ -190,6 +190,7 @@ export class WatchService implements OnModuleInit {
     // position yet, and reports one after the snapshot.
     const position = this.sessions.positionOf(watcher);
     const declaration = this.declarationFor(filter);
+    const applied = this.kinds.known.now.applied.find(({ kind }) => kind === filter.kind);
     const staleMs = this.sessions.staleMsOf(filter);
     watcher.isReportedStale = staleMs !== null;
     return {
@@ -199,6 +200,7 @@ export class WatchService implements OnModuleInit {
       ...(position !== null && { position }),
       ...(staleMs !== null && { staleMs }),
       ...(declaration && { declaration }),
+      ...(applied && { kindGeneration: applied.generation }),
     };
   }
 

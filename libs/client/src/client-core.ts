@@ -49,6 +49,8 @@ export class ClientCore {
   readonly caller: RetryingCaller;
   readonly requestSerializer: RequestSerializer;
   readonly handles: OpenHandles;
+  /** The ends of the caches that save themselves when the client closes. */
+  readonly savingCaches = new Set<Promise<void>>();
   private readonly restoredListeners = new Set<() => void>();
   private readonly closers = new Set<() => void>();
   private readonly reportedWarnings = new Set<string>();

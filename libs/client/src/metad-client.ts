@@ -89,7 +89,8 @@ import type {
 } from './transaction/transaction-types.js';
 import { openConnection, type OpenConnectionOptions } from './wire/open-connection.js';
 import { readReply, type ParsedReplyBody } from './wire/reply.js';
-import { RecordCache, type CacheOptions } from './watch/record-cache.js';
+import { CacheFile } from './watch/cache-file.js';
+import { CACHED_DECLARATION, RecordCache, type CacheOptions } from './watch/record-cache.js';
 import { checkMaxStaleMs } from './watch/staleness-bound.js';
 import { Watch } from './watch/watch.js';
 import type { RecordFilter, WatchOptions } from './watch/watch-types.js';
@@ -326,14 +327,30 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       kind,
     };
     checkMaxStaleMs(options.maxStaleMs);
-    const { consistency } = options;
-    const watch = this.watch(filter, { from: 'snapshot', progress: true, consistency });
-    const context = {
-      clock: this.core.clock,
-      declaration: this.core.findKind(kind),
-      position: () => this.session.position(),
-    };
-    return new RecordCache(this.namespace, watch, filter, options, context);
+    const { core, namespace } = this;
+    const { consistency, persist } = options;
+    const declaration = core.findKind(kind);
+    const file =
+      persist === undefined
+        ? undefined
+        : new CacheFile(persist, {
+            subjectPrefix: core.subjects.prefix,
+            namespace,
+            filter,
+            declaration:
+              (options as { [CACHED_DECLARATION]?: object })[CACHED_DECLARATION] ?? declaration,
+          });
+    const saved = file?.read();
+    const from = saved instanceof Error ? undefined : saved?.position;
+    const watch = this.watch(filter, { from: from ?? 'snapshot', progress: true, consistency });
+    const position = (): string | undefined => this.session.position();
+    const context = { clock: core.clock, declaration, position, file, saved };
+    const cache = new RecordCache(namespace, watch, filter, options, context);
+    if (file !== undefined) {
+      const ended: Promise<void> = cache.ended().then(() => void core.savingCaches.delete(ended));
+      core.savingCaches.add(ended);
+    }
+    return cache;
   }
 
   /** Returns a router that resolves keys from a local copy of a shard map. Await `ready()` first. */
@@ -508,6 +525,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     const handlesClosed = handles.closeAll();
     if (!handles.isEmpty) await handlesClosed;
     this.core.close();
+    if (this.core.savingCaches.size > 0) await Promise.all(this.core.savingCaches);
     await this.closeConnection();
   }
 

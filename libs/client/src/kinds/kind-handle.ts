@@ -3,7 +3,7 @@ import { queryNames, type AnyKindDeclaration } from '@metad/kinds';
 import { rejectUndefined } from '../call/request-serializer.js';
 import type { CommandOptions, QueryOptions, UpdateOptions } from '../client-options.js';
 import type { MetadClient } from '../metad-client.js';
-import type { RecordCache } from '../watch/record-cache.js';
+import { CACHED_DECLARATION, type RecordCache } from '../watch/record-cache.js';
 import type { RecordFilter, WatchOptions } from '../watch/watch-types.js';
 import type { BatchEntry, KindName } from './any-kind.js';
 import type {
@@ -174,7 +174,9 @@ export class KindHandle<K extends AnyKindDeclaration> {
   /** Returns a local copy of the kind's records. See `MetadClient.cache`. */
   cache(options: KindCacheOptions<K> = {}): RecordCache<KindRecord<K>> {
     checkFilter(options.filter);
-    const cache = this.client.cache(this.kind.kind as KindName, options as object);
+    const declared =
+      options.persist === undefined ? options : { ...options, [CACHED_DECLARATION]: this.kind };
+    const cache = this.client.cache(this.kind.kind as KindName, declared as object);
     return cache as unknown as RecordCache<KindRecord<K>>;
   }
 

@@ -121,6 +121,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
   reopened = 0;
   /** The declaration of the watched kind, which a node sends if the filter tests a custom kind. */
   declaration?: KindDeclaration | undefined;
+  /** The generation of the watched custom kind's declaration when the watch was last opened. */
+  kindGeneration?: number | undefined;
 
   constructor(
     private readonly ports: WatchTransport,
@@ -174,6 +176,12 @@ export class Watch implements AsyncIterable<WatchMessage> {
     if (this.ended || this.opening) return;
     this.restart(reason);
     this.reopen();
+  }
+
+  /** Makes a new watch report a saved position and its age, and not be live until it has caught up. */
+  markResumed(position: string, ageMs: number): void {
+    this.cursor.reach(position);
+    this.stalenessTracker.currentAt = this.ports.clock.monotonic() - ageMs;
   }
 
   /**
@@ -317,6 +325,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.heardAt = this.ports.clock.monotonic();
     this.upgradeCheckedAt = this.heardAt;
     this.declaration = reply['declaration'] as KindDeclaration | undefined;
+    this.kindGeneration = reply['kindGeneration'] as number | undefined;
     const { heartbeatMs } = reply;
     if (typeof heartbeatMs === 'number') {
       this.heartbeatMonitor = new HeartbeatMonitor(this.ports, heartbeatMs, (node) =>

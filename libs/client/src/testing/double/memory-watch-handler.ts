@@ -180,6 +180,8 @@ export class MemoryWatchHandler {
     const watch = new MemoryWatch(state, parsed, (message) => memoryInbox.send(message));
     const position = watch.position();
     if (indexes !== null) watch.replay(indexes);
+    // A consumer that resumes learns from `progress` that it has caught up.
+    if (indexes !== null && parsed.kind !== null) watch.sendProgress();
     if (from === 'snapshot') watch.snapshot();
     const stopListening = state.onApplied((entry) => watch.sendChanges(entry));
     this.open.set(watchId ?? '', {
@@ -189,9 +191,11 @@ export class MemoryWatchHandler {
         memoryInbox.close();
       },
     });
+    const applied = state.now.applied.find(({ kind }) => kind === parsed.kind);
     return {
       watchId,
       node: 'memory',
+      ...(applied && { kindGeneration: applied.generation }),
       ...(indexes === null && from !== 'snapshot' && { position }),
     };
   }
