@@ -8,9 +8,14 @@ import (
 // Cache holds the node of each resource that matches a filter. Client.Watch fills it. The zero
 // value is ready to use, and it is safe for concurrent use.
 type Cache struct {
-	mu        sync.RWMutex
-	nodes     map[string]string
-	liveUntil time.Time
+	// MaxStale, unless it is zero, makes Get reflect every write that was acknowledged longer ago
+	// than this. Set it before the watch starts.
+	MaxStale time.Duration
+
+	mu          sync.RWMutex
+	nodes       map[string]string
+	liveUntil   time.Time
+	confirmedAt time.Time // When the latest confirmed request was sent.
 }
 
 // Get returns the node of a resource, or false if the cache lacks the resource or is stale.
@@ -18,6 +23,9 @@ func (c *Cache) Get(tenant, resource string) (string, bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	node, ok := c.nodes[tenant+"/"+resource]
+	if c.MaxStale > 0 && time.Since(c.confirmedAt) > c.MaxStale {
+		return "", false
+	}
 	return node, ok && time.Now().Before(c.liveUntil)
 }
 
@@ -42,6 +50,15 @@ func (c *Cache) apply(changes []message) {
 		} else {
 			c.nodes[m.ID] = m.Record.Data.Node
 		}
+	}
+}
+
+// confirm records that the cache has every write that was acknowledged before sentAt.
+func (c *Cache) confirm(sentAt time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if sentAt.After(c.confirmedAt) {
+		c.confirmedAt = sentAt
 	}
 }
 

@@ -236,6 +236,19 @@ describeWith(missingGo, 'the Go router', () => {
     expect(await router.send('GET', 'seed-1/r1')).toEqual({ node: 'node-b', source: 'lookup' });
   });
 
+  it('uses its cache with -max-stale only while confirmations arrive', async () => {
+    const bounded = new Router('-max-stale', '1s');
+    await bounded.caches('seed-0/r0', 'node-a');
+    intercept = (body) => ({ ...body, confirmed: undefined });
+    await eventually(
+      'the router looks the resource up',
+      async () => (await bounded.send('GET', 'seed-0/r0')).source === 'lookup',
+    );
+    intercept = (body) => body;
+    await bounded.caches('seed-0/r0', 'node-a');
+    await bounded.kill();
+  });
+
   it('exits if its selector is invalid', async () => {
     const invalid = new Router('-selector', 'tier in (');
     expect(await invalid.exited()).toBe(1);

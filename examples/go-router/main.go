@@ -22,13 +22,17 @@ func main() {
 	selector := flag.String("selector", "", "label selector of the resources to cache (default all)")
 	address := flag.String("listen", "127.0.0.1:8090", "HTTP address")
 	timeout := flag.Duration("timeout", 10*time.Second, "time limit of a request, with its retries")
+	maxStale := flag.Duration("max-stale", 0, "bound on the staleness of the cache, at least 100ms (default none)")
 	flag.Parse()
+	if *maxStale != 0 && *maxStale < 100*time.Millisecond {
+		log.Fatal("-max-stale must be at least 100ms")
+	}
 
 	client, err := Connect(*url, *prefix, *namespace)
 	if err != nil {
 		log.Fatal(err)
 	}
-	rt := &router{client: client, timeout: *timeout}
+	rt := &router{client: client, timeout: *timeout, cache: Cache{MaxStale: *maxStale}}
 	go func() { log.Fatal(client.Watch(context.Background(), *selector, &rt.cache)) }()
 
 	listener, err := net.Listen("tcp", *address)

@@ -22,6 +22,7 @@ var errLost = errors.New("a message was lost")
 // message is any message of a watch.
 type message struct {
 	Event, ID, Reason  string
+	Confirmed          string
 	Record             *Resource
 	Position, Previous position
 	Left, More, Behind bool
@@ -93,6 +94,11 @@ func (w *watcher) watchOnce(ctx context.Context) error {
 		return err
 	}
 	log.Printf("watching on %s from %s", reply.Node, from)
+	if w.cache.MaxStale > 0 {
+		open, cancel := context.WithCancel(ctx)
+		defer cancel()
+		go w.client.requestConfirmations(open, sub.Subject, reply.Node, w.cache.MaxStale/3)
+	}
 	return w.consume(ctx, sub, reply)
 }
 
@@ -132,6 +138,9 @@ func (w *watcher) consume(ctx context.Context, sub *nats.Subscription, host node
 			if w.reached != nil && len(held) == 0 {
 				w.reached.advance(m.Position)
 				live = !m.Behind
+				if sentAt, ok := parseToken(m.Confirmed); ok {
+					w.cache.confirm(sentAt)
+				}
 			}
 		case "reset":
 			return &Error{Code: m.Reason, Message: "the node reset the watch", Retryable: true}
