@@ -8,7 +8,8 @@ import { connect } from '@nats-io/transport-node';
  * parent is a number of caches to add. The reply is the number of NATS messages that the process has
  * received and sent so far.
  */
-const [, , library = '', servers = ''] = process.argv;
+const [, , library = '', servers = '', maxStaleMs] = process.argv;
+const options = maxStaleMs === undefined ? {} : { maxStaleMs: Number(maxStaleMs) };
 const { MetadClient } = (await import(pathToFileURL(library).href)) as typeof Client;
 const connection = await connect({ servers });
 const client = await MetadClient.over(connection, { namespace: 'idle' });
@@ -17,5 +18,5 @@ for (;;) {
   const { inMsgs, outMsgs } = connection.stats();
   process.send?.(inMsgs + outMsgs);
   const [count] = (await once(process, 'message')) as [number];
-  await Promise.all(Array.from({ length: count }, () => client.cache('tenant').ready()));
+  await Promise.all(Array.from({ length: count }, () => client.cache('tenant', options).ready()));
 }

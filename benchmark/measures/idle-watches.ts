@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Build } from '../../test/cluster/process/release-builds.js';
+import { currentBuild, type Build } from '../../test/cluster/process/release-builds.js';
 import { totalCpuSeconds } from '../load/processor-use.js';
 import { ensureFolder } from '../load/system-under-test.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';
@@ -11,10 +11,16 @@ import { buildsToCompare } from './baseline/builds.js';
 import type { VersusOptions } from './versus.js';
 
 const watches = 1_000;
-const settleMs = 15_000;
-const seconds = 20;
 const replyMsMax = 60_000;
 const program = new URL('../client/idle-watch-process.js', import.meta.url);
+
+interface Plan {
+  readonly settleMs: number;
+  readonly seconds: number;
+  readonly maxStaleMs?: number;
+}
+
+const unbounded: Plan = { settleMs: 15_000, seconds: 20 };
 
 /**
  * Compares the cost of 1,000 idle watches with that in another build. Both clusters are measured at
@@ -29,17 +35,36 @@ export async function idleWatches(options: VersusOptions, other: string): Promis
       sides.push({ label, build, servers });
     }
     const rows = await Promise.all(
-      sides.map(({ label, build, servers }) => measure(label, build, servers)),
+      sides.map(({ label, build, servers }) => measure(label, build, servers, unbounded)),
     );
-    const note = `means over ${seconds} s; each build runs with its own client library`;
+    const note = `means over ${unbounded.seconds} s; each build runs with its own client library`;
     return { what: 'idle-watches', machine: describeMachine(), note, rows: rows.flat() };
   } finally {
     await Promise.all(sides.map(({ servers }) => servers.stop()));
   }
 }
 
-async function measure(label: string, build: Build, servers: MetadServers): Promise<Figure[]> {
-  const child = fork(program, [build.client, servers.natsUrl]);
+/** Measures the cost of 1,000 idle caches that ask for confirmations. */
+export async function idleBoundedCaches(options: VersusOptions): Promise<FigureReport> {
+  const plan = { settleMs: 5_000, seconds: options.quick ? 3 : 10, maxStaleMs: 2_000 };
+  const servers = await startMetad({ ...options, projections: false });
+  try {
+    const rows = await measure(`maxStaleMs ${plan.maxStaleMs}`, currentBuild, servers, plan);
+    const note = `means over ${plan.seconds} s`;
+    return { what: 'idle-bounded-caches', machine: describeMachine(), note, rows };
+  } finally {
+    await servers.stop();
+  }
+}
+
+async function measure(
+  label: string,
+  build: Build,
+  servers: MetadServers,
+  { settleMs, seconds, maxStaleMs }: Plan,
+): Promise<Figure[]> {
+  const bound = maxStaleMs === undefined ? [] : [String(maxStaleMs)];
+  const child = fork(program, [build.client, servers.natsUrl, ...bound]);
   const nextReply = async (): Promise<number> =>
     Number((await once(child, 'message', { signal: AbortSignal.timeout(replyMsMax) }))[0]);
   const addWatches = (count: number): Promise<number> => {
