@@ -16,7 +16,7 @@ import { coordination } from './measures/coordination.js';
 import { failover } from './measures/failover.js';
 import { growth } from './measures/growth.js';
 import { idle } from './measures/idle.js';
-import { idleWatches } from './measures/idle-watches.js';
+import { idleBoundedCaches, idleWatches } from './measures/idle-watches.js';
 import { importRecords } from './measures/import.js';
 import { lookUps } from './measures/look-ups.js';
 import { measurePeer } from './measures/peer-alone.js';
@@ -59,6 +59,7 @@ const usage = `usage: npm run bench -- <what> [options]
   silence                 slow calls while a node or a zone is frozen, cut off or slow
   cache-failover          time until 100 caches are current after a node is killed or frozen
   idle-watches <release>  CPU time and messages of 1,000 idle watches, against a release
+  idle-bounded-caches     the same for 1,000 idle caches with maxStaleMs: 2000
   tables                  command throughput with no tables, shared tables and per-node tables
   lists                   indexed list queries through the client, compared with a plain SELECT
   selectors               label selectors, ranges and sorting, compared with an equality filter
@@ -114,6 +115,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   watch,
   'cache-failover': cacheFailover,
   'idle-watches': idleWatches,
+  'idle-bounded-caches': idleBoundedCaches,
   'look-ups': lookUps,
   consensus,
   projection,
