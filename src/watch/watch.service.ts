@@ -22,6 +22,7 @@ import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { LocalRecordReader } from './local-record-reader.js';
 import { watchMetrics } from './session/watch-metrics.js';
 import { SnapshotBarrier } from './snapshot-barrier.js';
+import { WatchConfirmer } from './watch-confirmer.js';
 import type { WatchPartitionStatusSource, WatchSink } from './watch-ports.js';
 import {
   parseCloseWatchRequest,
@@ -45,6 +46,7 @@ const stalePingDelayMs = 300;
 /** Opens and closes watches, for both NATS and HTTP clients. */
 @Injectable()
 export class WatchService implements OnModuleInit {
+  private readonly watchConfirmer: WatchConfirmer;
   private readonly sweeps: PeriodicTask;
   private readonly heartbeats: PeriodicTask;
   private readonly places: ReplySubjectPolicy;
@@ -64,6 +66,13 @@ export class WatchService implements OnModuleInit {
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
   ) {
     this.places = new ReplySubjectPolicy(configuration.nats.inboxPrefix);
+    this.watchConfirmer = new WatchConfirmer(
+      inboxDelivery,
+      sessions,
+      snapshotBarrier,
+      partitions,
+      clock,
+    );
     this.sweeps = new PeriodicTask(clock, sweepMs, () => sessions.sweep());
     this.heartbeats = new PeriodicTask(clock, heartbeatMs, () => inboxDelivery.sendHeartbeats());
   }
@@ -102,6 +111,7 @@ export class WatchService implements OnModuleInit {
     const request = limitWatchRequestToKind(given, incoming.names[1]);
     const scope = incoming.names.join('.');
     if (request['ping'] === true) return this.answerPing(namespace, request['filter']);
+    if (request['confirm'] !== undefined) return this.watchConfirmer.confirm(scope, given);
     const closing = parseCloseWatchRequest(request);
     if (closing === null)
       return this.kinds.withRefresh(() => this.openInbox(namespace, scope, request));
@@ -185,6 +195,7 @@ export class WatchService implements OnModuleInit {
     // position yet, and reports one after the snapshot.
     const position = this.sessions.positionOf(watcher);
     const declaration = this.declarationFor(filter);
+    const applied = this.kinds.known.now.applied.find(({ kind }) => kind === filter.kind);
     const staleMs = this.sessions.staleMsOf(filter);
     watcher.isReportedStale = staleMs !== null;
     return {
@@ -194,6 +205,7 @@ export class WatchService implements OnModuleInit {
       ...(position !== null && { position }),
       ...(staleMs !== null && { staleMs }),
       ...(declaration && { declaration }),
+      ...(applied && { kindGeneration: applied.generation }),
     };
   }
 

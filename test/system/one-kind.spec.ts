@@ -317,7 +317,7 @@ describeWith(missingNatsServer(), 'a reader of one kind', () => {
     const { connection, denied, settle } = await connectRouter();
     const options = { namespace: 'acme', watchKinds: true, inboxPrefix: '_INBOX.acme.router' };
     const client = await MetadClient.over<any>(connection, options);
-    const cache: any = client.cache('placement' as never);
+    const cache: any = client.cache('placement' as never, { maxStaleMs: patienceMs });
     await cache.ready();
     await store('moved');
     await eventually('the cache has the move', () => cache.get('a').data.cell === 'moved');

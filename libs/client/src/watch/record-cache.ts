@@ -1,14 +1,24 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { RecordBody } from '@metad/contract';
+import { MetadError, type RecordBody } from '@metad/contract';
 import { deepFreeze, type Clock } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import { fullIdOf } from '../compat/record-identity.js';
 import type { Cached } from '../compat/record-types.js';
+import { systemClock } from '../wire/system-clock.js';
 import type { Watch } from './watch.js';
+import type { CacheFile, SavedCache } from './cache-file.js';
+import { CacheSaver } from './cache-saver.js';
 import { IndexedRecords, type IndexFunction } from './indexed-records.js';
 import { buildWatchFilterTest, copyFilter } from './record-filter.js';
 import { RequiredPosition } from './required-position.js';
-import type { ChangeMessage, RecordFilter, WatchMessage, WatchOptions } from './watch-types.js';
+import { StalenessBound } from './staleness-bound.js';
+import type {
+  ChangeMessage,
+  ProgressMessage,
+  RecordFilter,
+  WatchMessage,
+  WatchOptions,
+} from './watch-types.js';
 
 /**
  * How long a cache waits for a lagging node to deliver the client's own writes before it loads
@@ -18,6 +28,9 @@ import type { ChangeMessage, RecordFilter, WatchMessage, WatchOptions } from './
 const reloadMsMin = 200;
 const reloadMsMax = 10_000;
 
+/** The option in which a kind handle passes its declaration, which the client may not have. */
+export const CACHED_DECLARATION = Symbol('declaration');
+
 /** What a cache needs from the client that created it. */
 interface CacheContext {
   readonly clock: Clock;
@@ -25,16 +38,29 @@ interface CacheContext {
   readonly declaration: KindDeclaration | undefined;
   /** Returns the log position of the client's acknowledged writes, if there are any. */
   position(): string | undefined;
+  /** The file of the option `persist`, and the result of reading it. */
+  readonly file?: CacheFile | undefined;
+  readonly saved?: SavedCache | Error | null | undefined;
 }
 
 export interface CacheOptions<R extends RecordBody> extends Pick<WatchOptions, 'consistency'> {
   /** Caches only the records that match this watch filter. */
   readonly filter?: RecordFilter;
+  /**
+   * Makes every read either reflect all writes that were acknowledged, to any client, more than this
+   * many milliseconds ago, or throw the retryable error POSITION_NOT_REACHED. At least 100.
+   */
+  readonly maxStaleMs?: number | undefined;
+  /**
+   * The path of a file in which the cache saves its records. The next cache with this path serves
+   * them at once, even without a broker, and is not `live` until it has caught up.
+   */
+  readonly persist?: string | undefined;
   /** Secondary indexes by name. Each function returns zero, one or several keys for a record. */
   readonly indexes?: Readonly<Record<string, IndexFunction<R>>>;
   /**
    * Freezes the cached records, so that an attempt to modify one throws. All readers of a cache share
-   * its records. Default: false.
+   * its records. Default: true with `persist`, which would save the modification, and otherwise false.
    */
   readonly freeze?: boolean;
   /**
@@ -44,7 +70,8 @@ export interface CacheOptions<R extends RecordBody> extends Pick<WatchOptions, '
   readonly onChange?: (record: R | null, before: R | null) => void;
   /**
    * Receives the errors of `onChange` and of index functions, after which the cache keeps running,
-   * and an error that ends the watch of a ready cache. Default: `process.emitWarning`.
+   * the errors of the `persist` file, and an error that ends the watch of a loaded cache.
+   * Default: `process.emitWarning`.
    */
   readonly onError?: (error: Error) => void;
 }
@@ -64,14 +91,19 @@ export interface CacheStatus {
    * records have been loaded.
    */
   readonly staleMs: number | null;
+  /**
+   * Present only with `maxStaleMs`. The cache reflects every write that was acknowledged more than
+   * this many milliseconds ago. Null before the first confirmation.
+   */
+  readonly confirmedMs?: number | null;
   readonly position: string;
 }
 
 /**
  * A local copy of the records of one kind, kept up to date by a watch (a stream of changes). Reads
  * are synchronous and do not contact the cluster, so they can be stale; `standing()` reports how
- * stale. If the watch has to reload all records, reads use the old copy until the reload is
- * complete.
+ * stale, and the option `maxStaleMs` sets a bound. If the watch has to reload all records, reads use
+ * the old copy until the reload is complete.
  */
 export class RecordCache<R extends RecordBody> {
   private copy: IndexedRecords<R>;
@@ -91,7 +123,21 @@ export class RecordCache<R extends RecordBody> {
     readonly matches: (record: RecordBody) => boolean;
   } | null = null;
   private readonly filter: RecordFilter;
+  private readonly stalenessBound: StalenessBound | null;
+  /** True once `copy` is complete. */
+  private isLoaded = false;
+  /** True once the cache has been readable, which with `maxStaleMs` also needs a confirmation. */
   private isReady = false;
+  private hasReportedUnsupported = false;
+  private readonly cacheSaver: CacheSaver | null = null;
+  /**
+   * Whether the records come from a file that no node has accepted yet, or from one that has turned
+   * out to belong to another cluster or incarnation.
+   */
+  private fileStatus: 'unchecked' | 'foreign' | null = null;
+  /** The generation of the kind's declaration when the latest snapshot was requested. */
+  private kindGeneration: number | undefined;
+  private readonly freezes: boolean;
   private failure: Error | null = null;
   private readonly waiting: { resolve: () => void; reject: (error: Error) => void }[] = [];
   private readonly running: Promise<void>;
@@ -103,16 +149,36 @@ export class RecordCache<R extends RecordBody> {
     private readonly options: CacheOptions<R> = {},
     private readonly context?: CacheContext,
   ) {
+    this.freezes = options.freeze ?? options.persist !== undefined;
     this.filter = copyFilter(filter);
     this.ownWrites = context?.position();
     this.copy = this.emptyCopy();
     this.coming = this.emptyCopy();
+    const { maxStaleMs } = options;
+    this.stalenessBound =
+      maxStaleMs === undefined
+        ? null
+        : new StalenessBound(maxStaleMs, watch, context?.clock ?? systemClock, (error) =>
+            this.reportUnsupported(error),
+          );
+    if (context?.file !== undefined) {
+      const { file, saved, clock } = context;
+      const usable = saved instanceof Error ? null : saved;
+      const capture = (): Omit<SavedCache, 'position'> | null => this.capture(clock);
+      this.cacheSaver = new CacheSaver(file, usable?.position, clock, capture, (error) =>
+        this.report(error),
+      );
+      if (usable) this.load(usable, clock);
+      // The application's handler may refer to the cache, which does not exist yet.
+      else if (saved) queueMicrotask(() => this.report(saved));
+    }
     this.running = this.run();
   }
 
   /**
    * Resolves when the cache holds a snapshot and the writes that the client had completed when the
-   * cache was created. Rejects if the server rejects the watch.
+   * cache was created. With `maxStaleMs`, also waits for the first confirmation. Rejects if the server
+   * rejects the watch or cannot confirm it.
    */
   ready(): Promise<void> {
     if (this.failure !== null) return Promise.reject(this.failure);
@@ -125,6 +191,7 @@ export class RecordCache<R extends RecordBody> {
    * cache spans several namespaces.
    */
   get(id: string, namespace = this.namespace): Cached<R> | null {
+    this.checkReadable();
     return this.copy.byKey.get(`${namespace}/${id}`) ?? null;
   }
 
@@ -132,20 +199,29 @@ export class RecordCache<R extends RecordBody> {
    * Returns the records with this value in a secondary index. Throws if the index is not defined.
    */
   by(index: string, value: string): readonly Cached<R>[] {
+    this.checkReadable();
     return this.copy.find(index, value);
   }
 
   all(): IterableIterator<Cached<R>> {
+    this.checkReadable();
     return this.copy.byKey.values();
   }
 
   get size(): number {
+    this.checkReadable();
     return this.copy.byKey.size;
   }
 
   standing(): CacheStatus {
     const { live, staleMs, position } = this.watch.standing();
-    return { ready: this.isReady, live, staleMs: this.isReady ? staleMs : null, position };
+    return {
+      ready: this.isReady,
+      live,
+      staleMs: this.isLoaded ? staleMs : null,
+      ...(this.stalenessBound && { confirmedMs: this.stalenessBound.ageMs }),
+      position,
+    };
   }
 
   /** True while the cache receives the changes of a node, even of a stale one. */
@@ -158,41 +234,114 @@ export class RecordCache<R extends RecordBody> {
     return this.running;
   }
 
-  /** Closes the watch. The cached records remain readable but are no longer updated. */
+  /** Closes the watch. The records are no longer updated, but remain readable within `maxStaleMs`. */
   async close(): Promise<void> {
     this.watch.close();
     await this.running;
   }
 
+  private checkReadable(): void {
+    if (this.fileStatus === 'foreign') {
+      const message =
+        'the saved records are from another cluster or from before a restore, and the cache is reloading';
+      throw new MetadError('POSITION_NOT_REACHED', message, { retryAfterMs: 100 });
+    }
+    this.stalenessBound?.check();
+  }
+
+  private load({ records, position, currentAt, kindGeneration }: SavedCache, clock: Clock): void {
+    this.watch.markResumed(position, Math.max(0, clock.now() - currentAt));
+    for (const record of records) {
+      if (this.freezes) deepFreeze(record);
+      this.coming?.put(keyOf(record), record as R);
+    }
+    const end: WatchMessage = { event: 'snapshot-end', position };
+    this.receive(end);
+    this.cacheSaver?.recordApplied(end);
+    this.kindGeneration = kindGeneration;
+    this.fileStatus = 'unchecked';
+  }
+
+  /** Compares the file with the cluster, when the first message shows that a node has answered. */
+  private checkFile(first: WatchMessage): void {
+    const isForeign = first.event === 'restart' && first.reason === 'INCARNATION_CHANGED';
+    this.fileStatus = isForeign ? 'foreign' : null;
+    if (isForeign) this.isReady = false;
+    // A change of the declaration can alter records without events, for example by a new default.
+    if (first.event !== 'restart' && this.watch.kindGeneration !== this.kindGeneration)
+      this.watch.reload('KIND_CHANGED');
+  }
+
+  private capture(clock: Clock): Omit<SavedCache, 'position'> | null {
+    if (this.coming !== null) return null;
+    const currentAt = Math.floor(clock.now() - (this.watch.standing().staleMs ?? 0));
+    return {
+      currentAt,
+      kindGeneration: this.kindGeneration,
+      records: [...this.copy.byKey.values()],
+    };
+  }
+
   private async run(): Promise<void> {
     try {
-      for await (const message of this.watch) this.receive(message);
+      for await (const message of this.watch) {
+        if (this.fileStatus === 'unchecked') this.checkFile(message);
+        this.receive(message);
+        this.cacheSaver?.recordApplied(message);
+      }
       this.settle(new Error('the cache was closed before it finished loading its records'));
     } catch (error) {
-      if (this.isReady) this.report(error);
+      if (this.isLoaded) this.report(error);
       this.settle(toError(error));
     } finally {
+      this.stalenessBound?.stop();
       this.cancelReload?.();
+      if (this.cacheSaver !== null) await this.cacheSaver.close();
     }
   }
 
   private receive(message: WatchMessage): void {
-    if (this.options.freeze === true && 'record' in message) deepFreeze(message.record);
+    if (this.freezes && 'record' in message) deepFreeze(message.record);
     switch (message.event) {
       case 'restart':
         return this.restart();
       case 'snapshot':
         return void this.coming?.put(keyOf(message.record), message.record as R);
       case 'snapshot-end':
+        this.kindGeneration = this.watch.kindGeneration;
         this.required = new RequiredPosition(this.ownWrites, message.position);
+        this.stalenessBound?.requestIfReopened();
         return this.required.isReached ? this.complete() : this.scheduleReload();
       case 'change':
         this.change(message);
         if (message.more !== true) this.advance(message.position);
         return;
       case 'progress':
-        return this.advance(message.position);
+        return this.progress(message);
     }
+  }
+
+  private progress({ position, confirmed }: ProgressMessage): void {
+    this.advance(position);
+    const { stalenessBound } = this;
+    stalenessBound?.requestIfReopened();
+    // During a reload, the confirmed changes are in a copy that reads do not use yet.
+    if (stalenessBound === null || confirmed === undefined || this.coming !== null) return;
+    stalenessBound.recordConfirmation(confirmed);
+    if (stalenessBound.isMet) this.becomeReady();
+  }
+
+  private becomeReady(): void {
+    this.isReady = true;
+    this.failure = null;
+    for (const { resolve } of this.waiting.splice(0)) resolve();
+  }
+
+  /** The cache keeps running, because its watch moves to another node when this one is upgraded. */
+  private reportUnsupported(error: MetadError): void {
+    if (!this.hasReportedUnsupported && this.waiting.length === 0) this.report(error);
+    this.hasReportedUnsupported = true;
+    this.settle(error);
   }
 
   private restart(): void {
@@ -225,17 +374,18 @@ export class RecordCache<R extends RecordBody> {
   }
 
   private complete(): void {
-    const { copy: previous, isReady: wasReady } = this;
+    const { copy: previous, isLoaded: wasLoaded } = this;
     this.copy = this.coming ?? previous;
     this.coming = null;
     this.required = null;
     this.reloadMs = reloadMsMin;
     this.cancelReload?.();
-    this.isReady = true;
+    this.isLoaded = true;
+    this.fileStatus = null;
     // A ready cache must stay current, so its watch must not give up on a large message.
     this.watch.retryLargeMessages();
-    for (const { resolve } of this.waiting.splice(0)) resolve();
-    if (wasReady && this.options.onChange !== undefined) this.notifyDifferences(previous);
+    if (this.stalenessBound === null) this.becomeReady();
+    if (wasLoaded && this.options.onChange !== undefined) this.notifyDifferences(previous);
   }
 
   private notifyDifferences(previous: IndexedRecords<R>): void {

@@ -91,6 +91,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
    * every later request names a node that has answered a ping.
    */
   private choosesNode = false;
+  /** The node on which the watch was last opened. */
+  private node: unknown;
   private upgradeCheckedAt = 0;
   /** Number of snapshots that were begun since the last complete one. */
   private snapshotAttempts = 0;
@@ -119,6 +121,8 @@ export class Watch implements AsyncIterable<WatchMessage> {
   reopened = 0;
   /** The declaration of the watched kind, which a node sends if the filter tests a custom kind. */
   declaration?: KindDeclaration | undefined;
+  /** The generation of the watched custom kind's declaration when the watch was last opened. */
+  kindGeneration?: number | undefined;
 
   constructor(
     private readonly ports: WatchTransport,
@@ -172,6 +176,22 @@ export class Watch implements AsyncIterable<WatchMessage> {
     if (this.ended || this.opening) return;
     this.restart(reason);
     this.reopen();
+  }
+
+  /** Makes a new watch report a saved position and its age, and not be live until it has caught up. */
+  markResumed(position: string, ageMs: number): void {
+    this.cursor.reach(position);
+    this.stalenessTracker.currentAt = this.ports.clock.monotonic() - ageMs;
+  }
+
+  /**
+   * Asks for a `progress` message with `confirmed: token`, which follows every change that took
+   * effect before this call. Returns null while the watch is not open or is loading a snapshot.
+   */
+  requestConfirmation(token: string): Promise<unknown> | null {
+    const { session, node } = this;
+    if (session === null || this.opening || this.inSnapshot) return null;
+    return this.ports.open({ confirm: session.id, inbox: session.inbox.subject, node, token });
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<WatchMessage, void, void> {
@@ -305,12 +325,14 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.heardAt = this.ports.clock.monotonic();
     this.upgradeCheckedAt = this.heardAt;
     this.declaration = reply['declaration'] as KindDeclaration | undefined;
+    this.kindGeneration = reply['kindGeneration'] as number | undefined;
     const { heartbeatMs } = reply;
     if (typeof heartbeatMs === 'number') {
       this.heartbeatMonitor = new HeartbeatMonitor(this.ports, heartbeatMs, (node) =>
         this.moveTo(node),
       );
     }
+    this.node = reply['node'];
     this.stalenessTracker.opened(reply['node']);
     this.stalenessTracker.recordReport(reply['staleMs']);
     this.setInSnapshot(from === 'snapshot');
@@ -387,12 +409,16 @@ export class Watch implements AsyncIterable<WatchMessage> {
     } else if (reply !== '') this.ports.answer(reply);
   }
 
-  private onProgress({ position, behind, staleMs }: Wire, reply: string): void {
+  private onProgress({ position, behind, staleMs, confirmed }: Wire, reply: string): void {
     this.stalenessTracker.recordReport(staleMs);
     if (behind !== true) this.stalenessTracker.recordCaughtUp();
     this.blockedSince = null;
     this.cursor.reach(String(position));
-    const message: WatchMessage = { event: 'progress', position: String(position) };
+    const message: WatchMessage = {
+      event: 'progress',
+      position: String(position),
+      ...(typeof confirmed === 'string' && { confirmed }),
+    };
     const hidden = this.options.progress !== true;
     if (hidden && this.buffer.length === 0 && this.taken === null) {
       if (reply !== '') this.ports.answer(reply);
