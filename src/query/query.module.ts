@@ -32,5 +32,6 @@ const consistencyWaitMs = 5_000;
     ListForwarder,
     ListForPeerHandler,
   ],
+  exports: [QueryService],
 })
 export class QueryModule {}
