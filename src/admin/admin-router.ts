@@ -1,5 +1,5 @@
 import { Injectable } from '@nestjs/common';
-import { parseWithSchema, unknownNameError } from '@metad/contract';
+import { parseWithSchema, unknownNameError, type MetadError } from '@metad/contract';
 import { omitZeroValues } from '@metad/contract/requests';
 import { invariant } from '@metad/foundation';
 import { asMetadError } from '../transport/incoming-request.js';
@@ -24,9 +24,11 @@ export interface AdminOperationRecord extends AdminCaller {
   readonly body: unknown;
   /** `done` if the operation succeeded, or else its error code. */
   readonly outcome: string;
-  /** The error message, if the operation failed. */
-  readonly reason?: string;
+  /** The error, if the operation failed on this node. */
+  readonly error?: MetadError;
 }
+
+type BodySummarizer = (body: unknown) => Promise<unknown>;
 
 const ANONYMOUS_CALLER: AdminCaller = { via: 'nats', actor: null, provedBy: null };
 
@@ -35,6 +37,7 @@ const ANONYMOUS_CALLER: AdminCaller = { via: 'nats', actor: null, provedBy: null
 export class AdminRouter {
   private readonly operations = new Map<string, AdminOperation>();
   private readonly peerOperations = new Map<string, AdminOperation>();
+  private readonly summarizers = new Map<string, BodySummarizer>();
   private listener: (act: AdminOperationRecord) => void = () => undefined;
 
   /**
@@ -44,6 +47,11 @@ export class AdminRouter {
    */
   onOperation(listener: (act: AdminOperationRecord) => void): void {
     this.listener = listener;
+  }
+
+  /** Gives the audit listener a summary in place of the body. It is made before the operation runs. */
+  summarizeBodyOf(name: string, summarize: BodySummarizer): void {
+    this.summarizers.set(name, summarize);
   }
 
   /** Registers the methods of `provider` that are marked as operations. */
@@ -103,15 +111,16 @@ export class AdminRouter {
     const found = forPeers ?? this.operations.get(name);
     if (!found) throw unknownNameError('UNKNOWN_COMMAND', name, this.operations.keys());
     if (!found.changes || caller.via === 'node') return perform(found, body, caller);
-    const act = { ...caller, noun, verb, body };
+    const summarize = this.summarizers.get(name);
+    const act = { ...caller, noun, verb, body: summarize ? await summarize(body) : body };
     try {
       const result = await perform(found, body, caller);
       this.listener({ ...act, outcome: 'done' });
       return result;
-    } catch (error) {
-      const { code, message } = asMetadError(error);
-      this.listener({ ...act, outcome: code, reason: message });
-      throw error;
+    } catch (exception) {
+      const error = asMetadError(exception);
+      this.listener({ ...act, outcome: error.code, error });
+      throw exception;
     }
   }
 }

@@ -1,3 +1,5 @@
+import type { MetadError } from '@metad/contract';
+import { isObject } from '@metad/foundation';
 import type { AdminOperationRecord } from '../admin/admin-router.js';
 import type { CommandRejection } from '../command/command-rejection-emitter.js';
 import type { AccessDenial } from '../http/access/http-authenticator.js';
@@ -7,6 +9,31 @@ type NewAuditEvent = Omit<AuditEvent, 'at'>;
 
 const textOr = (value: unknown): string | null => (typeof value === 'string' ? value : null);
 
+/**
+ * Describes an error by its code, rule and fields. Its message can quote the values of a record,
+ * which would outlive the record's erasure in the audit log.
+ */
+function describeWithoutValues({ code, details }: MetadError): string {
+  const { rule, check, limit, field, fields, faults } = details;
+  const invalid = [faults].flat().map((fault) => (isObject(fault) ? fault['field'] : null));
+  const paths = [field, fields, invalid].flat().filter((path) => typeof path === 'string');
+  // Below a record's top-level field, a path can contain the key of a map, which is a value.
+  const names = new Set(paths.map((path) => TOP_LEVEL_FIELD.exec(path)?.[0]).filter(Boolean));
+  const facts = Object.entries({ rule, check, limit, fields: [...names].join(', ') })
+    .filter(([, value]) => typeof value === 'string' && value !== '')
+    .map(([name, value]) => `${name}: ${String(value)}`);
+  return [code, ...facts].join('; ');
+}
+
+const TOP_LEVEL_FIELD = /^((data|expect|meta|commands|\d+)\.)*\w+(?=$|[.[])/;
+
+/**
+ * Returns true if an operation's error can quote a record: the one that it writes, the row that
+ * PostgreSQL rejected, or one that prevents the change of a kind.
+ */
+const mayQuoteRecord = (noun: string, { code }: MetadError): boolean =>
+  noun === 'record' || noun === 'dead-letter' || (noun === 'kind' && code === 'RULE_VIOLATED');
+
 export function adminOperationToAuditEvent({
   noun,
   verb,
@@ -15,8 +42,10 @@ export function adminOperationToAuditEvent({
   provedBy,
   body,
   outcome,
-  reason,
+  error,
 }: AdminOperationRecord): NewAuditEvent {
+  const reason =
+    error && (mayQuoteRecord(noun, error) ? describeWithoutValues(error) : error.message);
   return {
     kind: 'administration',
     via,
@@ -48,7 +77,7 @@ export function commandRejectionToAuditEvent(rejection: CommandRejection): NewAu
     commandId: textOr(body?.['commandId']),
     outcome: error.code,
     details: {
-      message: error.message,
+      message: describeWithoutValues(error),
       ...(textOr(reason) !== null && { reason }),
       ...(textOr(correlationId) !== null && { correlationId }),
       ...(body?.['dryRun'] === true && { dryRun: true }),

@@ -9,6 +9,7 @@ import { AuditFeed } from './audit-feed.js';
 import { AuditLog } from './audit-log.js';
 import { auditMetrics } from './audit-metrics.js';
 import { adminOperationToAuditEvent, commandRejectionToAuditEvent } from './audit-event-mappers.js';
+import { RecordWriteSummarizer } from './record-write-summarizer.js';
 
 /**
  * Writes admin operations and rejected commands to the audit log. If the audit feed is enabled,
@@ -20,6 +21,7 @@ export class AuditRecorder implements OnModuleInit {
     private readonly audit: AuditLog,
     private readonly feed: AuditFeed,
     private readonly router: AdminRouter,
+    private readonly recordWrites: RecordWriteSummarizer,
     private readonly rejections: CommandRejectionEmitter,
     private readonly hooks: LifecycleHooks,
     private readonly metrics: MetricsRegistry,
@@ -28,6 +30,8 @@ export class AuditRecorder implements OnModuleInit {
 
   onModuleInit(): void {
     const { audit, feed, router, rejections } = this;
+    for (const name of ['record.set', 'record.change'])
+      router.summarizeBodyOf(name, (body) => this.recordWrites.summarize(body));
     router.onOperation((act) => audit.record(adminOperationToAuditEvent(act)));
     rejections.onRejected((rejection) => {
       // Do not audit errors with a status of 500 or above. They mean that the server cannot run the

@@ -11,6 +11,8 @@ import type { Logger } from '../common/logger.js';
 import { LOGGER, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import { CommandModule } from '../command/command.module.js';
 import { PartitionDirectory } from '../consensus/partition-directory.js';
+import { QueryModule } from '../query/query.module.js';
+import { RecordWriteSummarizer } from './record-write-summarizer.js';
 import { AuditRecorder } from './audit-recorder.js';
 import { AuditOperations } from './audit.operations.js';
 import { SqlAuditStore } from './sql-audit-store.js';
@@ -26,7 +28,7 @@ const filesMax = 4;
  */
 @Global()
 @Module({
-  imports: [CommandModule],
+  imports: [CommandModule, QueryModule],
   providers: [
     {
       provide: AUDIT_STORE,
@@ -37,6 +39,7 @@ const filesMax = 4;
     AuditLog,
     AuditOperations,
     AuditRecorder,
+    RecordWriteSummarizer,
   ],
   exports: [AuditLog],
 })
