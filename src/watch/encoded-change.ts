@@ -91,7 +91,8 @@ export class EncodedChange {
     const commandId = entry.commandId === null ? 'null' : `"${entry.commandId}"`;
     const when = `"position":"${this.position}","time":"${formatIsoTime(entry.time)}"`;
     const proof = entry.provedBy === null ? '' : `,"provedBy":${JSON.stringify(entry.provedBy)}`;
-    const whose = `"commandId":${commandId},"actor":${actor}${proof}`;
+    const reason = entry.reason === null ? '' : `,"reason":${JSON.stringify(entry.reason)}`;
+    const whose = `"commandId":${commandId},"actor":${actor}${proof}${reason}`;
     return `{"event":"change",${named},${what}${was},"record":${record?.text ?? 'null'}${computed},${when},${whose}}`;
   }
 }

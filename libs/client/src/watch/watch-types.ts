@@ -61,6 +61,8 @@ export interface ChangeMessage {
   readonly actor: string | null;
   /** The authenticated identity of the command's sender, such as `token:billing` or `nats:ann`. */
   readonly provedBy?: string;
+  /** The reason that the command's sender gave, if any. */
+  readonly reason?: string;
   /**
    * Set if more events of the same log entry follow. Save `position` as a resume point only from
    * the entry's last event, which does not have this flag.

@@ -137,6 +137,7 @@ export const WATCH_MESSAGES = {
     'time',
     'commandId',
     'actor',
+    'reason?',
   ],
   progress: ['position'],
   reset: ['reason', 'available'],

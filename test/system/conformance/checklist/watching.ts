@@ -24,7 +24,7 @@ export function watchingChapter(bench: () => Bench): void {
       const watcher = await watch('w-now', 'now');
       expect(watcher.opened).toMatchObject({ position: expect.stringMatching(joinedText) });
       const commandId = randomUUID();
-      const meta = { actor: 'suite' };
+      const meta = { actor: 'suite', reason: 'a "test"' };
       const created = await assign('w-now', 'r1', 'n1', { commandId, meta });
       const moved = await assign('w-now', 'r1', 'n2');
       const id = { tenantId: 'w', resourceId: 'r1' };
@@ -44,7 +44,7 @@ export function watchingChapter(bench: () => Bench): void {
           data: { ...id, node: 'n1', labels: {} },
         }),
         previous: expect.stringMatching(positionText),
-        actor: 'suite',
+        ...meta,
         time: expect.stringMatching(/^\d{4}-\d\d-\d\dT[\d:.]+Z$/),
       });
       expect(second).toMatchObject({

@@ -24,7 +24,10 @@ export function differences(earlier: unknown, later: unknown, tolerates: Toleran
       before.forEach((item, at) => visit(item, after[at], '', `${path}[${at}]`));
     } else if (isObject(before) && isObject(after)) {
       const forbidden = Object.keys(after).filter(
-        (name) => applicationObjects.has(field) || optionalFields.has(name),
+        (name) =>
+          applicationObjects.has(field) ||
+          // No event of release 0.1 has a reason, so its absence there has no meaning.
+          (optionalFields.has(name) && !(name === 'reason' && after['event'] === 'change')),
       );
       for (const name of new Set([...Object.keys(before), ...forbidden])) {
         visit(before[name], after[name], name, `${path}.${name}`);

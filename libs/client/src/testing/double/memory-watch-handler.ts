@@ -80,7 +80,7 @@ class MemoryWatch {
   }
 
   sendChanges(entry: AppliedEntry): void {
-    const { partition, index, time, commandId, actor, provedBy } = entry;
+    const { partition, index, time, commandId, actor, provedBy, reason } = entry;
     const { incarnation } = this.partitions;
     const passing = entry.changes.filter((change) => changeMatchesFilter(this.filter, change));
     if (passing.length === 0 && this.previous.has(partition)) this.scheduleProgress();
@@ -108,6 +108,7 @@ class MemoryWatch {
         commandId,
         actor,
         ...(provedBy !== null && { provedBy }),
+        ...(reason !== null && { reason }),
         previous: formatLogPosition(incarnation, partition, previous),
         ...(at > 0 && { ordinal: at }),
         ...(at < passing.length - 1 && { more: true }),
