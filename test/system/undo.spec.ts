@@ -76,6 +76,12 @@ describe('metactl undo', () => {
     expect(audited).toContainEqual(
       expect.objectContaining({ action: 'record.set', outcome: 'done' }),
     );
+    expect(JSON.stringify(audited)).toContain('"changed":["node"]');
+    expect(JSON.stringify(audited.map(({ details }) => details))).not.toContain('"node":"n');
+    const attribution = ['--as', 'bob', '--reason', 'incident 42'];
+    await undo('-n', 'one', '--since', since, '--actor', 'ann', '--apply', '--yes', ...attribution);
+    const other = await operator.json('history', 'resource', 'acme/db-2', '-n', 'one');
+    expect((other as Row[]).at(-1)).toMatchObject({ actor: 'bob', reason: 'incident 42' });
   });
 
   it('leaves locks alone, and so does an export', async () => {

@@ -1,7 +1,7 @@
 // The requests with which `metactl undo` checks and executes its plan.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { uuidV7 } from '@metad/client';
-import { MetadError, type RecordBody } from '@metad/contract';
+import { MetadError, type CommandMeta, type RecordBody } from '@metad/contract';
 import {
   incomingRelationsOf,
   isBeingDeleted,
@@ -14,7 +14,6 @@ import { fetchDeclarations } from '../metactl/records/describe.js';
 import { fetchQueryPages } from '../metactl/records/query-request.js';
 import { isPermissionDeniedError } from '../metactl/session/kind-declaration-resolver.js';
 import type { MetactlSession } from '../metactl/session/metactl-session.js';
-import { currentUserAtHost } from '../service-requester.js';
 import { buildRevertRequest, formatChangedRecord, recordsMax } from './changed-record.js';
 import type { RevertSender } from './execute-plan.js';
 import type { UndoChecks } from './plan.js';
@@ -27,11 +26,10 @@ const pauseMs = 200;
 export const createRevertSender =
   (
     session: MetactlSession,
-    reason: string,
+    meta: CommandMeta,
     options: { readonly dryRun?: true } = {},
   ): RevertSender =>
   async (request) => {
-    const meta = { actor: currentUserAtHost(), reason };
     const body = {
       commandId: uuidV7(Date.now()),
       ...buildRevertRequest(request),
@@ -61,7 +59,7 @@ const isQuotaError = (error: unknown): boolean =>
 /** A preview needs only the history, so it skips the checks that fail, with a warning. */
 export function createUndoChecks(
   session: MetactlSession,
-  reason: string,
+  meta: CommandMeta,
   isPreview: boolean,
 ): UndoChecks {
   function optional<A, R>(
@@ -119,6 +117,6 @@ export function createUndoChecks(
   return {
     listChildren: optional('listing the children', [], listChildren),
     readRemainder: optional('reading a capacity', Infinity, readRemainder),
-    dryRun: optional('a dry run', null, createRevertSender(session, reason, { dryRun: true })),
+    dryRun: optional('a dry run', null, createRevertSender(session, meta, { dryRun: true })),
   };
 }

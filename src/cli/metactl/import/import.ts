@@ -13,6 +13,7 @@ import {
 } from '../flags.js';
 import { parseKeyValueArguments } from '../input/assignments.js';
 import { ProgressBar } from '../output/progress-bar.js';
+import { HISTORY_FLAGS, historyMetadataOf, requireValidMeta } from '../sending/send.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 import { concurrencyMax, concurrencyMin } from './concurrency-window.js';
 import { readCsvMappingFile } from './csv-mapping.js';
@@ -67,6 +68,7 @@ const FLAGS = {
     '<text>',
     'label of this import; with a different label, the same lines are sent as new commands',
   ),
+  ...HISTORY_FLAGS,
   state: stringFlag('<file>', 'file that stores the progress (default: next to the input file)'),
   restart: booleanFlag('ignore the saved progress and start at the first line'),
   failFast: booleanFlag('stop at the first rejected line'),
@@ -84,6 +86,7 @@ type Values = FlagValues<typeof FLAGS>;
 export const importFile = subcommandWithClusterConnection(
   FLAGS,
   async (session, values, path = '') => {
+    requireValidMeta(historyMetadataOf(values).meta);
     // Only the lines in flight survive a minor garbage collection, and they end soon afterwards.
     // Helper threads and allocation in the old generation would cost more CPU time than they save.
     setFlagsFromString('--no-parallel-scavenge');
@@ -193,6 +196,7 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
   const sender = new LineSender(target, session.kinds, {
     label,
     dryRun,
+    ...historyMetadataOf(values),
     warn: (text) => session.printer.note(text),
   });
   const report = new ImportReport(session.printer, files.rejected);

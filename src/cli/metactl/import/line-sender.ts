@@ -1,4 +1,5 @@
-import { MetadError, type CommandReply } from '@metad/contract';
+import { MetadError, type CommandMeta, type CommandReply } from '@metad/contract';
+import { isObject } from '@metad/foundation';
 import { recordKeyOf, type KindDeclaration } from '@metad/kinds';
 import {
   convertedData,
@@ -25,6 +26,8 @@ interface LineSenderOptions {
    */
   readonly label: string;
   readonly dryRun: boolean;
+  /** The actor and reason of every command. A line's own `meta` takes precedence. */
+  readonly meta?: CommandMeta;
   readonly warn?: (text: string) => void;
 }
 
@@ -200,10 +203,12 @@ export class LineSender {
 
   private async sendRequest(
     seed: string,
-    { namespace, command, data, expect, meta }: ImportCommand,
+    { namespace, command, data, expect, meta: own }: ImportCommand,
     isOverwrite: boolean,
     dryRun: boolean,
   ): Promise<CommandReply> {
+    // A malformed `meta` is sent as it is, so that the server rejects the line.
+    const meta = isObject(own) ? { ...this.options.meta, ...own } : (own ?? this.options.meta);
     const request: ImportRequest = {
       commandId: deriveCommandId(seed),
       data,

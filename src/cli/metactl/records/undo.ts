@@ -1,4 +1,4 @@
-import { LEVEL_OF, MetadError } from '@metad/contract';
+import { LEVEL_OF, MetadError, type CommandMeta } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
 import { writesOf } from '../../planner/write-planner.js';
 import { addCascadedRecords } from '../../undo/cascaded-records.js';
@@ -17,6 +17,8 @@ import { recordsMax, wasDeleted, type ChangedRecord } from '../../undo/changed-r
 import { createLaterChangeReader } from '../../undo/later-changes.js';
 import { recoverRenamedFields } from '../../undo/renamed-fields.js';
 import { EXIT_CODES, UsageError } from '../../errors.js';
+import { currentUserAtHost } from '../../service-requester.js';
+import { requireValidMeta } from '../sending/send.js';
 import { NAMESPACE_OR_ALL_FLAG, subcommandWithRequestTimeout } from '../action.js';
 import { stringFlag, booleanFlag, type FlagValues } from '../flags.js';
 import { confirm } from '../input/confirm.js';
@@ -47,6 +49,8 @@ const FLAGS = {
   actor: stringFlag('<name>', 'undo only the changes made by this actor'),
   kind: stringFlag('<kind>', 'undo only changes to records of this kind'),
   id: stringFlag('<id>', 'undo only changes to this record; requires --kind'),
+  as: stringFlag('<name>', 'actor to record in the history (default: user@host)'),
+  reason: stringFlag('<text>', 'reason to record in the history (default: the selection)'),
   apply: booleanFlag('revert the records, using ordinary commands'),
   yes: booleanFlag('with --apply: do not ask for confirmation'),
 };
@@ -70,7 +74,8 @@ function show({ printer }: MetactlSession, rows: readonly UndoReportRow[]): void
 /** Reverts recent changes to records: `metactl undo -n prod --since 2h --actor ann --apply`. */
 export const undoChanges = subcommandWithRequestTimeout(
   FLAGS,
-  async (session, { apply, yes, ...which }) => {
+  async (session, { apply, yes, as: actor = currentUserAtHost(), reason, ...which }) => {
+    requireValidMeta({ actor, ...(reason !== undefined && { reason }) }, '--as');
     const { printer } = session;
     const { since, records, request } = await fetchChangedRecords(session, which);
     if (which.kind === undefined) await warnAboutKindsWithoutHistory(session);
@@ -89,8 +94,8 @@ export const undoChanges = subcommandWithRequestTimeout(
       );
     const batches = selection.writes.length === 0 ? [] : await fetchBatches(session, request);
     const by = which.actor === undefined ? '' : ` by ${which.actor}`;
-    const reason = `undo of changes${by} since ${since}`;
-    const plan = await planUndo(selection, batches, createUndoChecks(session, reason, !apply));
+    const meta = { actor, reason: reason ?? `undo of changes${by} since ${since}` };
+    const plan = await planUndo(selection, batches, createUndoChecks(session, meta, !apply));
     const planned = plan.reverts.length;
     const isTable = printer.format === 'table';
     if (isTable) show(session, buildUndoReport(plan));
@@ -102,7 +107,7 @@ export const undoChanges = subcommandWithRequestTimeout(
     const expected = findPartialBatches(batches, { since, records, plan, refused: [] });
     warnAboutPartialBatches(session, expected);
     if (apply && planned > 0 && !yes) await confirm(`Revert ${planned} records?`);
-    const refused = apply ? await executeWithProgress(session, plan, reason) : [];
+    const refused = apply ? await executeWithProgress(session, plan, meta) : [];
     const partialBatches = findPartialBatches(batches, { since, records, plan, refused });
     const warned = new Set(expected.map(({ commandId }) => commandId));
     warnAboutPartialBatches(
@@ -186,11 +191,11 @@ async function fetchBatches(
   return batches;
 }
 
-async function executeWithProgress(session: MetactlSession, plan: UndoPlan, reason: string) {
+async function executeWithProgress(session: MetactlSession, plan: UndoPlan, meta: CommandMeta) {
   const progress = new ProgressBar('undo', 'records');
   const count = plan.reverts.length;
   let settled = 0;
-  const send = createRevertSender(session, reason);
+  const send = createRevertSender(session, meta);
   return executeUndoPlan(plan, async (request) => {
     const error = await send(request);
     progress.update((settled += writesOf(request).length), count);

@@ -85,12 +85,13 @@ function lineOf(message: WatchMessage, format: OutputFormat): string | null {
   if (format === 'yaml') return `---\n${formatYaml(message)}`;
   if (message.event === 'snapshot') return `snapshot  ${recordText(message.record)}`;
   if (message.event !== 'change') return null;
-  const { type, record, position, time, actor, provedBy } = message;
+  const { type, record, position, time, actor, provedBy, reason } = message;
   const { kind, id } = message.before === undefined ? message : toNestedRecord(message.before);
   const what = record === null ? `${kind} ${formatTableCell(id)} is gone` : recordText(record);
   const by = actor === null ? '' : `  by ${formatTableCell(actor)}`;
   const proof = provedBy === undefined ? '' : `  proved ${formatTableCell(provedBy)}`;
-  return `${time}  ${type}  ${what}  ${position}${by}${proof}`;
+  const why = reason === undefined ? '' : `  for: ${formatTableCell(reason)}`;
+  return `${time}  ${type}  ${what}  ${position}${by}${proof}${why}`;
 }
 
 /** Formats a record on one line, such as `resource prod/acme/db-1 v3 tenantId=acme node=node-a`. */

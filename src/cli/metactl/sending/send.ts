@@ -1,6 +1,7 @@
 import { MetadError, type CommandReply, type MetadClient } from '@metad/client';
 import type { CommandRequest } from '@metad/contract';
-import { NoRespondersError, NotPermitted, OutcomeUnknown } from '../../errors.js';
+import { commandEnvelopeSchema } from '@metad/contract/requests';
+import { NoRespondersError, NotPermitted, OutcomeUnknown, UsageError } from '../../errors.js';
 import { stringFlag, type FlagValues } from '../flags.js';
 import { validateSubjectToken } from '../session/metactl-session.js';
 
@@ -14,6 +15,13 @@ export const HISTORY_FLAGS = {
   actor: stringFlag('<name>', 'actor to record in the history'),
   reason: stringFlag('<text>', 'reason to record in the history'),
 };
+
+/** Rejects invalid flags before a run of many commands, each of which would fail because of them. */
+export function requireValidMeta(meta: CommandRequest['meta'], actorFlag = '--actor'): void {
+  const issue = commandEnvelopeSchema.shape.meta.safeParse(meta).error?.issues[0];
+  if (issue === undefined) return;
+  throw new UsageError(`${issue.path[0] === 'actor' ? actorFlag : '--reason'}: ${issue.message}`);
+}
 
 export function historyMetadataOf({
   actor,
