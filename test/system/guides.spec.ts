@@ -13,7 +13,7 @@ import { installTimeoutMs, repository, runIn, tarballOf } from '../fixtures/pack
 const GUIDES = [
   'README.md',
   ...[
-    'placement',
+    'resources',
     'locks-and-elections',
     'discovery',
     'shards-and-routes',

@@ -1,0 +1,14 @@
+const { env } = process;
+
+export const connection = {
+  servers: (env.NATS_URL ?? 'nats://127.0.0.1:4222').split(','),
+  namespace: env.METAD_NAMESPACE ?? 'prod',
+  strict: true,
+};
+
+/** Routers and movers must agree on this bound. Raise it in the movers first. */
+export const maxStaleMs = Number(env.MAX_STALE_MS ?? 2_000);
+
+/** The address of a customer's data in a cell. */
+export const addressOf = (cell, customer) =>
+  `${env.CELLS_URL ?? 'http://127.0.0.1:4000'}/${cell}/${encodeURIComponent(customer)}`;
