@@ -18,7 +18,7 @@ export const SUITES_BY_FOLDER: Readonly<Record<string, RegExp>> = {
   'migrations/': /projection-(entities|.*schema)|sql|upgrade/,
   'src/admin/': /cli-verbs|member|retention|eras|conformance|operators/,
   'src/application/': /application|event-handlers|operators/,
-  'src/audit/': /audit|proved-identity/,
+  'src/audit/': /audit|proved-identity|undo|tenant-moves/,
   'src/auth/': /secured|sign-in|two-tenants/,
   'src/backup/': /backup|restore|recover\.|placed-history|migrate|operators/,
   'src/cli/': /cli-|import|export|mirror|undo|guides|closed-output|image-health/,
