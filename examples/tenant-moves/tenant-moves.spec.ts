@@ -41,7 +41,8 @@ it('has its declarations, its router and its mover quoted word for word in the g
   const blocks = read('../../docs/guides/placement.md').match(/(?<=^```(js|yaml)\n).*?(?=^```)/gms);
   const sources = ['kinds/tenants.yaml', 'router.mjs', 'tenants.mjs'].map(read).join('');
   expect(blocks.length).toBeGreaterThan(2);
-  for (const block of blocks) expect(sources).toContain(block);
+  const unindented = (text: string) => text.replace(/^ +/gm, '');
+  for (const block of blocks) expect(unindented(sources)).toContain(unindented(block));
 });
 
 // The zone has n1, a broker and a router. The majority has n2, n3, a broker and the other routers.

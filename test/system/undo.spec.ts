@@ -164,7 +164,7 @@ describe('docs/operations/undo.md', () => {
     await send('ann', 'prod', 'PlaceTenant', { tenantId: 'acme', cell: 'eu-1' });
     await assign('ann', 'prod', 'db-1', 'n1');
     const lines = [...GUIDE.matchAll(/^ {4}metactl (undo .*)$/gm)].map(([, line = '']) => line);
-    expect(lines).toHaveLength(5);
+    expect(lines).toHaveLength(6);
     for (const line of lines) {
       const run = await operator.metactl(...line.split(' '));
       expect({ line, ...run }).toMatchObject({ line, code: 0 });
