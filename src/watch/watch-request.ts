@@ -27,6 +27,7 @@ export interface OpenWatch {
   readonly consistency: WatchConsistency;
   readonly inbox: string;
   readonly heartbeat: boolean;
+  readonly snapshotBatches: boolean;
 }
 
 interface CloseWatch {
@@ -42,6 +43,7 @@ const openSchema = z.strictObject({
   consistency: z.unknown().optional(),
   inbox: z.string(),
   heartbeat: z.boolean().default(false),
+  snapshotBatches: z.boolean().default(false),
   // The transport passes a request with this field only to the node that it names.
   node: name.optional(),
 });
@@ -65,7 +67,7 @@ export function parseOpenWatchRequest(
   inboxes: ReplySubjectPolicy,
   parseFilter: (filter: unknown) => WatchFilter,
 ): OpenWatch {
-  const { watchId, inbox, filter, from, consistency, heartbeat } = parseWithSchema(
+  const { watchId, inbox, filter, from, consistency, heartbeat, snapshotBatches } = parseWithSchema(
     openSchema,
     value,
   );
@@ -76,6 +78,7 @@ export function parseOpenWatchRequest(
     watchId,
     inbox,
     heartbeat,
+    snapshotBatches,
     filter: parseFilter(filter),
     from: parseWatchStart(from, incarnation),
     consistency: parseWatchConsistency(consistency),

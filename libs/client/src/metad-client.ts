@@ -325,7 +325,12 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       kind,
     };
     const { consistency } = options;
-    const watch = this.watch(filter, { from: 'snapshot', progress: true, consistency });
+    const watch = this.watch(filter, {
+      from: 'snapshot',
+      progress: true,
+      snapshotBatches: true,
+      consistency,
+    });
     const context = {
       clock: this.core.clock,
       declaration: this.core.findKind(kind),
