@@ -43,6 +43,7 @@ export { replyOutcomeName, rejectionToError, toApiRecordBody } from './outcome.j
 export {
   dryRunReply,
   recordToJson,
+  unparsedRecordToJson,
   replyToJson,
   resultToJson,
   toCommandReply,
@@ -202,3 +203,4 @@ export type { KindChangeJobState } from './kind-change/kind-change-job.js';
 export type { KindChangePorts } from './kind-change/kind-change-ports.js';
 export type { KindChangeGrowth } from './kind-change/growth-estimate.js';
 export { SYNC_CLAIMS_COMMAND_NAME } from './transactions/claims.js';
+export type { UnparsedRecord } from './records/stored-record.js';

@@ -23,6 +23,7 @@ export { HISTORY_START_EVENT_TYPE, requireKindWithHistory } from './search/histo
 export {
   changeLeavesFilter,
   changeMatchesFilter,
+  kindMatchesFilter,
   omitEmptyWatchFields,
   isWatchFilterName,
   parseWatchConsistency,
