@@ -60,7 +60,7 @@ export class ProtocolAdapter {
   }
 
   /** Returns the JSON that watches and the event feed send for a record, given its usual JSON. */
-  recordJson(_record: StoredRecord, json: string): string {
+  recordJson(_record: Omit<StoredRecord, 'value'>, json: string): string {
     return json;
   }
 

@@ -1,5 +1,6 @@
 import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex, LogTime, PartitionId, Term } from '@metad/foundation';
+import type { UnparsedRecord } from '@metad/state-machine';
 import type { ChangeSelection } from './change-selection.js';
 import type { RetentionHorizon } from './replay-ports.js';
 
@@ -60,6 +61,11 @@ export interface PartitionImage {
    * the iteration throws NO_LEADER.
    */
   readonly records: Iterable<StoredRecord> | AsyncIterable<StoredRecord>;
+  /**
+   * The same records with their values as JSON text, which is cheaper to read. Only a local
+   * replica's current records have this form. Iterate either these or `records`.
+   */
+  readonly unparsedRecords?: Iterable<UnparsedRecord>;
   /** Frees an image whose records will not be iterated. The end of an iteration also frees it. */
   close?(): void;
 }

@@ -40,7 +40,7 @@ export interface ReplicaAccess {
     partition: PartitionId,
     namespace: string | null,
     kind: string | null,
-  ): ReplayedPartitionRecords & Pick<PartitionImage, 'close'>;
+  ): ReplayedPartitionRecords & Pick<PartitionImage, 'unparsedRecords' | 'close'>;
   /** Returns the generation of the kind declarations that this node knows. */
   kindsGeneration(): number;
   /** Waits until this node knows the kinds of `generation`. Throws NO_LEADER if it cannot. */

@@ -16,11 +16,14 @@ import type { Watcher } from './session/watcher.js';
  */
 const tooLargeResetMs = 1_000;
 
+/** Maximum size of a `snapshot-batch` message. Several must fit into the flow-control window. */
+const batchBytesMax = 96 * 1024;
+
 const HEARTBEAT = Buffer.from('{"event":"heartbeat"}');
 
-type DeliveryRequest = Pick<OpenWatch, 'watchId' | 'inbox' | 'heartbeat'>;
+type DeliveryRequest = Pick<OpenWatch, 'watchId' | 'inbox' | 'heartbeat' | 'snapshotBatches'>;
 
-interface InboxWatch extends DeliveryRequest {
+interface InboxWatch extends Omit<DeliveryRequest, 'snapshotBatches'> {
   readonly namespace: string;
   watcher: Watcher | null;
 }
@@ -73,7 +76,7 @@ export class InboxDelivery {
    */
   open(
     namespace: string,
-    { watchId, inbox, heartbeat }: DeliveryRequest,
+    { watchId, inbox, heartbeat, snapshotBatches }: DeliveryRequest,
     begin: (sink: WatchSink) => Watcher,
   ): Watcher {
     // A watch with the same id and inbox replaces the earlier one.
@@ -82,7 +85,7 @@ export class InboxDelivery {
     const watch: InboxWatch = { namespace, watchId, inbox, heartbeat, watcher: null };
     this.byToken.set(token, watch);
     try {
-      const watcher = begin(this.sinkOf(token, inbox));
+      const watcher = begin(this.sinkOf(token, inbox, snapshotBatches));
       watch.watcher = watcher;
       return watcher;
     } catch (error) {
@@ -116,7 +119,7 @@ export class InboxDelivery {
     }
   }
 
-  private sinkOf(token: string, inbox: string): WatchSink {
+  private sinkOf(token: string, inbox: string, snapshotBatches: boolean): WatchSink {
     const answers = `${this.answers}${token}.`;
     // After a message that is too large, nothing but the reset may follow, or the client would skip
     // that message.
@@ -127,6 +130,9 @@ export class InboxDelivery {
       if (watcher) this.sessions.reset(watcher, 'MESSAGE_TOO_LARGE');
     };
     return {
+      ...(snapshotBatches && {
+        batchBytesMax: Math.min(batchBytesMax, payloadBytesMaxOf(this.connection)),
+      }),
       send: (message, mark) => {
         if (isBlocked || this.connection.isClosed()) return;
         if (message.length > payloadBytesMaxOf(this.connection)) {

@@ -6,8 +6,9 @@ import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import type { PartitionImage } from '../events/event-source.js';
-import { recordToJson } from '@metad/state-machine';
-import { presentEventRecord, withFieldDefaults } from '@metad/kinds/rules';
+import { recordToJson, unparsedRecordToJson, type UnparsedRecord } from '@metad/state-machine';
+import { kindMatchesFilter, recordMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
+import { mayLackFieldDefaults, presentEventRecord, withFieldDefaults } from '@metad/kinds/rules';
 
 export interface EncodedEventRecord {
   readonly text: string;
@@ -28,6 +29,23 @@ export class LocalRecordReader {
     @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now'>,
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
   ) {}
+
+  /**
+   * Returns what `bodyText` would return for a record, or null if the record's kind or fields do
+   * not match the filter. The stored JSON is parsed only to test fields or to find missing defaults,
+   * and is encoded again only if a default is missing.
+   */
+  matchingBodyText(unparsed: UnparsedRecord, filter: WatchFilter): string | null {
+    if (!kindMatchesFilter(filter, unparsed.kind)) return null;
+    const { registry } = this.kinds.now;
+    if (filter.tests !== null || mayLackFieldDefaults(unparsed.kind, registry)) {
+      const record = { ...unparsed, value: JSON.parse(unparsed.value) as JsonRecordData };
+      if (!recordMatchesFilter(filter, record)) return null;
+      const complete = withFieldDefaults(record, registry);
+      if (complete !== record) return this.textOf(complete);
+    }
+    return this.adapter.recordJson(unparsed, unparsedRecordToJson(unparsed));
+  }
 
   /** Encodes the record before or after a change, which may be older than its kind's declaration. */
   encodeEventRecord(stored: StoredRecord): EncodedEventRecord {
@@ -77,7 +95,7 @@ export class LocalRecordReader {
     partition: PartitionId,
     namespace: string | null,
     kind: string | null,
-  ): Promise<Pick<PartitionImage, 'index' | 'records'>> {
+  ): Promise<Pick<PartitionImage, 'index' | 'records' | 'unparsedRecords'>> {
     return this.source.currentRecords(partition, namespace, kind);
   }
 

@@ -1,7 +1,7 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import { formatLogPosition } from '@metad/contract';
-import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import type { AppliedEntry, RecordChange } from '@metad/eventsourcing';
+import type { PartitionId } from '@metad/foundation';
 import { changeLeavesFilter, type WatchFilter } from '@metad/kinds/queries';
 import { ProtocolAdapter } from '../common/protocol-adapter.js';
 import type { PositionCompacted } from '../events/event-source.js';
@@ -28,10 +28,7 @@ export class WatchMessageEncoder {
 
   constructor(
     @Inject(LocalRecordReader)
-    private readonly records: Pick<
-      LocalRecordReader,
-      'bodyText' | 'encodeEventRecord' | 'incarnation'
-    >,
+    private readonly records: Pick<LocalRecordReader, 'encodeEventRecord' | 'incarnation'>,
     @Optional() limits?: EncodedChangeCacheLimits,
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
   ) {
@@ -96,10 +93,16 @@ export class WatchMessageEncoder {
     });
   }
 
-  snapshot(record: StoredRecord, partition: PartitionId, index: LogIndex): Uint8Array {
-    const position = this.position(partition, index);
-    const body = this.records.bodyText(record);
-    return Buffer.from(`{"event":"snapshot","record":${body},"position":"${position}"}`);
+  /**
+   * Encodes a message with one or more records of a snapshot, given as JSON. A single record is not
+   * wrapped in a batch, so that asking for batches never makes a record too large for the broker.
+   */
+  snapshot(bodies: readonly string[], position: string): Uint8Array {
+    const content =
+      bodies.length === 1
+        ? `"snapshot","record":${bodies.join()}`
+        : `"snapshot-batch","records":[${bodies.join()}]`;
+    return Buffer.from(`{"event":${content},"position":"${position}"}`);
   }
 
   snapshotEnd(position: string, messages: number): Uint8Array {

@@ -7,11 +7,13 @@ export type WatchPartitionStatusSource = Pick<
 >;
 export type WatchRecordSource = Pick<
   LocalRecordReader,
-  'capture' | 'bodyText' | 'encodeEventRecord'
+  'capture' | 'bodyText' | 'matchingBodyText' | 'encodeEventRecord'
 >;
 
 /** The destination of one watcher's messages: a NATS inbox or an HTTP response. */
 export interface WatchSink {
+  /** The size limit of a `snapshot-batch` message. Absent unless the client has asked for batches. */
+  readonly batchBytesMax?: number;
   /**
    * Sends one message to the watch's client. A non-null `mark` is a sequence number that requests
    * an acknowledgement. When the client acknowledges, the implementation must call

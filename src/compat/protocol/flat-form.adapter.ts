@@ -81,7 +81,7 @@ export class FlatFormAdapter extends OldNamesAdapter {
     return parseFlatFilter(namespace, filter, kinds) ?? super.watchFilter(namespace, filter, kinds);
   }
 
-  override recordJson({ kind, ownership }: StoredRecord, json: string): string {
+  override recordJson({ kind, ownership }: Omit<StoredRecord, 'value'>, json: string): string {
     if (!FIRST_RELEASE_KINDS.has(kind)) return json;
     return JSON.stringify(flattenRecord(JSON.parse(json), () => ownership?.lease?.ttlMs));
   }

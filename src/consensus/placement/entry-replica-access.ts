@@ -70,18 +70,21 @@ export class EntryReplicaAccess implements ReplicaAccess {
   ): ReturnType<ReplicaAccess['currentRecords']> {
     if (!this.machines.has(partition)) throw noLocalReplicaError(partition);
     const machine = this.machines.user(partition);
-    const records = machine.records.records(kind, namespace);
+    const image = machine.records.imageOf(kind, namespace);
+    function* releasing<Item>(records: Iterable<Item>): Generator<Item> {
+      try {
+        yield* records;
+      } finally {
+        image.release();
+      }
+    }
     return {
       index: machine.appliedIndex(),
       term: machine.appliedTerm(),
       time: machine.logTime(),
-      records,
-      close: () => {
-        // The generator releases the image in a `finally` block, which runs only once it has begun.
-        const iterator = records[Symbol.iterator]();
-        iterator.next();
-        iterator.return?.();
-      },
+      records: releasing(image.records()),
+      unparsedRecords: releasing(image.unparsedRecords()),
+      close: () => image.release(),
     };
   }
 

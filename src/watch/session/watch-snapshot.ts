@@ -1,12 +1,22 @@
+import type { StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex, PartitionId } from '@metad/foundation';
 import { partitionsForFilter, recordMatchesFilter } from '@metad/kinds/queries';
 import type { WatchMessageEncoder } from '../watch-message-encoder.js';
 import type { WatchPartitionStatusSource, WatchRecordSource } from '../watch-ports.js';
 import type { Watcher } from './watcher.js';
 
-/** A snapshot yields the event loop after it has sent or examined this many records. */
-const sentPerSlice = 500;
-const examinedPerSlice = 10_000;
+/**
+ * A snapshot yields the event loop after this much work, which takes about a millisecond. Work is
+ * counted in characters of JSON, with a fixed amount for each examined record and each message.
+ */
+const workPerSlice = 256 * 1024;
+const workPerRecord = 256;
+const workPerMessage = 256;
+
+/** An upper bound on the bytes of a message outside its records and its position. */
+const envelopeBytes = 64;
+/** The UTF-8 encoding of one UTF-16 code unit has at most three bytes. */
+const bytesPerCharMax = 3;
 
 /**
  * Sends every record that matches the filter, and then the position from which the watch continues.
@@ -22,28 +32,88 @@ export async function sendWatchSnapshot(
 ): Promise<void> {
   const { filter } = watcher;
   const reached = new Map<PartitionId, LogIndex>();
-  let examined = 0;
+  const sender = new SnapshotSender(watcher, messages);
+  const hasWantedId = ({ key }: Pick<StoredRecord, 'key'>): boolean =>
+    filter.id === null || key === filter.id;
   for (const partition of partitionsForFilter(filter, partitions)) {
     const image = await records.capture(partition, filter.namespace, filter.kind);
     if (!watcher.ended) {
       watcher.behind.set(partition, { cursor: image.index, previous: image.index });
       onCaptured(partition);
     }
-    for await (const record of image.records) {
-      examined += 1;
-      if (examined % examinedPerSlice === 0) await turn();
-      if (watcher.ended) return;
-      if (filter.id !== null && record.key !== filter.id) continue;
-      if (!recordMatchesFilter(filter, record)) continue;
-      if (!watcher.hasRoom) await watcher.untilRoom();
-      watcher.send(messages.snapshot(record, partition, image.index));
-      if (watcher.messages % sentPerSlice === 0) await turn();
+    sender.beginPartition(messages.position(partition, image.index));
+    if (image.unparsedRecords !== undefined) {
+      // This loop is synchronous between pauses, because a promise per record would dominate its cost.
+      for (const record of image.unparsedRecords) {
+        if (sender.mustPause) await sender.pause();
+        if (watcher.ended) return;
+        if (hasWantedId(record))
+          sender.add(records.matchingBodyText(record, filter), record.value.length);
+        else sender.add(null, 0);
+      }
+    } else {
+      for await (const record of image.records) {
+        if (sender.mustPause) await sender.pause();
+        if (watcher.ended) return;
+        const matches = hasWantedId(record) && recordMatchesFilter(filter, record);
+        const body = matches ? records.bodyText(record) : null;
+        sender.add(body, body?.length ?? 0);
+      }
     }
     if (watcher.ended) return;
+    sender.flush();
     reached.set(partition, image.index);
   }
   watcher.send(messages.snapshotEnd(messages.positions(reached), watcher.messages), true);
 }
 
-/** Yields the event loop, so that other work can run while a snapshot is sent. */
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+/** Packs the records of a snapshot into messages, and determines when the snapshot must pause. */
+class SnapshotSender {
+  private bodies: string[] = [];
+  private chars = 0;
+  private charsMax = 0;
+  private position = '';
+  private work = 0;
+
+  constructor(
+    private readonly watcher: Watcher,
+    private readonly messages: WatchMessageEncoder,
+  ) {}
+
+  get mustPause(): boolean {
+    return this.work >= workPerSlice || !this.watcher.hasRoom;
+  }
+
+  /** Waits until the consumer has room and other work on the event loop has run. */
+  async pause(): Promise<void> {
+    await this.watcher.untilRoom();
+    if (this.work < workPerSlice) return;
+    this.work = 0;
+    await new Promise(setImmediate);
+  }
+
+  beginPartition(position: string): void {
+    this.position = position;
+    this.charsMax =
+      (this.watcher.batchBytesMax - envelopeBytes - position.length) / bytesPerCharMax;
+  }
+
+  /** Counts an examined record of `examinedChars` characters. `body` is null if it does not match. */
+  add(body: string | null, examinedChars: number): void {
+    this.work += workPerRecord + examinedChars;
+    if (body === null) return;
+    const chars = body.length + ','.length;
+    if (this.chars + chars > this.charsMax) this.flush();
+    this.bodies.push(body);
+    this.chars += chars;
+    if (this.chars >= this.charsMax) this.flush();
+  }
+
+  flush(): void {
+    if (this.bodies.length === 0) return;
+    this.watcher.send(this.messages.snapshot(this.bodies, this.position));
+    this.work += workPerMessage;
+    this.bodies = [];
+    this.chars = 0;
+  }
+}

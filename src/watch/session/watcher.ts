@@ -50,6 +50,8 @@ export class Watcher {
   leaveQueue: () => void = () => undefined;
   /** The time of the watcher's last progress message, or of its start. */
   progressAt: number;
+  /** The value of `WatchHub.entriesDispatched` at the last progress message, or at the start. */
+  progressEntries = 0;
   /** True if the consumer has been sent `staleMs`, and no progress message without it since. */
   isReportedStale = false;
   /** Number of messages sent to this watcher. */
@@ -69,6 +71,11 @@ export class Watcher {
   /** The namespace whose concurrency limits the watch counts against. */
   get namespace(): string {
     return this.filter.namespace ?? ALL_NAMESPACES;
+  }
+
+  /** The size limit of a message with several snapshot records, or 0 if each is sent alone. */
+  get batchBytesMax(): number {
+    return this.sink.batchBytesMax ?? 0;
   }
 
   get ended(): boolean {

@@ -1,5 +1,7 @@
 import type { AppliedEntry, RecordChange, StoredRecord } from '@metad/eventsourcing';
 import { asLogIndex, asPartitionId, type LogIndex, type PartitionId } from '@metad/foundation';
+import { recordMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
+import type { UnparsedRecord } from '@metad/state-machine';
 import {
   PositionCompacted,
   type AllPartitionsEntrySource,
@@ -202,11 +204,22 @@ export class FakeWatchLog
         (namespace === null || record.namespace === namespace) &&
         (kind === null || record.kind === kind),
     );
-    return { index: this.head(partition), records };
+    const unparsedRecords = records.map((one) => ({ ...one, value: JSON.stringify(one.value) }));
+    // Partitions with even numbers stand for those on other nodes, whose records arrive parsed.
+    return {
+      index: this.head(partition),
+      records,
+      ...(partition % 2 === 1 && { unparsedRecords }),
+    };
   }
 
   bodyText({ kind, namespace, key, version, value }: StoredRecord): string {
     return JSON.stringify({ kind, namespace, id: key, version, data: value });
+  }
+
+  matchingBodyText(unparsed: UnparsedRecord, filter: WatchFilter): string | null {
+    const record = { ...unparsed, value: JSON.parse(unparsed.value) as StoredRecord['value'] };
+    return recordMatchesFilter(filter, record) ? this.bodyText(record) : null;
   }
 
   encodeEventRecord(record: StoredRecord): { text: string } {

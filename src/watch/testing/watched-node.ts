@@ -38,6 +38,7 @@ export class TestWatchConsumer implements WatchSink {
   watcher: Watcher | null = null;
   answers = true;
   closed = false;
+  batchBytesMax = 0;
 
   send(message: Uint8Array, mark: number | null): void {
     this.received.push(JSON.parse(Buffer.from(message).toString()) as Received);

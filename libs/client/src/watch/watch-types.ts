@@ -110,6 +110,12 @@ export interface WatchOptions {
   readonly consistency?: 'linearizable' | undefined;
   /** If true, the watch also yields `progress` messages, starting when it opens. Default false. */
   readonly progress?: boolean;
+  /**
+   * Asks the node to send many records of a snapshot per message, which loads faster. The watch still
+   * yields one message per record. The consumer must then process about 2,000 records in 15 seconds,
+   * or the snapshot starts again. Default false.
+   */
+  readonly snapshotBatches?: boolean;
   /** A generated declaration. The events of its kind gain the declared fields that they predate. */
   readonly declaration?: GeneratedDeclaration;
   readonly signal?: AbortSignal;

@@ -9,6 +9,7 @@ import { WatchCursor } from './watch-cursor.js';
 import type {
   ChangeMessage,
   RecordFilter,
+  SnapshotMessage,
   WatchInbox,
   WatchMessage,
   WatchOptions,
@@ -36,6 +37,10 @@ type Wire = { readonly event: string } & Readonly<Record<string, unknown>>;
 interface LivenessFields {
   readonly heartbeat?: true;
   readonly node?: string | undefined;
+}
+interface SnapshotBatch {
+  readonly records: readonly SnapshotMessage['record'][];
+  readonly position: string;
 }
 interface Buffered {
   readonly message: WatchMessage;
@@ -177,7 +182,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
   async *[Symbol.asyncIterator](): AsyncGenerator<WatchMessage, void, void> {
     try {
       for (;;) {
-        const message = await this.next();
+        const message = this.takeBuffered() ?? (await this.next());
         if (message === null) return;
         yield message;
       }
@@ -195,17 +200,20 @@ export class Watch implements AsyncIterable<WatchMessage> {
     this.resume();
   }
 
-  /** Returns the next message, or null at the end. Acknowledges the previous message. */
+  /** Returns the next buffered message, if there is one. Acknowledges the previous message. */
+  private takeBuffered(): WatchMessage | undefined {
+    do {
+      this.answerTaken();
+      this.taken = this.buffer.shift() ?? null;
+    } while (this.taken?.hidden === true);
+    return this.taken?.message;
+  }
+
+  /** Waits for the next message. Returns null at the end. */
   private async next(): Promise<WatchMessage | null> {
-    this.answerTaken();
     for (;;) {
-      const next = this.buffer.shift();
-      if (next !== undefined) {
-        this.taken = next;
-        if (!next.hidden) return next.message;
-        this.answerTaken();
-        continue;
-      }
+      const message = this.takeBuffered();
+      if (message !== undefined) return message;
       if (this.failure !== null) throw this.failure;
       if (this.ended) return null;
       // If the node has ended the stream, reopen it now that the consumer has read all buffered
@@ -252,13 +260,14 @@ export class Watch implements AsyncIterable<WatchMessage> {
     // A connection that keeps losing messages must not request one snapshot after another.
     if (this.losses > 1) await this.ports.backoff(this.losses - 1);
     let liveness: LivenessFields = { heartbeat: true, node };
+    let snapshotBatches = this.options.snapshotBatches === true;
     for (let attempt = 1; !this.ended; attempt += 1) {
       if (this.choosesNode && liveness.heartbeat && liveness.node === undefined) {
         liveness = { heartbeat: true, node: (await this.ports.ping?.())?.node };
         if (this.ended) return;
       }
       try {
-        await this.openOnce(liveness);
+        await this.openOnce(liveness, snapshotBatches);
         return;
       } catch (error) {
         if (!(error instanceof MetadError)) throw error;
@@ -266,6 +275,11 @@ export class Watch implements AsyncIterable<WatchMessage> {
         // The watch stays in the opening state between attempts, so that no second retry loop
         // starts.
         this.opening = true;
+        if (snapshotBatches && rejectsField(error, 'snapshotBatches')) {
+          // Nodes before 0.6 send one record per message.
+          snapshotBatches = false;
+          continue;
+        }
         if (liveness.heartbeat && rejectsField(error, 'heartbeat')) {
           liveness = {};
           continue;
@@ -279,7 +293,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
     }
   }
 
-  private async openOnce(liveness: LivenessFields): Promise<void> {
+  private async openOnce(liveness: LivenessFields, snapshotBatches: boolean): Promise<void> {
     if (this.inSnapshot) this.restart('SNAPSHOT_INTERRUPTED');
     else if (!this.cursor.isEmpty) this.from = this.cursor.position();
     this.cursor.reopened();
@@ -297,6 +311,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
       from,
       inbox: inbox.subject,
       ...(from === 'snapshot' && consistency !== undefined && { consistency }),
+      ...(from === 'snapshot' && snapshotBatches && { snapshotBatches }),
       ...liveness,
     });
     // Ignore the reply if the watch was closed while the open request was in flight.
@@ -354,6 +369,9 @@ export class Watch implements AsyncIterable<WatchMessage> {
       case 'snapshot':
         this.push(wire as unknown as WatchMessage, reply);
         break;
+      case 'snapshot-batch':
+        this.onSnapshotBatch(wire as unknown as SnapshotBatch, reply);
+        break;
       case 'snapshot-end':
         this.setInSnapshot(false);
         this.stalenessTracker.recordSnapshotEnd();
@@ -371,6 +389,16 @@ export class Watch implements AsyncIterable<WatchMessage> {
       default:
         // An unknown message type from a newer server is acknowledged and ignored.
         if (reply !== '') this.ports.answer(reply);
+    }
+  }
+
+  /** Buffers one message per record. The batch is acknowledged after its last record. */
+  private onSnapshotBatch({ records, position }: SnapshotBatch, reply: string): void {
+    let left = records.length;
+    for (const record of records) {
+      left -= 1;
+      addRecordGetters(record);
+      this.push({ event: 'snapshot', record, position }, left === 0 ? reply : '');
     }
   }
 
@@ -493,7 +521,7 @@ export class Watch implements AsyncIterable<WatchMessage> {
 
 function parseWire(data: Uint8Array): Wire {
   try {
-    return JSON.parse(Buffer.from(data).toString()) as Wire;
+    return JSON.parse(Buffer.from(data.buffer, data.byteOffset, data.length).toString()) as Wire;
   } catch {
     return { event: 'unreadable' };
   }

@@ -151,7 +151,7 @@ export function partitionsForFilter(
   return all.partitions().filter((partition) => owners.has(partition));
 }
 
-const kindMatchesFilter = (filter: WatchFilter, kind: string): boolean =>
+export const kindMatchesFilter = (filter: WatchFilter, kind: string): boolean =>
   filter.kind === null ? !isLockKind(kind) : filter.kind === kind;
 
 /** Returns true if a change matches the filter's namespace, kind, id and fields. */

@@ -1,7 +1,13 @@
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { OffHeapChunk, SnapshotPinnedMemoryChunks } from '../off-heap/chunks.js';
 import type { KindAndNamespace } from './kind-namespace-pairs.js';
-import { recordEndOffset, readKindNamespacePairId, readRecord } from './stored-record.js';
+import {
+  decodeRecord,
+  recordEndOffset,
+  readKindNamespacePairId,
+  readRecord,
+  type UnparsedRecord,
+} from './stored-record.js';
 
 /** Approximate size of one block of records in a snapshot, in bytes. */
 const BLOCK_BYTES = 256 * 1024;
@@ -52,6 +58,14 @@ export class RecordStoreSnapshot {
         at,
         this.names[readKindNamespacePairId(chunk.view, at)] as KindAndNamespace,
       );
+    }
+  }
+
+  /** Yields the same records as `records`, with their values as JSON text. */
+  *unparsedRecords(): Generator<UnparsedRecord> {
+    for (const [chunk, at] of this.places()) {
+      const name = this.names[readKindNamespacePairId(chunk.view, at)] as KindAndNamespace;
+      yield decodeRecord(chunk, at, name, String);
     }
   }
 

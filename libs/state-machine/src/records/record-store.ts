@@ -291,10 +291,15 @@ export class RecordStore {
    * null argument matches every namespace, or every kind except that of claims.
    */
   records(kind: string | null = null, namespace: string | null = null): Iterable<StoredRecord> {
+    return releasing(this.imageOf(kind, namespace));
+  }
+
+  /** Takes a snapshot of the records that `records` would yield. The caller must release it. */
+  imageOf(kind: string | null, namespace: string | null): RecordStoreSnapshot {
     const names = this.names
       .select(kind, namespace)
       .map((name) => (kind === null && name?.kind === CLAIM_KIND.kind ? null : name));
-    return releasing(this.heap.image(names, this.names.countAll(names)));
+    return this.heap.image(names, this.names.countAll(names));
   }
 
   /**

@@ -151,6 +151,8 @@ const versionAt = (view: DataView, start: number): number =>
 /** A record whose value is either parsed or still JSON text. */
 export type RecordWithValue<Value> = Omit<StoredRecord, 'value'> & { readonly value: Value };
 
+export type UnparsedRecord = RecordWithValue<string>;
+
 export const readRecord = (
   from: RecordBytes,
   start: number,
