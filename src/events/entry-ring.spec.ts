@@ -42,11 +42,12 @@ describe('entries in memory', () => {
       const kept = countKeptAt(perSecond);
       expect(kept).toBeGreaterThanOrEqual(perSecond * 8);
       expect(kept).toBeLessThanOrEqual(perSecond * 8 + 512);
-      expect(countKeptAt(5_000)).toBe(512);
+      expect(countKeptAt(10_000)).toBe(512);
     }
     expect(countKeptAt(50_000, 1)).toBe(512);
     expect(countKeptAt(1_000, 3)).toBeGreaterThanOrEqual(3_000);
     expect(countKeptAt(3_000)).toBe(16_384);
+    expect(countKeptAt(5_000)).toBe(16_384);
   });
 
   it('are kept while a reader still needs them, and evicted otherwise', () => {

@@ -17,7 +17,7 @@ export interface EntryRingLimits {
 
 const defaultEntryRingLimits: EntryRingLimits = {
   entriesMax: 65_536,
-  bytesMax: 16 * 1024 * 1024,
+  bytesMax: 32 * 1024 * 1024,
   entriesMin: 512,
   recentEntriesMax: 16_384,
 };

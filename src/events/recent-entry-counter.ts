@@ -1,18 +1,20 @@
 /**
  * A watch that leaves a failed node resumes from a position that is up to this old: 5 s since its
- * last progress message, and the time to detect the failure and to reach another node.
+ * last progress message, and the time to detect the failure and to reach another node. Under load,
+ * progress messages come every second, so that about 2.5 s of entries are enough.
  */
 const recentMs = 8_000;
 /** The clock is read only once for this many entries. */
 const entriesPerSample = 256;
-const heavyEntriesPerSecond = 4_096;
+const heavyEntriesPerSecond = 8_192;
 
 /**
  * Determines how many of the newest entries stay in memory for watches that resume on this node.
- * Without these entries, the watches of a failed node would queue for one log replay each.
+ * Without these entries, the watches of a failed node would wait for log replays.
  *
  * Entries that are kept for seconds reach the garbage collector's old generation, which costs
- * throughput. None is therefore kept under a heavy load that exceeds `recentEntriesMax` anyway.
+ * throughput. None is therefore kept under a load at which `recentEntriesMax` covers less than the
+ * two seconds that a watch needs to move.
  */
 export class RecentEntryCounter {
   entriesToKeep = 0;

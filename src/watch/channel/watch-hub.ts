@@ -35,6 +35,8 @@ export class WatchHub {
   private readonly index = new ChannelIndex();
   private stopListening: (() => void) | null = null;
   private history = 0;
+  /** Number of log entries that have been dispatched, in all partitions. */
+  entriesDispatched = 0;
   /** Called when a watcher falls behind in a partition. The catch-up reader sets this callback. */
   onBehind: BehindListener = () => {};
 
@@ -211,6 +213,7 @@ export class WatchHub {
       this.deliver(entry, texts);
     }
     this.cursors.set(partition, index);
+    this.entriesDispatched += 1;
   }
 
   private deliver(entry: AppliedEntry, texts: readonly EncodedChange[]): void {

@@ -44,6 +44,27 @@ describe('watchers whose missed entries are no longer in memory', () => {
     expect(log.replays).toBeLessThanOrEqual(starts.length);
   });
 
+  it('share a few replays if they resume together', async () => {
+    node = new WatchTestNode(log, {}, { replays: 3 });
+    // Nobody can use the cached end of an earlier replay, because the replay takes several reads.
+    const starts = Array.from({ length: 100 }, (_, at) => ((at + 1) % 3) * 50);
+    const consumers = starts.map((index) => watchFrom(index));
+    await settleUntil(() => consumers.every((one) => keys(one).at(-1) === keyOf(entries)));
+    log.append(1, { key: 'live', value: {} });
+    await node.settle();
+    expect(consumers.map(keys)).toEqual(starts.map((index) => [...after(index), 'live']));
+    expect(log.replays).toBeLessThanOrEqual(6);
+    expect(node.unexpected).toEqual([]);
+  });
+
+  it('are not served from the replay of a watcher that selects other changes', async () => {
+    node = new WatchTestNode(log, {}, { replays: 1 });
+    const consumers = [{ kind: 'tenant' }, {}].map((filter) => node.watch('m1.aa.1.0,2.0', filter));
+    await settleUntil(() => keys(consumers[1] as TestWatchConsumer).length === entries);
+    expect(consumers.map(keys)).toEqual([[], after(0)]);
+    expect(log.replays).toBe(2);
+  });
+
   it('follow their other partitions while they wait for a replay slot', async () => {
     const slow = [0, 1, 2].map((index) => watchFrom(index, false));
     await node.settle();
@@ -83,6 +104,21 @@ describe('watchers whose missed entries are no longer in memory', () => {
     await settleUntil(() => keys(waiting).includes(keyOf(entries)));
     expect(keys(waiting)).toEqual(after(4));
     expect(keys(gone)).toEqual([]);
+  });
+});
+
+describe('the position of a watcher whose filter matches no change', () => {
+  it('is reported early after many entries, so that another node still has them', async () => {
+    const consumer = node.watch('now', { kind: 'tenant' });
+    const positionsAfter = async (count: number): Promise<unknown[]> => {
+      for (let at = 0; at < count; at += 1) log.append(2);
+      await node.settle();
+      node.sessions.sweep();
+      return consumer.all('progress', 'position');
+    };
+    expect(await positionsAfter(2_047)).toEqual([]);
+    expect(await positionsAfter(1)).toEqual(['m1.aa.1.600,2.2048']);
+    expect(await positionsAfter(1)).toHaveLength(1);
   });
 });
 

@@ -1,5 +1,6 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, type PartitionId } from '@metad/foundation';
+import { coversSelection } from '../../events/change-selection.js';
 import type { AllPartitionsEntrySource } from '../../events/event-source.js';
 import { changeMatchesFilter, type WatchFilter } from '@metad/kinds/queries';
 import type { WatchHub } from '../channel/watch-hub.js';
@@ -115,17 +116,19 @@ export class CatchUpReader {
 
   /**
    * Sends a watcher its next missed events from one partition. If the events come from a replay of
-   * old log entries, this method keeps reading the same partition. Switching to another partition
-   * could force the replay to start over.
+   * old log entries, this method keeps reading until the watcher has caught up in the partition.
+   * Switching to another partition could force the replay to start over, even after its end: the
+   * replay ends at the oldest entry in memory, which is the next to be evicted.
    */
   private async follow(watcher: Watcher, partition: PartitionId): Promise<void> {
-    let replays = this.replays(watcher, partition);
+    let hasReplayed = false;
     do {
       if (watcher.ended || !watcher.hasRoom) return;
+      const replays = this.replays(watcher, partition);
       if (replays && !this.turns.has(watcher)) return;
-      await this.advance(watcher, partition);
-      replays = this.replays(watcher, partition);
-    } while (replays);
+      hasReplayed ||= replays;
+      await this.advance(watcher, partition, hasReplayed);
+    } while (hasReplayed ? watcher.behind.has(partition) : this.replays(watcher, partition));
   }
 
   private replays(watcher: Watcher, partition: PartitionId): boolean {
@@ -133,16 +136,53 @@ export class CatchUpReader {
     return at !== undefined && this.source.isReplayed(partition, asLogIndex(at.cursor));
   }
 
-  private async advance(watcher: Watcher, partition: PartitionId): Promise<void> {
+  private async advance(
+    watcher: Watcher,
+    partition: PartitionId,
+    isShared: boolean,
+  ): Promise<void> {
     const from = watcher.behind.get(partition);
     if (from === undefined) return;
-    const cursor = asLogIndex(from.cursor);
-    const entries = await this.source.read(partition, cursor, entriesPerRead, watcher);
+    const after = asLogIndex(from.cursor);
+    const entries = await this.source.read(partition, after, entriesPerRead, watcher);
     if (watcher.ended) return;
-    let at: CatchUpPosition = from;
+    this.deliverAll(watcher, partition, after, entries);
+    if (isShared) this.share(watcher, partition, after, entries);
+  }
+
+  /**
+   * Passes the entries that `reader` has read to the watchers that wait for a replay. The watches of
+   * a failed node resume from nearly the same position, so a few replays serve them all.
+   */
+  private share(
+    reader: Watcher,
+    partition: PartitionId,
+    after: number,
+    entries: readonly AppliedEntry[],
+  ): void {
+    const last = entries.at(-1)?.index ?? after;
+    for (const watcher of this.turns.queued()) {
+      const cursor = watcher.behind.get(partition)?.cursor;
+      if (cursor === undefined || cursor < after || cursor >= last) continue;
+      // Entries from another node have only the changes that their reader has selected.
+      if (!coversSelection(reader.selection, watcher.selection)) continue;
+      this.deliverAll(watcher, partition, after, entries);
+      if (!this.replays(watcher, partition)) this.turns.wake(watcher);
+    }
+  }
+
+  /** Sends the events of the entries that follow `after`, except those that the watcher has had. */
+  private deliverAll(
+    watcher: Watcher,
+    partition: PartitionId,
+    after: number,
+    entries: readonly AppliedEntry[],
+  ): void {
+    let at = watcher.behind.get(partition);
+    if (at === undefined || at.cursor < after) return;
     for (const entry of entries) {
       if (!watcher.hasRoom) break;
-      at = this.deliver(watcher, entry, at);
+      if (entry.index > at.cursor) at = this.deliver(watcher, entry, at);
     }
     watcher.behind.set(partition, at);
     const hubCursor = this.hub.cursorOf(partition);

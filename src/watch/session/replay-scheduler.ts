@@ -49,7 +49,17 @@ export class ReplayScheduler {
     });
   }
 
-  /** Resolves when a queued watcher has received its replay slot or has ended. */
+  /** The watchers that wait for a slot. */
+  queued(): Iterable<Watcher> {
+    return this.waiting.keys();
+  }
+
+  /** Ends a queued watcher's call of `until`. The watcher keeps its place in the queue. */
+  wake(watcher: Watcher): void {
+    this.waiting.get(watcher)?.resume();
+  }
+
+  /** Resolves when a queued watcher has received its replay slot, has been woken or has ended. */
   until(watcher: Watcher): Promise<void> {
     const waiting = this.waiting.get(watcher);
     if (waiting === undefined) return Promise.resolve();

@@ -24,6 +24,11 @@ export const defaultWatchSessionLimits = {
    */
   progressMs: 3_500,
   /**
+   * A progress message is also due after this many log entries. Under load, the consumer's position
+   * would otherwise be older than the entries that another node has in memory when the watch moves.
+   */
+  progressEntries: 2_048,
+  /**
    * A watch is ended with a reset message if its client takes this long to acknowledge a message.
    */
   silenceMs: 15_000,
@@ -95,6 +100,7 @@ export class WatchSessions {
     const { watches, snapshots } = shares;
     watches.take(watcher.namespace);
     this.watchers.add(watcher);
+    watcher.progressEntries = this.hub.entriesDispatched;
     if (from !== 'snapshot') this.begin(watcher, from);
     else {
       const begin = (): void => void this.beginWithSnapshot(watcher);
@@ -128,6 +134,7 @@ export class WatchSessions {
       // and because a consumer is current again only after a progress message.
       const isDue =
         now - watcher.progressAt >= this.limits.progressMs ||
+        hub.entriesDispatched - watcher.progressEntries >= this.limits.progressEntries ||
         watcher.isReportedStale !== (staleMs !== null);
       if (watcher.silenceMs() >= this.limits.silenceMs) this.reset(watcher, 'SLOW_CONSUMER');
       else if (isDue && watcher.hasRoom) {
@@ -137,6 +144,7 @@ export class WatchSessions {
         const isLevel = watcher.isLiveEverywhere && watcher.filter.partitionKeys === null;
         const position = isLevel ? (shared ??= hub.positionOf(watcher)) : hub.positionOf(watcher);
         watcher.progressAt = now;
+        watcher.progressEntries = hub.entriesDispatched;
         watcher.isReportedStale = staleMs !== null;
         const isBehind = watcher.behind.size > 0;
         watcher.send(messages.progress(position, watcher.messages, isBehind, staleMs), true);
