@@ -10,6 +10,7 @@ import { reconciler } from './control-plane/reconciler.js';
 import { ensureFolder } from './load/system-under-test.js';
 import { baseline, BASELINE_LOADS } from './measures/baseline/baseline.js';
 import { cacheFailover } from './measures/cache-failover.js';
+import { cacheLoading } from './measures/cache-loading.js';
 import { measureMetadAlone } from './measures/commands.js';
 import { consensus } from './measures/consensus.js';
 import { coordination } from './measures/coordination.js';
@@ -58,6 +59,8 @@ const usage = `usage: npm run bench -- <what> [options]
   partitions [release]    writes with 1,024 partitions compared with 8; a release's are not saved
   silence                 slow calls while a node or a zone is frozen, cut off or slow
   cache-failover          time until 100 caches are current after a node is killed or frozen
+  cache-loading [part]    caches that load placements; the parts are one (beside etcd), million,
+                          fifty and failover; a single part is not saved
   idle-watches <release>  CPU time and messages of 1,000 idle watches, against a release
   tables                  command throughput with no tables, shared tables and per-node tables
   lists                   indexed list queries through the client, compared with a plain SELECT
@@ -113,6 +116,8 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   reads: (options) => measureMetadAlone('reads', options, [false]),
   watch,
   'cache-failover': cacheFailover,
+  'cache-loading': (options, part) =>
+    part ? nothing(cacheLoading(options, part).then(printFigures)) : cacheLoading(options, part),
   'idle-watches': idleWatches,
   'look-ups': lookUps,
   consensus,

@@ -12,8 +12,8 @@ import type { VersusOptions } from './versus.js';
 const cacheCount = 100;
 /** Several tenants move, so that the failed node is likely to lead the partition of one of them. */
 const tenants = Array.from({ length: 16 }, (_, at) => `tenant-${at}`);
-const records = 30_000;
-const writesPerSecond = 1_000;
+export const records = 30_000;
+const busyWritesPerSecond = 1_000;
 /** A watch's position is oldest just before its first progress message, which is due at 3.5 s. */
 const beforeFaultMs = 3_000;
 const heartbeatMs = 500;
@@ -35,7 +35,12 @@ export async function cacheFailover(options: VersusOptions): Promise<FigureRepor
       for (const signal of ['SIGKILL', 'SIGSTOP'] as const) {
         const rounds: Delays[] = [];
         for (const node of side.servers.nodes.slice(0, options.quick ? 1 : undefined)) {
-          const delays = await measureRound(side, node, signal, load === 'busy');
+          const delays = await measureRound(
+            side,
+            node,
+            signal,
+            load === 'busy' ? busyWritesPerSecond : 0,
+          );
           console.log(`  ${signal} ${node.name}, ${load}: ${JSON.stringify(delays)}`);
           rounds.push(delays);
         }
@@ -53,11 +58,11 @@ export async function cacheFailover(options: VersusOptions): Promise<FigureRepor
 }
 
 /** Each round opens new caches, because the earlier ones have left the node that failed last. */
-async function measureRound(
+export async function measureRound(
   side: SystemUnderTest<MetadServers>,
   node: MetadNode,
   signal: 'SIGKILL' | 'SIGSTOP',
-  isBusy: boolean,
+  writesPerSecond: number,
 ): Promise<Delays> {
   const client = await MetadClient.connect({ servers: side.servers.natsUrl, namespace, timeoutMs });
   const moveTenants = (cell: string): Promise<unknown> =>
@@ -68,7 +73,7 @@ async function measureRound(
     const onChange = (): void => void (changedAt = performance.now());
     const caches = Array.from({ length: cacheCount }, () => client.cache('tenant', { onChange }));
     await Promise.all(caches.map((cache) => cache.ready()));
-    const writing = isBusy ? writeOtherRecords(side) : null;
+    const writing = writesPerSecond > 0 ? writeOtherRecords(side, writesPerSecond) : null;
     await sleep(beforeFaultMs + Math.random() * heartbeatMs);
 
     const failedAt = performance.now();
@@ -91,7 +96,7 @@ async function measureRound(
   }
 }
 
-function writeOtherRecords(side: SystemUnderTest): Promise<unknown> {
+function writeOtherRecords(side: SystemUnderTest, writesPerSecond: number): Promise<unknown> {
   const arrival = { kind: 'open', perSecond: writesPerSecond, outstandingMax: 4_096 } as const;
   const plan = { records, valueBytes: 256, seconds: loadSeconds, warmupSeconds: 0 };
   return side.run({ ...plan, operation: 'put', arrival });

@@ -157,3 +157,11 @@ export const benchRecords = {
 } satisfies Readonly<Record<string, BenchRecord>>;
 
 export type BenchKind = keyof typeof benchRecords;
+
+/** The kind that the caches of the benchmark `cache-loading` hold. */
+export const placementKind = {
+  kind: 'placement',
+  about: 'The cell that serves a tenant',
+  key: ['tenantId'],
+  fields: { cell: { type: 'text' }, state: { type: 'text' }, epoch: { type: 'integer' } },
+} as const;
