@@ -343,7 +343,12 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
           });
     const saved = file?.read();
     const from = saved instanceof Error ? undefined : saved?.position;
-    const watch = this.watch(filter, { from: from ?? 'snapshot', progress: true, consistency });
+    const watch = this.watch(filter, {
+      from: from ?? 'snapshot',
+      progress: true,
+      snapshotBatches: true,
+      consistency,
+    });
     const position = (): string | undefined => this.session.position();
     const context = { clock: core.clock, declaration, position, file, saved };
     const cache = new RecordCache(namespace, watch, filter, options, context);
