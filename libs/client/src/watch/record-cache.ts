@@ -192,7 +192,7 @@ export class RecordCache<R extends RecordBody> {
    */
   get(id: string, namespace = this.namespace): Cached<R> | null {
     this.checkReadable();
-    return this.copy.byKey.get(`${namespace}/${id}`) ?? null;
+    return this.copy.byKey.get(this.keyIn(namespace, id)) ?? null;
   }
 
   /**
@@ -253,7 +253,7 @@ export class RecordCache<R extends RecordBody> {
     this.watch.markResumed(position, Math.max(0, clock.now() - currentAt));
     for (const record of records) {
       if (this.freezes) deepFreeze(record);
-      this.coming?.put(keyOf(record), record as R);
+      this.coming?.put(this.keyOf(record), record as R);
     }
     const end: WatchMessage = { event: 'snapshot-end', position };
     this.receive(end);
@@ -306,7 +306,7 @@ export class RecordCache<R extends RecordBody> {
       case 'restart':
         return this.restart();
       case 'snapshot':
-        return void this.coming?.put(keyOf(message.record), message.record as R);
+        return void this.coming?.put(this.keyOf(message.record), message.record as R);
       case 'snapshot-end':
         this.kindGeneration = this.watch.kindGeneration;
         this.required = new RequiredPosition(this.ownWrites, message.position);
@@ -404,7 +404,8 @@ export class RecordCache<R extends RecordBody> {
     if (changed === undefined) return;
     const record = after !== null && change.left !== true && this.matches(after) ? after : null;
     const copy = this.coming ?? this.copy;
-    const before = record === null ? copy.remove(keyOf(changed)) : copy.put(keyOf(record), record);
+    const before =
+      record === null ? copy.remove(this.keyOf(changed)) : copy.put(this.keyOf(record), record);
     if (copy === this.copy && (record !== null || before !== null)) this.notify(record, before);
   }
 
@@ -439,12 +440,19 @@ export class RecordCache<R extends RecordBody> {
     for (const { reject } of this.waiting.splice(0)) reject(error);
   }
 
+  private keyOf(record: RecordBody): string {
+    return this.keyIn(record.namespace, fullIdOf(record));
+  }
+
+  /** A record of the cache's own namespace is stored under its id, which saves building a string. */
+  private keyIn(namespace: string, id: string): string {
+    return namespace === this.namespace ? id : `\0${namespace}/${id}`;
+  }
+
   private emptyCopy(): IndexedRecords<R> {
     return new IndexedRecords<R>(this.options.indexes ?? {}, (error) => this.report(error));
   }
 }
-
-const keyOf = (record: RecordBody): string => `${record.namespace}/${fullIdOf(record)}`;
 
 /**
  * Compares two states of a record, ignoring expiry times, which a renewal moves without a change.
