@@ -96,8 +96,9 @@ export async function measureRound(
   }
 }
 
-function writeOtherRecords(side: SystemUnderTest, writesPerSecond: number): Promise<unknown> {
+async function writeOtherRecords(side: SystemUnderTest, writesPerSecond: number): Promise<void> {
   const arrival = { kind: 'open', perSecond: writesPerSecond, outstandingMax: 4_096 } as const;
   const plan = { records, valueBytes: 256, seconds: loadSeconds, warmupSeconds: 0 };
-  return side.run({ ...plan, operation: 'put', arrival });
+  const { perSecond } = await side.run({ ...plan, operation: 'put', arrival });
+  console.log(`  ${perSecond} of ${writesPerSecond} writes per second succeeded, with the failure`);
 }

@@ -46,7 +46,7 @@ export async function idleWatches(options: VersusOptions, other: string): Promis
 
 /** Measures the cost of 1,000 idle caches that ask for confirmations. */
 export async function idleBoundedCaches(options: VersusOptions): Promise<FigureReport> {
-  const plan = { settleMs: 5_000, seconds: options.quick ? 3 : 10, maxStaleMs: 2_000 };
+  const plan = { settleMs: 22_000, seconds: options.quick ? 3 : 10, maxStaleMs: 2_000 };
   const servers = await startMetad({ ...options, projections: false });
   try {
     const rows = await measure(`maxStaleMs ${plan.maxStaleMs}`, currentBuild, servers, plan);

@@ -497,6 +497,33 @@ export const SECTIONS: readonly Section[] = [
     figures: [['its rows are in the tables', 'Time until new rows appear, median', 'ms']],
   },
   {
+    what: 'cache-loading',
+    title: 'Loading caches',
+    method:
+      "A new process loads placements into a cache. etcd's client reads one `Range` and parses it into " +
+      'a `Map`. In the failover, 100 caches watch while a client offers 5,000 writes per second and a ' +
+      'node is killed. The result is the time until the slowest cache has a later write.',
+    figures: [
+      ['one, metad: time', '100,000 placements, metad', 'ms'],
+      ['one, etcd: time', '100,000 placements, etcd', 'ms'],
+      ['million: time', '1,000,000 placements, metad', 'ms'],
+      ['fifty: time', 'Fifty caches of 100,000 at once', 'ms'],
+      ['fifty: elections', 'Elections meanwhile', ''],
+      ['failover: caches', 'Failover of 100 caches', 'ms'],
+    ],
+  },
+  {
+    what: 'idle-bounded-caches',
+    title: 'Idle caches with a bound on staleness',
+    method: 'One process has 1,000 caches with `maxStaleMs: 2000`, and nothing is written.',
+    figures: [
+      ['maxStaleMs 2000, 0 watches: nodes', 'Three nodes without caches', '% of a core'],
+      ['maxStaleMs 2000, 1000 watches: nodes', 'Three nodes', '% of a core'],
+      ['maxStaleMs 2000, 1000 watches: broker', 'Broker', '% of a core'],
+      ['maxStaleMs 2000, 1000 watches: client', 'Client', '% of a core'],
+    ],
+  },
+  {
     what: 'whole-reads',
     title: 'Whole reads',
     method:
