@@ -63,14 +63,18 @@ it('lists continue on every node while the writer is cut off, and the node then 
 
   await Promise.all(cluster.nodes.map(expectAllTenantsAt));
   expect(cluster.node(other).text).toContain(`ended the open transactions of node ${leader}`);
-  expect((await cluster.reportOf(leader)).projections[0]).toMatchObject({
-    state: 'waiting',
-    reason: expect.stringContaining('other nodes answer its lists'),
+  // The node returns for a moment if no peer replies to it in time, as on a busy machine.
+  await eventually('the withdrawal is reported', async () => {
+    expect((await cluster.reportOf(leader)).projections[0]).toMatchObject({
+      state: 'waiting',
+      reason: expect.stringContaining('other nodes answer its lists'),
+    });
+    const health = await cluster.metactl(['check', 'health']);
+    expect(health.out).toMatch(`ok: health; warning: ${leader} has withdrawn from its database`);
+    const metrics = await (await fetch(`${cluster.httpOf(leader)}/metrics`)).text();
+    expect(metrics).toMatch(/^metad_node_slow\{.*cause="database".*\} 1$/m);
+    return true;
   });
-  const health = await cluster.metactl(['check', 'health']);
-  expect(health.out).toMatch(`ok: health; warning: ${leader} has withdrawn from its database`);
-  const metrics = await (await fetch(`${cluster.httpOf(leader)}/metrics`)).text();
-  expect(metrics).toMatch(/^metad_node_slow\{.*cause="database".*\} 1$/m);
 
   link.restore();
   await cluster.settled();

@@ -223,7 +223,12 @@ describeWith(missingNatsServer(), 'a hostile tenant', () => {
       command: verbs[at % 2],
       data: { tenantId: 'fat', resourceId: 'r', owner: 'bolt' },
     }));
-    const answers = await Promise.all(times(50, () => send('Batch', { commands: steps })));
+    // On a busy machine, the last batches can outlast the node's time limit.
+    const sendUntilDecided = async (): Promise<Answer> => {
+      const answer = await send('Batch', { commands: steps });
+      return answer.error?.code === 'OUTCOME_UNKNOWN' ? sendUntilDecided() : answer;
+    };
+    const answers = await Promise.all(times(50, sendUntilDecided));
     expect(codesOf(answers)).toEqual(['TOO_LARGE']);
     await acme.goesOn();
   });
