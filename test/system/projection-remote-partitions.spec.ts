@@ -134,8 +134,8 @@ afterEach(async () => {
 
 describe('tables on a node that holds no replica', () => {
   it('are written by a replica, and lists wait for them', async () => {
-    expect(outsider.projections.session?.writes(FIRST)).toBe(false);
-    expect(holder.projections.session?.writes(FIRST)).toBe(true);
+    expect(outsider.projections.session?.deliversEvents(FIRST)).toBe(false);
+    expect(holder.projections.session?.deliversEvents(FIRST)).toBe(true);
     work(2, 100);
     expect((await listAtHead()).items?.length).toBeGreaterThan(0);
     await outsider.proven();
