@@ -89,7 +89,7 @@ describe('metactl import', () => {
       return seen.size === 1 ? 'lose' : 'disown';
     };
     const run = await metactl('import', file);
-    expect(run.out).toMatch(/applied +69\nnoop +0\nduplicate +1\n/);
+    expect(run.out).toMatch(/applied +70\nnoop +0\nduplicate +0\n/);
     expectWorkloadDone(30);
   });
 
