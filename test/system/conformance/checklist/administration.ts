@@ -8,7 +8,7 @@ import type { Fields } from './wire.js';
 const MORE: Readonly<Record<string, readonly string[]>> = {
   'partition.describe': ['state', 'reason?'],
   'log.read': ['type?'],
-  'projection.list': ['heartbeatAgeMs', 'isWhole', 'reason?', 'failure'],
+  'projection.list': ['heartbeatAgeMs', 'isWhole', 'viewWait?', 'reason?', 'failure'],
   'projection.list checkpoint': ['rows', 'position'],
   'job.show': [
     'jobId',
@@ -20,6 +20,7 @@ const MORE: Readonly<Record<string, readonly string[]>> = {
     'createdAt',
     'finishedAt',
     'node',
+    'distance?',
   ],
   'partition.transfer': ['partition', 'leader'],
 };
