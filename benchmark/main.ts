@@ -7,6 +7,7 @@ import { constraints } from './control-plane/constraints.js';
 import { example } from './control-plane/example.js';
 import { kindChange } from './control-plane/kind-change.js';
 import { reconciler } from './control-plane/reconciler.js';
+import { instructions } from './instructions/instructions.js';
 import { ensureFolder } from './load/system-under-test.js';
 import { baseline, BASELINE_LOADS } from './measures/baseline/baseline.js';
 import { cacheFailover } from './measures/cache-failover.js';
@@ -93,6 +94,8 @@ const usage = `usage: npm run bench -- <what> [options]
   readme                  the benchmarks that the README cites: versus all, failover and idle
   baseline <release>      this build against a release such as 0.3, in alternating rounds; baseline
                           and restart also accept a commit, a built checkout or its dist/src/main.js
+  instructions [path]     machine instructions per write, counted by Valgrind; the paths are apply,
+                          leader and rows; a single path is not saved
   consensus               Raft and its log without the service: 8, 1,024 and 10,000 partitions
   ceiling                 a minimal replication loop: the upper bound on this machine
   alone <peer>            one system alone, without a comparison
@@ -122,6 +125,8 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   'idle-watches': idleWatches,
   'idle-bounded-caches': idleBoundedCaches,
   'look-ups': lookUps,
+  instructions: (options, path) =>
+    path ? nothing(instructions(options, path).then(printFigures)) : instructions(options, path),
   consensus,
   projection,
   tables,

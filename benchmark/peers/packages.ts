@@ -43,6 +43,7 @@ const PROGRAMS: Readonly<Record<string, () => boolean | Promise<unknown>>> = {
   'etcd-server': () => runs('etcd', '--version'),
   zookeeper: () => existsSync(zookeeperJar),
   'default-jre-headless': () => runs('java', '-version'),
+  valgrind: () => runs('valgrind', '--version'),
 };
 
 const NEEDED: { readonly [P in PeerName]: readonly string[] } = {
@@ -64,9 +65,13 @@ export async function assertInstalled(peers: readonly PeerName[]): Promise<void>
     throw new CannotStart(
       `unknown peer "${unknown}"; expected one of: ${Object.keys(NEEDED).join(', ')}`,
     );
-  const needed = new Set(peers.flatMap((peer) => NEEDED[peer]));
+  await assertPackagesInstalled(peers.flatMap((peer) => NEEDED[peer]));
+}
+
+/** Throws an error with the install command if one of the Debian packages is missing. */
+export async function assertPackagesInstalled(packages: readonly string[]): Promise<void> {
   const missing: string[] = [];
-  for (const name of needed) if (!(await PROGRAMS[name]?.())) missing.push(name);
+  for (const name of new Set(packages)) if (!(await PROGRAMS[name]?.())) missing.push(name);
   if (missing.length === 0) return;
   const command = `apt-get install --no-install-recommends ${missing.join(' ')}`;
   throw new CannotStart(`${missing.join(' and ')} must be installed for this: ${command}`);

@@ -1,0 +1,71 @@
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import type { VersusOptions } from '../measures/versus.js';
+import { assertPackagesInstalled, CannotStart, deployedNode } from '../peers/packages.js';
+import { describeMachine } from '../report/machine.js';
+import type { Figure, FigureReport } from '../report/report.js';
+import { MEASURED_OPERATIONS, WARM_UP_OPERATIONS } from './operation-counts.js';
+
+/** Each path is a program in this folder, whose argument is the number of operations to execute. */
+const PATHS = ['apply', 'leader', 'rows'];
+
+const VALGRIND_FLAGS = ['--tool=cachegrind', '--cache-sim=no', '--smc-check=all-non-file'];
+
+/** These flags keep V8's compilation and garbage collection independent of timing. */
+const V8_FLAGS = [
+  '--predictable',
+  '--hash-seed=1',
+  '--random-seed=1',
+  '--min-semi-space-size=16',
+  '--max-semi-space-size=16',
+];
+
+/**
+ * Counts the machine instructions of one operation on each path, or only on `path`. Unlike a rate,
+ * the count repeats on a busy machine, so it shows a gain of 1%. It ignores cache misses and the
+ * kernel.
+ *
+ * A program runs twice, and prepares the same input both times. The difference between the two
+ * counts therefore excludes the start, the preparation and the warm-up.
+ */
+export async function instructions(options: VersusOptions, path: string): Promise<FigureReport> {
+  if (path !== '' && !PATHS.includes(path)) {
+    throw new CannotStart(`unknown path "${path}"; expected one of: ${PATHS.join(', ')}`);
+  }
+  await assertPackagesInstalled(['valgrind']);
+  const node = options.binary ?? (await deployedNode());
+  const rows: Figure[] = [];
+  for (const name of path === '' ? PATHS : [path]) {
+    const count = (operations: number): Promise<number> =>
+      countInstructions(node, name, operations, options.directory);
+    const [before, after] = await Promise.all([
+      count(WARM_UP_OPERATIONS),
+      count(WARM_UP_OPERATIONS + MEASURED_OPERATIONS),
+    ]);
+    const value = Math.round((after - before) / MEASURED_OPERATIONS);
+    rows.push({ name, unit: 'instructions', value });
+  }
+  const note = `per operation, over ${MEASURED_OPERATIONS} operations, counted by Cachegrind`;
+  return { what: 'instructions', machine: describeMachine(), note, rows };
+}
+
+async function countInstructions(
+  node: string,
+  path: string,
+  operations: number,
+  directory: string,
+): Promise<number> {
+  const { stderr } = await promisify(execFile)('valgrind', [
+    ...VALGRIND_FLAGS,
+    `--cachegrind-out-file=${join(directory, 'cachegrind.%p')}`,
+    node,
+    ...V8_FLAGS,
+    fileURLToPath(new URL(`${path}.js`, import.meta.url)),
+    String(operations),
+  ]);
+  const count = /I\s+refs:\s+([\d,]+)/.exec(stderr)?.[1];
+  if (count === undefined) throw new Error(`Valgrind printed no count of instructions:\n${stderr}`);
+  return Number(count.replaceAll(',', ''));
+}
