@@ -30,31 +30,28 @@ class Echo {
 @Module({ controllers: [Echo] })
 class EchoModule {}
 
-const limits = {
-  ...HTTP_LIMITS,
-  headersTimeoutMs: 300,
-  requestTimeoutMs: 600,
-  checkEveryMs: 50,
-  connectionsMax: 32,
-};
-let app: INestApplication;
+const connectionsMax = 32;
 let port: number;
 const opened: Socket[] = [];
 
-beforeAll(async () => {
-  const adapter = new ConnectionLimitingExpressAdapter(
-    null,
-    new DroppedConnectionCounter({ warn: () => undefined }),
-    limits,
-  );
-  app = await NestFactory.create(EchoModule, adapter, { logger: false, bodyParser: false });
-  await app.listen(0, '127.0.0.1');
-  port = ((app.getHttpServer() as { address(): unknown }).address() as AddressInfo).port;
-});
-afterEach(() => {
-  for (const socket of opened.splice(0)) socket.destroy();
-});
-afterAll(() => app.close());
+/** Runs a server with these limits during the tests of the enclosing `describe`. */
+function useServer(limits): void {
+  let app: INestApplication;
+  beforeAll(async () => {
+    const adapter = new ConnectionLimitingExpressAdapter(
+      null,
+      new DroppedConnectionCounter({ warn: () => undefined }),
+      { ...HTTP_LIMITS, ...limits },
+    );
+    app = await NestFactory.create(EchoModule, adapter, { logger: false, bodyParser: false });
+    await app.listen(0, '127.0.0.1');
+    port = ((app.getHttpServer() as { address(): unknown }).address() as AddressInfo).port;
+  });
+  afterEach(() => {
+    for (const socket of opened.splice(0)) socket.destroy();
+  });
+  afterAll(() => app.close());
+}
 
 async function dial(): Promise<Socket> {
   const socket = connect(port, '127.0.0.1');
@@ -74,46 +71,62 @@ async function untilClosed(socket: Socket): Promise<string> {
 
 const read = async (): Promise<string> => (await fetch(`http://127.0.0.1:${port}/here`)).text();
 
-const serves = async (): Promise<void> => expect(await read()).toBe('here');
-
 const aMoment = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 20));
 
-describe('a client that', () => {
+/** On a busy machine, the short time limits can also expire for an ordinary request. */
+async function untilServed(): Promise<void> {
+  while ((await read().catch(() => '')) !== 'here') await aMoment();
+}
+
+/**
+ * Writes `text` repeatedly until the server replies. Each write follows the event loop's poll for
+ * input, because a write to a closed connection would discard the unread reply.
+ */
+function drip(socket: Socket, text: string): void {
+  const write = () => socket.bytesRead === 0 && socket.write(text);
+  const timer = setInterval(() => setImmediate(write), 50);
+  socket.once('close', () => clearInterval(timer));
+}
+
+describe('a slow client that', () => {
+  useServer({ headersTimeoutMs: 300, requestTimeoutMs: 600, checkEveryMs: 50 });
+
   it('sends the request headers slowly is disconnected', async () => {
     const socket = await dial();
     socket.write('GET /here HTTP/1.1\r\nHost: localhost\r\n');
-    const drip = setInterval(() => socket.write('X-A: b\r\n'), 50);
-    const text = await untilClosed(socket);
-    clearInterval(drip);
-    expect(text).toMatch(/^HTTP\/1\.1 408 /);
-    await serves();
+    drip(socket, 'X-A: b\r\n');
+    expect(await untilClosed(socket)).toMatch(/^HTTP\/1\.1 408 /);
+    await untilServed();
   });
 
   it('sends nothing is disconnected', async () => {
     expect(await untilClosed(await dial())).toMatch(/^HTTP\/1\.1 408 /);
-    await serves();
+    await untilServed();
   });
 
   it('sends a body slowly is disconnected', async () => {
     const socket = await dial();
     const head = 'Host: localhost\r\nContent-Type: application/json\r\nContent-Length: 500\r\n';
     socket.write(`POST /echo HTTP/1.1\r\n${head}\r\n`);
-    const drip = setInterval(() => socket.write(' '), 50);
+    drip(socket, ' ');
     expect(await untilClosed(socket)).toMatch(/^HTTP\/1\.1 408 /);
-    clearInterval(drip);
-    await serves();
+    await untilServed();
   });
+});
+
+describe('a client that', () => {
+  useServer({ connectionsMax, headersTimeoutMs: 0, requestTimeoutMs: 0 });
 
   it('exceeds the connection limit is rejected until it closes connections', async () => {
     const sockets = await Promise.all(Array.from({ length: 20 }, dial));
     for (const socket of sockets) socket.resume();
     const open = () => sockets.filter((socket) => !socket.closed && !socket.readableEnded);
-    while (open().length > limits.connectionsMax / 4) await aMoment();
+    while (open().length > connectionsMax / 4) await aMoment();
     await aMoment();
     expect(open().length).toBeGreaterThan(0);
     for (const socket of sockets) socket.destroy();
     // The server notices each close separately, and rejects connections until then.
-    while ((await read().catch(() => '')) !== 'here') await aMoment();
+    await untilServed();
   });
 
   const post = 'POST /echo HTTP/1.1\r\nHost: a\r\n';
@@ -131,6 +144,6 @@ describe('a client that', () => {
     const socket = await dial();
     socket.write(text);
     expect(await untilClosed(socket)).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
-    await serves();
+    expect(await read()).toBe('here');
   });
 });
