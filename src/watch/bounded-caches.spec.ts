@@ -38,20 +38,39 @@ async function start() {
     if (faults.isCutOff) throw new MetadError('NO_LEADER', 'no leader answers');
     return new Map(partitions.map((id) => [id, id === 2 ? acknowledgedAt.length : 0]));
   };
-  const { sessions, kinds } = new WatchTestNode(log);
   const node = Object.assign(broker.connect(), { isDraining: () => false });
-  const service = new WatchService(
-    sessions,
-    new InboxDelivery(node as never, subjects, sessions),
-    log,
-    createStubKindsRefresher(kinds),
-    clock,
-    { node: 'n1', nats: { inboxPrefix: null } } as never,
-    new LifecycleHooks(),
-    { expose: () => undefined },
-    { wait } as never,
-  );
-  service.start();
+  const subscribeAsNode = node.subscribe.bind(node);
+  node.subscribe = (subject, { callback } = {}) =>
+    subscribeAsNode(subject, {
+      callback: (error, message) =>
+        callback?.(error, { ...message, string: () => Buffer.from(message.data).toString() }),
+    });
+  const startService = (replica, wait) => {
+    const { sessions, kinds } = new WatchTestNode(replica);
+    const started = new WatchService(
+      sessions,
+      new InboxDelivery(node as never, subjects, sessions),
+      replica,
+      createStubKindsRefresher(kinds),
+      clock,
+      { node: 'n1', nats: { inboxPrefix: null } } as never,
+      new LifecycleHooks(),
+      { expose: () => undefined },
+      { wait } as never,
+    );
+    started.start();
+    cleanups.push(() => started.stop());
+    return started;
+  };
+  let service = startService(log, wait);
+  /** Sends later requests to a node that applies the log only when a read barrier requires it. */
+  const useLaggingNode = () => {
+    const replica = new FakeWatchLog(2);
+    service = startService(replica, (partitions) => {
+      applyWrites(replica);
+      return wait(partitions);
+    });
+  };
   const answer = async (data) => {
     if (faults.isOld && Buffer.from(data).includes('"confirm"'))
       throw invalidFieldError('confirm', 'is unknown');
@@ -86,17 +105,14 @@ async function start() {
       after: (ms, callback) => clock.after(ms, () => run(callback)),
     },
   });
-  cleanups.push(
-    () => client.close(),
-    () => service.stop(),
-  );
+  cleanups.unshift(() => client.close());
 
-  const applyWrites = () => {
-    while (log.head(2 as never) < acknowledgedAt.length)
-      log.append(2, {
+  const applyWrites = (replica = log) => {
+    while (replica.head(2 as never) < acknowledgedAt.length)
+      replica.append(2, {
         kind: 'tenant',
         key: 'acme',
-        value: { tenantId: 'acme', epoch: log.head(2 as never) + 1 },
+        value: { tenantId: 'acme', epoch: replica.head(2 as never) + 1 },
       });
   };
   /** Writes and reads every 100 ms. Counts the reads that failed, and those that broke the bound. */
@@ -123,7 +139,7 @@ async function start() {
     await cache.ready();
     return cache;
   }
-  return { clock, client, faults, counts, waiting, load, open };
+  return { clock, client, faults, counts, waiting, load, open, useLaggingNode };
 }
 
 describe('a cache with maxStaleMs', () => {
@@ -179,9 +195,23 @@ describe('a cache with maxStaleMs', () => {
     expect(await load(1_000, () => cache.get('acme'))).toEqual({ failed: 0, violations: 0 });
   });
 
+  it('does not replace its confirmed records with the snapshot of a lagging node', async () => {
+    const { clock, load, open, useLaggingNode } = await start();
+    const cache = await open();
+    await load(2_000, () => cache.get('acme'));
+    const confirmed = cache.get('acme');
+    useLaggingNode();
+    cache['watch'].reload('POSITION_COMPACTED');
+    await clock.advance(1);
+    expect(cache.get('acme')).not.toBe(confirmed);
+    expect(cache.get('acme')?.data.epoch).toBe(20);
+  });
+
   it('shares one read barrier with the caches that ask at the same time', async () => {
     const { clock, client, counts } = await start();
     const caches = Array.from({ length: 20 }, () => client.cache('tenant', { maxStaleMs }));
+    await clock.advance(0);
+    counts.barriers = 0; // Each snapshot has had a barrier of its own.
     await clock.advance(50);
     expect(caches.map(({ size }) => size)).toEqual(Array(20).fill(0));
     expect(counts.barriers).toBe(1);

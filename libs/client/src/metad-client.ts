@@ -329,7 +329,10 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     };
     checkMaxStaleMs(options.maxStaleMs);
     const { core, namespace } = this;
-    const { consistency, persist } = options;
+    const { maxStaleMs, persist } = options;
+    // A confirmation stays valid after a reload, so the new snapshot must not be older than it.
+    const consistency =
+      options.consistency ?? (maxStaleMs === undefined ? undefined : 'linearizable');
     const declaration = core.findKind(kind);
     const file =
       persist === undefined
