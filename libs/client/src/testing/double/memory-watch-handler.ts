@@ -21,7 +21,7 @@ import {
   recordMatchesFilter,
   type WatchFilter,
 } from '@metad/kinds/queries';
-import { presentEventRecord } from '@metad/kinds/rules';
+import { presentEventRecord, withFieldDefaults } from '@metad/kinds/rules';
 import type { WireConnection } from '../../wire/wire-connection.js';
 import { MemoryInbox } from './memory-inbox.js';
 import type { MemoryPartitions } from './memory-partitions.js';
@@ -55,12 +55,13 @@ class MemoryWatch {
   snapshot(): void {
     const { partitions: state, filter } = this;
     for (const [partition, index] of this.previous) {
-      const { records } = state.machine(partition);
+      const { records, kinds } = state.machine(partition);
       for (const record of records.records(filter.kind, filter.namespace)) {
         if (filter.id !== null && record.key !== filter.id) continue;
         if (!recordMatchesFilter(filter, record)) continue;
         const position = formatLogPosition(state.incarnation, partition, index);
-        this.send({ event: 'snapshot', record: toApiRecordBody(record), position });
+        const body = toApiRecordBody(withFieldDefaults(record, kinds.registry));
+        this.send({ event: 'snapshot', record: body, position });
       }
     }
     this.send({ event: 'snapshot-end', position: this.position(), messages: this.messages });
