@@ -160,6 +160,20 @@ describe('a cache with persist', () => {
     expect(cache['watch'].reopened).toBe(reopened + 1);
   });
 
+  it('reloads a changed kind even if its first watch loses a message at once', async () => {
+    await metad.applyKind(withTier);
+    const { cache, connect } = await start({ maxStaleMs: 60_000 });
+    const watch = cache['watch'];
+    watch['push'] = (...parameters) => {
+      delete watch['push'];
+      watch['push'](...parameters);
+      watch['recoverLoss']();
+    };
+    connect();
+    await cache.ready();
+    expect(cache.get('acme').data).toMatchObject({ tier: 'basic' });
+  });
+
   it('keeps running if it cannot save', async () => {
     const { cache, connect } = await start({ persist: join(persist, 'below-a-file') });
     connect();

@@ -262,14 +262,19 @@ export class RecordCache<R extends RecordBody> {
     this.fileStatus = 'unchecked';
   }
 
-  /** Compares the file with the cluster, when the first message shows that a node has answered. */
-  private checkFile(first: WatchMessage): void {
-    const isForeign = first.event === 'restart' && first.reason === 'INCARNATION_CHANGED';
-    this.fileStatus = isForeign ? 'foreign' : null;
-    if (isForeign) this.isReady = false;
-    // A change of the declaration can alter records without events, for example by a new default.
-    if (first.event !== 'restart' && this.watch.kindGeneration !== this.kindGeneration)
+  /** Decides, by a message that shows a node's answer, whether the file's records may be kept. */
+  private checkFile(message: WatchMessage): void {
+    if (message.event === 'restart') {
+      const isForeign = message.reason === 'INCARNATION_CHANGED';
+      this.fileStatus = isForeign ? 'foreign' : null;
+      if (isForeign) this.isReady = false;
+    } else if (this.watch.kindGeneration === this.kindGeneration) {
+      this.fileStatus = null;
+    } else {
+      // A change of the declaration can alter records without events, for example by a new default.
+      // The watch ignores a reload while it is opening, so the file stays unchecked until `restart`.
       this.watch.reload('KIND_CHANGED');
+    }
   }
 
   private capture(clock: Clock): Omit<SavedCache, 'position'> | null {
