@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { mkdir, open, readdir, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { invalidFieldError, type RecordBody } from '@metad/contract';
-import { isObject } from '@metad/foundation';
+import { canonicalJson } from '@metad/foundation';
 import { addRecordGetters } from '../compat/record-getters.js';
 
 const format = 1;
@@ -50,7 +50,7 @@ export class CacheFile {
       throw invalidFieldError('persist', 'must be the path of a file');
     this.path = resolve(path);
     this.identity = Object.fromEntries(
-      Object.entries(identity).map(([name, value]) => [name, sha256(toSortedJson(value))]),
+      Object.entries(identity).map(([name, value]) => [name, sha256(canonicalJson(value))]),
     );
   }
 
@@ -127,10 +127,3 @@ function* parseLines(bytes: Buffer): Generator<unknown, void, void> {
 }
 
 const sha256 = (data: string | Buffer): string => createHash('sha256').update(data).digest('hex');
-
-const toSortedJson = (value: unknown): string =>
-  JSON.stringify(value ?? null, (_name, part: unknown) =>
-    isObject(part)
-      ? Object.fromEntries(Object.entries(part).sort(([one], [other]) => (one < other ? -1 : 1)))
-      : part,
-  );
