@@ -8,6 +8,7 @@ import { ReadEventsQuery } from '../query/queries.js';
 import { SnapshotBarrier } from './snapshot-barrier.js';
 import { FakeWatchLog } from './testing/fake-watch-log.js';
 import { WatchTestNode, type TestWatchConsumer } from './testing/watched-node.js';
+import { WatchConfirmer } from './watch-confirmer.js';
 
 const [one, two] = [asPartitionId(1), asPartitionId(2)];
 
@@ -161,6 +162,54 @@ describe.each([
       namespace: null,
     });
     expect(await snapshot()).toHaveLength(1);
+  });
+});
+
+describe('a confirmation on a node without replicas', () => {
+  async function start() {
+    const cluster = new PlacedLog(2);
+    const { source } = cluster.nodes[3];
+    const { node, open } = serveWatches(cluster, cluster.nodes[3]);
+    const consumer = await open('now', { kind: 'resource' });
+    await cluster.run();
+    const leaders = { listIndex: async (partition) => cluster.log.head(partition) };
+    const confirmer = new WatchConfirmer(
+      { find: () => consumer.watcher },
+      node.sessions,
+      new SnapshotBarrier(null, leaders, source),
+      node.log,
+      cluster.clock,
+    );
+    const confirm = () =>
+      cluster.finish(
+        confirmer.confirm('prod', { confirm: 'w', inbox: 'i', node: 'n4', token: 't' }),
+      );
+    return { cluster, consumer, confirm };
+  }
+
+  it('passes the entries that the replica does not send for this filter', async () => {
+    const { cluster, consumer, confirm } = await start();
+    cluster.append(two, placed('zeta', 'c1'));
+    await confirm();
+    expect(consumer.received).toMatchObject([{ confirmed: 't', position: 'm1.aa.1.0,2.1' }]);
+  });
+
+  it('follows an acknowledged write that the chosen replica has not applied', async () => {
+    const { cluster, consumer, confirm } = await start();
+    cluster.nodes[0].isLagging = true;
+    cluster.append(one, assigned('acme', 'r', 'n1'));
+    await cluster.run();
+    expect(consumer.received).toEqual([]);
+    await confirm();
+    expect(consumer.received).toMatchObject([{ id: 'acme/r' }, { confirmed: 't' }]);
+  });
+
+  it('fails while no replica has applied an acknowledged write', async () => {
+    const { cluster, consumer, confirm } = await start();
+    for (const replica of cluster.nodes.slice(0, 3)) replica.isLagging = true;
+    cluster.append(one, assigned('acme', 'r', 'n1'));
+    await expect(confirm()).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    expect(consumer.received).toMatchObject([{ event: 'reset', reason: 'PARTITION_UNAVAILABLE' }]);
   });
 });
 

@@ -47,6 +47,18 @@ describe('a watch from now', () => {
     ]);
   });
 
+  it("receives a command's reason, as do a later replay and the event feed", async () => {
+    const reason = 'ticket "7"';
+    node.leads = true;
+    const live = node.watch('now');
+    log.append(1, { ...assign('a'), reason });
+    const resumed = node.watch('m1.aa.1.0,2.0');
+    await node.settle();
+    for (const consumer of [live, resumed])
+      expect(consumer.all('change', 'reason')).toEqual([reason]);
+    expect(node.published).toMatchObject([{ body: { reason } }]);
+  });
+
   it('receives a removal as an event with a null record', async () => {
     log.append(1, assign('a'));
     const consumer = node.watch('now');

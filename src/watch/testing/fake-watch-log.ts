@@ -17,6 +17,8 @@ const PLAIN = { kind: 'command', data: new Uint8Array(), change: null } as const
 /** A test's description of a change to one record, from which a log entry is built. */
 interface TestChange {
   readonly type?: string;
+  /** The reason of the entry's command. Only that of an entry's first change is used. */
+  readonly reason?: string;
   readonly kind?: string;
   readonly namespace?: string;
   readonly key: string;
@@ -71,7 +73,7 @@ export class FakeWatchLog
       command: 'Do',
       actor: 'tester',
       provedBy: null,
-      reason: null,
+      reason: happenings[0]?.reason ?? null,
       changes,
       prolonged: [],
       rejected: null,

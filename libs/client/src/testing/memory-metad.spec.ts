@@ -92,6 +92,19 @@ describe('MemoryMetad', () => {
     ]);
   });
 
+  it("gives each event its command's reason, if there is one", async () => {
+    const { position } = await metad.command('PlaceTenant', { tenantId: 'b', cell: 'ap' });
+    const meta = { reason: 'ticket 7' };
+    await metad.command('PlaceTenant', { tenantId: 'b', cell: 'eu' }, { meta });
+    await metad.command('PlaceTenant', { tenantId: 'b', cell: 'us' });
+    const changes: object[] = [];
+    for await (const change of metad.watch({ kind: 'tenant', id: 'b' }, { from: position })) {
+      if (changes.push(change) === 2) break;
+    }
+    expect(changes[0]).toMatchObject(meta);
+    expect(changes[1]).not.toHaveProperty('reason');
+  });
+
   it('sends changes to watches from a position, with a batch as one entry', async () => {
     const { position } = await metad.command('AssignResource', { ...resource, node: 'n1' });
     const step = (resourceId: string) => ({
