@@ -100,4 +100,5 @@ export type {
   EraseReply,
   RetentionCheckReply,
 } from './admin/retention-replies.js';
+export { groupBySchema, isSameSchema, type NodeSchema } from './admin/schema-groups.js';
 export { LEVEL_OF } from './feature-levels.js';
