@@ -38,6 +38,18 @@ describe('the tables of several nodes', () => {
     expect(seen(waiting, ahead)).toMatchObject([{ node: 'n1', state: 'waiting' }]);
   });
 
+  it('are listed once per schema, even if their nodes have not seen each other yet', () => {
+    const reports = [
+      ['n1', 'a'],
+      ['n2', 'b'],
+      ['n3', 'a'],
+    ].map(([node, schemaId]) =>
+      sampleNodeReport(node, { schemaId, writers: [node], projections: [sampleProjection('r')] }),
+    );
+    const [{ tables }] = buildProjectionViews(reports, unknown);
+    expect(tables.map(({ nodes }) => nodes)).toEqual([['n1', 'n3'], ['n2']]);
+  });
+
   it('show the latest verification, preferring a mismatch on any node', () => {
     const job = (at: string, node: string, equal: boolean | null, version = 1): JobSummary => ({
       jobId: at,

@@ -1,3 +1,4 @@
+import { groupBySchema } from '@metad/contract';
 import type { JobSummary, NodeReport } from '@metad/contract/node-report';
 import type { ProjectionView } from './snapshot.js';
 
@@ -18,21 +19,22 @@ export function buildProjectionViews(
   rateOf: RateOf,
 ): ProjectionView[] {
   const byName = new Map<string, Tables[]>();
-  for (const { node, writers, projections, jobs } of reports) {
-    const nodes = writers.includes(node) ? writers : [node];
-    for (const figures of projections) {
-      const { name, absorbed } = figures;
-      const verified = verifiedBy(jobs, figures);
-      const seen = { ...figures, node, nodes, rate: rateOf(node, name, absorbed), verified };
-      const tables = byName.get(name) ?? [];
-      const at = tables.findIndex(
-        (other) => other.nodes.includes(node) || nodes.includes(other.node),
-      );
-      const known = tables[at];
-      if (known === undefined) tables.push(seen);
-      else if (isBetterReport(seen, known)) tables[at] = seen;
-      byName.set(name, tables);
+  const schemas = groupBySchema(
+    reports.map((report) => ({ ...report, id: report.schemaId, nodes: report.writers })),
+  );
+  for (const members of schemas) {
+    const nodes = [...new Set(members.flatMap(({ node, writers }) => [node, ...writers]))].sort();
+    const shown = new Map<string, Tables>();
+    for (const { node, projections, jobs } of members) {
+      for (const figures of projections) {
+        const { name, absorbed } = figures;
+        const verified = verifiedBy(jobs, figures);
+        const seen = { ...figures, node, nodes, rate: rateOf(node, name, absorbed), verified };
+        const known = shown.get(name);
+        if (known === undefined || isBetterReport(seen, known)) shown.set(name, seen);
+      }
     }
+    for (const [name, tables] of shown) byName.set(name, [...(byName.get(name) ?? []), tables]);
   }
   return [...byName].map(([name, tables]) => ({ name, differs: differ(tables), tables }));
 }

@@ -96,6 +96,7 @@ export class NodeReporter {
       placement: encodePlacement(this.machines.system.state()),
       projections: (this.projections?.list() ?? []).map(summarizeProjection),
       writers: this.projections?.schema().nodes ?? [],
+      schemaId: this.projections?.schemaId ?? undefined,
       jobs: this.jobs.slice(0, jobsMax).map(summarizeJob),
       commands: recentCommands(
         this.entrySource.newest(maxCommandsPerStatusReport, isShownInRecentCommands),

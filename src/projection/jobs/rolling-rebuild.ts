@@ -1,4 +1,4 @@
-import { MetadError } from '@metad/contract';
+import { isSameSchema, MetadError, type NodeSchema } from '@metad/contract';
 import { delay } from '@metad/foundation';
 import { describeFailure } from '@metad/projection';
 import type { PeerNodeAdminClient, ProjectionEngineDependencies } from '../projection-ports.js';
@@ -184,11 +184,10 @@ export async function findNodesWithOtherSchemas(
 ): Promise<string[]> {
   const candidates = peers.names().filter((name) => !sharing.includes(name));
   if (candidates.length === 0) return [];
-  const idOf = (name: string): Promise<string | undefined> =>
-    peers.ask<{ readonly id?: string }>(name, 'schema', 'show', {}).then(
-      ({ id }) => id,
-      () => undefined,
-    );
-  const [own, ...ids] = await Promise.all([node, ...candidates].map(idOf));
-  return candidates.filter((_, at) => own === undefined || ids[at] !== own);
+  const schemaOf = async (name: string): Promise<NodeSchema> => ({
+    ...(await peers.ask<object>(name, 'schema', 'show', {}).catch(() => ({}))),
+    node: name,
+  });
+  const [own, others] = await Promise.all([schemaOf(node), Promise.all(candidates.map(schemaOf))]);
+  return others.filter((other) => !isSameSchema(own, other)).map((other) => other.node);
 }

@@ -236,6 +236,8 @@ export const nodeReportSchema = z.object({
    * node does not write projections.
    */
   writers: names.default([]),
+  /** Identifies that schema. See `NodeSchema.id`. */
+  schemaId: name.optional(),
   jobs: z.array(job).max(64),
   /** Recent commands, newest first. */
   commands: z.array(command).max(256),

@@ -14,7 +14,7 @@ import { resolveConnectionSettings } from './context.js';
 import { firstReply } from './first-reply.js';
 import { KindDeclarationResolver } from './kind-declaration-resolver.js';
 import { retryQuery } from './retry-query.js';
-import { chooseSchemaWriters, type SchemaReply } from './schema-writers.js';
+import { chooseSchemaWriters } from './schema-writers.js';
 
 /** Flag values shared by all subcommands that connect to the cluster. */
 interface SessionValues {
@@ -179,9 +179,7 @@ export class MetactlSession {
    */
   async writers(): Promise<string[]> {
     const answers = await this.each(undefined, 'schema', 'show');
-    return chooseSchemaWriters(
-      answers.map(({ node, reply }) => ({ ...(reply as SchemaReply), node })),
-    );
+    return chooseSchemaWriters(answers.map(({ node, reply }) => ({ ...reply, node })));
   }
 
   /**

@@ -1,34 +1,15 @@
-/** A node's reply to `schema.show`. All fields are absent if the node did not reply. */
-export interface SchemaReply {
+import { groupBySchema, isSameSchema, type NodeSchema } from '@metad/contract';
+
+/** A node's reply to `schema.show`. It has only `node` if the node did not reply. */
+interface SchemaReply extends NodeSchema {
   readonly schema?: string;
-  /** Identifies the schema. Releases up to 0.5 omit it, as does a node that has not connected yet. */
-  readonly id?: string;
-  /** The nodes whose heartbeats this node has seen. Empty unless this node has the schema open. */
-  readonly nodes?: readonly string[];
 }
 
-interface NodeSchema extends SchemaReply {
-  readonly node: string;
-}
+const isOpen = ({ nodes = [] }: SchemaReply): boolean => nodes.length > 0;
 
-const isOpen = ({ nodes = [] }: NodeSchema): boolean => nodes.length > 0;
-
-/**
- * A list of peers proves that two nodes share a schema, but not that they do not, because it lacks
- * the nodes that have just restarted. It is needed only for nodes that report no identifier.
- */
-const isSameSchema = (one: NodeSchema, other: NodeSchema): boolean =>
-  (one.id !== undefined && one.id === other.id) ||
-  one.nodes?.includes(other.node) === true ||
-  other.nodes?.includes(one.node) === true;
-
-/** Returns the sorted names of one node per schema, which has the schema open if any node has. */
-export function chooseSchemaWriters(replies: readonly NodeSchema[]): string[] {
-  let schemas: NodeSchema[][] = [];
-  for (const reply of replies.filter(isOpen)) {
-    const same = schemas.filter((members) => members.some((one) => isSameSchema(one, reply)));
-    schemas = [...schemas.filter((members) => !same.includes(members)), [...same.flat(), reply]];
-  }
+/** Returns the sorted names of one node per schema. A node that has the schema open is preferred. */
+export function chooseSchemaWriters(replies: readonly SchemaReply[]): string[] {
+  const schemas = groupBySchema(replies.filter(isOpen));
   const writers = schemas.flatMap((members) =>
     members
       .map(({ node }) => node)
