@@ -154,7 +154,7 @@ function JobPanel(job: JobSummary) {
   const figures = {
     Done: percent,
     Entries: `${formatCount(done)} of ${formatCount(total)}`,
-    Distance: pluralize(total - done, 'entry', 'entries'),
+    ...(kind !== 'verify' && { Distance: pluralize(total - done, 'entry', 'entries') }),
     Rate: `${formatRate(job.rate)}/s`,
     Remaining: remainingMs === null ? UNKNOWN_VALUE_TEXT : formatDuration(remainingMs),
   };
