@@ -4,17 +4,21 @@ import { createServer } from 'node:http';
 
 const customers = new Map();
 
-function handle(address, action, epoch, count) {
+function handle(address, { action, epoch, count, to }) {
   const stored = customers.get(address);
   if (action === 'adopt') {
     // A repeated or delayed request of a mover must not overwrite newer data.
-    if (epoch > (stored?.epoch ?? 0)) customers.set(address, { epoch, count, isReleased: false });
+    if (epoch > (stored?.epoch ?? 0)) customers.set(address, { epoch, count, releasedTo: null });
     return [200, {}];
   }
-  if (stored?.epoch !== epoch || (stored.isReleased && action !== 'release')) {
+  if (stored?.epoch !== epoch || (stored.releasedTo !== null && action !== 'release')) {
     return [421, { error: `this cell does not serve the customer in epoch ${epoch}` }];
   }
-  if (action === 'release') stored.isReleased = true;
+  // An undo can restore an old placement. Its next epoch must not begin in a second cell as well.
+  if (stored.releasedTo !== null && stored.releasedTo !== to) {
+    return [409, { error: `this cell has released the customer to ${stored.releasedTo}` }];
+  }
+  if (action === 'release') stored.releasedTo = to;
   else stored.count += 1;
   return [200, { count: stored.count }];
 }
@@ -22,7 +26,7 @@ function handle(address, action, epoch, count) {
 const server = createServer((request, response) => {
   const { pathname, searchParams: query } = new URL(request.url, 'http://cell');
   const [epoch, count] = [Number(query.get('epoch')), Number(query.get('count'))];
-  const [status, body] = handle(pathname, query.get('action'), epoch, count);
+  const [status, body] = handle(pathname, { ...Object.fromEntries(query), epoch, count });
   response.writeHead(status).end(JSON.stringify(body));
 });
 server.listen(Number(process.env.PORT ?? 4000), '127.0.0.1', () => {

@@ -45,6 +45,28 @@ it('has its declarations, its router and its mover quoted word for word in the g
   for (const block of blocks) expect(unindented(sources)).toContain(unindented(block));
 });
 
+it('lets no second cell adopt a customer whose move was undone', async () => {
+  const cells = new ProcessUnderTest(join(import.meta.dirname, 'cells.mjs'), [], { PORT: '0' });
+  try {
+    const CELLS_URL = `http://127.0.0.1:${(await cells.says(/on port (\d+)\n/))[1]}`;
+    Object.assign(process.env, { CELLS_URL, MAX_STALE_MS: '1000' });
+    const { move, callCell } = await import('./tenants.mjs');
+    // Each move finds the first placement, as it would after an undo of the previous move.
+    const item = { data: { jurisdiction: 'eu', cell: 'eu-1', epoch: 1 } };
+    const undone = { query: async () => ({ item }), transaction: async () => null };
+    await callCell('eu-1', 'acme', { action: 'adopt', epoch: 1, count: 0 });
+    await move(undone, 'acme', 'eu-2');
+    await callCell('eu-2', 'acme', { epoch: 2 });
+
+    await expect(callCell('eu-1', 'acme', { epoch: 1 })).rejects.toThrow('in epoch 1');
+    await expect(move(undone, 'acme', 'eu-3')).rejects.toThrow('released the customer to eu-2');
+    await move(undone, 'acme', 'eu-2');
+    expect(await callCell('eu-2', 'acme', { epoch: 2 })).toEqual({ count: 2 });
+  } finally {
+    await cells.kill();
+  }
+});
+
 // The zone has n1, a broker and a router. The majority has n2, n3, a broker and the other routers.
 describeWith(missingNatsServer(), 'tenants that move', () => {
   const folder = mkdtempSync(join(tmpdir(), 'metad-tenant-moves-'));

@@ -44,7 +44,7 @@ export async function move(metad, customer, target, call = callCell) {
   // After this wait, every router either knows of the freeze or refuses to read its cache.
   await sleep(maxStaleMs * driftFactor);
 
-  const { count } = await call(cell, customer, { action: 'release', epoch });
+  const { count } = await call(cell, customer, { action: 'release', epoch, to: target });
   await call(target, customer, { action: 'adopt', epoch: epoch + 1, count });
 
   // Cut over, and free the room in the old cell.
