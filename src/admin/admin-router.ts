@@ -49,7 +49,10 @@ export class AdminRouter {
     this.listener = listener;
   }
 
-  /** Gives the audit listener a summary in place of the body. It is made before the operation runs. */
+  /**
+   * Makes the audit listener receive a summary of an operation's body, made before the operation
+   * runs.
+   */
   summarizeBodyOf(name: string, summarize: BodySummarizer): void {
     this.summarizers.set(name, summarize);
   }

@@ -13,8 +13,8 @@ const heavyEntriesPerSecond = 8_192;
  * Without these entries, the watches of a failed node would wait for log replays.
  *
  * Entries that are kept for seconds reach the garbage collector's old generation, which costs
- * throughput. None is therefore kept under a load at which `recentEntriesMax` covers less than the
- * two seconds that a watch needs to move.
+ * throughput. A watch needs two seconds to move to another node. If the load is so high that
+ * `recentEntriesMax` covers less time, no entries are kept.
  */
 export class RecentEntryCounter {
   entriesToKeep = 0;

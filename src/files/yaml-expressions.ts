@@ -14,7 +14,10 @@ export interface ChangedExpression {
 
 const STRING_OR_COMMENT = /\/\/[^\r\n]*|[rR]('''|"""|'|").*?\1|('''|"""|'|")(?:\\.|[^\\])*?\2/gs;
 const BINARY_OPERATOR = /^(&&|\|\||[=!<>]=|[?+]\s|\.\w+\()/;
-/** What `a == '' || b == ''` has between its quotes after YAML has halved them. */
+/**
+ * Matches the accidental string literal in `a == '' || b == ''` after YAML has read each `''` as
+ * `'`.
+ */
 const CODE_BETWEEN_QUOTES = /^'[\s)]*(&&|\|\|).*(\b(self|oldSelf)\b.*|[=!]=\s*)'$/s;
 
 /** Examines the declarations and CRDs in a document, whose aliases must have been expanded. */
@@ -34,7 +37,7 @@ function describeChange(
   written: string,
 ): Omit<ChangedExpression, 'offset'> | null {
   const certain = (reason: string) => ({ reason, isCertain: true });
-  // A number cannot be negated, so its tag serves to make it a string.
+  // The operator ! does not apply to a number, so there the author meant the tag, to get a string.
   if (type === 'PLAIN' && tag === '!' && Number.isNaN(Number(value)))
     return certain('YAML reads the ! as a tag and drops it; put the expression in double quotes');
   if (type === 'PLAIN' && comment && /['"]/.test(value.replace(STRING_OR_COMMENT, '')))

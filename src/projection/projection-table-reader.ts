@@ -127,13 +127,13 @@ export class ProjectionTableReader {
     if (joined !== undefined) readable(serving, joined);
     const wasUnsettled = !serving.isSettled();
     const isChanging = !version.matchesDeclaration || wasUnsettled;
-    // A snapshot need not contain what is written after it was taken.
+    // These checkpoints are read before the snapshot is taken, because it cannot show later writes.
     const written = serving.processor.durable(projection);
     const selectIn =
       (session: SqlSession, substitute = ''): Select =>
       async (text, values) => {
         const whole = substitute + withCheckpoints(text, values.length + 1);
-        // An outdated prepared statement would abort a transaction.
+        // Statements in a transaction are not prepared, because an outdated one would abort it.
         const name = session === serving.queries ? this.names.nameOf(whole) : undefined;
         const statement = { text: whole, values: [...values, projection], ...(name && { name }) };
         return checkResult(serving, version, written, (await session.run<Row>(statement)).rows);
@@ -293,7 +293,10 @@ function checkResult(
   return { rows: found.filter((row) => row !== checkpointRow), at };
 }
 
-/** Runs `work` in a frozen transaction. A rejected request leaves the connection usable. */
+/**
+ * Runs `work` on one snapshot of the database. A `MetadError` is thrown only after the transaction
+ * has ended normally, so that the connection stays usable.
+ */
 async function inSnapshot<T>(
   database: SqlDatabase,
   work: (session: SqlSession) => Promise<T>,

@@ -18,16 +18,17 @@ interface ViewWaitMonitorDependencies {
   hasJob(projection: string): boolean;
   /** Returns the number of the live version that this node uses. */
   versionOf(projection: string): number | undefined;
-  /** Updates the result of `isBehind` from the database. */
+  /** Reads from the database whether a view is outdated. `isBehind` then returns that answer. */
   checkView(definition: ProjectionDefinition): Promise<void>;
   /** Makes another attempt to replace a view that is behind. */
   retry(definition: ProjectionDefinition): Promise<void>;
 }
 
 /**
- * Finds the transactions for which views wait, and replaces a view once they have ended. Every
- * attempt delays the view's readers, so none is made while such a transaction is open. PostgreSQL
- * hides the age of other roles' transactions, so a transaction counts if two checks in a row see it.
+ * Finds the long transactions that prevent the replacement of a view, and replaces the view once
+ * they have ended. Every attempt delays the view's readers, so none is made while such a
+ * transaction is open. PostgreSQL hides the age of other roles' transactions, so a transaction
+ * counts as long if two consecutive checks see it.
  */
 export class ViewWaitMonitor {
   private readonly task: PeriodicTask;
@@ -63,7 +64,7 @@ export class ViewWaitMonitor {
       const { name, tables } = definition;
       const version = ports.versionOf(name);
       if (version !== undefined && version !== this.versions.get(definition)) {
-        // A switch may have left the view behind.
+        // After a switch to new tables, the view may still show the old ones.
         await ports.checkView(definition);
         this.versions.set(definition, version);
       }

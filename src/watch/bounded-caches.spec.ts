@@ -56,7 +56,7 @@ async function start() {
       { node: 'n1', nats: { inboxPrefix: null } } as never,
       new LifecycleHooks(),
       { expose: () => undefined },
-      { wait } as never,
+      { wait },
     );
     started.start();
     cleanups.push(() => started.stop());

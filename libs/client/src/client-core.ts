@@ -49,7 +49,7 @@ export class ClientCore {
   readonly caller: RetryingCaller;
   readonly requestSerializer: RequestSerializer;
   readonly handles: OpenHandles;
-  /** The ends of the caches that save themselves when the client closes. */
+  /** For each cache with `persist`, a promise that resolves after the cache's last save. */
   readonly savingCaches = new Set<Promise<void>>();
   private readonly restoredListeners = new Set<() => void>();
   private readonly closers = new Set<() => void>();

@@ -330,7 +330,8 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
     checkMaxStaleMs(options.maxStaleMs);
     const { core, namespace } = this;
     const { maxStaleMs, persist } = options;
-    // A confirmation stays valid after a reload, so the new snapshot must not be older than it.
+    // A confirmation stays valid after a reload, so the new snapshot must have the confirmed
+    // writes.
     const consistency =
       options.consistency ?? (maxStaleMs === undefined ? undefined : 'linearizable');
     const declaration = core.findKind(kind);

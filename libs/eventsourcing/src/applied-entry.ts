@@ -45,13 +45,16 @@ interface LogPlace {
   readonly index: LogIndex;
 }
 
-/** What a reader must have of other partitions if it has this entry, to see no transaction in part. */
+/**
+ * The entries of other partitions that a reader needs along with this one to see whole
+ * transactions.
+ */
 export interface EntryLink {
   /** The index of the entry that prepared the part which this entry commits. */
   readonly part: LogIndex;
   /** The entries on which this entry depends. They were committed before it. */
   readonly needs: readonly LogPlace[];
-  /** In a decision, the entries that prepared the other parts. Their commits come after it. */
+  /** If this entry is the decision, the entries that prepared the other parts, which commit later. */
   readonly others: readonly LogPlace[];
 }
 

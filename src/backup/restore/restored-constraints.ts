@@ -31,7 +31,10 @@ export const constraintsOf = ({ written }: DynamicKind): UniqueConstraint[] =>
 export const hasSyncedClaims = ({ claiming, releasing, constraintsSince }: DynamicKind): boolean =>
   (claiming ?? releasing ?? constraintsSince) !== undefined;
 
-/** Returns true if the versions alone show that every restored value of a constraint has its claim. */
+/**
+ * Returns true if the restored declarations prove that every value of a constraint has its claim,
+ * so that the records need not be read.
+ */
 export function isInEffectEverywhere(
   name: string,
   { all, withRecords, reachedGeneration }: RestoredVersions,

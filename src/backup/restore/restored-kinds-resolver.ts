@@ -304,8 +304,9 @@ export class RestoredKindsResolver {
   }
 
   /**
-   * Returns the newest declaration of a kind that fits the records of all its holders. If that one
-   * would lose a unique constraint, an older one is preferred whose other constraint is still intact.
+   * Returns the newest declaration of a kind that fits the records of all its holders. If claims
+   * are missing for one of its unique constraints, prefers an older declaration that has a
+   * different constraint with all its claims.
    */
   private async choose(
     newest: DynamicKind | undefined,

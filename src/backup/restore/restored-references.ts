@@ -12,8 +12,8 @@ const referencesOf = (kind: DynamicKind | undefined): ReferenceDeclaration[] =>
   (kind?.written['references'] ?? []) as ReferenceDeclaration[];
 
 /**
- * Returns the references of the chosen declaration that replace another one to the same kind, which
- * some partition still has.
+ * Returns the references of the chosen declaration that have moved: some partition still has an
+ * older reference to the same kind, which the chosen declaration lacks.
  */
 export function movedReferencesOf(
   chosen: DynamicKind,

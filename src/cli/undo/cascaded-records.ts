@@ -14,7 +14,7 @@ import type { LaterChangeReader } from './later-changes.js';
 
 type RecordName = Pick<ChangedRecord, 'kind' | 'namespace' | 'id'>;
 
-/** For each record that began a cascade, by its name, the last moment before the first one. */
+/** Maps the name of each record that began a cascade to the moment just before its first cascade. */
 type Cascades = ReadonlyMap<string, string>;
 
 interface ActorSelection {
@@ -50,8 +50,8 @@ export async function addCascadedRecords(
 }
 
 /**
- * Returns true if the actor's first change of a record came after the cascade had deleted it. That
- * change is then a creation, and not the creation of the deleted record.
+ * Returns true if the actor's first change of a record came after the cascade had deleted it. The
+ * actor has then created a new record with the same id.
  */
 async function isFirstChangedAfter(
   own: ChangedRecord,

@@ -102,7 +102,8 @@ export function createUndoChecks(
       if (relation.role !== 'children' || child === undefined) continue;
       const params = { kind: child.kind, id: relation.id, where: relation.where };
       const request = { params, consistency: 'linearizable' };
-      // One child more than an undo can delete is enough to find one that remains.
+      // An undo deletes at most `recordsMax` records, so at least one of this many children
+      // remains.
       const pages = fetchQueryPages(session, 'Browse', request, recordsMax + 1, namespace);
       for await (const { items } of pages) {
         for (const record of (items as unknown as readonly RecordBody[]).map(toNestedRecord)) {

@@ -27,7 +27,7 @@ export const createLaterChangeReader = (
     let isLater = false;
     for await (const { items } of pages) {
       for (const change of items as unknown as readonly PastChange[]) {
-        // A removal has no version here, so the changes begin with the next existing record.
+        // A removal has no version to compare, so the result begins with the first newer record.
         isLater ||= (change.record?.version ?? 0) > (before?.version ?? 0);
         if (isLater) yield change;
       }

@@ -1,5 +1,6 @@
-// No expression converts a field that was dropped below feature level 6, or that the kind's field history
-// has forgotten. The record's history may still have the value, because a rename rewrites every record.
+// A kind's field history lacks the fields that were dropped below feature level 6 or beyond its
+// limits, so their values cannot be converted. The record's history may still have the value,
+// because a rename rewrites every record.
 import { isJsonEqual } from '@metad/eventsourcing';
 import { desiredStateOf, type KindDeclaration } from '@metad/kinds';
 import { convertPastRecord } from '@metad/kinds/rules';
@@ -57,7 +58,7 @@ async function followState(
   changes: ReturnType<LaterChangeReader>,
 ): Promise<RecordData> {
   let state = first;
-  /** Null while the record has not been changed. Then the unknown fields that have yet to appear. */
+  /** The unknown fields that have not appeared yet. Null until somebody has changed the record. */
   let awaited: readonly string[] | null = null;
   for await (const change of changes) {
     if (change.record?.createdAt !== createdAt) break;

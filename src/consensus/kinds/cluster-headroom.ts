@@ -8,11 +8,14 @@ import { HeadroomMeter, type Headroom } from './headroom-meter.js';
 
 const refreshMs = 250;
 const replyMsMax = 1_000;
-/** A caller waits for new reports only if the last refresh is this old, so a silent node delays it once. */
+/**
+ * Callers wait for a refresh only if the reports are this old, so a silent node delays only the
+ * first call.
+ */
 const awaitedAfterMs = 2_000;
 /** A node that is short of memory may answer late, so its last report counts for this long. */
 const validMs = 60_000;
-/** The record heap keeps up to one dead byte for two live ones. */
+/** The record heap holds up to one byte of garbage for every two bytes of records. */
 const memoryPerByte = 1.5;
 /** A new snapshot is written before the previous one is removed. */
 const diskPerByte = 2;
@@ -41,7 +44,10 @@ export class ClusterHeadroom {
     @Inject(CLOCK) private readonly clock: Pick<Clock, 'monotonic'>,
   ) {}
 
-  /** Lists what the replicas of a partition, or of any partition if it is null, have run short of. */
+  /**
+   * Lists the shortages of the nodes that have a replica of `partition`, or of any partition for
+   * null.
+   */
   async shortagesOf(partition: number | null): Promise<Shortage[]> {
     const shortages: Shortage[] = [];
     for (const [node, { memoryBytes, diskBytes, partitions }] of await this.read()) {

@@ -190,8 +190,9 @@ export class KindChangeCoordinator implements BackgroundTask {
   }
 
   /**
-   * Rejects a change as soon as its check shows that a node has no room for it. A check that has run
-   * short does not wait, because writes must fit both declarations for as long as it lasts.
+   * Rejects a change as soon as its check shows that a node has no room for it. A check that runs
+   * out of memory or disk space is rejected too, instead of being paused, because all writes must
+   * fit both declarations until it ends.
    */
   private async findExcess(tally: KindChangeTally): Promise<RejectedKindDeclarationChange | null> {
     const { progress, growths } = tally;

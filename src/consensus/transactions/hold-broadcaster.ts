@@ -11,7 +11,7 @@ import {
 import type { Configuration } from '../../config/configuration.js';
 import { BestEffortBroadcaster } from '../../transport/nats/best-effort-broadcaster.js';
 
-/** The other topics of hints are the names of schemas, which cannot contain a hyphen. */
+/** All other topics of hints are schema names, which have no hyphen and so cannot equal this one. */
 const TOPIC = 'decision-hold';
 const requestSchema = z.object({ isHeld: z.boolean() });
 

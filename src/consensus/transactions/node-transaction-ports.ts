@@ -19,7 +19,7 @@ import { PartitionDirectory } from '../partition-directory.js';
 import { PartitionStateMachines } from '../partition-state-machines.js';
 import { requireLocalMachine } from '../placement/local-machine.js';
 import { RemotePartLeaders } from './remote-part-leaders.js';
-import { TimeSlicer } from './time-slicer.js';
+import { SlicedTaskRunner } from './sliced-task-runner.js';
 
 const readTimeoutMs = 2_000;
 
@@ -29,7 +29,7 @@ type Admission = Pick<TransactionPorts, 'admit'>;
 @Injectable()
 export class NodeTransactionPorts implements TransactionPorts {
   private admission: Admission | null = null;
-  private readonly timeSlicer: TimeSlicer;
+  private readonly slicedTaskRunner: SlicedTaskRunner;
 
   constructor(
     private readonly consensusService: ConsensusService,
@@ -39,7 +39,7 @@ export class NodeTransactionPorts implements TransactionPorts {
     readonly peers: RemotePartLeaders,
     @Inject(CLOCK) readonly clock: Clock,
   ) {
-    this.timeSlicer = new TimeSlicer(clock, setImmediateScheduler);
+    this.slicedTaskRunner = new SlicedTaskRunner(clock, setImmediateScheduler);
   }
 
   /** Admission belongs to the command module, which this layer cannot import. */
@@ -99,7 +99,7 @@ export class NodeTransactionPorts implements TransactionPorts {
   }
 
   inTimeSlice(dryRun: () => DryRunResult): Promise<DryRunResult> {
-    return this.timeSlicer.run(dryRun);
+    return this.slicedTaskRunner.run(dryRun);
   }
 
   readIndex(partition: PartitionId): Promise<LogIndex> {

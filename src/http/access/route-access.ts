@@ -72,7 +72,7 @@ export function requiredPermissionOf(
   return isRead ? { kind: 'read', namespace: null } : OPERATE;
 }
 
-/** Returns the permission to read one kind or, for null, all kinds where `need` reads. */
+/** Narrows a read permission to one kind, or widens it to all kinds if `kind` is null. */
 export function permissionForKind(
   need: RequiredPermission,
   kind: string | null,

@@ -9,7 +9,7 @@ import type { Job } from './job-store.js';
 /** The period over which the rates of a job and of the log are averaged. */
 const windowMs = 10_000;
 const sampleIntervalMs = 500;
-/** Minimum period over which a job must have failed to gain on the log before it reports that. */
+/** A job reports that it is not catching up only after it has applied entries for this long. */
 const behindMsMin = 3_000;
 
 interface Sample {
@@ -50,9 +50,10 @@ export class RunningProjectionJob {
     job.done = done;
     job.total = total;
     job.rate = Math.max(0, done - oldest.done) / seconds;
-    // The distance shrinks only by the difference between the two rates.
-    const gain = job.rate - writeRate;
-    job.remainingMs = done === total ? 0 : gain > 0.01 ? ((total - done) / gain) * 1_000 : null;
+    // The log grows while the job runs, so the job catches up at its own rate minus the write rate.
+    const catchUpRate = job.rate - writeRate;
+    job.remainingMs =
+      done === total ? 0 : catchUpRate > 0.01 ? ((total - done) / catchUpRate) * 1_000 : null;
     if (job.state !== 'running') return;
     const isBehind =
       job.remainingMs === null && writeRate > 0 && at - this.interruptedAt >= behindMsMin;
@@ -71,7 +72,7 @@ export class RunningProjectionJob {
     this.job.remainingMs = 0;
   }
 
-  /** Returns the oldest sample of the window. */
+  /** Records a sample if one is due, and returns the oldest sample within about `windowMs`. */
   private addSample(sample: Sample): Sample {
     const { samples } = this;
     if (sample.at - (samples.at(-1)?.at ?? -Infinity) >= sampleIntervalMs) samples.push(sample);

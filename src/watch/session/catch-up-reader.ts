@@ -117,8 +117,9 @@ export class CatchUpReader {
   /**
    * Sends a watcher its next missed events from one partition. If the events come from a replay of
    * old log entries, this method keeps reading until the watcher has caught up in the partition.
-   * Switching to another partition could force the replay to start over, even after its end: the
-   * replay ends at the oldest entry in memory, which is the next to be evicted.
+   * Switching to another partition could force the replay to start over. That holds even after the
+   * replay has ended, because it ends at the oldest entry in memory, which is the next to be
+   * evicted.
    */
   private async follow(watcher: Watcher, partition: PartitionId): Promise<void> {
     let hasReplayed = false;
@@ -171,7 +172,7 @@ export class CatchUpReader {
     }
   }
 
-  /** Sends the events of the entries that follow `after`, except those that the watcher has had. */
+  /** Sends the events of the entries that follow `after`, except those that were already sent. */
   private deliverAll(
     watcher: Watcher,
     partition: PartitionId,

@@ -22,7 +22,7 @@ export interface KindNames extends Pick<
   readonly knownFields?: readonly string[];
   /** The replaced and dropped fields, which a record may still have. */
   readonly formerFields?: readonly string[];
-  /** The computed fields that a put sends only if it cannot take effect twice. */
+  /** The computed fields, which a put sends only with the precondition `version` or `absent`. */
   readonly computedFields?: readonly string[] | undefined;
 }
 

@@ -2,8 +2,9 @@
 // and names them in `knownFields`. The cluster then keeps or computes the others.
 //
 // A put also leaves out its `computedFields`. The cluster ignores a computed value that equals the
-// stored one, and takes any other as an override. A put that carries the value from an earlier read
-// would thus have it computed the first time, and would restore the old value when it is repeated.
+// stored one, and treats any other value as an override. If a put changed an input and also sent
+// the computed value that it had read, the first attempt would compute the field again, and a
+// repetition would override the result with the old value.
 import { MetadError, type CommandReply, type FieldError } from '@metad/contract';
 import { canonicalJson, isObject } from '@metad/foundation';
 import type { SerializedRequest } from '../call/call.js';
@@ -116,8 +117,9 @@ function isUnsupported({ code, message, details }: MetadError): boolean {
 }
 
 /**
- * The client cannot tell a misspelled field from one that a newer application has stored, nor an
- * intended override of a computed field from a value that was read earlier.
+ * Warns about the fields that a put did not send. They are not errors, because the client cannot
+ * distinguish a misspelled field from one that a newer application has stored, or an intended
+ * override of a computed field from a value that was read earlier.
  */
 function warnOfOmittedFields(core: ClientCore, omission: Omission, reply: ParsedReplyBody): void {
   const { kind, fields } = omission;

@@ -6,7 +6,7 @@ import type { WatchMessage } from './watch-types.js';
 /** The delays before a save: after a change, and after only the position has advanced. */
 const changeDelayMs = 1_000;
 const progressDelayMs = 60_000;
-/** A save writes all records, so the next one waits this many times as long as it took. */
+/** A save writes all records, so it is followed by a pause of this multiple of its duration. */
 const pauseFactor = 10;
 
 /**

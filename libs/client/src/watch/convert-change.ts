@@ -4,8 +4,9 @@ import type { ChangeMessage, GeneratedDeclaration } from './watch-types.js';
 type Data = Readonly<Record<string, unknown>>;
 
 /**
- * Gives an event the declared fields that it predates, in place. The node supplies their values,
- * because the client evaluates no expressions. Only a generated declaration converts events.
+ * Modifies an event by adding the declared fields that did not exist when the event was written.
+ * The node supplies their values, because the client evaluates no expressions. Only a generated
+ * declaration converts events.
  */
 export function convertChange(change: ChangeMessage, kind: GeneratedDeclaration | undefined): void {
   if (kind?.keepUnknownFields !== true || kind.kind !== change.kind) return;

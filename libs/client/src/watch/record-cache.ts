@@ -131,8 +131,8 @@ export class RecordCache<R extends RecordBody> {
   private hasReportedUnsupported = false;
   private readonly cacheSaver: CacheSaver | null = null;
   /**
-   * Whether the records come from a file that no node has accepted yet, or from one that has turned
-   * out to belong to another cluster or incarnation.
+   * `unchecked` while the records come from a file that has not been compared with the cluster yet,
+   * and `foreign` while they come from a file of another cluster or incarnation. Otherwise null.
    */
   private fileStatus: 'unchecked' | 'foreign' | null = null;
   /** The generation of the kind's declaration when the latest snapshot was requested. */
@@ -262,7 +262,7 @@ export class RecordCache<R extends RecordBody> {
     this.fileStatus = 'unchecked';
   }
 
-  /** Decides, by a message that shows a node's answer, whether the file's records may be kept. */
+  /** Compares the file with the cluster. Any message shows that a node has answered the watch. */
   private checkFile(message: WatchMessage): void {
     if (message.event === 'restart') {
       const isForeign = message.reason === 'INCARNATION_CHANGED';

@@ -22,7 +22,7 @@ export function checkMaxStaleMs(maxStaleMs: number | undefined): void {
  * paused process, for any length of time. The request's token is the time of sending.
  */
 export class StalenessBound {
-  /** The monotonic time before which every acknowledged write is in the cache. */
+  /** The cache contains every write that was acknowledged before this monotonic time. */
   private confirmedAt: number | null = null;
   /** The error of the latest failed request, unless a confirmation has followed it. */
   private failure: MetadError | null = null;

@@ -120,7 +120,10 @@ export interface WatchOptions {
    * or the snapshot starts again. Default false.
    */
   readonly snapshotBatches?: boolean;
-  /** A generated declaration. The events of its kind gain the declared fields that they predate. */
+  /**
+   * A generated declaration. Fields that it declares are added to events that are older than those
+   * fields.
+   */
   readonly declaration?: GeneratedDeclaration;
   readonly signal?: AbortSignal;
 }

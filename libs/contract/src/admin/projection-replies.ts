@@ -81,9 +81,12 @@ export interface JobReply {
   /** Number of log entries processed, out of `total`. */
   readonly done: number;
   readonly total: number;
-  /** Number of entries that an unfinished rebuild or rollback lacks. Older releases omit it. */
+  /**
+   * Number of entries that an unfinished rebuild or rollback has yet to apply. Older releases omit
+   * it.
+   */
   readonly distance?: number | undefined;
-  /** The expected time until the job has caught up, or null if it is not gaining on the log. */
+  /** The expected time until the job has caught up, or null if the log grows at least as fast. */
   readonly remainingMs: number | null;
   readonly report: JobReportReply | null;
   readonly createdAt: string;

@@ -73,8 +73,9 @@ export function fieldColumnSql(
 }
 
 /**
- * Returns the condition that a past version has a field, or that `presentPastRecord` gives the field
- * its default. SQL cannot evaluate expressions, so a value that a conversion would give is null.
+ * Returns an SQL condition that holds if a past version has the field, or if `presentPastRecord`
+ * would give the field its default. In all other cases the value would have to be computed, which
+ * SQL cannot do, so the column is null.
  */
 function defaultCondition(record: string, kind: KindDeclaration, name: string): string | null {
   const { targets, untraced } = fieldHistoryOf(kind);

@@ -7,9 +7,9 @@ import type { QueryDefinition } from './query-definition.js';
 type Body = Readonly<Record<string, unknown>>;
 
 /**
- * The queries across kinds that return only the kind in their parameter `kind`. A query that is not
- * listed needs access to all kinds. `BatchesSince` is such a query although it has the parameter,
- * because it returns the other changes of each batch too.
+ * The generic queries that return only records of the kind in their parameter `kind`. Any other
+ * generic query needs access to all kinds. `BatchesSince` has the parameter but is not listed,
+ * because it also returns the other changes of each batch.
  */
 const QUERIES_OF_NAMED_KIND: ReadonlySet<string> = new Set([
   'Browse',
@@ -20,7 +20,7 @@ const QUERIES_OF_NAMED_KIND: ReadonlySet<string> = new Set([
   'GetHistory',
 ]);
 
-/** Returns the kind that a filter or a query's parameters name, or null. They need not be valid. */
+/** Returns the kind that a filter or a query's parameters name, or null. `value` may be invalid. */
 export const kindNamedIn = (value: unknown): string | null =>
   isObject(value) && typeof value['kind'] === 'string' ? value['kind'] : null;
 

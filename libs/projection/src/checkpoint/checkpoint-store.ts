@@ -152,9 +152,9 @@ export async function readLiveTableStates(session: SqlSession): Promise<readonly
 }
 
 /**
- * Records in each version whether it is whole, and stops one that another node has replaced, because
- * every batch with its rows would fail. Returns true if such a version has become live again, in
- * which case the caller must load its cursors.
+ * Updates `isWhole` of each version. Stops a version that another node has replaced, because every
+ * batch with its rows would fail. Returns true if such a version has become live again, in which
+ * case the caller must load its cursors.
  */
 export function followLiveTableStates(
   rows: readonly LiveTableState[],

@@ -10,7 +10,7 @@ import { WaitingEntries } from './waiting-entries.js';
 import { meetsRequirements } from './whole-marks.js';
 import type { WholeReadPorts } from './whole-read-ports.js';
 
-/** Lists and `wait_for` wait for 5 seconds by default, so they outlast this limit. */
+/** Maximum wait for a cut. It is shorter than the 5 seconds for which lists and `wait_for` wait. */
 const waitMsMax = 3_000;
 const waitingBytesMax = 64 * 1024 * 1024;
 
@@ -31,14 +31,16 @@ export interface CutPlannerPorts extends Pick<
  *
  * An entry without a link goes straight into the batch. A linked entry waits, with those behind it,
  * until a cut contains it. A cut spans partitions, so only the *sole writer*, which writes all of
- * them, passes such an entry. Any other node stops there and asks for a sole writer.
+ * them, writes such an entry. Any other node stops before the entry and asks for a sole writer.
  *
- * One search serves all whole projections. It starts from their lowest cursors, which form a cut too.
- * If no cut is found in time, the writer gives up, first only on the projections that lag behind the
- * others. They catch up without cuts, and are whole again when they have the others' checkpoints. If
- * none lags, batches end anywhere until `CutRepair` has succeeded.
+ * One search serves all whole projections. It starts from their lowest cursors, which form a cut
+ * too. If no cut is found in time, the writer *gives up*, which means that it stops waiting for
+ * cuts. If some projections lag behind the others, it gives up only for those. They catch up
+ * without cuts, and are whole again when they reach the others' checkpoints. If none lags, all
+ * batches may end inside transactions until `CutRepair` has succeeded.
  *
- * The search only chooses the entries. `seal` checks the finished batch, and sets the marks by that.
+ * The search only chooses the entries. `seal` checks the finished batch independently, and that
+ * check determines the column `is_whole`.
  */
 export class CutPlanner {
   readonly waiting = new WaitingEntries();
@@ -68,7 +70,8 @@ export class CutPlanner {
   begin(isSole: boolean): void {
     const running = this.ports.isEnabled() ? this.running() : [];
     const whole = running.filter((one) => one.isWhole && !this.abandoned.has(one));
-    // A sole writer that has given up does not trust the marks, because it may have yet to clear them.
+    // After giving up, the sole writer ignores the stored marks, because it may not have cleared
+    // them yet.
     if (this.isWhole || !(isSole && this.isSole)) this.isWhole = whole.length > 0;
     this.isSole = isSole;
     const needsRepair = !this.isWhole && running.length > 0;
@@ -106,7 +109,10 @@ export class CutPlanner {
     );
   }
 
-  /** Call it after the entries up to `cut` have been added to `batch`. Holds or gives up if due. */
+  /**
+   * Call it after the entries up to `cut` have been added to `batch`. If the remaining entries have
+   * waited too long, requests a hold or gives up.
+   */
   finishCut(batch: ProjectionBatch, cut: Positions, isAwaited: boolean): void {
     const { waiting, timer } = this;
     for (const [partition, index] of cut) {
@@ -114,7 +120,8 @@ export class CutPlanner {
       waiting.discardThrough(partition, index);
       if (wasClosed && waiting.end(partition) === null) this.ports.reread(partition);
     }
-    // While a lagging projection catches up in a partition, the entries after it cannot be read.
+    // While a lagging projection catches up, later entries cannot be read, so that time does not
+    // count as waiting for a cut.
     const { highest } = rangeOf(this.searching);
     if (batch.cursors().some(({ partition, index }) => index < highest(partition))) timer.restart();
     const longest = timer.update(waiting.positions('first'));
@@ -129,7 +136,7 @@ export class CutPlanner {
     } else this.holds.update(waiting, longest?.ms ?? 0, isAwaited);
   }
 
-  /** Stops waiting for cuts on behalf of the lagging projections, or else of all. */
+  /** Stops waiting for cuts for the lagging projections, or for all if none lags. */
   giveUp(cause: string): void {
     if (!this.isSole || this.searching.length === 0) return;
     const { highest } = rangeOf(this.searching);
@@ -168,10 +175,10 @@ export class CutPlanner {
       if (!batch.isEmpty) batch.wholeness.set(version.name, isKept ? 'kept' : 'lost');
       if (!isMet && origin !== null) repair.cancel();
     }
-    if (repair.isComplete(rangeOf(this.searching))) this.restore(batch);
+    if (repair.isComplete(rangeOf(this.searching))) this.markWhole(batch);
   }
 
-  private restore(batch: ProjectionBatch): void {
+  private markWhole(batch: ProjectionBatch): void {
     for (const version of this.searching) {
       for (const cursor of version.cursors.values()) batch.touch(cursor);
       batch.wholeness.set(version.name, 'restored');

@@ -19,7 +19,7 @@ export interface CursorRange {
 }
 
 /**
- * Finds the way back to a cut for tables that end anywhere.
+ * Brings tables that may end inside a transaction back to a cut.
  *
  * The repair takes the cursors as its *origin*, and then asks every partition for its list index.
  * Whatever the entries up to the origin require lies at or before those indexes. From the origin on,
@@ -32,7 +32,7 @@ export interface CursorRange {
  */
 export class CutRepair {
   origin: Positions | null = null;
-  /** The answers to the latest round of questions, which are null until all have arrived. */
+  /** The latest request for list indexes. `indexes` is null until all partitions have answered. */
   private round: { indexes: Positions | null } | null = null;
   private retryAt = -Infinity;
 
@@ -41,10 +41,10 @@ export class CutRepair {
   /** Takes the next step, if one is due. Call it before a batch is collected. */
   advance(cursors: CursorRange): void {
     if (this.round === null) {
-      if (this.ports.clock.monotonic() >= this.retryAt) void this.ask();
+      if (this.ports.clock.monotonic() >= this.retryAt) void this.requestListIndexes();
     } else if (this.origin === null && this.hasReachedIndexes(cursors)) {
       this.origin = new Map(this.ports.partitions().map((one) => [one, cursors.highest(one)]));
-      void this.ask();
+      void this.requestListIndexes();
     }
   }
 
@@ -66,7 +66,7 @@ export class CutRepair {
     return indexes !== null && [...indexes].every(([one, index]) => cursors.lowest(one) >= index);
   }
 
-  private async ask(): Promise<void> {
+  private async requestListIndexes(): Promise<void> {
     const { ports } = this;
     const round: NonNullable<CutRepair['round']> = { indexes: null };
     this.round = round;

@@ -50,8 +50,8 @@ export function requirementsOf(
  * Returns the greatest cut that goes no further than `ends`. The requirements must be those of the
  * entries between an earlier cut and `ends`. A partition that has no end stays at `reached`.
  *
- * An entry with an unmet requirement shortens its log, which may leave further requirements unmet.
- * Each requirement is examined once.
+ * An entry with an unmet requirement is excluded, with all later entries of its partition, which
+ * may leave further requirements unmet. Each requirement is examined once.
  */
 export function findGreatestCut(
   requirements: readonly Requirement[],

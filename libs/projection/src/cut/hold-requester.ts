@@ -6,7 +6,10 @@ import type { WaitingEntries } from './waiting-entries.js';
 const patienceMs = { ordinary: 200, awaited: 20 };
 /** The leaders end a hold by themselves after the same time. */
 const holdMsMax = 250;
-/** The writer rests this many times as long as a hold lasted, so holds take a tenth of the time. */
+/**
+ * The pause after a hold, as a multiple of its duration. Holds thus take at most a tenth of the
+ * time.
+ */
 const restFactor = 9;
 
 /**
@@ -15,7 +18,7 @@ const restFactor = 9;
  * the logs prove a cut, so a hold that is lost, late or partial does no harm.
  */
 export class HoldRequester {
-  private hold: { readonly since: number; readonly heads: Positions } | null = null;
+  private hold: { readonly since: number; readonly lastWaiting: Positions } | null = null;
   private restsUntil = -Infinity;
 
   constructor(
@@ -31,15 +34,17 @@ export class HoldRequester {
   update(waiting: WaitingEntries, waitedMs: number, isAwaited: boolean): void {
     const now = this.clock.monotonic();
     if (this.hold !== null) {
-      const { since, heads } = this.hold;
+      const { since, lastWaiting } = this.hold;
       const firsts = [...waiting.positions('first')];
-      const isCovered = firsts.every(([partition, first]) => first > (heads.get(partition) ?? 0));
+      const isCovered = firsts.every(
+        ([partition, first]) => first > (lastWaiting.get(partition) ?? 0),
+      );
       if (isCovered || now - since >= holdMsMax) this.release();
     } else if (
       waitedMs >= patienceMs[isAwaited ? 'awaited' : 'ordinary'] &&
       now >= this.restsUntil
     ) {
-      this.hold = { since: now, heads: waiting.positions('last') };
+      this.hold = { since: now, lastWaiting: waiting.positions('last') };
       this.setHold(true);
     }
   }

@@ -1,7 +1,10 @@
 import type { Clock, PartitionId } from '@metad/foundation';
 import type { Positions } from './cut.js';
 
-/** A longer interval between two searches was spent on the database, and not on waiting for a cut. */
+/**
+ * At most this much of the time between two searches counts as waiting. The rest was spent in the
+ * database.
+ */
 const stepMsMax = 500;
 
 /** Measures how long the first waiting entry of each partition has been left out of every cut. */
@@ -11,7 +14,7 @@ export class WaitTimer {
 
   constructor(private readonly clock: Pick<Clock, 'monotonic'>) {}
 
-  /** Takes the first entries that a search has left out. Returns the longest wait among them. */
+  /** Records the first entry that a search has left out in each partition. Returns the longest wait. */
   update(firsts: Positions): { readonly partition: PartitionId; readonly ms: number } | null {
     const now = this.clock.monotonic();
     const stepMs = Math.min(now - this.updatedAt, stepMsMax);

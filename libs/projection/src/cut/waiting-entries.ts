@@ -3,11 +3,11 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { EntryReader } from '../processor/feed.js';
 import type { Positions } from './cut.js';
 
-/** Measuring an entry is costly, so it begins only when more wait than an ordinary batch holds. */
+/** Measuring an entry's size is costly, so sizes are counted only beyond this many waiting entries. */
 const unmeasuredEntriesMax = 4_096;
 
 interface Queue {
-  /** Consecutive entries, and never none. */
+  /** One or more consecutive entries. */
   readonly entries: AppliedEntry[];
   /** The length of each entry's JSON text, or 0 if it was not measured. */
   readonly sizes: number[];
@@ -50,7 +50,7 @@ export class WaitingEntries implements EntryReader {
     return [...this.queues.values()].flatMap(({ entries }) => entries.filter(({ link }) => link));
   }
 
-  /** Appends the entries that follow a partition's last waiting one, or that begin with a link. */
+  /** Appends entries to a partition's queue. The first entry of an empty queue must be a linked one. */
   add(partition: PartitionId, entries: readonly AppliedEntry[]): void {
     const queue = this.queues.get(partition) ?? { entries: [], sizes: [], isClosed: false };
     this.queues.set(partition, queue);

@@ -1,8 +1,8 @@
 /**
- * The column `projection_checkpoint.is_whole` says that the stored checkpoints of a version meet the
- * requirements of all entries up to this one checkpoint. That stays true while the other checkpoints
- * advance, so a batch changes the mark only in the rows that it writes anyway. A version is *whole*
- * if all its checkpoints have the mark or are at index 0.
+ * The column `projection_checkpoint.is_whole` is a checkpoint's *mark*. It says that the version's
+ * stored checkpoints meet the requirements of this partition's entries up to this checkpoint. That
+ * stays true while the other checkpoints advance, so a batch changes the mark only in the rows that
+ * it writes anyway. A version is *whole* if all its checkpoints have the mark or are at index 0.
  */
 import type { SqlSession } from '../postgres/sql-database.js';
 import type { ProjectionBatch } from '../processor/projection-batch.js';
@@ -30,7 +30,7 @@ export function meetsRequirements(
 }
 
 /**
- * Marks each live version as whole that has the same checkpoints as a whole version of any
+ * Marks a live version as whole if it has the same checkpoints as a whole version of any
  * projection. This is how rebuilt, new and resumed tables become whole. It waits for no lock: a row
  * that is being written is left to the next call.
  */

@@ -24,8 +24,8 @@ const COLUMN_PART = /^[("\s]*(\w+)[)"\s]*(?:\s\w[\w\s".]*)?$/;
 /**
  * Returns CREATE INDEX statements for the indexes that a projection's tables should have but lack.
  * An index may have been dropped, or its creation may have failed. Names are ignored. PostgreSQL
- * rewrites the text of expressions, so an index that has any is recognized by the positions of its
- * columns and expressions. Only the catalog is read, which needs no privilege.
+ * rewrites the text of expressions, so an index with expressions is recognized by the positions of
+ * its columns and expressions. Only the catalog is read, which needs no privilege.
  */
 export async function findMissingTableIndexes(
   database: SqlDatabase,

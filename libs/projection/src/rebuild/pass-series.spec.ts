@@ -9,7 +9,7 @@ function passesOf({ distance, rate, writeRate, isThrottled = false, mustSwitch =
     const seconds = applied / rate;
     const arrived = Math.floor(writeRate(sizes.length) * seconds);
     sizes.push(applied);
-    if (series.endsWith({ applied, arrived, durationMs: seconds * 1_000, isThrottled })) break;
+    if (series.recordPass({ applied, arrived, durationMs: seconds * 1_000, isThrottled })) break;
     applied = arrived;
   }
   return sizes;

@@ -9,9 +9,9 @@
 const nearEntries = 1_000;
 /** A pass counts as smaller than another if it has at most this share of its entries. */
 export const shrinkFactor = 0.9;
-/** Number of passes in a row that are not smaller than the smallest, after which the series ends. */
+/** The series ends after this many consecutive passes that are not smaller than the smallest so far. */
 const stalledPassesMax = 3;
-/** Maximum duration of the last pass at which a job that an operator has started still switches. */
+/** If the passes stop shrinking and take longer than this, a job that an operator has started fails. */
 const lastPassMsMax = 10_000;
 
 export interface Pass {
@@ -24,13 +24,13 @@ export interface Pass {
   readonly isThrottled: boolean;
 }
 
-/** Describes a job that does not gain on the writers. Both rates are in entries per second. */
+/** Describes a job that is not faster than the writers. Both rates are in entries per second. */
 export function describeRates(applyRate: number, writeRate: number): string {
   const format = (rate: number): string => String(Number(rate.toFixed(rate < 100 ? 1 : 0)));
   return `it applies ${format(applyRate)} entries per second, and the log grows by ${format(writeRate)} per second`;
 }
 
-/** Thrown when a rebuild does not gain on the writers, and is too far behind them to switch. */
+/** Thrown when a rebuild is not faster than the writers, and is too far behind them to switch. */
 export class CannotCatchUp extends Error {
   override readonly name = 'CannotCatchUp';
 
@@ -50,7 +50,7 @@ export class PassSeries {
   constructor(private readonly mustSwitch: boolean) {}
 
   /** Records a pass, and returns true if it was the last one. Throws `CannotCatchUp`. */
-  endsWith(pass: Pass): boolean {
+  recordPass(pass: Pass): boolean {
     const { applied, arrived, durationMs, isThrottled } = pass;
     // The switch ignores the rate limit, so it must not do the work that the limit has held back.
     if (isThrottled) return arrived < applied && arrived <= nearEntries;

@@ -15,9 +15,9 @@ import type { PartitionRecordsAtLogIndex } from './verification.js';
  * that partition from the newest snapshot instead of the base.
  */
 const baseRestartsMax = 2;
-/** Maximum number of groups in which the partitions with short logs are first replayed. */
+/** The first replay divides the partitions with short logs into at most this many groups. */
 const groupsMax = 16;
-/** Maximum number of entries to replay at which a partition's log counts as short. */
+/** A partition's log counts as short if at most this many entries must be replayed. */
 const shortLogEntriesMax = 1_000;
 
 /**
@@ -29,8 +29,8 @@ export class RebuildLoader {
   hasCopiedRows = false;
   /** The partitions whose load has begun and has not been completed. */
   private readonly incompleteLoads = new Set<PartitionId>();
-  /** True during the load and the approach, and false while the tables are indexed or verified. */
-  private isPursuing = false;
+  /** True during the load and `catchUp`, and false while the tables are indexed or verified. */
+  private isApplyingLog = false;
 
   constructor(
     private readonly ports: RebuildPorts,
@@ -41,9 +41,9 @@ export class RebuildLoader {
     private readonly targets: RebuildTargets,
   ) {}
 
-  /** True while the rebuild's only work is to gain on the log, so that the two rates compare. */
+  /** True while the rebuild only applies entries. Only then is its rate comparable with the log's. */
   get isCatchingUp(): boolean {
-    return this.isPursuing && this.incompleteLoads.size === 0;
+    return this.isApplyingLog && this.incompleteLoads.size === 0;
   }
 
   /**
@@ -60,16 +60,16 @@ export class RebuildLoader {
         await this.ports.applyMissedErasures?.(this.throttle);
       }
       await this.loadAllPartitions();
-      await this.approach();
+      await this.catchUp();
     });
   }
 
   /** Repeats passes over all partitions until `PassSeries` ends them. Throws `CannotCatchUp`. */
-  async approach(): Promise<void> {
+  async catchUp(): Promise<void> {
     const { clock } = this.ports;
     const { throttle, writer } = this;
     const series = new PassSeries(this.options.isAutomatic === true);
-    this.isPursuing = true;
+    this.isApplyingLog = true;
     for (let targets = await this.targets.copy(); ;) {
       const before = { time: clock.monotonic(), rows: writer.rows, pauses: throttle.pauses };
       const applied = this.targets.distanceTo(targets);
@@ -80,9 +80,9 @@ export class RebuildLoader {
       const arrived = this.targets.distanceTo(targets);
       const durationMs = clock.monotonic() - before.time;
       const isThrottled = throttle.hasLimited(writer.rows - before.rows, durationMs);
-      if (series.endsWith({ applied, arrived, durationMs, isThrottled })) break;
+      if (series.recordPass({ applied, arrived, durationMs, isThrottled })) break;
     }
-    this.isPursuing = false;
+    this.isApplyingLog = false;
   }
 
   /**
@@ -142,7 +142,7 @@ export class RebuildLoader {
 
   private async loadAllPartitions(): Promise<void> {
     const findStart = await this.chooseStartSource();
-    this.isPursuing = true;
+    this.isApplyingLog = true;
     // A resumed rebuild needs the new entries of the partitions that it has already loaded.
     for (const { partition, index } of this.version.cursors.values())
       if (index > 0) this.writer.backlog.keepAfter(partition, index);
@@ -169,7 +169,7 @@ export class RebuildLoader {
   /**
    * Replays a partition until its next entries are in memory, where the backlog can follow them.
    * Otherwise a later pass would have to restore the partition's state again. Gives up if the
-   * replay does not gain on the writers.
+   * replay is not faster than the writers.
    */
   private async replayUntilBuffered(partition: PartitionId): Promise<void> {
     for (let previous = Infinity; ;) {

@@ -19,7 +19,7 @@ interface Comparison {
   readonly areCheckpointsEqual: boolean | null;
 }
 
-/** The version that a switch replaces, and the checkpoints at which both versions are. */
+/** The version that a switch replaces, and the checkpoints that both versions have reached. */
 interface RunningVersion {
   readonly version: number;
   readonly checkpoints: ReadonlyMap<PartitionId, Checkpoint>;
@@ -64,7 +64,7 @@ export class RebuildSwitcher {
       const outcome = await this.targets.waitForRunningVersion(
         new Map([...this.version.cursors].map(([partition, { index }]) => [partition, index])),
       );
-      await this.loader.approach();
+      await this.loader.catchUp();
       return processor.exclusive(async () => {
         let comparison = null as Comparison | null;
         await activateProjectionVersion(database, this.version, async (session, inUse) => {

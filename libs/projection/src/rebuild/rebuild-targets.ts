@@ -9,15 +9,16 @@ export type Targets = ReadonlyMap<PartitionId, LogIndex>;
 /** Interval between checks of how far this node or the live tables have applied the log. */
 export const pollIntervalMs = 20;
 /**
- * Number of polls without progress after which the live tables count as stopped. Only the node that
- * writes a partition knows that it has stopped, for example because the tables lack a new column.
+ * Number of polls without progress after which the live tables count as stopped. This node cannot
+ * see directly that another node has stopped writing them, for example because they lack a new
+ * column.
  */
 const stalledPollsMax = 250;
 
 /**
- * Chooses how far a rebuild applies the log. It switches at the checkpoints of the running version,
- * which is the live version unless that has stopped, so those checkpoints are its targets. Without
- * a running version, the targets are the heads of the log.
+ * Chooses how far a rebuild applies the log. The *running version* is the live version, unless that
+ * has stopped. A rebuild switches at the running version's checkpoints, so those are its targets.
+ * Without a running version, the targets are the heads of the log.
  */
 export class RebuildTargets {
   constructor(

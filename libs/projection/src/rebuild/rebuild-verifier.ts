@@ -129,8 +129,9 @@ export class RebuildVerifier {
   }
 
   /**
-   * Tables that will be compared stay at the checkpoints of a running version that does not reach
-   * `indexes`. The verification then replays the log instead.
+   * Advances the new tables to `indexes`. If they will be compared with the running version, they
+   * must not pass its checkpoints. If that version does not reach `indexes`, the verification
+   * replays the log instead.
    */
   private async advanceTo(indexes: Targets): Promise<void> {
     if (this.options.compareWithLive === false) return this.loader.advance(indexes);

@@ -230,7 +230,7 @@ export class RebuildWriter {
     return Math.min(written, this.ports.source.head(partition));
   }
 
-  /** Makes `batch` omit the erased rows among those that are added next, which are of `partition`. */
+  /** Makes `batch` omit the erased rows of `partition`. Call it before adding that partition's rows. */
   private omitErasedRows(batch: ProjectionBatch, partition: PartitionId): void {
     batch.omitsRow = (row) => this.upcomingErasures?.covers(partition, row) === true;
   }

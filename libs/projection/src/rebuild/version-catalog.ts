@@ -440,7 +440,8 @@ export async function dropProjectionVersion(
 ): Promise<void> {
   const [deleted] = await deleteVersions(session, { projection, version, state: NOT_LIVE });
   if (!deleted) return;
-  // A view may still show the table. Its readers and its feed would wait behind the DROP.
+  // A view may still show this table. A DROP that waits for its lock would block the view's readers
+  // and its feed.
   if (await hasViewFeed(session, { name: projection })) await session.run({ text: LOCK_TIMEOUT });
   for (const table of PROGRESS_TABLES) {
     const text = `DELETE FROM ${table} WHERE projection = $1 AND version = $2`;

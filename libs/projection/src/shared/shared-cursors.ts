@@ -26,8 +26,8 @@ interface SharedPorts extends ProjectionProcessorDependencies {
 
 /**
  * Keeps this node's log positions (cursors) correct when several nodes write to the same tables.
- * Each partition's leader writes its rows, or a sole writer writes all. If two nodes try, the compare-and-set on the
- * stored checkpoint lets only one succeed.
+ * Each partition's leader writes its rows, unless a sole writer writes all partitions. If two nodes
+ * try, the compare-and-set on the stored checkpoint lets only one succeed.
  *
  * - When this node becomes a partition's writer, it reloads the partition's cursors from the
  *   database before it writes.

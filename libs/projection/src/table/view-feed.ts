@@ -27,9 +27,9 @@ export async function dropViewFeed(session: SqlSession, shape: Named): Promise<v
 }
 
 /**
- * Copies the rows of `version` to the table that the view shows, and starts the feed. The caller has
- * blocked the writers. Returns that table's version, or null without a change if the view shows a
- * constant for a declared column, because the view would then contradict the records.
+ * Copies the rows of `version` to the table that the view shows, and starts the feed. The caller
+ * has blocked the writers. Returns that table's version. Does nothing and returns null if the view
+ * shows a constant for a declared column, because the view would then contradict the records.
  */
 export async function startViewFeed(
   session: SqlSession,
@@ -65,7 +65,8 @@ export async function startViewFeed(
     `DELETE FROM ${to} t WHERE NOT EXISTS (SELECT FROM ${from} s WHERE ${isSameKey})`,
     upsert(`SELECT ${cellsOf('s')} FROM ${from} s LEFT JOIN ${to} t ON ${isSameKey}
       WHERE (${of('s', common)}) IS DISTINCT FROM (${of('t', common)})`),
-    // An earlier source keeps its trigger, and a node of an earlier release may drop the target.
+    // The function checks both tables, because the source of an earlier feed keeps its trigger, and
+    // a node of an earlier release may drop the target.
     `CREATE OR REPLACE FUNCTION ${feedName(shape)}() RETURNS trigger LANGUAGE plpgsql
       SET search_path FROM CURRENT AS $feed$
       #variable_conflict use_column

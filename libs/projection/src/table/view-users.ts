@@ -1,4 +1,4 @@
-// Finds the sessions and the objects of other users that stand in the way of a change to a view.
+// Finds the sessions that block a change to a view, and the users' views that the change affects.
 import type { SqlSession } from '../postgres/sql-database.js';
 import { quoteIdentifier } from './statements.js';
 

@@ -40,7 +40,7 @@ interface Pass {
   readonly scans: Iterator<StoredRecord | null, void>[];
   /** The number of visited children that still existed afterwards. */
   kept: number;
-  /** The same number for the descendants of blocked children. */
+  /** The number of visited descendants of blocked children that still existed afterwards. */
   keptBelow: number;
   /** True if the pass has deleted a referrer below a blocked child, which may have freed a child. */
   hasDeletedReferrer: boolean;

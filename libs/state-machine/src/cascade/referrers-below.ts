@@ -50,7 +50,7 @@ const blockingReferences = ({ records, kinds }: Partition, kind: string): Counte
     return parent !== undefined && kinds.registry.kind(parent.kind)?.declaration.cascade === true;
   });
 
-/** Returns false while a pending change removes the option. */
+/** Returns true if a kind has the option `cascade`, and no pending change removes it. */
 function cascades({ kinds }: Partition, name: string): boolean {
   const kind = kinds.registry.kind(name);
   return kind?.declaration.cascade === true && (kind.next ?? kind).declaration.cascade === true;

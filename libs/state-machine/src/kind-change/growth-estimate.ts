@@ -30,7 +30,7 @@ export interface KindChangeGrowth {
 
 const bytesOf = (data: JsonRecordData): number => Buffer.byteLength(JSON.stringify(data));
 
-/** Adds up what the last step and the claims of a pending change add to a partition. */
+/** Estimates how much a partition grows through the rewrite and the new claims of a pending change. */
 export class GrowthEstimate {
   /** The part of `recordBytes` that belongs to each namespace. */
   readonly byNamespace = new Map<string, number>();

@@ -58,12 +58,15 @@ export function lacksGivenValue(
   return names.some((name) => !isJsonEqual(wanted[name], result?.[name]));
 }
 
-/** Returns the error of data whose two fields of a pair disagree. A put might silently replace one. */
+/**
+ * Returns an error if `data` gives the two fields of a pair contradictory values. A put would not
+ * always report this, and might replace one of the values.
+ */
 export function findDisagreement(kind: KindDeclaration, data: RecordData): MetadError | null {
   const { pairs } = computedFieldsOf(kind);
   if (!pairs.some(({ older, newer }) => older.name in data && newer.name in data)) return null;
   const given = normalizeFieldValues(kind.fields, data);
-  // The write reports why data cannot be converted at all.
+  // If the data cannot be converted at all, the server reports the reason.
   if (convertRecord(kind, given) instanceof ComputationRejected) return null;
   const converted = convertForeignRecord(kind, given);
   if (!(converted instanceof ComputationRejected)) return null;

@@ -30,7 +30,10 @@ export interface ImportLine {
   /** Line number as an editor shows it, or the row number of a worksheet. */
   readonly fileLine?: number;
   readonly text: string;
-  /** True for a row of a table. Like a record, it states values, even if a command writes them. */
+  /**
+   * True for a row of a table. It is sent as a command, but its computed values count as in a
+   * record.
+   */
   readonly isRow?: true;
   readonly command: ImportCommand | ImportRecord | null;
   readonly fault: string | null;

@@ -29,8 +29,8 @@ export class ProgressBar {
   }
 
   /**
-   * `total` is Infinity if it is unknown. `remainingMs` replaces the estimate from the average rate,
-   * which is wrong if `total` grows. It is null if no end is in sight.
+   * `total` is Infinity if it is unknown. `remainingMs` replaces the estimate from the average
+   * rate, which is wrong if `total` grows. It is null if the remaining time cannot be estimated.
    */
   update(done: number, total: number, note = '', remainingMs?: number | null): void {
     const now = performance.now();

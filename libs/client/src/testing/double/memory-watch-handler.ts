@@ -119,9 +119,10 @@ class MemoryWatch {
   }
 
   /**
-   * Only a progress message takes a consumer past entries without a matching change. A node sends one
-   * every few seconds. Here it follows the entries at once, because time passes only on request.
-   * Only a watch of all kinds gets it, as a subscription measures its lag by the whole log.
+   * Sends a progress message, which advances the consumer's position past entries without a
+   * matching change. A node sends one every few seconds, but this clock advances only when a test
+   * advances it. Only watches of all kinds need the message, because subscriptions use them and
+   * compare their position with the end of the log.
    */
   private scheduleProgress(): void {
     if (this.isProgressDue || this.filter.kind !== null) return;

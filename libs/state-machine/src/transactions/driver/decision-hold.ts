@@ -3,8 +3,9 @@ import type { Clock } from '@metad/foundation';
 /** A hold ends after this long, even if nobody releases it. */
 const holdMsMax = 250;
 /**
- * Requests are ignored for this many times as long as the last hold lasted. A table writer rests
- * longer by itself, so the limit matters only if there are several writers, or if requests are forged.
+ * After a hold, requests are ignored for this multiple of its duration. A table writer pauses for
+ * longer than that, so the limit matters only if there are several writers, or if requests are
+ * forged.
  */
 const restFactor = 4;
 
@@ -49,7 +50,10 @@ export class DecisionHold {
     this.hold = null;
   }
 
-  /** Returns the end of the current hold, or null if there is none or it might outlast `dueAt`. */
+  /**
+   * Returns a promise of the current hold's end, or null if there is no hold or it might last until
+   * `dueAt`.
+   */
   endBefore(dueAt: number): Promise<void> | null {
     return this.hold !== null && this.hold.since + holdMsMax < dueAt ? this.hold.ended : null;
   }

@@ -94,7 +94,8 @@ export class TransactionCoordinator {
       const result = await this.prepareOthers(driven, name, parts, dueAt);
       this.awaited.set(name, driven.partition);
       if ('needs' in result) {
-        // A transaction whose home has all steps changes the tables with a single entry.
+        // A transaction whose home has all steps changes the tables with a single entry, so it
+        // needs no hold.
         const holdEnded = (driven.parts?.length ?? 1) > 1 ? this.hold.endBefore(dueAt) : null;
         if (holdEnded !== null) await holdEnded;
         return await this.commit(driven, parts, result);

@@ -24,7 +24,7 @@ const MEMBER = /\s*\.\s*(\w+)\b(?!\s*\()/y;
 const INDEX = /\s*\[/y;
 const LOOP = /\s*\.\s*(all|exists|exists_one|filter|map)\s*\(\s*(\w+)\s*,/y;
 const SIZE_METHOD = /\s*\.\s*size\s*\(\s*\)/y;
-/** Bounds the recursion. A check may nest far fewer brackets. */
+/** Bounds the recursion. The nesting limit of a valid check is much lower. */
 const depthMax = 100;
 
 /** Returns the check with its conversions, or with an obstacle if they cannot be written. */
@@ -70,7 +70,7 @@ class RuleRewriter {
     return match;
   }
 
-  /** Reads through the first bracket that closes an earlier one, or to the end of the rule. */
+  /** Reads through the next unmatched closing bracket, or to the end of the rule. */
   private readToClosingBracket(scope: Scope, depth: number): string {
     if (depth > depthMax) this.obstacle = 'is nested too deeply';
     let text = '';
@@ -140,7 +140,7 @@ class RuleRewriter {
       const isConverted = convert(path) === `${caller}(${path})`;
       return before + (isConverted ? path : convert(path));
     }
-    // Checks have no bytes, but base64 text shows their number and whether they are equal.
+    // Checks have no type for bytes, but size and equality can be computed from the base64 text.
     const count = `size(${path}.replace('=', '')) * 3 / 4`;
     if (caller === 'size') return before.replace(/size\s*\(\s*$/, '(') + count;
     if (this.take(SIZE_METHOD) !== null) return `${before}(${count})`;

@@ -63,7 +63,7 @@ function documentsIn(path: string): readonly unknown[] {
   try {
     const text = readTextFile(pathOrStdin(path), FILE_BYTES_MAX.schemas);
     const warn = createWarningPrinter(path === '-' ? '<stdin>' : path);
-    // Kubernetes reads a changed rule in the same way, so the conversion is still faithful.
+    // If YAML changes a rule, Kubernetes gets the same changed text, so a warning is enough.
     const options = { roundsNumbers: true, warn, changedExpressions: 'warn' } as const;
     return parseYamlDocuments(text, options).flatMap(({ value }) => unwrapList(value));
   } catch (error) {

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { TimeSlicer } from './time-slicer.js';
+import { SlicedTaskRunner } from './sliced-task-runner.js';
 
 it('runs tasks in order, and lets the event loop turn after each slice', async () => {
   let now = 0;
@@ -9,7 +9,7 @@ it('runs tasks in order, and lets the event loop turn after each slice', async (
       events.push('turn');
       callback();
     });
-  const slicer = new TimeSlicer({ monotonic: () => now }, { next });
+  const slicer = new SlicedTaskRunner({ monotonic: () => now }, { next });
   const results = await Promise.allSettled(
     [90, 4, 5, 6, 50, 1].map((ms) =>
       slicer.run(() => {

@@ -7,7 +7,7 @@ const sliceMs = 10;
  * Runs synchronous tasks in order, and lets the event loop turn whenever they have taken `sliceMs`.
  * One read index can release many dry runs at once, which together would delay Raft's heartbeats.
  */
-export class TimeSlicer {
+export class SlicedTaskRunner {
   private spentMs = 0;
   private pause: Promise<void> | null = null;
 
