@@ -5,27 +5,40 @@ import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
 import { PartitionStateMachines, type CommandWork } from '../consensus/partition-state-machines.js';
 
-/** The estimated units of work that a namespace may have in progress. One command always may. */
+/** Limit on the estimated work that a namespace has in progress. A single command may exceed it. */
 const unitsInProgressMax = 100_000;
 /** The estimate for a namespace whose work is not known yet. */
 const initialUnitsPerByte = 20;
-/** Each command multiplies the estimate by this, unless its own work is higher. */
+/**
+ * After each command, the estimate falls by this factor, but not below that command's measured
+ * work.
+ */
 const estimateDecay = 0.9;
-/** A command is costly from this many units on. */
+/** A command with at least this many units of work counts as costly. */
 const costlyUnits = 1_000;
 /**
- * Beside other namespaces, a namespace rests this many times as long as its costly commands took. An
- * entry delays the others for up to twice its duration, because followers apply it after the leader.
+ * While other namespaces are active, a costly command is followed by a rest of this multiple of its
+ * duration. An entry delays the others for up to twice its duration, because followers apply it
+ * after the leader.
  */
 const restFactor = 5;
 const restMsMax = 5_000;
 /** How long a namespace counts as active after its last command. */
 const activeMs = 2_000;
-/** Commands that make no progress for this long wait for a key or a partition, and stop counting. */
+/**
+ * After this long without progress, running commands no longer count against the limit, because
+ * they must be waiting for a key or a partition.
+ */
 const stalledMs = 1_000;
-/** Shorter than a client's attempt, so that the node does not work only for callers that have left. */
+/**
+ * Maximum wait in the queue. It is shorter than a client's timeout for one attempt, so that the
+ * node does not run commands whose callers have stopped waiting.
+ */
 const waitMsMax = 1_500;
-/** Interval at which waiting commands are examined. A shorter rest is put off until it adds up. */
+/**
+ * Interval at which waiting commands are examined. Rests accumulate until they exceed this
+ * interval.
+ */
 const reviewMs = 50;
 
 /** A command's place in the queue. */

@@ -96,7 +96,7 @@ export const LEVEL_OF = {
 
   /** The nodes act on requests only under a lease, and move to a new queue group without a silent node. */
   queueGroups: 6,
-  /** Every node clears the mark `is_whole` of a checkpoint that it moves into a transaction. */
+  /** A node clears `is_whole` when it writes only a part of a transaction to the tables. */
   wholeReads: 6,
   /** An optional field stays absent if it cannot be computed from the default of its partner. */
   absentPartners: 6,

@@ -179,7 +179,7 @@ export class PartitionStateMachine extends DigestCheckedStateMachine implements 
     return this.transactionsReader;
   }
 
-  /** The feature level at which the partition decides its next entry, at the least. */
+  /** The partition's feature level. The next entry is decided at this level or a higher one. */
   get level(): number {
     return this.state.level;
   }

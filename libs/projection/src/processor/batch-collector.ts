@@ -73,7 +73,10 @@ export class BatchCollector {
       : null;
   }
 
-  /** True while entries are waiting for a cut. The search must then be repeated without new ones. */
+  /**
+   * True while entries are waiting for a cut. The search must then be repeated even if no new
+   * entries arrive.
+   */
   get isWaiting(): boolean {
     return this.cuts?.waiting.isEmpty === false;
   }
@@ -138,7 +141,8 @@ export class BatchCollector {
     await this.readPartitions(batch, slices);
     if (cuts && !batch.erasure && (this.isWaiting || this.isHolding))
       await this.addCut(cuts, batch, slices);
-    // Polling replaces the cursors of a partition that another node has taken over.
+    // If another node has taken over a partition meanwhile, polling has replaced that partition's
+    // cursors, so the cut cannot be trusted.
     if (this.isSole && batch.linked.length > 0 && !shared.hasAll)
       throw new FencedError('another node has become the sole writer');
     cuts?.seal(batch);

@@ -26,7 +26,7 @@ export interface ProjectionProcessorDependencies {
    * other replicas. Entries that such a replica lacks are not lost. Defaults to true.
    */
   hasHistory?(partition: PartitionId): boolean;
-  /** Without these, batches end anywhere, and no table is marked as whole. */
+  /** If omitted, batches may end inside a transaction, and no table is marked as whole. */
   readonly wholeReads?: WholeReadPorts;
   /** Notifications between nodes that share the tables. Without them, nodes rely on polling. */
   readonly hints?: SharedTableHintBroadcaster;

@@ -352,7 +352,8 @@ export class ProjectionProcessor {
       }
       this.heartbeat = this.ports.clock.monotonic();
       await this.confirmIfDue();
-      // The next batch is collected before this one is written, and the database does not know it yet.
+      // The next batch is collected before this one is written, so `isWhole` must reflect this
+      // batch already.
       for (const version of this.live) {
         const wholeness = batch.wholeness.get(version.name) ?? 'kept';
         if (wholeness !== 'kept') version.isWhole = wholeness === 'restored';
@@ -382,7 +383,10 @@ export class ProjectionProcessor {
     await writing;
   }
 
-  /** A view that falls behind the others is not whole in a join with them, so they wait briefly. */
+  /**
+   * Returns true while all projections wait for this node to open tables that another node has
+   * activated. If they continued, a join with those tables could show a part of a transaction.
+   */
   private awaitsNewVersion(): boolean {
     if (this.ports.wholeReads?.isEnabled() !== true) return false;
     const now = this.ports.clock.monotonic();

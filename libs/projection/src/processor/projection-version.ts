@@ -102,7 +102,7 @@ export class ProjectionVersion {
    * stays set until a rebuild replaces the tables.
    */
   successor: PendingTableChange | null = null;
-  /** True if the tables showed no transaction in part when this node last read or wrote that mark. */
+  /** True if the tables showed only whole transactions when this node last read or wrote `is_whole`. */
   isWhole = false;
 
   constructor(

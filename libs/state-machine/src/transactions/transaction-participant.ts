@@ -149,7 +149,10 @@ export class TransactionParticipant {
     return this.resolution('committed', link ? { ...effect, link } : effect, outcome);
   }
 
-  /** If the home has all steps, the other parts are claims, for whose commits no reader waits. */
+  /**
+   * If the home has all steps, the other parts are claims. Claims have no rows, so `others` omits
+   * them.
+   */
   private linkOf(payload: ResolveEntryPayload, hasAllSteps: boolean): EntryLink | null {
     const isForeign = ({ partition }: EntryReference): boolean => partition !== this.partition;
     const needs = payload.needs.filter(isForeign);

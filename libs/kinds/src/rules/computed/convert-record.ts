@@ -90,8 +90,9 @@ export function completePair(
 }
 
 /**
- * An absent field gives its partner the default, such as an empty list. That default therefore agrees
- * with an absent field, even if the field's expression, such as `self.zones[0]`, fails on it.
+ * If an optional field is absent, its partner gets its default, such as an empty list. If the
+ * partner has that default, the field may therefore stay absent, even though its expression, such
+ * as `self.zones[0]`, fails.
  */
 const mayStayAbsent = (
   { declaration, partner }: ComputedField,

@@ -7,7 +7,10 @@ import { computedFieldsOf, type ComputedField } from './computed-field.js';
 
 type WrittenFields = Readonly<Record<string, unknown>>;
 
-/** What one change of a kind has ended. This is a stored format. */
+/**
+ * The fields that one change of a kind removed, and the computations that it ended. This is a
+ * stored format.
+ */
 export interface PastFieldChange {
   /** The top-level fields that the change removed. */
   readonly removed: readonly string[];
@@ -21,7 +24,10 @@ export type FieldHistory = readonly PastFieldChange[];
 /** Beyond either limit, the oldest changes are forgotten. */
 export const FIELD_HISTORY_LIMITS = { changesMax: 32, bytesMax: 32 * 1_024 } as const;
 
-/** Adds the change from `before`, whose submitted fields are `written`, to `after`, if it ends anything. */
+/**
+ * Appends the change from `before` to `after` to the history, if that change removes a field or
+ * ends a computation. `written` has the fields of `before` as they were submitted.
+ */
 export function extendFieldHistory(
   history: FieldHistory,
   written: WrittenFields,
@@ -63,7 +69,7 @@ export const withFieldHistory = (
 export interface CompiledFieldChange {
   readonly removed: readonly string[];
   readonly declaration: KindDeclaration;
-  /** The computed fields that outlasted the change. */
+  /** The fields that were computed before the change, and that the change did not remove. */
   readonly computed: readonly ComputedField[];
 }
 
@@ -80,7 +86,7 @@ export const fieldHistoryOf = memoizeByObject((kind: KindWithHistory) => {
     changes,
     /** The current fields that the changes can compute. */
     targets: Object.keys(kind.fields).filter((name) => names.includes(name)),
-    /** The dropped fields of which the history knows nothing. Any field may have replaced them. */
+    /** The dropped fields that the history does not mention. Any field may have replaced them. */
     untraced: (kind.dropped ?? []).filter(
       (name) => !changes.some(({ removed }) => removed.includes(name)),
     ),

@@ -1,8 +1,9 @@
 // Presents a past version of a record under its kind's current declaration. History queries, undo
 // and replayed events use these functions, and `fieldColumnSql` states the same rule in SQL.
 //
-// The kind's field history says which field replaced a dropped one. If it knows nothing of a dropped
-// field, any field that a version lacks may have had that field's value, and so gets no default.
+// The kind's field history says which field replaced a dropped one. If a version has a dropped
+// field that the history does not mention, any field that the version lacks may be its replacement.
+// The missing fields then get no defaults.
 import type { JsonRecordData } from '@metad/eventsourcing';
 import type { KindDeclaration } from '../../declaration.js';
 import { withDefaults } from '../field-values.js';
@@ -11,16 +12,16 @@ import { convertRecord } from './convert-record.js';
 import { fieldHistoryOf } from './field-history.js';
 import { recoverFields } from './recover-fields.js';
 
-/** Returns false for the fields that cannot be one of a pair. */
+/** Returns false for managed fields and the status, because a rename cannot move a value to them. */
 export const mayReplaceField = ({ fields, reconciled }: KindDeclaration, name: string): boolean =>
   fields[name]?.managed !== true && !(reconciled === true && name === 'status');
 
 export interface PastRecord {
-  /** The version with the values of its ended computations. It is `stored` itself if it lacks none. */
+  /** The version with the values that `recoverFields` adds, or `stored` itself if there are none. */
   readonly data: JsonRecordData;
   /** The fields whose values follow neither from the version nor from a default. */
   readonly unknown: readonly string[];
-  /** The unknown fields that are known to be computed from values of the version. */
+  /** The part of `unknown` that the field history derives from this version, but could not recover. */
   readonly lost: readonly string[];
 }
 

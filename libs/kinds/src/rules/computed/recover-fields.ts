@@ -1,9 +1,9 @@
 // Computes the fields that a past version lacks with the expressions that its kind once had.
 //
-// A version does not say under which declaration it was written, so its fields must show that it is
-// older than a computation. A field that is not optional shows this by its absence. An optional field
-// may also have been left out after the computation ended, unless the version holds an input that was
-// removed in the same change.
+// A version does not say under which declaration it was written, so its fields must prove that it
+// is older than the computed field. If that field is not optional, its absence is the proof. An
+// optional field may instead have been omitted after the computation ended. It is therefore
+// computed only if the version has an input that was removed when the computation ended.
 import { LEVEL_OF } from '@metad/contract';
 import type { JsonRecordData } from '@metad/eventsourcing';
 import type { KindDeclaration } from '../../declaration.js';
@@ -53,7 +53,7 @@ export function recoverFields(kind: KindDeclaration, stored: JsonRecordData): Re
       const isBlocked = earlier.some((one) => one.hasFailed);
       const value = isBlocked ? undefined : compute(declaration, field, data, budget);
       const hasFailed = isBlocked || value instanceof ComputationRejected;
-      // A failure without any source only shows that the version is older than the inputs too.
+      // If the version has none of the inputs, a failure only means that it is older than they are.
       if (hasFailed ? sources.length === 0 : value === undefined) continue;
       if (!hasFailed) data[field.name] = value;
       const isOlder =

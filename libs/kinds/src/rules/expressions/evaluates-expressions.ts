@@ -10,6 +10,6 @@ const traitsOf = memoizeByObject((kind: KindDefinition) => ({
   ),
 }));
 
-/** Returns true if a step writes data that checks or computed fields read, also pending ones. */
+/** Returns true if a step writes to a kind whose current or pending declaration has expressions. */
 export const evaluatesExpressions = ({ registered }: ValidatedCommandStep): boolean =>
   registered.definition.grows && traitsOf(registered.kind).hasExpressions;

@@ -7,7 +7,7 @@ export class UnknownInputError extends ExpressionError {
     super(`reads the unknown field ${input}`);
   }
 
-  /** Returns the message for a record as `self`, which lacks the managed ones among its `fields`. */
+  /** Returns the message if `self` is a record. Its managed fields are declared, but cannot be read. */
   messageFor(fields: Readonly<Record<string, { readonly managed?: true }>>): string {
     return fields[this.input]?.managed === true
       ? `reads ${this.input}, but an expression cannot read a managed field`

@@ -8,7 +8,10 @@ type Rename = (text: string) => string;
 const copiesPartner = ({ declaration, partner }: ComputedField): boolean =>
   declaration.from?.trim() === `self.${partner?.name}`;
 
-/** Returns the fields of each pair whose values are equal, and remain so or lose one of the two. */
+/**
+ * Returns the pairs whose two fields copy each other, if the change keeps that or removes one
+ * field.
+ */
 function copiesOf(was: KindDeclaration, is: KindDeclaration): [string, string][] {
   return computedFieldsOf(was).pairs.flatMap(({ older, newer }) => {
     const fields = [older, newer];
@@ -20,8 +23,9 @@ function copiesOf(was: KindDeclaration, is: KindDeclaration): [string, string][]
 }
 
 /**
- * Returns a function that gives one path for both fields of a pair, if they are copies or the change
- * removes one. Otherwise the fields differ: a unique `sizeMb` does not make `sizeGb` unique.
+ * Returns a function that maps both fields of a pair to the same path, if they copy each other or
+ * the change removes one of them. The fields of other pairs stay distinct: a unique `sizeMb` does
+ * not make `sizeGb` unique.
  */
 export function commonPaths(was: KindDeclaration, is: KindDeclaration): Rename {
   const ended = computedFieldsOf(was).pairs.flatMap(({ older, newer }): [string, string][] =>
@@ -31,7 +35,10 @@ export function commonPaths(was: KindDeclaration, is: KindDeclaration): Rename {
   return (path) => path.replace(/^[^.]+/, (name) => names.get(name) ?? name);
 }
 
-/** Like `commonPaths`, for the rule of a check. Only a copy keeps the meaning of an expression. */
+/**
+ * Like `commonPaths`, for the rule of a check. It renames only fields that copy each other, because
+ * any other conversion would change the meaning of the expression.
+ */
 export function commonRules(was: KindDeclaration, is: KindDeclaration): Rename {
   const names = new Map(copiesOf(was, is));
   // The first alternative skips string literals.

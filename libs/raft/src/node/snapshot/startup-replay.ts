@@ -157,7 +157,8 @@ export class StartupReplay {
       await replayLog(partition.machine, {
         read: (from) => this.readEntries(backlog, from),
         through: to,
-        // A batch is limited in bytes, but small entries can take long to apply.
+        // Entries with costly checks are small but slow to apply, so one batch can take very long.
+        // The replay therefore also yields the event loop within a batch.
         afterEntry: (entry) =>
           clock.monotonic() - turnStartedAt >= this.limits.applyMsPerTurn
             ? pauseInBatch(entry)
