@@ -131,8 +131,8 @@ export class RecordCache<R extends RecordBody> {
   private hasReportedUnsupported = false;
   private readonly cacheSaver: CacheSaver | null = null;
   /**
-   * Whether the records come from a file that no node has accepted yet, or from one that has turned
-   * out to belong to another cluster or incarnation.
+   * `unchecked` while the records come from a file that has not been compared with the cluster yet,
+   * and `foreign` while they come from a file of another cluster or incarnation. Otherwise null.
    */
   private fileStatus: 'unchecked' | 'foreign' | null = null;
   /** The generation of the kind's declaration when the latest snapshot was requested. */
@@ -262,14 +262,19 @@ export class RecordCache<R extends RecordBody> {
     this.fileStatus = 'unchecked';
   }
 
-  /** Compares the file with the cluster, when the first message shows that a node has answered. */
-  private checkFile(first: WatchMessage): void {
-    const isForeign = first.event === 'restart' && first.reason === 'INCARNATION_CHANGED';
-    this.fileStatus = isForeign ? 'foreign' : null;
-    if (isForeign) this.isReady = false;
-    // A change of the declaration can alter records without events, for example by a new default.
-    if (first.event !== 'restart' && this.watch.kindGeneration !== this.kindGeneration)
+  /** Compares the file with the cluster. Any message shows that a node has answered the watch. */
+  private checkFile(message: WatchMessage): void {
+    if (message.event === 'restart') {
+      const isForeign = message.reason === 'INCARNATION_CHANGED';
+      this.fileStatus = isForeign ? 'foreign' : null;
+      if (isForeign) this.isReady = false;
+    } else if (this.watch.kindGeneration === this.kindGeneration) {
+      this.fileStatus = null;
+    } else {
+      // A change of the declaration can alter records without events, for example by a new default.
+      // The watch ignores a reload while it is opening, so the file stays unchecked until `restart`.
       this.watch.reload('KIND_CHANGED');
+    }
   }
 
   private capture(clock: Clock): Omit<SavedCache, 'position'> | null {

@@ -21,7 +21,7 @@ import {
   recordMatchesFilter,
   type WatchFilter,
 } from '@metad/kinds/queries';
-import { presentEventRecord } from '@metad/kinds/rules';
+import { presentEventRecord, withFieldDefaults } from '@metad/kinds/rules';
 import type { WireConnection } from '../../wire/wire-connection.js';
 import { MemoryInbox } from './memory-inbox.js';
 import type { MemoryPartitions } from './memory-partitions.js';
@@ -55,12 +55,13 @@ class MemoryWatch {
   snapshot(): void {
     const { partitions: state, filter } = this;
     for (const [partition, index] of this.previous) {
-      const { records } = state.machine(partition);
+      const { records, kinds } = state.machine(partition);
       for (const record of records.records(filter.kind, filter.namespace)) {
         if (filter.id !== null && record.key !== filter.id) continue;
         if (!recordMatchesFilter(filter, record)) continue;
         const position = formatLogPosition(state.incarnation, partition, index);
-        this.send({ event: 'snapshot', record: toApiRecordBody(record), position });
+        const body = toApiRecordBody(withFieldDefaults(record, kinds.registry));
+        this.send({ event: 'snapshot', record: body, position });
       }
     }
     this.send({ event: 'snapshot-end', position: this.position(), messages: this.messages });
@@ -118,9 +119,10 @@ class MemoryWatch {
   }
 
   /**
-   * Only a progress message takes a consumer past entries without a matching change. A node sends one
-   * every few seconds. Here it follows the entries at once, because time passes only on request.
-   * Only a watch of all kinds gets it, as a subscription measures its lag by the whole log.
+   * Sends a progress message, which advances the consumer's position past entries without a
+   * matching change. A node sends one every few seconds, but this clock advances only when a test
+   * advances it. Only watches of all kinds need the message, because subscriptions use them and
+   * compare their position with the end of the log.
    */
   private scheduleProgress(): void {
     if (this.isProgressDue || this.filter.kind !== null) return;
