@@ -19,7 +19,8 @@ ENV NODE_ENV=production METAD_DATA_DIR=/data METAD_HTTP_HOST=0.0.0.0
 # With one malloc arena, a node keeps less freed memory.
 ENV MALLOC_ARENA_MAX=1
 WORKDIR /metad
-RUN mkdir /data && chown node:node /data \
+# OpenShift runs the image as an arbitrary user in group 0.
+RUN mkdir /data && chown node:0 /data && chmod g=u /data \
  && ln -s /metad/src/cli/bin/metad.mjs /usr/local/bin/metad \
  && ln -s /metad/src/cli/bin/metactl.mjs /usr/local/bin/metactl
 COPY --from=build /build/node_modules node_modules
@@ -27,7 +28,8 @@ COPY --from=build /build/dist dist
 # The software bill of materials is stored in /metad/sbom.cdx.json.
 COPY --from=build /build/package.json /build/sbom.cdx.json ./
 COPY --from=build /build/src/cli/bin src/cli/bin
-USER node
+# This is the user `node`. Kubernetes can check `runAsNonRoot` only against a number.
+USER 1000
 VOLUME /data
 EXPOSE 8080 9080
 # The node drains on SIGTERM. Allow time for that with stop_grace_period (Compose) or

@@ -1,9 +1,10 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { parse } from 'yaml';
+import { parseConnectionTargets } from '../../libs/projection/src/postgres/connection-url.js';
 import { readConfiguration } from '../../src/config/configuration.js';
 import { describeWith } from '../fixtures/needs.js';
 import { manifestsIn, oneOf, type Manifest } from './kubernetes-shapes.js';
@@ -58,6 +59,22 @@ function settingsIn(manifests: readonly Manifest[]) {
   const maps = manifests.flatMap((each) => (each.kind === 'ConfigMap' ? [each] : []));
   const settings = maps.find(({ metadata }) => metadata.name === 'east')?.data;
   return readConfiguration({ ...settings, ...(Object.fromEntries(own) as NodeJS.ProcessEnv) });
+}
+
+/** Returns the pod of the nodes and that of the backup job. */
+function podsIn(manifests: readonly Manifest[]) {
+  return [
+    oneOf(manifests, 'StatefulSet').spec.template.spec,
+    oneOf(manifests, 'CronJob').spec.jobTemplate.spec.template.spec,
+  ];
+}
+
+/** Returns the source and the key from which a pod gets the file at a path. */
+function sourceOf({ containers, volumes }, path: string) {
+  const mount = containers[0].volumeMounts.find(({ mountPath }) => mountPath === dirname(path));
+  const { secret, configMap } = volumes.find(({ name }) => name === mount.name);
+  const { key } = (secret ?? configMap).items.find((item) => item.path === basename(path));
+  return { secret: secret?.secretName, configMap: configMap?.name, key };
 }
 
 describe('the Helm chart', () => {
@@ -133,6 +150,58 @@ describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'h
     expect(renderNotes(...flags.split(' '))).toMatch(notes);
   });
 
+  it('keeps the user of existing volumes, also on OpenShift and with the values of 0.5', () => {
+    const absent = 'backup.enabled=true,assignedUser=null,databaseCa=null,extraCa=null';
+    const args = ['template', 'east', chart, '--api-versions=security.openshift.io/v1'];
+    for (const values of ['backup.enabled=true', absent]) {
+      const text = execFileSync(helm, [...args, '--set', values], {
+        encoding: 'utf8',
+        stdio: 'pipe',
+      });
+      const securityContext = { runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 };
+      expect(podsIn(manifestsIn(text))).toMatchObject([{ securityContext }, { securityContext }]);
+    }
+  });
+
+  // `manifestsIn` checks the policy's other rules: the types of volumes, and the containers' privileges.
+  it("leaves the user and the groups to OpenShift's policy restricted-v2", () => {
+    for (const pod of podsIn(manifestsIn(template(...everything, 'assignedUser=true')))) {
+      expect(pod.securityContext).toEqual({
+        runAsNonRoot: true,
+        fsGroupChangePolicy: 'OnRootMismatch',
+        seccompProfile: { type: 'RuntimeDefault' },
+      });
+    }
+  });
+
+  it('warns of an installation on OpenShift with the fixed user', () => {
+    const openShift = '--api-versions=security.openshift.io/v1';
+    expect(renderNotes(openShift)).toContain('assignedUser=true');
+    expect(renderNotes(openShift, '--set=assignedUser=true')).toBe('');
+  });
+
+  it.each(['secret', 'configMap'])("verifies the database with a %s's authority", (source) => {
+    const manifests = manifestsIn(
+      template('backup.enabled=true', `databaseCa.${source}=off,databaseCa.key=root.pem`),
+    );
+    const { data } = oneOf(manifests, 'ConfigMap');
+    const [nodes] = podsIn(manifests);
+    expect(sourceOf(nodes, data.PGSSLROOTCERT)).toEqual({ [source]: 'off', key: 'root.pem' });
+
+    const file = join(chart, 'Chart.yaml'); // Any file can stand in for the mounted one.
+    const targets = parseConnectionTargets('postgres://db/metad', { ...data, PGSSLROOTCERT: file });
+    expect(targets.map(({ config }) => config.ssl)).toEqual([{ ca: readFileSync(file, 'utf8') }]);
+  });
+
+  it('lets the nodes and the backup job trust further authorities', () => {
+    const manifests = manifestsIn(template('backup.enabled=true', 'extraCa.configMap=roots'));
+    const path = oneOf(manifests, 'ConfigMap').data.NODE_EXTRA_CA_CERTS;
+    const pods = podsIn(manifests);
+    for (const pod of pods)
+      expect(sourceOf(pod, path)).toEqual({ configMap: 'roots', key: 'ca.crt' });
+    expect(pods[1].containers[0].env).toContainEqual({ name: 'NODE_EXTRA_CA_CERTS', value: path });
+  });
+
   it('passes backup.keep to the backup job', () => {
     const manifests = manifestsIn(template(...everything, 'backup.keep=30d'));
     const job = oneOf(manifests, 'CronJob').spec.jobTemplate.spec.template.spec;
@@ -183,6 +252,8 @@ describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'h
     ['nodeSelector.spot=true', /nodeSelector\/spot/],
     ['tolerations[0].efect=NoSchedule', /'efect' not allowed/],
     ['podAnnotations.checksum/settings=x', /which the chart sets/],
+    ['databaseCa.secret=a,databaseCa.configMap=b', /databaseCa takes .* not both/],
+    ['extraCa.secrte=a', /'secrte' not allowed/],
     ['nats.url=', /nats\/url/],
   ])('rejects %s and names the invalid value', (value, said) => {
     expect(template(value)).toMatch(said);

@@ -130,7 +130,7 @@ describe('Dockerfile', () => {
     );
     expect(copied.length).toBeGreaterThan(5);
     expect(copied.filter((path) => !existsSync(join(root, path)))).toEqual([]);
-    expect(text).toMatch(/^USER node$/m);
+    expect(text).toMatch(/^USER 1000$/m);
     const settings = [...text.matchAll(/\b(METAD_\w+)=/g)].map(([, name = '']) => name);
     expect(settings.filter((name) => !known.has(name))).toEqual([]);
   });

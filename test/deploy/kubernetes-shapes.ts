@@ -58,7 +58,9 @@ const command = program.extend({
   command: z.array(z.string()),
   env: z.array(z.strictObject({ name: z.string(), value: z.string() })),
 });
+const items = z.array(z.strictObject({ key: z.string(), path: z.string() }));
 const volume = z.union([
+  z.strictObject({ name: z.string(), configMap: z.strictObject({ name: z.string(), items }) }),
   z.strictObject({ name: z.string(), emptyDir: z.strictObject({}) }),
   z.strictObject({
     name: z.string(),
@@ -69,7 +71,7 @@ const volume = z.union([
     secret: z.strictObject({
       secretName: z.string(),
       defaultMode: z.int().optional(),
-      items: z.array(z.strictObject({ key: z.string(), path: z.string() })).optional(),
+      items: items.optional(),
     }),
   }),
 ]);
@@ -80,9 +82,9 @@ const pod = z.strictObject({
   imagePullSecrets: z.array(z.strictObject({ name: z.string() })).optional(),
   securityContext: z.strictObject({
     runAsNonRoot: z.literal(true),
-    runAsUser: z.int().min(1),
-    runAsGroup: z.int().min(1),
-    fsGroup: z.int().min(1),
+    runAsUser: z.int().min(1).optional(),
+    runAsGroup: z.int().min(1).optional(),
+    fsGroup: z.int().min(1).optional(),
     fsGroupChangePolicy: z.literal('OnRootMismatch'),
     seccompProfile: z.strictObject({ type: z.literal('RuntimeDefault') }),
   }),

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { chmod, chown, copyFile, mkdtemp, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { PgDatabase } from '@metad/projection';
 import { startPostgres, type RunningPostgres } from '../../tools/dev-cluster/index.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
@@ -106,6 +106,20 @@ describe('a server that requires TLS and has a certificate from a private author
     await expect(usesTls(`${url}?sslmode=${mode}&sslrootcert=${other.ca}`)).rejects.toThrow(
       'certificate',
     );
+  });
+
+  it('is verified with the variables that the Helm chart sets', async () => {
+    const environment = (root: string) =>
+      jest.replaceProperty(process, 'env', { PGSSLMODE: 'verify-full', PGSSLROOTCERT: root });
+    const replaced = environment(other.ca);
+    try {
+      await expect(usesTls(`${url}?sslmode=verify-ca`)).rejects.toThrow('certificate');
+      environment(own.ca);
+      expect(await usesTls(`${url}?sslmode=verify-ca`)).toBe(true);
+      await expect(usesTls(url)).rejects.toThrow('does not match');
+    } finally {
+      replaced.restore();
+    }
   });
 
   it('is rejected by disable, and by verify-full for its chain or its name', async () => {

@@ -30,6 +30,11 @@ resources:
 nodeSelector: {}
 tolerations: []
 
+# If true, the pods name no user or group, so that the cluster assigns them, as OpenShift requires.
+# Otherwise they run as user and group 1000. Choose before the first start, because a node's files
+# belong to its user.
+assignedUser: false
+
 # Further annotations of the nodes' pods.
 podAnnotations: {}
 
@@ -42,6 +47,13 @@ secrets:
   node: metad
   # Contains tls.crt, tls.key and ca.crt for HTTP and the broker. If empty, neither uses TLS.
   tls: metad-tls
+
+# The authority that signed PostgreSQL's certificate, from either a Secret or a ConfigMap. Unless the
+# database's URL has an `sslmode`, the nodes then require TLS and verify the host name too.
+databaseCa: { secret: '', configMap: '', key: ca.crt }
+# Further authorities that the nodes and the backup job trust, such as those of an OpenID provider
+# or an S3 service.
+extraCa: { secret: '', configMap: '', key: ca.crt }
 
 # `shared` uses one PostgreSQL schema for the cluster, and `own` uses one per node. With `none` there
 # is no database, and only look-ups by key are served. If empty, `form` decides: `shared` for `nested`

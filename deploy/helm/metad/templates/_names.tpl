@@ -25,9 +25,11 @@ tolerations:
 {{- end }}
 securityContext:
   runAsNonRoot: true
+  {{- if not .Values.assignedUser }}
   runAsUser: 1000
   runAsGroup: 1000
   fsGroup: 1000
+  {{- end }}
   # Without this, Kubernetes makes the data files accessible to the group again at every start.
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: { type: RuntimeDefault }
@@ -37,4 +39,21 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: { drop: [ALL] }
+{{- end }}
+{{- /*
+Returns the source of the volume for an authority, or nothing if none is configured. The arguments
+are the values and the authority's name in them. `helm upgrade --reuse-values` can leave that absent.
+*/}}
+{{- define "metad.authority" -}}
+{{- $name := index . 1 }}
+{{- with get (index . 0) $name }}
+{{- $items := printf "items: [{ key: %q, path: ca.crt }]" (.key | default "ca.crt") }}
+{{- if and .secret .configMap }}
+{{- fail (printf "%s takes a secret or a configMap, but not both" $name) }}
+{{- else if .secret -}}
+secret: { secretName: {{ quote .secret }}, {{ $items }} }
+{{- else if .configMap -}}
+configMap: { name: {{ quote .configMap }}, {{ $items }} }
+{{- end }}
+{{- end }}
 {{- end }}

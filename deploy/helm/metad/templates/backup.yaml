@@ -1,5 +1,6 @@
 {{- if .Values.backup.enabled }}
 {{- $isS3 := hasPrefix "s3://" .Values.backup.place }}
+{{- $extraCa := include "metad.authority" (list .Values "extraCa") }}
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -53,6 +54,9 @@ spec:
                 {{- if .Values.secrets.tls }}
                 - { name: NATS_TLS_CA, value: /etc/metad-tls/ca.crt }
                 {{- end }}
+                {{- if and $extraCa (not .Values.backup.settings.NODE_EXTRA_CA_CERTS) }}
+                - { name: NODE_EXTRA_CA_CERTS, value: /etc/metad-extra-ca/ca.crt }
+                {{- end }}
                 {{- if and $isS3 (not .Values.backup.settings.METAD_BACKUP_STAGING) }}
                 - { name: METAD_BACKUP_STAGING, value: /backup/staging }
                 {{- end }}
@@ -73,6 +77,9 @@ spec:
                 {{- if .Values.secrets.tls }}
                 - { name: tls, mountPath: /etc/metad-tls, readOnly: true }
                 {{- end }}
+                {{- if $extraCa }}
+                - { name: extra-ca, mountPath: /etc/metad-extra-ca, readOnly: true }
+                {{- end }}
           volumes:
             - name: backup
               persistentVolumeClaim: { claimName: {{ .Release.Name }}-backup }
@@ -85,5 +92,9 @@ spec:
             {{- with .Values.secrets.tls }}
             - name: tls
               secret: { secretName: {{ quote . }}, items: [{ key: ca.crt, path: ca.crt }] }
+            {{- end }}
+            {{- with $extraCa }}
+            - name: extra-ca
+              {{ . }}
             {{- end }}
 {{- end }}

@@ -1,4 +1,6 @@
 {{- $scheme := ternary "HTTPS" "HTTP" (ne .Values.secrets.tls "") }}
+{{- $databaseCa := include "metad.authority" (list .Values "databaseCa") }}
+{{- $extraCa := include "metad.authority" (list .Values "extraCa") }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -90,6 +92,12 @@ spec:
             {{- if .Values.secrets.tls }}
             - { name: tls, mountPath: /etc/metad-tls, readOnly: true }
             {{- end }}
+            {{- if $databaseCa }}
+            - { name: database-ca, mountPath: /etc/metad-database-ca, readOnly: true }
+            {{- end }}
+            {{- if $extraCa }}
+            - { name: extra-ca, mountPath: /etc/metad-extra-ca, readOnly: true }
+            {{- end }}
             - { name: tmp, mountPath: /tmp }
       volumes:
         - name: tmp
@@ -110,6 +118,14 @@ spec:
               - { key: tls.crt, path: tls.crt }
               - { key: tls.key, path: tls.key }
               - { key: ca.crt, path: ca.crt }
+        {{- end }}
+        {{- with $databaseCa }}
+        - name: database-ca
+          {{ . }}
+        {{- end }}
+        {{- with $extraCa }}
+        - name: extra-ca
+          {{ . }}
         {{- end }}
   volumeClaimTemplates:
     - metadata:

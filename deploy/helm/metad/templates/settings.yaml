@@ -32,6 +32,14 @@ METAD_TABLES: {{ $tables }}
 {{- end }}
 METAD_REPLICAS: '{{ $factor }}'
 {{- end }}
+{{- if include "metad.authority" (list .Values "databaseCa") }}
+PGSSLROOTCERT: /etc/metad-database-ca/ca.crt
+{{- /* With the default mode, a node would first try to connect without TLS. */}}
+PGSSLMODE: verify-full
+{{- end }}
+{{- if include "metad.authority" (list .Values "extraCa") }}
+NODE_EXTRA_CA_CERTS: /etc/metad-extra-ca/ca.crt
+{{- end }}
 NATS_URL: {{ quote .Values.nats.url }}
 NATS_CREDS: /etc/metad/nats.creds
 {{- end -}}
