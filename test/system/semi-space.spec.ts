@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { expect, it } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { NODE_PROCESS_V8_FLAGS } from '../../tools/dev-cluster/launcher/node-process.js';
 
 const MIB = 1_024 ** 2;
@@ -36,6 +36,41 @@ it('with less memory, the sizes are those of a process whose semi-space cannot b
   const expected = { semiSpace: 16, heapLimit: 512 + 3 * 16 };
   expect(await sizesUnderLoad(NODE_PROCESS_V8_FLAGS, 2_047)).toEqual(expected);
   expect(await sizesUnderLoad(['--max-semi-space-size=16'], 2_047)).toEqual(expected);
+});
+
+describe('a worker thread keeps the size of its young generation', () => {
+  /** Returns the size in MiB before the samples and after them. */
+  async function sizesAround(samples: number[], flags: string[], collector = {}) {
+    const program = `
+      import { once } from 'node:events';
+      import { Worker } from 'node:worker_threads';
+      import { GarbageCollector } from '${built}garbage-collector.js';
+      import { IdleHeapShrinker } from '${built}idle-heap-shrinker.js';
+      const report = "require('worker_threads').parentPort.postMessage(require('v8').getHeapStatistics())";
+      const resourceLimits = { maxOldGenerationSizeMb: 100, maxYoungGenerationSizeMb: 48 };
+      const youngMib = async () => {
+        const worker = new Worker(report, { eval: true, execArgv: [], resourceLimits });
+        return (await once(worker, 'message'))[0].heap_size_limit / ${MIB} - 100;
+      };
+      const before = await youngMib();
+      const shrinker = new IdleHeapShrinker(new GarbageCollector(${JSON.stringify(collector)}));
+      for (const sample of ${JSON.stringify(samples)}) shrinker.sample(sample);
+      console.log(JSON.stringify([before, await youngMib()]));`;
+    const args = [...flags, '--input-type=module', '-e', program];
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { env: {} });
+    expect(stderr).toBe('');
+    return JSON.parse(stdout);
+  }
+  const idle = [0, 0, 0, 0, 0];
+
+  it('if it starts after an idle period', async () => {
+    expect(await sizesAround([...idle, 1], [])).toEqual([48, 48]);
+    expect(await sizesAround([...idle, 1], NODE_PROCESS_V8_FLAGS)).toEqual([192, 192]);
+  });
+
+  it('if an application starts it while the node is idle', async () => {
+    expect(await sizesAround(idle, [], { mayStartWorkers: true })).toEqual([48, 48]);
+  });
 });
 
 // V8 reduces its heap unasked after 100 s, so the limit of the process must stay below that.

@@ -1,6 +1,10 @@
 import { performance } from 'node:perf_hooks';
 import { Inject, Injectable, type OnModuleInit } from '@nestjs/common';
 import { PeriodicTask, type Clock } from '@metad/foundation';
+import {
+  APPLICATION_NEST_COMPONENTS_TOKEN,
+  type ApplicationNestComponents,
+} from '../../common/extensions.js';
 import { LifecycleHooks } from '../../common/lifecycle-hooks.js';
 import { CLOCK } from '../../common/tokens.js';
 import { CpuUsageMeter } from '../cpu-usage-meter.js';
@@ -22,24 +26,29 @@ export class MemoryMonitor implements OnModuleInit {
     private readonly memory: MemoryPressureDetector,
     private readonly hooks: LifecycleHooks,
     @Inject(CLOCK) private readonly clock: Clock,
+    @Inject(APPLICATION_NEST_COMPONENTS_TOKEN)
+    private readonly application: ApplicationNestComponents,
   ) {}
 
   onModuleInit(): void {
     const measuring = new PeriodicTask(this.clock, intervalMs, () => void this.memory.isFull());
     const shrinking = this.createShrinkingTask();
     measuring.start(0);
-    shrinking.start();
+    // The hook starts after consensus, which may start a worker thread to replay the logs.
+    const start = async (): Promise<void> => shrinking.start();
     const stop = async (): Promise<void> => {
       await Promise.all([measuring.stop(), shrinking.stop()]);
     };
-    this.hooks.add({ name: 'memory', stop });
+    this.hooks.add({ name: 'memory', start, stop });
   }
 
   private createShrinkingTask(): PeriodicTask {
     // CPU time would make a busy node on an overloaded machine look idle.
     const activeMs = (): number => performance.eventLoopUtilization().active;
     const load = new CpuUsageMeter(this.clock, activeMs, 1);
-    const shrinker = new IdleHeapShrinker(new GarbageCollector());
+    const { imports, guards, interceptors } = this.application;
+    const mayStartWorkers = imports.length + guards.length + interceptors.length > 0;
+    const shrinker = new IdleHeapShrinker(new GarbageCollector({ mayStartWorkers }));
     return new PeriodicTask(this.clock, loadSampleMs, () => shrinker.sample(load.read()));
   }
 }
