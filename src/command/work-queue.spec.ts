@@ -46,6 +46,13 @@ describe('the work queue', () => {
     expect([log.length, busyMs['costly']]).toEqual([1, 9_000]);
   });
 
+  it('rejects no command of a burst in a lone namespace', async () => {
+    const { send, run, busyMs, errors } = node();
+    for (let nth = 0; nth < 100; nth += 1) send('costly', COSTLY);
+    await run(9_000);
+    expect([errors, busyMs['costly']]).toEqual([[], 9_000]);
+  });
+
   it('leaves five sixths of the time to a namespace with cheap commands', async () => {
     const { flood, run, busyMs, errors } = node();
     flood('costly', COSTLY);

@@ -31,7 +31,7 @@ const reviewMs = 50;
 /** A command's place in the queue. */
 export interface WorkTicket {
   readonly namespace: string;
-  /** Null if the command may proceed at once. Rejects with OVERLOADED after `waitMsMax`. */
+  /** Null if the command may proceed at once. It can reject with OVERLOADED. */
   turn: Promise<void> | null;
 }
 
@@ -182,7 +182,12 @@ function startWaiting(account: Account, now: number): void {
   }
 }
 
-function rejectOverdue({ waiting }: Account, now: number): void {
+/**
+ * Rejects the commands that have waited too long while their namespace had to rest. A namespace that
+ * delays no other has all of the node's time, so its commands only wait.
+ */
+function rejectOverdue({ waiting, restUntil }: Account, now: number): void {
+  if (now - restUntil >= waitMsMax) return;
   for (const [ticket, { since, reject }] of waiting) {
     if (now - since < waitMsMax) return;
     waiting.delete(ticket);
