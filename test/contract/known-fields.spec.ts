@@ -20,7 +20,8 @@ const declare = (fields, options = {}) => ({
   fields,
   ...options,
 });
-const generate = (written) => withClientOptions(parseKindDeclaration(written, []));
+const generate = (written, options = {}) =>
+  withClientOptions(parseKindDeclaration(written, []), options);
 
 const written = declare({
   sizeGb: { type: 'integer' },
@@ -173,9 +174,11 @@ it('filters by a list that replaces a field, before and after the contraction', 
 });
 
 describe('a put that carries a computed value', () => {
-  const kind = generate(
-    declare({ host: { type: 'text' }, endpoint: { type: 'text', from: "self.host + ':5432'" } }),
-  );
+  const computed = declare({
+    host: { type: 'text' },
+    endpoint: { type: 'text', from: "self.host + ':5432'" },
+  });
+  const kind = generate(computed, { omitComputed: true });
   async function open(declaration = kind) {
     memory = new MemoryMetad({ kinds: [kind] });
     warnings = [];
@@ -218,9 +221,8 @@ describe('a put that carries a computed value', () => {
     expect(await endpoint()).toBe('c');
   });
 
-  it('overrides the field with the types of release 0.5', async () => {
-    const { computedFields: _computedFields, ...released } = kind;
-    const { disks, endpoint } = await open(released);
+  it('overrides the field without --omit-computed, as in release 0.5', async () => {
+    const { disks, endpoint } = await open(generate(computed));
     await disks.put({ name, host: 'db1', endpoint: 'proxy' });
     expect(await endpoint()).toBe('proxy');
   });

@@ -17,17 +17,18 @@ const FLAGS = {
   },
   recursive: { ...booleanFlag('also read the subfolders of a folder'), short: 'R' },
   language: enumFlag('<name>', 'output language: typescript (default) or json-schema', LANGUAGES),
+  omitComputed: booleanFlag('make puts leave out computed values, so that they are safe to repeat'),
 };
 
 const fromCluster = subcommandWithRequestTimeout(
   FLAGS,
-  async ({ kinds, printer }, { language }, ...names) =>
-    printTypes(printer, language, await chosenKinds(kinds, names)),
+  async ({ kinds, printer }, flags, ...names) =>
+    printTypes(printer, flags, await chosenKinds(kinds, names)),
 );
 
 const fromFiles = offlineSubcommand(
   FLAGS,
-  async (printer, { file = [], recursive, language }, ...names) => {
+  async (printer, { file = [], recursive, ...flags }, ...names) => {
     const { readKindFiles } = await import('./kind-files.js');
     const kinds = readKindFiles(file, recursive);
     const missing = names.find((name) => !kinds.some(({ kind }) => kind === name));
@@ -38,7 +39,7 @@ const fromFiles = offlineSubcommand(
     }
     await printTypes(
       printer,
-      language,
+      flags,
       kinds.filter(({ kind }) => names.length === 0 || names.includes(kind)),
     );
   },
@@ -56,12 +57,15 @@ export const generateKindTypes: SubcommandAction = {
 
 async function printTypes(
   printer: Printer,
-  language: string | undefined,
+  { language, omitComputed }: Pick<FlagValues<typeof FLAGS>, 'language' | 'omitComputed'>,
   kinds: readonly KindDeclaration[],
 ): Promise<void> {
   if (language === 'json-schema') {
     printer.value((await import('./json-schema.js')).generateJsonSchema(kinds));
-  } else printer.text((await import('./typescript.js')).generateTypeScript(kinds).trimEnd());
+  } else {
+    const { generateTypeScript } = await import('./typescript.js');
+    printer.text(generateTypeScript(kinds, { omitComputed }).trimEnd());
+  }
 }
 
 async function chosenKinds(
