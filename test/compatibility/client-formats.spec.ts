@@ -1,3 +1,6 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import {
   digestOf,
@@ -10,6 +13,7 @@ import {
   formatCheckpoint,
   parseCheckpoint,
 } from '../../libs/client/src/cqrs/checkpoint.js';
+import { CacheFile } from '../../libs/client/src/watch/cache-file.js';
 import { readGoldenJson } from './released-files.js';
 
 // Clients store these values, and clients of later releases read them.
@@ -36,4 +40,27 @@ it('reads the replay end in a loading marker of release 0.5', async () => {
   const replayEnd = 'm1.aa.1.8,2.9';
   const text = await readGoldenJson('checkpoints', 5, () => createLoadingMarker(replayEnd));
   expect(parseCheckpoint(text)).toEqual({ state: 'loading', position: null, replayEnd });
+});
+
+it('reads the file of a cache of release 0.6', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'metad-cache-file-'));
+  const identity = {
+    subjectPrefix: 'metad.v1',
+    namespace: 'prod',
+    filter: { kind: 'disk', zone: 'a' },
+    declaration: { kind: 'disk', key: ['name'] },
+  };
+  const records = ['a', 'ü'].map((id) => ({ kind: 'disk', id, version: 7, data: { name: id } }));
+  const saved = { position: 'm1.aa.1.8,2.9', currentAt: 1_000_000, kindGeneration: 3, records };
+  const file = new CacheFile(join(folder, 'cache'), identity);
+  try {
+    const text = await readGoldenJson('cache-file', 6, async () => {
+      await file.write(saved);
+      return readFileSync(file.path, 'utf8');
+    });
+    writeFileSync(file.path, text);
+    expect(file.read()).toMatchObject(saved);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
 });

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { LEVEL_OF } from '@metad/contract';
-import { readGoldenJson, releasedLevel } from './released-files.js';
+import { readGoldenJson } from './released-files.js';
 
 /** The golden file that pins each entry of `LEVEL_OF`, from level 5 on. */
 const GOLDEN_FILE_OF = {
@@ -31,13 +31,13 @@ const GOLDEN_FILE_OF = {
 const featuresUpTo = (last: number) =>
   Object.entries(LEVEL_OF).filter(([, level]) => level <= last);
 
-it('neither moves a released feature nor adds one to a released level', async () => {
-  const features = Object.fromEntries(featuresUpTo(5));
-  expect(features).toEqual(await readGoldenJson('features', 5, () => features));
+it.each([5, 6])('neither moves a feature of level %i nor adds one to it', async (level) => {
+  const features = Object.fromEntries(featuresUpTo(level));
+  expect(features).toEqual(await readGoldenJson('features', level, () => features));
 });
 
-it('has a golden file for every released feature', () => {
-  const unpinned = featuresUpTo(releasedLevel).filter(
+it('has a golden file for every feature', () => {
+  const unpinned = Object.entries(LEVEL_OF).filter(
     ([name, level]) =>
       level >= 5 &&
       !existsSync(join(import.meta.dirname, `golden/${GOLDEN_FILE_OF[name]}-level-${level}.json`)),
