@@ -532,6 +532,11 @@ function readRows(): Row[] {
       'The node replays its log for the watch',
     ],
     [
+      'Unanswered `confirm` requests of a watch',
+      count(sourceConstant('src/watch/watch-confirmer.ts', 'pendingMax')),
+      error('OVERLOADED', 'confirmations'),
+    ],
+    [
       'Unacknowledged messages of a watch',
       `${unanswered}, or ${bytes(sourceConstant(window, 'bytesMax'))}`,
       `Delivery pauses; after ${seconds(silenceMs)} the watch is reset with \`SLOW_CONSUMER\``,
@@ -600,6 +605,7 @@ function quotaRows(): Row[] {
 }
 
 function nodeRows(): Row[] {
+  const planner = 'libs/projection/src/cut/cut-planner.ts';
   const search = 'src/command/leader-wait-queue.ts';
   const renewals = 'src/command/renewal-batcher.ts';
   const watches = 'src/watch/session/watch-concurrency-limits.ts';
@@ -627,7 +633,7 @@ function nodeRows(): Row[] {
       'Further commands wait',
     ],
     [
-      'Wait of a command with costly expressions for its turn',
+      'Wait of a command with costly expressions beside other namespaces',
       seconds(sourceConstant('src/command/work-queue.ts', 'waitMsMax')),
       error('OVERLOADED', 'workWaitMsMax'),
     ],
@@ -640,6 +646,13 @@ function nodeRows(): Row[] {
       'Search for a leader',
       seconds(sourceConstant(search, 'leaderSearchTimeoutMs')),
       error('NO_LEADER'),
+    ],
+    [
+      'Requests that wait for the lease of a [queue group](reference/broker.md#silent-nodes)',
+      count(
+        sourceConstant('src/transport/nats/queue-group/queue-group-subscriptions.ts', 'waitingMax'),
+      ),
+      'Further requests get no reply from this node',
     ],
     [
       'Requests that wait for a leader',
@@ -685,6 +698,11 @@ function nodeRows(): Row[] {
       'Wait for the reply to a forwarded list',
       seconds(sourceConstant('src/query/list-forwarder.ts', 'replyMs')),
       error('RESTORING'),
+    ],
+    [
+      'Rows that wait for the rest of a transaction',
+      `${seconds(sourceConstant(planner, 'waitMsMax'))}, or ${bytes(sourceConstant(planner, 'waitingBytesMax'))}`,
+      'The rows are written, and [reads are not whole](reference/sql.md#whole-reads)',
     ],
     [
       'Free memory (`METAD_MEMORY_MAX`)',
@@ -981,8 +999,9 @@ ${limitTable(metactlRows())}
   [replication factor](operations/members.md#set-a-replication-factor). A restore needs one machine that can hold
   all records.
 - The number of partitions is fixed when the cluster is created. Partitions do not split or merge.
-- Give all nodes the same amount of memory. Without a replication factor, a leader checks only its
-  own memory, so it can accept more data than a smaller follower can hold.
+- While transactions span partitions, [one node writes all rows](reference/sql.md#whole-reads) of the shared tables.
+- Give all nodes the same amount of memory. Without a replication factor, a leader checks a command only
+  against its own memory, so it can accept more data than a smaller follower can hold.
 - A restart loads all records and replays the log entries after the last snapshots, so its duration
   grows with the number of records. [Benchmarks](benchmarks.md#restart) has the figures.
 - An indexed label that changes often is the most expensive write in PostgreSQL, because each change
@@ -999,6 +1018,9 @@ ${limitTable(metactlRows())}
 - Replicas compare the state of user partitions, but not of partition 0. The comparison covers the
   number of remembered outcomes, not their content. If no majority agrees, no replica stops.
 - [TypeScript rules](guides/typescript-rules.md) must decide old log entries as they did originally.
-  Only the comparison of replicas reveals a rule that breaks this requirement.
+  A node [checks changed rules](operations/runbook.md#a-node-refuses-new-rules) only against the results that were
+  recorded. Otherwise only the comparison of replicas reveals a rule that breaks this requirement.
+- A node counts as [slow](reference/nodes.md#slow-nodes) only in comparison with a faster majority, and a slow disk
+  only once it is written to.
 `;
 }
