@@ -19,7 +19,7 @@ import { TransactionUpgrade } from './releases/transaction-upgrade.js';
 
 // Upgrades three nodes of each release one by one, with one downgrade in between, while the release's
 // client and the current one write. The current code runs with an extra feature level injected, so
-// that there is always a level to raise.
+// that there is always a level to raise. From release 0.5 on, the nodes also share their SQL tables.
 
 const members = ['n1', 'n2', 'n3'];
 /** The pause between commands limits how many records are read back at the end. */
@@ -67,8 +67,9 @@ async function splitLeaders(...names: string[]): Promise<void> {
 const metactl = (...args: string[]): Promise<MetactlRun> => cluster.metactl(args);
 
 function testUpgradeFrom(commit: string, featureLevel: number): void {
+  const hasTables = featureLevel >= 5;
   beforeEach(async () => {
-    cluster = await TestCluster.open({ nodes: members });
+    cluster = await TestCluster.open({ nodes: members, ...(hasTables && { database: true }) });
     const build = await buildRelease(commit);
     earlier = build.node;
     for (const name of members) launch(name, 'earlier');
@@ -90,7 +91,9 @@ function testUpgradeFrom(commit: string, featureLevel: number): void {
   it('upgrades, downgrades and upgrades, and raises the level once all nodes support it', async () => {
     const bank = featureLevel >= 3 ? await TransactionUpgrade.start(cluster, releasedClient) : null;
     const hasTransactions = featureLevel >= 4;
-    hosting = hasTransactions ? await RelationsUpgrade.start(cluster, releasedClient, pace) : null;
+    hosting = hasTransactions
+      ? await RelationsUpgrade.start(cluster, releasedClient, pace, hasTables)
+      : null;
     let isOver = false;
     let written = 0;
     const writing = (async (): Promise<void> => {
@@ -124,6 +127,7 @@ function testUpgradeFrom(commit: string, featureLevel: number): void {
 
     if (!hasTransactions) await bank?.writeBesideTransactions();
     await hosting?.addRules();
+    if (hasTables) await hosting.expectWholeReads();
 
     await cluster.stop('n3');
     const older = launch('n3', 'earlier');
@@ -133,6 +137,7 @@ function testUpgradeFrom(commit: string, featureLevel: number): void {
 
     await hosting?.expectRulesEnforced();
     await hosting?.expectEveryTransactionOnce();
+    if (hasTables) await hosting.expectTablesVerified();
     await hosting?.expectCascades();
     await bank?.expectUniqueValues();
     await bank?.expectLockHandovers();

@@ -4,6 +4,7 @@ import { parseLogPosition } from '@metad/contract';
 import type { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually, pause } from '../../fixtures/eventually.js';
 import type { LoadPace } from '../../fixtures/load-pace.js';
+import { execute } from '../../fixtures/test-database.js';
 
 const plan = { kind: 'plan', about: 'The target of a reference', key: ['name'] };
 const project = {
@@ -31,6 +32,7 @@ const violation = (rule: string, more = {}) => ({ details: { rule, ...more } });
 /**
  * Kinds that a release has filled, and that gain a reference, a check and a cascade after the
  * upgrade. All the while, the release's client and the current one send and watch transactions.
+ * If the cluster has tables, they also list the records.
  */
 export class RelationsUpgrade {
   private readonly clients: readonly MetadClient[];
@@ -44,12 +46,18 @@ export class RelationsUpgrade {
   private constructor(
     private readonly cluster: TestCluster,
     private readonly released: MetadClient,
+    private readonly hasTables: boolean,
   ) {
     this.clients = [released, cluster.client.in('hosting')];
   }
 
-  static async start(cluster: TestCluster, releasedClient: MetadClient, pace: LoadPace) {
-    const upgrade = new RelationsUpgrade(cluster, releasedClient.in('hosting'));
+  static async start(
+    cluster: TestCluster,
+    releasedClient: MetadClient,
+    pace: LoadPace,
+    hasTables: boolean,
+  ) {
+    const upgrade = new RelationsUpgrade(cluster, releasedClient.in('hosting'), hasTables);
     for (const kind of [plan, project, disk])
       expect(await upgrade.apply(kind)).not.toHaveProperty('error');
     await cluster.settled();
@@ -66,11 +74,51 @@ export class RelationsUpgrade {
     this.isStopped = true;
   }
 
-  /** Waits until each client has committed another transaction. */
+  /** Waits until each client has committed another transaction, and checks that lists include it. */
   async awaitProgress() {
     const round = this.round + this.clients.length;
     await eventually('transactions commit', () => this.isStopped || this.round > round);
     if (this.isStopped) await this.load;
+    if (!this.hasTables) return;
+    for (const client of this.clients) {
+      const acknowledged = this.round;
+      const { items } = await client.query('ListProjects', {});
+      const current = items.filter(
+        ({ id, data }) => busyProjects.includes(id) && data.round >= acknowledged,
+      );
+      expect(current.map(({ id }) => id)).toEqual(busyProjects);
+    }
+  }
+
+  /** From level 6, the tables that the release has created show only whole transactions. */
+  async expectWholeReads() {
+    const statement = `SELECT metad.is_whole('project') AS whole, array_agg(DISTINCT round) AS rounds
+      FROM metad.project WHERE namespace = 'hosting' AND round > 0`;
+    const seen = new Set();
+    const parts = [];
+    await eventually('SQL shows several transactions', async () => {
+      const [{ whole, rounds }] = await execute(this.cluster.database.url, statement);
+      if (whole && rounds.length > 1) parts.push(rounds);
+      if (whole) seen.add(rounds[0]);
+      return seen.size >= 10;
+    });
+    expect(parts).toEqual([]);
+  }
+
+  /** The rows that both releases have written must equal the state of the replicas. */
+  async expectTablesVerified() {
+    await this.cluster.settled();
+    for (const name of ['project', 'history']) {
+      const { out } = await this.cluster.metactl([
+        'projection',
+        'verify',
+        name,
+        '--node=n1',
+        '-o',
+        'json',
+      ]);
+      expect(JSON.parse(out)).toMatchObject({ report: { verification: { equal: true } } });
+    }
   }
 
   /** The leader of partition 0 either does not know the option, or names the level. */
