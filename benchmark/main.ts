@@ -12,7 +12,6 @@ import { ensureFolder } from './load/system-under-test.js';
 import { baseline, BASELINE_LOADS } from './measures/baseline/baseline.js';
 import { cacheFailover } from './measures/cache-failover.js';
 import { cacheLoading } from './measures/cache-loading.js';
-import { measureMetadAlone } from './measures/commands.js';
 import { consensus } from './measures/consensus.js';
 import { coordination } from './measures/coordination.js';
 import { failover } from './measures/failover.js';
@@ -21,7 +20,6 @@ import { idle } from './measures/idle.js';
 import { idleBoundedCaches, idleWatches } from './measures/idle-watches.js';
 import { importRecords } from './measures/import.js';
 import { lookUps } from './measures/look-ups.js';
-import { measurePeer } from './measures/peer-alone.js';
 import { ownKind } from './measures/own-kind.js';
 import { manyPartitions } from './measures/partitions.js';
 import { placement } from './measures/placement.js';
@@ -47,14 +45,12 @@ import { tables } from './projection/tables.js';
 import type { VersusOptions } from './measures/versus.js';
 import { watch } from './measures/watch.js';
 import { CannotStart } from './peers/packages.js';
-import type { PeerName } from './peers/peer.js';
 import { writePage } from './report/page.js';
 import { printFigures, printReport } from './report/print.js';
 import type { FigureReport, Report } from './report/report.js';
 import { saveReport } from './report/save.js';
 
 const usage = `usage: npm run bench -- <what> [options]
-  commands | reads        metad alone: closed and open loops, with and without projections
   watch | look-ups | projection | rebuild | failover | idle | recovery | growth
   rebuild load[-N]        rebuilds under full write load, with 8 and 1,024 partitions; N is not saved
   partitions [release]    writes with 1,024 partitions compared with 8; a release's are not saved
@@ -62,13 +58,13 @@ const usage = `usage: npm run bench -- <what> [options]
   cache-failover          time until 100 caches are current after a node is killed or frozen
   cache-loading [part]    caches that load placements; the parts are one (beside etcd), million,
                           fifty and failover; a single part is not saved
-  idle-watches <release>  CPU time and messages of 1,000 idle watches, against a release
+  idle-watches            CPU time and messages of 1,000 idle watches
   idle-bounded-caches     the same for 1,000 idle caches with maxStaleMs: 2000
   tables                  command throughput with no tables, shared tables and per-node tables
   lists                   indexed list queries through the client, compared with a plain SELECT
   selectors               label selectors, ranges and sorting, compared with an equality filter
   import                  metactl import of 100,000 records, compared with puts to etcd
-  restart <release>       CPU time of a restart with a million records, against a release
+  restart                 CPU time of a restart with a million records
   own-kind                a dynamic kind compared with a built-in kind
   capacity                reservations compared with plain puts, under many parents and under one
   constraints             references and checks compared with plain puts, cascades, a new reference
@@ -89,16 +85,14 @@ const usage = `usage: npm run bench -- <what> [options]
   take-over               lag of shared tables when their writer is killed, and list latency
   versus all              one workload on metad without and with tables, on etcd, ZooKeeper and
                           JetStream KV, in alternating rounds, with the other systems paused
-  versus etcd|zookeeper|jetstream|postgres|ceiling
+  versus etcd|zookeeper|jetstream
                           the same comparison with a single system
   readme                  the benchmarks that the README cites: versus all, failover and idle
-  baseline <release>      this build against a release such as 0.3, in alternating rounds; baseline
-                          and restart also accept a commit, a built checkout or its dist/src/main.js
+  baseline <release>      this build against a release such as 0.3, in alternating rounds; it also
+                          accepts a commit, a built checkout or its dist/src/main.js
   instructions [path]     machine instructions per write, counted by Valgrind; the paths are apply,
                           leader and rows; a single path is not saved
   consensus               Raft and its log without the service: 8, 1,024 and 10,000 partitions
-  ceiling                 a minimal replication loop: the upper bound on this machine
-  alone <peer>            one system alone, without a comparison
   profile [outstanding]   a CPU profile of the metad nodes under commands
   profile-reads [outstanding]  the same under linearizable reads
   page                    regenerate the figures in docs/benchmarks.md from the saved results
@@ -116,8 +110,6 @@ options
 type Measure = (options: VersusOptions, argument: string) => Promise<Report | FigureReport | null>;
 
 const MEASURES: Readonly<Record<string, Measure>> = {
-  commands: (options) => measureMetadAlone('commands', options),
-  reads: (options) => measureMetadAlone('reads', options, [false]),
   watch,
   'cache-failover': cacheFailover,
   'cache-loading': (options, part) =>
@@ -167,8 +159,6 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   versus,
   readme,
   baseline: (options, program) => nothing(baseline(options, program)),
-  ceiling: (options) => nothing(measurePeer('ceiling', options)),
-  alone: (options, peer) => nothing(measurePeer(peer as PeerName, options)),
   profile: (options, count) => nothing(profile(options, Number(count || 256), 'put')),
   'profile-reads': (options, count) => nothing(profile(options, Number(count || 256), 'get')),
   page: () => nothing(writePage()),

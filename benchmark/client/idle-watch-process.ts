@@ -1,16 +1,13 @@
 import { once } from 'node:events';
-import { pathToFileURL } from 'node:url';
-import type * as Client from '@metad/client';
+import { MetadClient } from '@metad/client';
 import { connect } from '@nats-io/transport-node';
 
 /**
- * A process that keeps caches open with the client library of a given build. Each message from its
- * parent is a number of caches to add. The reply is the number of NATS messages that the process has
- * received and sent so far.
+ * A process that keeps caches open. Each message from its parent is a number of caches to add. The
+ * reply is the number of NATS messages that the process has received and sent so far.
  */
-const [, , library = '', servers = '', maxStaleMs] = process.argv;
+const [, , servers = '', maxStaleMs] = process.argv;
 const options = maxStaleMs === undefined ? {} : { maxStaleMs: Number(maxStaleMs) };
-const { MetadClient } = (await import(pathToFileURL(library).href)) as typeof Client;
 const connection = await connect({ servers });
 const client = await MetadClient.over(connection, { namespace: 'idle' });
 process.on('disconnect', () => process.exit());

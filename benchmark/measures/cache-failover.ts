@@ -20,8 +20,14 @@ const heartbeatMs = 500;
 const loadSeconds = 6;
 const timeoutMs = 60_000;
 
-/** Milliseconds from the signal until the moves are acknowledged, and until all caches show them. */
-type Delays = Readonly<Record<'write' | 'caches', number>>;
+interface Round {
+  /** Milliseconds from the signal until the moves are acknowledged. */
+  readonly write: number;
+  /** Milliseconds from the signal until all caches show the moves. */
+  readonly caches: number;
+  /** The rate of the other writes that succeeded, before and after the signal. */
+  readonly writesPerSecond: number;
+}
 
 /** Measures how soon 100 caches show a new placement after a node is killed or frozen. */
 export async function cacheFailover(options: VersusOptions): Promise<FigureReport> {
@@ -33,19 +39,19 @@ export async function cacheFailover(options: VersusOptions): Promise<FigureRepor
     await side.fill(records);
     for (const load of options.quick ? ['busy'] : ['idle', 'busy']) {
       for (const signal of ['SIGKILL', 'SIGSTOP'] as const) {
-        const rounds: Delays[] = [];
+        const rounds: Round[] = [];
         for (const node of side.servers.nodes.slice(0, options.quick ? 1 : undefined)) {
-          const delays = await measureRound(
+          const round = await measureRound(
             side,
             node,
             signal,
             load === 'busy' ? busyWritesPerSecond : 0,
           );
-          console.log(`  ${signal} ${node.name}, ${load}: ${JSON.stringify(delays)}`);
-          rounds.push(delays);
+          console.log(`  ${signal} ${node.name}, ${load}: ${JSON.stringify(round)}`);
+          rounds.push(round);
         }
         for (const part of ['write', 'caches'] as const) {
-          const value = Math.max(...rounds.map((delays) => delays[part]));
+          const value = Math.max(...rounds.map((round) => round[part]));
           rows.push({ name: `${signal}, ${load}: ${part}`, unit: 'ms', value });
         }
       }
@@ -63,7 +69,7 @@ export async function measureRound(
   node: MetadNode,
   signal: 'SIGKILL' | 'SIGSTOP',
   writesPerSecond: number,
-): Promise<Delays> {
+): Promise<Round> {
   const client = await MetadClient.connect({ servers: side.servers.natsUrl, namespace, timeoutMs });
   const moveTenants = (cell: string): Promise<unknown> =>
     Promise.all(tenants.map((tenantId) => client.command('PlaceTenant', { tenantId, cell })));
@@ -84,21 +90,26 @@ export async function measureRound(
       caches.every((cache) => tenants.every((id) => cache.get(id)?.data.cell === 'new'));
     await eventually('all caches to show the new placements', areCurrent, timeoutMs);
 
+    // The node returns after the load, because its start would take CPU time from the load.
+    const achieved = (await writing) ?? 0;
     if (signal === 'SIGSTOP') node.signal('SIGCONT');
     else {
       await node.end('SIGKILL');
       await node.start();
     }
-    await writing;
-    return { write: Math.round(writtenAt - failedAt), caches: Math.round(changedAt - failedAt) };
+    return {
+      write: Math.round(writtenAt - failedAt),
+      caches: Math.round(changedAt - failedAt),
+      writesPerSecond: achieved,
+    };
   } finally {
     await client.close();
   }
 }
 
-async function writeOtherRecords(side: SystemUnderTest, writesPerSecond: number): Promise<void> {
-  const arrival = { kind: 'open', perSecond: writesPerSecond, outstandingMax: 4_096 } as const;
+/** Offers writes at a fixed rate, and returns the rate of those that succeeded. */
+export async function writeOtherRecords(side: SystemUnderTest, perSecond: number): Promise<number> {
+  const arrival = { kind: 'open', perSecond, outstandingMax: 4_096 } as const;
   const plan = { records, valueBytes: 256, seconds: loadSeconds, warmupSeconds: 0 };
-  const { perSecond } = await side.run({ ...plan, operation: 'put', arrival });
-  console.log(`  ${perSecond} of ${writesPerSecond} writes per second succeeded, with the failure`);
+  return (await side.run({ ...plan, operation: 'put', arrival })).perSecond;
 }

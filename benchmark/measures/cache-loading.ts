@@ -13,7 +13,7 @@ import { assertInstalled, CannotStart } from '../peers/packages.js';
 import type { PeerServers } from '../peers/peer.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
-import { measureRound, records as otherRecords } from './cache-failover.js';
+import { measureRound, records as otherRecords, writeOtherRecords } from './cache-failover.js';
 import type { VersusOptions } from './versus.js';
 
 const PARTS = ['one', 'fifty', 'million', 'failover'];
@@ -113,18 +113,25 @@ async function measureFailover(options: VersusOptions): Promise<Figure[]> {
     startMetad({ ...options, projections: false, directory }),
   );
   const worst = { write: 0, caches: 0 };
+  let writesPerSecond = Infinity;
   try {
     await side.fill(otherRecords);
     for (const node of side.servers.nodes.slice(0, options.quick ? 1 : undefined)) {
+      // V8 has yet to compile the write path of the node that was started last.
+      await writeOtherRecords(side, failoverWritesPerSecond);
       const delays = await measureRound(side, node, 'SIGKILL', failoverWritesPerSecond);
       console.log(`  SIGKILL ${node.name}: ${JSON.stringify(delays)}`);
       worst.write = Math.max(worst.write, delays.write);
       worst.caches = Math.max(worst.caches, delays.caches);
+      writesPerSecond = Math.min(writesPerSecond, delays.writesPerSecond);
     }
   } finally {
     await side.kill();
   }
-  return rowsOf('failover', worst);
+  return [
+    ...rowsOf('failover', worst),
+    { name: 'failover: writes', unit: 'per second', value: writesPerSecond },
+  ];
 }
 
 async function fillMetad(metad: MetadServers, from: number, to: number): Promise<void> {

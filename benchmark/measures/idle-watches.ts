@@ -1,13 +1,10 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { currentBuild, type Build } from '../../test/cluster/process/release-builds.js';
 import { totalCpuSeconds } from '../load/processor-use.js';
-import { ensureFolder } from '../load/system-under-test.js';
 import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
-import { buildsToCompare } from './baseline/builds.js';
 import type { VersusOptions } from './versus.js';
 
 const watches = 1_000;
@@ -20,51 +17,30 @@ interface Plan {
   readonly maxStaleMs?: number;
 }
 
-const unbounded: Plan = { settleMs: 15_000, seconds: 20 };
+export const idleWatches = (options: VersusOptions): Promise<FigureReport> =>
+  report('idle-watches', options, { settleMs: 15_000, seconds: 20 });
 
-/**
- * Compares the cost of 1,000 idle watches with that in another build. Both clusters are measured at
- * the same time, so that the machine's speed affects them alike.
- */
-export async function idleWatches(options: VersusOptions, other: string): Promise<FigureReport> {
-  const sides: { label: string; build: Build; servers: MetadServers }[] = [];
-  try {
-    for (const [label, build] of Object.entries(await buildsToCompare(other))) {
-      const own = { build, place: sides.length, directory: ensureFolder(options, label) };
-      const servers = await startMetad({ ...options, ...own, projections: false });
-      sides.push({ label, build, servers });
-    }
-    const rows = await Promise.all(
-      sides.map(({ label, build, servers }) => measure(label, build, servers, unbounded)),
-    );
-    const note = `means over ${unbounded.seconds} s; each build runs with its own client library`;
-    return { what: 'idle-watches', machine: describeMachine(), note, rows: rows.flat() };
-  } finally {
-    await Promise.all(sides.map(({ servers }) => servers.stop()));
-  }
-}
+/** Measures idle caches that ask for confirmations. */
+export const idleBoundedCaches = (options: VersusOptions): Promise<FigureReport> =>
+  report('idle-bounded-caches', options, { settleMs: 22_000, seconds: 10, maxStaleMs: 2_000 });
 
-/** Measures the cost of 1,000 idle caches that ask for confirmations. */
-export async function idleBoundedCaches(options: VersusOptions): Promise<FigureReport> {
-  const plan = { settleMs: 22_000, seconds: options.quick ? 3 : 10, maxStaleMs: 2_000 };
+async function report(what: string, options: VersusOptions, plan: Plan): Promise<FigureReport> {
   const servers = await startMetad({ ...options, projections: false });
   try {
-    const rows = await measure(`maxStaleMs ${plan.maxStaleMs}`, currentBuild, servers, plan);
-    const note = `means over ${plan.seconds} s`;
-    return { what: 'idle-bounded-caches', machine: describeMachine(), note, rows };
+    const rows = await measure(servers, plan);
+    return { what, machine: describeMachine(), note: `means over ${plan.seconds} s`, rows };
   } finally {
     await servers.stop();
   }
 }
 
+/** Measures the CPU time and the messages of an idle cluster, without and with 1,000 caches. */
 async function measure(
-  label: string,
-  build: Build,
   servers: MetadServers,
   { settleMs, seconds, maxStaleMs }: Plan,
 ): Promise<Figure[]> {
   const bound = maxStaleMs === undefined ? [] : [String(maxStaleMs)];
-  const child = fork(program, [build.client, servers.natsUrl, ...bound]);
+  const child = fork(program, [servers.natsUrl, ...bound]);
   const nextReply = async (): Promise<number> =>
     Number((await once(child, 'message', { signal: AbortSignal.timeout(replyMsMax) }))[0]);
   const addWatches = (count: number): Promise<number> => {
@@ -82,7 +58,7 @@ async function measure(
       const messagesBefore = await countMessages();
       const cpuBefore = groups.map(([, pids]) => totalCpuSeconds(pids));
       await sleep(seconds * 1_000);
-      const prefix = `${label}, ${count} watches`;
+      const prefix = `${count} watches`;
       for (const [at, [group, pids]] of groups.entries()) {
         const cores = (totalCpuSeconds(pids) - (cpuBefore[at] ?? 0)) / seconds;
         const value = Math.round(cores * 1_000) / 10;

@@ -181,8 +181,7 @@ function loadsOf(form: RunSettings): Load[] {
 }
 
 const canRun =
-  ({ name: load, plan, client }: Load) =>
+  ({ name: load, client }: Load) =>
   ({ label, servers: { name } }: SystemUnderTest): boolean =>
     (![onOwnNode, withoutFeed, minimal].includes(label) || load === 'commands@256') &&
-    (client !== 'library' || libraryPeers.includes(name)) &&
-    (plan.operation !== 'get' || name !== 'ceiling');
+    (client !== 'library' || libraryPeers.includes(name));

@@ -1,4 +1,3 @@
-import { connectCeiling } from '../ceiling/client.js';
 import { connectEtcd } from './etcd/client.js';
 import { connectEtcdLibrary } from './etcd/library-client.js';
 import { connectEtcdLocks } from './etcd/lock-client.js';
@@ -7,7 +6,6 @@ import { connectMetad } from './metad/client.js';
 import { connectMetadLibrary } from './metad/library-client.js';
 import { connectMetadLocks } from './metad/lock-client.js';
 import type { LockClient, PeerAddress, PeerClient, PeerName } from './peer.js';
-import { connectPostgres } from './postgres/client.js';
 import { connectZookeeper } from './zookeeper/client.js';
 
 const CONNECT: { readonly [P in PeerName]: (address: PeerAddress) => Promise<PeerClient> } = {
@@ -15,8 +13,6 @@ const CONNECT: { readonly [P in PeerName]: (address: PeerAddress) => Promise<Pee
   etcd: connectEtcd,
   zookeeper: connectZookeeper,
   jetstream: connectJetstream,
-  postgres: connectPostgres,
-  ceiling: connectCeiling,
 };
 
 const CONNECT_LIBRARY: Partial<typeof CONNECT> = {

@@ -51,8 +51,6 @@ const NEEDED: { readonly [P in PeerName]: readonly string[] } = {
   etcd: ['etcd-server'],
   zookeeper: ['zookeeper', 'default-jre-headless'],
   jetstream: ['nats-server'],
-  postgres: ['postgresql'],
-  ceiling: ['nats-server'],
 };
 
 /** Thrown when a benchmark cannot start. Its message is printed without a stack trace. */

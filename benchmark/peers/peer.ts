@@ -1,8 +1,8 @@
 /**
- * A peer is a replicated (or at least durable) key-value store that the benchmark compares. Each
+ * A peer is a replicated key-value store that the benchmark compares. Each
  * peer consists of servers, which the harness starts, and a client that runs in a load process.
  */
-export type PeerName = 'metad' | 'etcd' | 'zookeeper' | 'jetstream' | 'postgres' | 'ceiling';
+export type PeerName = 'metad' | 'etcd' | 'zookeeper' | 'jetstream';
 
 /** Tells a load process how to connect to a store. Must be serializable as JSON. */
 export interface PeerAddress {

@@ -1,9 +1,7 @@
-import { startCeiling } from '../ceiling/servers.js';
 import { startEtcd } from './etcd/servers.js';
 import { startJetstream } from './jetstream/servers.js';
 import { startMetad } from './metad/servers.js';
 import type { PeerName, PeerOptions, PeerServers } from './peer.js';
-import { startPostgres } from './postgres/servers.js';
 import { startZookeeper } from './zookeeper/servers.js';
 
 type Start = (options: PeerOptions) => Promise<PeerServers>;
@@ -13,8 +11,6 @@ const START: { readonly [P in PeerName]: Start } = {
   etcd: startEtcd,
   zookeeper: startZookeeper,
   jetstream: startJetstream,
-  postgres: startPostgres,
-  ceiling: startCeiling,
 };
 
 export function startPeer(name: PeerName, options: PeerOptions): Promise<PeerServers> {

@@ -2,31 +2,27 @@ import { fork } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { NodeReport, NodeCommand, Plan, Recovered } from './plan.js';
+import type { NodeReport, NodeCommand, Plan } from './plan.js';
 
 const answer = (node: ChildProcess): Promise<unknown> =>
   new Promise((resolve) => node.once('message', resolve));
 
 /** Controls the three node processes of the consensus benchmark. */
 export class BenchCluster {
-  private constructor(
-    private readonly plan: Plan,
-    private readonly profile: string | undefined,
-    private readonly nodes: ChildProcess[],
-  ) {}
+  private readonly nodes: ChildProcess[] = [];
 
-  static async start(plan: Plan, profile?: string): Promise<BenchCluster> {
-    const cluster = new BenchCluster(plan, profile, []);
+  private constructor(private readonly plan: Plan) {}
+
+  static async start(plan: Plan): Promise<BenchCluster> {
+    const cluster = new BenchCluster(plan);
     await Promise.all([0, 1, 2].map((at) => cluster.startNode(at)));
     return cluster;
   }
 
-  async startNode(at: number): Promise<void> {
-    const { plan, profile } = this;
-    const profiling = profile ? ['--cpu-prof', `--cpu-prof-dir=${profile}`] : [];
-    const flags = ['--max-semi-space-size=32', '--min-semi-space-size=16', '--expose-gc'];
+  private async startNode(at: number): Promise<void> {
+    const { plan } = this;
     // Use the service's young generation size, and expose `gc` for measuring memory.
-    const execArgv = [...flags, ...profiling];
+    const execArgv = ['--max-semi-space-size=32', '--min-semi-space-size=16', '--expose-gc'];
     const node = fork(join(import.meta.dirname, 'node-process.js'), [], {
       env: { ...process.env, BENCH_PLAN: JSON.stringify(plan), BENCH_NODE: String(at) },
       serialization: 'advanced',
@@ -43,29 +39,6 @@ export class BenchCluster {
       const all = (await this.tell({ do: 'lead' })) as { led: number; wanted: number }[];
       if (all.every(({ led, wanted }) => led === wanted)) return;
     }
-  }
-
-  /** Kills a node and returns how long each partition it led was unavailable for writes, in ms. */
-  async killAndWatch(at: number): Promise<number[]> {
-    const lost = this.plan.partitions / 3;
-    const victim = this.nodes[at] as ChildProcess;
-    const others = this.nodes.filter((node) => node !== victim);
-    const found: number[] = [];
-    for (const node of others) node.send({ do: 'takeOver' } satisfies NodeCommand);
-    const killedAt = Date.now();
-    const done = new Promise<void>((resolve) => {
-      for (const node of others) {
-        node.on('message', (message: Recovered) => {
-          if (message.recovered === undefined) return;
-          found.push(message.at - killedAt);
-          if (found.length >= Math.floor(lost)) resolve();
-        });
-      }
-    });
-    victim.kill('SIGKILL');
-    await done;
-    for (const node of others) node.removeAllListeners('message');
-    return found;
   }
 
   order(order: NodeCommand): void {

@@ -27,7 +27,6 @@ const plan = JSON.parse(process.env['BENCH_PLAN'] ?? '{}') as Plan;
 const at = Number(process.env['BENCH_NODE']);
 const names = ['n1', 'n2', 'n3'].map(asNodeName);
 const self = names[at] as NodeName;
-const latencySamplesMax = 200_000;
 
 async function makeLog(): Promise<NodeWriteAheadLog> {
   if (plan.log === 'none') return new MemoryNodeLog();
@@ -74,8 +73,6 @@ async function startNode(): Promise<{ node: RaftNode; transport: NatsTransport }
 /** Keeps a fixed number of proposals in flight across the partitions that this node leads. */
 class Load {
   commits = 0;
-  latencies: number[] = [];
-  unsettled = 0;
   private next = 0;
 
   constructor(
@@ -94,40 +91,20 @@ class Load {
     const round = Math.floor(turn / this.led.length);
     data[0] = round >> 8;
     data[1] = round;
-    this.node.propose(partition, data, this.observer(performance.now()));
+    this.node.propose(partition, data, this.observer());
   }
 
-  private observer(startedAt: number): ProposalObserver {
-    const again = (): void => {
-      this.unsettled += 1;
-      setTimeout(() => this.propose(), 10);
-    };
+  private observer(): ProposalObserver {
+    const again = (): void => void setTimeout(() => this.propose(), 10);
     return {
       applied: () => {
         this.commits += 1;
-        if (this.latencies.length < latencySamplesMax) {
-          this.latencies.push((performance.now() - startedAt) * 1000);
-        }
         this.propose();
       },
       dropped: again,
       unknown: again,
     };
   }
-}
-
-/** Writes to each partition that this node begins to lead, and reports the first success. */
-function takeOver(node: RaftNode): void {
-  const reported = new Set<PartitionId>();
-  node.onLeaderChange(({ partition, serving }) => {
-    if (!serving || reported.has(partition)) return;
-    reported.add(partition);
-    node.propose(partition, new Uint8Array(plan.payloadBytes), {
-      applied: () => process.send?.({ recovered: partition, at: Date.now() }),
-      dropped: () => reported.delete(partition),
-      unknown: () => reported.delete(partition),
-    });
-  });
 }
 
 /** Runs garbage collection and returns the bytes still used by the heap and buffers. */
@@ -146,7 +123,7 @@ async function main(): Promise<void> {
   let load: Load | null = null;
   let since = performance.now();
   let cpu = process.cpuUsage();
-  let before = { ...transport.stats(), rounds: 0 };
+  let framesSentBefore = transport.stats().framesSent;
   const lead = async (): Promise<void> => {
     const moves: Promise<void>[] = [];
     for (const id of node.partitions()) {
@@ -159,37 +136,21 @@ async function main(): Promise<void> {
     process.send?.({ led, wanted: mine.length });
   };
   const report = (): void => {
-    const stats = node.stats();
-    const frames = transport.stats();
+    const { framesSent } = transport.stats();
     const now = performance.now();
     const answer: NodeReport = {
       commits: load?.commits ?? 0,
-      latencies: load?.latencies ?? [],
-      leaders: stats.leaders,
-      quiet: stats.quietPartitions,
-      rounds: stats.rounds - before.rounds,
-      entriesPerRound: stats.entriesPerRound,
-      writeMs: stats.writeMs,
-      framesSent: frames.framesSent - before.framesSent,
-      framesReceived: frames.framesReceived - before.framesReceived,
-      bytesSent: frames.bytesSent - before.bytesSent,
+      framesSent: framesSent - framesSentBefore,
       cpuSeconds: seconds(process.cpuUsage(cpu)),
-      rssBytes: process.memoryUsage.rss(),
-      heapBytes: process.memoryUsage().heapUsed,
       seconds: (now - since) / 1000,
-      unsettled: load?.unsettled ?? 0,
     };
-    if (load !== null) {
-      load.commits = 0;
-      load.latencies = [];
-    }
+    if (load !== null) load.commits = 0;
     since = now;
     cpu = process.cpuUsage();
-    before = { ...frames, rounds: stats.rounds };
+    framesSentBefore = framesSent;
     process.send?.(answer);
   };
   process.on('message', (order: NodeCommand) => {
-    if (order.do === 'takeOver') takeOver(node);
     if (order.do === 'lead') void lead();
     if (order.do === 'load') {
       load = new Load(node, mine);

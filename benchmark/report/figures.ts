@@ -135,15 +135,15 @@ const missingRow = (what: string, name: string | RegExp): Error =>
 function renderHardware(reports: readonly (Report | FigureReport)[]): string {
   const runs = new Map<string, string[]>();
   for (const { what, machine } of reports) {
-    const { processors, memoryGiB, kernel, node } = machine;
-    const description = `${processors}, ${memoryGiB} GiB, Linux ${kernel}, Node ${node}`;
+    const { metad, processors, memoryGiB, kernel, node } = machine;
+    const description = `metad ${metad} on ${processors}, ${memoryGiB} GiB, Linux ${kernel}, Node ${node}`;
     runs.set(description, [...(runs.get(description) ?? []), `\`${argumentsOf(what)}\``]);
   }
   return [
     '### Hardware',
     'The Node version is that of the process that runs the benchmark.',
     table(
-      ['Machine', 'Benchmarks'],
+      ['Release and machine', 'Benchmarks'],
       [...runs].map(([description, names]) => [description, names.join(', ')]),
     ),
   ].join('\n\n');

@@ -78,17 +78,14 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'restart',
-    argument: '0.2',
     title: 'Restart',
     method:
-      'Each cluster gets 1,000,000 records and then 1,000 updates per second for a minute, with the ' +
+      'The cluster gets 1,000,000 records and then 1,000 updates per second for a minute, with the ' +
       'default settings and without tables. Each node is then killed with SIGKILL and started ' +
       'again. The results are means of the three nodes, until they are ready.',
     figures: [
-      ['current: CPU', 'CPU time', 's'],
-      ['baseline: CPU', 'CPU time, release 0.2', 's'],
-      ['current: until ready', 'Elapsed time', 's'],
-      ['baseline: until ready', 'Elapsed time, release 0.2', 's'],
+      ['CPU', 'CPU time', 's'],
+      ['until ready', 'Elapsed time', 's'],
     ],
   },
   {
@@ -376,9 +373,7 @@ export const SECTIONS: readonly Section[] = [
       'other records. A node is killed or frozen, and the client moves 16 tenants at once. Times ' +
       'run from the signal until every move is acknowledged, and until every cache shows every ' +
       'move. Each result is the worst of three rounds, one for each node. A busy cluster also gets ' +
-      '1,000 writes per second to the other records.\n\n' +
-      'Above 2,000 log entries per second, a node may not have kept the entries that a resumed watch ' +
-      'has missed. The watches then queue for log replays, which can take tens of seconds.',
+      '1,000 writes per second to the other records.',
     figures: ['SIGKILL, idle', 'SIGKILL, busy', 'SIGSTOP, idle', 'SIGSTOP, busy'].flatMap(
       (fault) => [
         [`${fault}: write`, `${fault}: moves acknowledged`, 'ms'],
@@ -388,25 +383,17 @@ export const SECTIONS: readonly Section[] = [
   },
   {
     what: 'idle-watches',
-    argument: '0.4',
     title: 'Idle watches',
     method:
-      'One process keeps 1,000 empty caches open on three nodes without tables. Release 0.4, which ' +
-      'sends no heartbeats, runs at the same time with its own broker and client library. The ' +
-      'results are means over 20 s, after 15 s of rest. Messages are those that the client receives ' +
-      'and sends.',
-    figures: (
-      [
-        ['0 watches: nodes', 'CPU, three nodes without watches', '% of a core'],
-        ['1000 watches: nodes', 'CPU, three nodes', '% of a core'],
-        ['1000 watches: broker', 'CPU, broker', '% of a core'],
-        ['1000 watches: client', 'CPU, client', '% of a core'],
-        ['1000 watches: messages', 'Messages', 'per second'],
-      ] as const
-    ).flatMap(([name, label, unit]) => [
-      [`current, ${name}`, label, unit],
-      [`baseline, ${name}`, `${label}, release 0.4`, unit],
-    ]),
+      'One process keeps 1,000 empty caches open on three nodes without tables. The results are ' +
+      'means over 20 s, after 15 s of rest. Messages are those that the client receives and sends.',
+    figures: [
+      ['0 watches: nodes', 'CPU, three nodes without watches', '% of a core'],
+      ['1000 watches: nodes', 'CPU, three nodes', '% of a core'],
+      ['1000 watches: broker', 'CPU, broker', '% of a core'],
+      ['1000 watches: client', 'CPU, client', '% of a core'],
+      ['1000 watches: messages', 'Messages', 'per second'],
+    ],
   },
   {
     what: 'coordination',
@@ -510,6 +497,7 @@ export const SECTIONS: readonly Section[] = [
       ['fifty: time', 'Fifty caches of 100,000 at once', 'ms'],
       ['fifty: elections', 'Elections meanwhile', ''],
       ['failover: caches', 'Failover of 100 caches', 'ms'],
+      ['failover: writes', 'Writes that succeeded in that run', 'per second'],
     ],
   },
   {
@@ -517,10 +505,10 @@ export const SECTIONS: readonly Section[] = [
     title: 'Idle caches with a bound on staleness',
     method: 'One process has 1,000 caches with `maxStaleMs: 2000`, and nothing is written.',
     figures: [
-      ['maxStaleMs 2000, 0 watches: nodes', 'Three nodes without caches', '% of a core'],
-      ['maxStaleMs 2000, 1000 watches: nodes', 'Three nodes', '% of a core'],
-      ['maxStaleMs 2000, 1000 watches: broker', 'Broker', '% of a core'],
-      ['maxStaleMs 2000, 1000 watches: client', 'Client', '% of a core'],
+      ['0 watches: nodes', 'Three nodes without caches', '% of a core'],
+      ['1000 watches: nodes', 'Three nodes', '% of a core'],
+      ['1000 watches: broker', 'Broker', '% of a core'],
+      ['1000 watches: client', 'Client', '% of a core'],
     ],
   },
   {
@@ -701,6 +689,19 @@ export const SECTIONS: readonly Section[] = [
       ['beside dry runs: kept', 'Beside dry runs of the batches', ''],
       ['beside batches: p99', 'p99 beside the batches', 'ms'],
       ['elections', 'Elections', ''],
+    ],
+  },
+  {
+    what: 'instructions',
+    title: 'Instructions per write',
+    method:
+      'Cachegrind counts the machine instructions of a path that runs in memory, after a warm-up. ' +
+      'The count includes garbage collection, but not the kernel, and ignores cache misses. Unlike ' +
+      'a rate, it repeats on a busy machine.',
+    figures: [
+      ['apply', 'Applying an entry, on each replica', ''],
+      ['leader', 'From request to reply and event, on the leader', ''],
+      ['rows', 'Turning an event into rows', ''],
     ],
   },
   {

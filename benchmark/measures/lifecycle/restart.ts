@@ -1,10 +1,9 @@
 import type { MetadNode } from '../../../test/cluster/process/metad-node.js';
 import { totalCpuSeconds } from '../../load/processor-use.js';
-import type { SystemUnderTest } from '../../load/system-under-test.js';
+import { SystemUnderTest } from '../../load/system-under-test.js';
+import { startMetad } from '../../peers/metad/servers.js';
 import { describeMachine } from '../../report/machine.js';
 import type { Figure, FigureReport } from '../../report/report.js';
-import { buildsToCompare } from '../baseline/builds.js';
-import { ClusterPair } from '../baseline/cluster-pair.js';
 import type { VersusOptions } from '../versus.js';
 
 const valueBytes = 256;
@@ -36,30 +35,27 @@ export async function applyOrdinaryLoad(
   await side.run({ operation: 'put', arrival, records, valueBytes, seconds, warmupSeconds: 0 });
 }
 
-/**
- * Compares the cost of a restart with that of another build.
- * Both clusters use the default snapshot policy. Their nodes restart in turns.
- */
-export async function restart(options: VersusOptions, other: string): Promise<FigureReport> {
+/** Measures the restart of each node of a large cluster that has the default snapshot policy. */
+export async function restart(options: VersusOptions): Promise<FigureReport> {
   const records = options.quick ? 100_000 : 1_000_000;
-  const builds = await buildsToCompare(other);
-  return ClusterPair.use(builds, { ...options, projections: false }, async ({ sides }) => {
-    for (const side of sides) await side.fill(records, 1_000);
-    await Promise.all(sides.map((side) => applyOrdinaryLoad(side, records)));
-    const costs = sides.map((): RestartCost[] => []);
-    for (const node of [2, 1, 0]) {
-      for (const [at, { servers }] of sides.entries()) {
-        costs[at]?.push(await killAndRestart(servers.nodes[node] as MetadNode));
-      }
-    }
-    const rows = sides.flatMap(({ label }, at): Figure[] => [
-      { name: `${label}: CPU`, unit: 's', value: mean(costs[at], 'cpuSeconds') },
-      { name: `${label}: until ready`, unit: 's', value: mean(costs[at], 'seconds') },
-    ]);
+  const side = await SystemUnderTest.start('metad', options.directory, (directory) =>
+    startMetad({ ...options, projections: false, directory }),
+  );
+  try {
+    await side.fill(records, 1_000);
+    await applyOrdinaryLoad(side, records);
+    const costs: RestartCost[] = [];
+    for (const node of side.servers.nodes.toReversed()) costs.push(await killAndRestart(node));
+    const rows: Figure[] = [
+      { name: 'CPU', unit: 's', value: mean(costs, 'cpuSeconds') },
+      { name: 'until ready', unit: 's', value: mean(costs, 'seconds') },
+    ];
     const note = `SIGKILL with ${records} records and default settings; means of the three nodes`;
     return { what: 'restart', machine: describeMachine(), note, rows };
-  });
+  } finally {
+    await side.kill();
+  }
 }
 
-const mean = (costs: readonly RestartCost[] = [], field: keyof RestartCost): number =>
+const mean = (costs: readonly RestartCost[], field: keyof RestartCost): number =>
   Math.round((costs.reduce((sum, cost) => sum + cost[field], 0) / costs.length) * 10) / 10;
