@@ -1,0 +1,103 @@
+// Applies the log entries of the load `commands@256` as a follower does: each one replaces a random
+// item with a new value. The deduplication table discards full results, but is not yet so full that
+// it evicts commands. Snapshots are not included.
+import { asLogIndex, asLogTime, asPartitionId, asRaftTerm, seededRandom } from '@metad/foundation';
+import { ActiveKinds, BUILT_IN_KINDS, diffDynamicKinds } from '@metad/kinds/rules';
+import type { Entry } from '@metad/raft';
+import {
+  decideKindCommand,
+  encodeCommandLogEntry,
+  encodeJsonLogEntry,
+  FEATURE_LEVELS,
+  PartitionStateMachine,
+  type ApplyResult,
+  type LogEntryHeaderFields,
+} from '@metad/state-machine';
+import { EntryRing } from '../../src/events/entry-ring.js';
+import { nodeNameOfRecord, tenantOf } from '../peers/metad/client.js';
+import { benchRecords, declarations, namespace } from '../peers/metad/records.js';
+import { operationsToExecute, PREPARED_OPERATIONS } from './operation-counts.js';
+
+const PARTITIONS = 8;
+const RECORDS = 10_000;
+const VALUE_BYTES = 256;
+const COMMANDS_PER_MS = 20;
+const START_TIME = 1_800_000_000_000;
+
+/** A log entry, and the replica that is to apply it. */
+interface Operation {
+  readonly machine: PartitionStateMachine;
+  readonly entry: Entry;
+}
+
+let appliedCount = 0;
+const elapsedMsAt = (sequence: number): number => Math.floor(sequence / COMMANDS_PER_MS);
+
+// The ring keeps the newest applied entries alive, as on a node whose readers keep up.
+const ring = new EntryRing(
+  undefined,
+  () => false,
+  () => elapsedMsAt(appliedCount),
+);
+
+const replicas = Array.from({ length: PARTITIONS }, (_, at) => ({
+  lastIndex: 0,
+  machine: new PartitionStateMachine({
+    partition: asPartitionId(at + 1),
+    registry: BUILT_IN_KINDS,
+    hashSeed: at + 1,
+    sink: (entry) => ring.push(entry, 2_048),
+  }),
+}));
+type Replica = (typeof replicas)[number];
+
+function stampAt(sequence: number): LogEntryHeaderFields {
+  const monotonic = elapsedMsAt(sequence);
+  return { time: asLogTime(START_TIME + monotonic), monotonic, level: FEATURE_LEVELS.length };
+}
+
+function append(replica: Replica, bytes: Uint8Array): Operation {
+  // A follower receives the bytes as a plain array, not as a `Buffer`.
+  const data = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
+  replica.lastIndex += 1;
+  const index = asLogIndex(replica.lastIndex);
+  const entry: Entry = { index, term: asRaftTerm(1), kind: 'command', data, change: null };
+  return { machine: replica.machine, entry };
+}
+
+function declareItems(): void {
+  const before = ActiveKinds.only(BUILT_IN_KINDS);
+  const after = decideKindCommand(before, { type: 'ApplyKind', written: declarations.item });
+  const data = encodeJsonLogEntry('kinds', stampAt(0), diffDynamicKinds(before, after));
+  for (const replica of replicas) replica.machine.apply(append(replica, data).entry, undefined);
+}
+
+function preparePut(record: number, sequence: number): Operation {
+  const { time, monotonic, level } = stampAt(sequence);
+  const hex = time.toString(16).padStart(12, '0');
+  const counter = (sequence % COMMANDS_PER_MS).toString(16).padStart(3, '0');
+  const commandId = `${hex.slice(0, 8)}-${hex.slice(8)}-7${counter}-8c3e-5f1a9b07d2e4`;
+  const value = sequence.toString(36).padStart(16, '0').padEnd(VALUE_BYTES, 'v');
+  const { item } = benchRecords;
+  const command = item.put;
+  const data = item.data(tenantOf(record), `r${record}`, nodeNameOfRecord(record), value);
+  const body = Buffer.from(JSON.stringify({ commandId, namespace, command, data }));
+  const bytes = encodeCommandLogEntry({ namespace, command, time, monotonic, level, body });
+  return append(replicas[record % PARTITIONS] as Replica, bytes);
+}
+
+function execute({ machine, entry }: Operation): void {
+  const { outcome, duplicate } = machine.apply(entry, undefined) as ApplyResult;
+  appliedCount += 1;
+  if (outcome.accepted && outcome.changed && !duplicate) return;
+  throw new Error(`entry ${entry.index} changed no record: ${JSON.stringify(outcome)}`);
+}
+
+declareItems();
+for (let record = 0; record < RECORDS; record += 1) execute(preparePut(record, record));
+const random = seededRandom(1);
+const operations = Array.from({ length: PREPARED_OPERATIONS }, (_, at) =>
+  preparePut(random.below(RECORDS), RECORDS + at),
+);
+for (const operation of operations.slice(0, operationsToExecute())) execute(operation);
+console.log(`digests ${replicas.map(({ machine }) => machine.digest()).join(' ')}`);
