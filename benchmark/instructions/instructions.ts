@@ -13,8 +13,9 @@ const PATHS = ['apply', 'leader', 'rows'];
 
 const VALGRIND_FLAGS = ['--tool=cachegrind', '--cache-sim=no', '--smc-check=all-non-file'];
 
-/** These flags keep V8's compilation and garbage collection independent of timing. */
+/** A node sets the first flag too. The others make compilation and collection independent of timing. */
 const V8_FLAGS = [
+  '--no-allocation-site-pretenuring',
   '--predictable',
   '--hash-seed=1',
   '--random-seed=1',
