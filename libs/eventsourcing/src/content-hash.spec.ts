@@ -67,6 +67,18 @@ describe('the content hash', () => {
     expect(sizeOf('é€😀')).toBe(Buffer.byteLength('"é€😀"'));
   });
 
+  it.each([
+    [47, 'z', { high: -2074146292, low: -1798964920, bytes: 49 }],
+    [48, 'z', { high: 589268328, low: -1315735891, bytes: 50 }],
+    [48, 'é', { high: 884188379, low: 1796478061, bytes: 51 }],
+    [48, '\ud800', { high: 1960149796, low: 1951460316, bytes: 51 }],
+    [16384, 'z', { high: 370978970, low: 891825771, bytes: 16386 }],
+    [16384, '€', { high: 31390085, low: -1608538430, bytes: 16388 }],
+    [16385, 'z', { high: 1102898119, low: 337244545, bytes: 16387 }],
+  ])('hashes %i characters that end with %j as release 0.5 did', (length, end, expected) => {
+    expect(hashContent(end.padStart(length, 'abc'))).toEqual(expected);
+  });
+
   it('gives 200,000 similar values distinct hashes', () => {
     const seen = new Set<string>();
     for (let at = 0; at < 200_000; at += 1) seen.add(hash({ key: `r${at}`, version: at % 3 }));

@@ -32,6 +32,12 @@ let bytes = 0;
 const real = new Float64Array(1);
 const realHalves = new Int32Array(real.buffer);
 
+// Reading a byte costs half as much as `charCodeAt`, so a long ASCII string is hashed from a copy.
+// Any string of the maximum length fits, so one byte per character proves that a string is ASCII.
+const COPIED_CHARS_MIN = 48;
+const COPIED_CHARS_MAX = 16_384;
+const copy = Buffer.alloc(COPIED_CHARS_MAX * 3);
+
 // Number of objects and arrays that enclose the value being visited.
 let depth = 0;
 
@@ -75,19 +81,30 @@ function walk(value: unknown): void {
 }
 
 function walkString(text: string): void {
-  let first = 0x2f0b4f9d ^ text.length;
-  let second = 0x6c62272e ^ text.length;
-  let utf8 = text.length + 2;
-  for (let at = 0; at < text.length; at += 1) {
-    const unit = text.charCodeAt(at);
-    if (unit > 0x7f) utf8 += unit > 0x7ff && (unit & 0xf800) !== 0xd800 ? 2 : 1;
-    first = imul(first ^ unit, 0x5bd1e995);
-    first ^= first >>> 15;
-    second = imul(second ^ unit, 0x2c1b3c6d);
-    second ^= second >>> 13;
+  const { length } = text;
+  let first = 0x2f0b4f9d ^ length;
+  let second = 0x6c62272e ^ length;
+  let utf8 = length + 2;
+  if (length >= COPIED_CHARS_MIN && length <= COPIED_CHARS_MAX && copy.write(text) === length) {
+    for (let at = 0; at < length; at += 1) {
+      const unit = copy[at] as number;
+      first = addToFirst(first, unit);
+      second = addToSecond(second, unit);
+    }
+  } else {
+    for (let at = 0; at < length; at += 1) {
+      const unit = text.charCodeAt(at);
+      if (unit > 0x7f) utf8 += unit > 0x7ff && (unit & 0xf800) !== 0xd800 ? 2 : 1;
+      first = addToFirst(first, unit);
+      second = addToSecond(second, unit);
+    }
   }
   finish(TAG.string, first, second, utf8);
 }
+
+const addToFirst = (half: number, unit: number): number => fold(imul(half ^ unit, 0x5bd1e995), 15);
+const addToSecond = (half: number, unit: number): number => fold(imul(half ^ unit, 0x2c1b3c6d), 13);
+const fold = (word: number, bits: number): number => word ^ (word >>> bits);
 
 function walkNumber(value: number): void {
   if (value === (value | 0)) {
