@@ -389,7 +389,7 @@ export const isDeleteCommand = ({ kind, definition: { name } }: RegisteredComman
   kind.declaration.commands[name] === 'delete' || name === 'DropShardMap';
 
 function expectationFaults({ kind }: RegisteredCommand, expect: unknown, path: string) {
-  return expect === undefined ? [] : collectFieldErrors(kind.expectation, expect, path);
+  return expect === undefined ? [] : collectFieldErrors(kind.expectation(), expect, path);
 }
 
 function refuseIf(faults: readonly FieldError[]): void {

@@ -55,9 +55,7 @@ export function buildKindDefinition<
     declaration,
     commands,
     form,
-    get expectation() {
-      return expectation();
-    },
+    expectation,
     decide(state, command, context) {
       if (command.name === SET_RECORD_COMMAND_NAME) {
         const setting = command as RecordCommand<string, SetRecordCommandData>;

@@ -91,8 +91,11 @@ export interface KindDefinition extends Decider {
   readonly declaration: KindDeclaration;
   readonly commands: readonly CommandDefinition[];
   readonly form: RecordValidators;
-  /** Schema of the `expect` conditions that the kind's commands accept. */
-  readonly expectation: z.ZodType;
+  /**
+   * Returns the schema of the `expect` conditions that the kind's commands accept. A getter would
+   * make V8 store the kind as a hash table, which slows down every read of its properties.
+   */
+  readonly expectation: () => z.ZodType;
   /**
    * Returns the data of the record that a claim creates if the record does not exist. Only the
    * `_lock` kind creates records that way.
