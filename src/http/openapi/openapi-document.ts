@@ -147,7 +147,7 @@ class DescribedKinds {
     const record = schemas.add(`${name}Record`, this.recordOf(kind));
     const expect = schemas.add(
       `${name}Expectation`,
-      schemas.of(expectation, keepConditionAlternatives),
+      schemas.of(expectation(), keepConditionAlternatives),
     );
     const reply = schemas.add(`${name}CommandReply`, commandReplySchema({ allOf: [record] }));
     for (const command of commands) {
