@@ -58,7 +58,7 @@ function writeElement(
       if (typeof cell !== 'string') break;
       // A UTF-16 code unit takes at most three bytes in UTF-8.
       reserve(at, 4 + cell.length * 3);
-      const bytes = scratch.write(cell, at + 4, 'utf8');
+      const bytes = scratch.write(cell, at + 4);
       scratch.writeInt32BE(bytes, at);
       return at + 4 + bytes;
     }

@@ -4,16 +4,14 @@ import type { VersionedTable } from '../processor/projection-version.js';
 import { RowSumAccumulator } from './row-sum-accumulator.js';
 import { rowKeyOf, type Row } from './table-shape.js';
 
-/** The last write to one key in a batch. A null `row` means that the key is deleted. */
-interface Write {
-  readonly cursor: ProjectionCursor;
-  readonly key: Row;
-  readonly row: Row | null;
-}
-
 export interface PartitionedRow {
   readonly partition: PartitionId;
   readonly row: Row;
+}
+
+/** The last write to one key in a batch. */
+interface Write extends PartitionedRow {
+  readonly isDelete: boolean;
 }
 
 /**
@@ -33,12 +31,12 @@ export class RowBuffer {
     return this.writes.size === 0 && this.lines === '' && this.sums.size === 0;
   }
 
-  put(cursor: ProjectionCursor, row: Row): void {
-    this.writes.set(rowKeyOf(this.table.shape, row), { cursor, key: row, row });
+  put({ partition }: ProjectionCursor, row: Row): void {
+    this.writes.set(rowKeyOf(this.table.shape, row), { partition, row, isDelete: false });
   }
 
-  remove(cursor: ProjectionCursor, row: Row): void {
-    this.writes.set(rowKeyOf(this.table.shape, row), { cursor, key: row, row: null });
+  remove({ partition }: ProjectionCursor, row: Row): void {
+    this.writes.set(rowKeyOf(this.table.shape, row), { partition, row, isDelete: true });
   }
 
   /** Buffers a row for an append-only table. `text` is the row in COPY's text format. */
@@ -72,19 +70,11 @@ export class RowBuffer {
 
   /** Returns the buffered rows to insert or overwrite. */
   upserts(): readonly PartitionedRow[] {
-    const rows: PartitionedRow[] = [];
-    for (const { cursor, row } of this.writes.values()) {
-      if (row) rows.push({ partition: cursor.partition, row });
-    }
-    return rows;
+    return [...this.writes.values()].filter(({ isDelete }) => !isDelete);
   }
 
   /** Returns the buffered rows to delete. */
   deletes(): readonly PartitionedRow[] {
-    const rows: PartitionedRow[] = [];
-    for (const { cursor, key, row } of this.writes.values()) {
-      if (!row) rows.push({ partition: cursor.partition, row: key });
-    }
-    return rows;
+    return [...this.writes.values()].filter(({ isDelete }) => isDelete);
   }
 }

@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { RowDigest, rowHash, tableHashSeed } from './row-digest.js';
 import { RowSumAccumulator } from './row-sum-accumulator.js';
+import { copyRowsStatement } from './statements.js';
 import { canonicalJson } from '@metad/foundation';
 import { encodeCopyRow, type Row, type ProjectionTableDefinition } from './table-shape.js';
 
@@ -109,6 +110,15 @@ describe('the text of a row', () => {
     expect(encodeCopyRow(['a\tb', null, 1, false, 'c\\d\n'])).toBe(
       'a\\tb\t\\N\t1\tfalse\tc\\\\d\\n',
     );
+  });
+
+  it('is sent as UTF-8, wherever its characters of several bytes are', () => {
+    const shape = { name: 't', keyColumns: 1, writes: 'append', columns: [] };
+    const parts = ['', 'a', 'é', '€', '😀', '\ud83d', 'a'.repeat(100)];
+    for (const text of parts.flatMap((a) => parts.flatMap((b) => parts.map((c) => a + b + c)))) {
+      const { rows: sent } = copyRowsStatement({ name: 't_v1', shape } as never, text);
+      expect(sent?.toString('hex')).toBe(Buffer.from(text).toString('hex'));
+    }
   });
 });
 

@@ -179,9 +179,21 @@ export function deleteStatement(
 export function copyRowsStatement(table: VersionedTable, lines: string): SqlStatement {
   return {
     text: textsOf(table).upsert,
-    rows: Buffer.from(lines),
+    rows: encodeUtf8(lines),
     asInsert: () => insertStatement(table, lines),
   };
+}
+
+/** The size of the longest character in UTF-8. */
+const characterBytesMax = 4;
+
+/**
+ * Returns the bytes of `Buffer.from(text)`, which spends most of its time on measuring the text.
+ * Rows are usually ASCII, so that size is tried first. Any other text also fills some spare bytes.
+ */
+function encodeUtf8(text: string): Buffer {
+  const bytes = Buffer.allocUnsafe(text.length + characterBytesMax);
+  return bytes.write(text) === text.length ? bytes.subarray(0, text.length) : Buffer.from(text);
 }
 
 /**

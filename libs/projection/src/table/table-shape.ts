@@ -152,9 +152,9 @@ export const tableName = (shape: ProjectionTableDefinition, version: number): st
 
 /** Returns a row's key as one string, for use in maps and messages. */
 export function rowKeyOf(shape: ProjectionTableDefinition, row: Row): string {
-  if (shape.keyColumns === 1) return String(row[0]);
-  if (shape.keyColumns === 2) return `${row[0]}\u0000${row[1]}`;
-  return row.slice(0, shape.keyColumns).join('\u0000');
+  let key = `${row[0]}`;
+  for (let at = 1; at < shape.keyColumns; at += 1) key += `\u0000${row[at]}`;
+  return key;
 }
 
 /**
@@ -163,13 +163,13 @@ export function rowKeyOf(shape: ProjectionTableDefinition, row: Row): string {
  */
 export function encodeCopyRow(row: Row): string {
   let text = cellText(row[0] ?? null);
-  for (let at = 1; at < row.length; at += 1) text += `\t${cellText(row[at] ?? null)}`;
+  for (let at = 1; at < row.length; at += 1) text += '\t' + cellText(row[at] ?? null);
   return text;
 }
 
 function cellText(cell: ColumnValue): string {
   if (cell === null) return '\\N';
-  if (typeof cell !== 'string') return String(cell);
+  if (typeof cell !== 'string') return `${cell}`;
   return SPECIAL.test(cell)
     ? cell.replace(EVERY_SPECIAL, (found) => ESCAPED[found] ?? found)
     : cell;
