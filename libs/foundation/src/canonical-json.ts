@@ -14,8 +14,10 @@ function sorted(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || isInOrder(value)) return value;
   if (Array.isArray(value)) return value.map(sorted);
   const fields = value as Readonly<Record<string, unknown>>;
-  // An object without a prototype stores a key named `__proto__` like any other key.
-  const copy = Object.create(null) as Record<string, unknown>;
+  // Only an object without a prototype stores a key named `__proto__` like any other key, but such
+  // an object is slower to fill and to serialize.
+  const hasProtoKey = Object.hasOwn(fields, '__proto__');
+  const copy = (hasProtoKey ? Object.create(null) : {}) as Record<string, unknown>;
   for (const name of Object.keys(fields).sort()) copy[name] = sorted(fields[name]);
   return copy;
 }

@@ -130,4 +130,11 @@ describe('canonical JSON', () => {
     expect(canonicalJson(one)).toBe('{"a":{"9":2,"10":1,"x":"é"},"b":[{"a":null,"d":1}]}');
     expect(canonicalJson(undefined)).toBe('null');
   });
+
+  it('keeps keys that are named like the members of every object', () => {
+    for (const key of ['__proto__', 'constructor', 'toJSON']) {
+      const value: unknown = JSON.parse(`{"z":1,"${key}":{"b":1,"a":2}}`);
+      expect(canonicalJson(value)).toBe(`{"${key}":{"a":2,"b":1},"z":1}`);
+    }
+  });
 });
