@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { RowDigest, rowHash, tableHashSeed } from './row-digest.js';
 import { RowSumAccumulator } from './row-sum-accumulator.js';
+import { copyRowsStatement } from './statements.js';
 import { canonicalJson } from '@metad/foundation';
 import { encodeCopyRow, type Row, type ProjectionTableDefinition } from './table-shape.js';
 
@@ -110,6 +111,15 @@ describe('the text of a row', () => {
       'a\\tb\t\\N\t1\tfalse\tc\\\\d\\n',
     );
   });
+
+  it('is sent as UTF-8, wherever its characters of several bytes are', () => {
+    const shape = { name: 't', keyColumns: 1, writes: 'append', columns: [] };
+    const parts = ['', 'a', 'é', '€', '😀', '\ud83d', 'a'.repeat(100)];
+    for (const text of parts.flatMap((a) => parts.flatMap((b) => parts.map((c) => a + b + c)))) {
+      const { rows: sent } = copyRowsStatement({ name: 't_v1', shape } as never, text);
+      expect(sent?.toString('hex')).toBe(Buffer.from(text).toString('hex'));
+    }
+  });
 });
 
 describe('canonical JSON', () => {
@@ -119,5 +129,12 @@ describe('canonical JSON', () => {
     expect(canonicalJson(one)).toBe(canonicalJson(other));
     expect(canonicalJson(one)).toBe('{"a":{"9":2,"10":1,"x":"é"},"b":[{"a":null,"d":1}]}');
     expect(canonicalJson(undefined)).toBe('null');
+  });
+
+  it('keeps keys that are named like the members of every object', () => {
+    for (const key of ['__proto__', 'constructor', 'toJSON']) {
+      const value: unknown = JSON.parse(`{"z":1,"${key}":{"b":1,"a":2}}`);
+      expect(canonicalJson(value)).toBe(`{"${key}":{"a":2,"b":1},"z":1}`);
+    }
   });
 });
