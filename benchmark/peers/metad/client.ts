@@ -166,7 +166,7 @@ function owners(
 }
 
 /** Returns a generator of version 7 UUIDs: 48 bits of time, a counter and a fixed random suffix. */
-function commandIds(): () => string {
+export function commandIds(): () => string {
   const random = randomBytes(8).toString('hex');
   const tail = `8${random.slice(1, 4)}-${random.slice(4, 16)}`;
   let counter = 0;
