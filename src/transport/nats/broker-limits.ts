@@ -4,7 +4,7 @@ import { DEFAULT_API_LIMITS } from '@metad/contract';
 export const DEFAULT_PAYLOAD_BYTES_MAX = 1024 * 1024;
 
 /** The UTF-8 encoding of one UTF-16 code unit has at most three bytes. */
-const bytesPerCharMax = 3;
+export const bytesPerCharMax = 3;
 
 /** Returns true if `text` has at most `bytesMax` bytes. Short strings are not measured. */
 export const fitsInto = (text: string, bytesMax: number): boolean =>

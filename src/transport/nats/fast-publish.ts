@@ -1,9 +1,10 @@
 import { invariant } from '@metad/foundation';
 import type { MsgHdrs, NatsConnection, Payload, PublishOptions } from '@nats-io/transport-node';
+import { bytesPerCharMax } from './broker-limits.js';
 
 /* A faster publish path for the NATS client. The library allocates a byte array for each part of
    a message, then copies all messages of an event loop turn into another, zero-filled array.
-   This module writes each message once, directly into the buffer that goes to the socket. The
+   This module writes each message into the buffer that goes to the socket. The
    library still handles login, TLS, reconnecting and reading. The wire format is:
 
        PUB <subject> [reply] <bytes>␍␊<payload>␍␊
@@ -16,6 +17,16 @@ const SLAB_BYTES = 64 * 1024;
  */
 const pendingBytesMax = 256 * 1024;
 const CRLF = Buffer.from('\r\n');
+const scratch = Buffer.allocUnsafeSlow(pendingBytesMax);
+
+/**
+ * Returns the UTF-8 bytes of a text, which are valid until the next call. Encoding a text takes less
+ * time than measuring it with `Buffer.byteLength`.
+ */
+const encodeTemporarily = (text: string): Uint8Array =>
+  text.length * bytesPerCharMax > scratch.length
+    ? Buffer.from(text)
+    : scratch.subarray(0, scratch.write(text));
 
 /**
  * The internals of the NATS client that this module uses. They are not exported, so the client's
@@ -53,7 +64,8 @@ export function installFastPublish(connection: NatsConnection): NatsConnection {
     if (info === undefined) return;
     const headers = (options?.headers as HeaderText | undefined)?.toString() ?? null;
     const headerBytes = headers === null ? 0 : Buffer.byteLength(headers);
-    const bytes = headerBytes + Buffer.byteLength(payload);
+    const data = typeof payload === 'string' ? encodeTemporarily(payload) : payload;
+    const bytes = headerBytes + data.length;
     // Pass an oversized message to the NATS client, so that it throws its usual error.
     if (bytes > info.max_payload) {
       return publishByLibrary(subject, payload, options);
@@ -63,8 +75,8 @@ export function installFastPublish(connection: NatsConnection): NatsConnection {
       if (protocol.transport.socket?.writableLength === 0) outbound.rewind();
     }
     const to = options?.reply ? `${subject} ${options.reply}` : subject;
-    if (headers === null) outbound.message(`PUB ${to} ${bytes}\r\n`, payload, bytes);
-    else outbound.message(`HPUB ${to} ${headerBytes} ${bytes}\r\n${headers}`, payload, bytes);
+    if (headers === null) outbound.message(`PUB ${to} ${bytes}\r\n`, data);
+    else outbound.message(`HPUB ${to} ${headerBytes} ${bytes}\r\n${headers}`, data);
     protocol.outMsgs += 1;
     protocol.outBytes += bytes;
     if (outbound.size() >= pendingBytesMax) flush();
@@ -105,11 +117,9 @@ class Outbound {
   private start = 0;
   private end = 0;
 
-  message(head: string, payload: Payload, payloadBytesMax: number): void {
-    // Reserve three bytes per UTF-16 code unit of the string, which is the most that UTF-8 can
-    // need.
-    this.reserve(head.length * 3 + payloadBytesMax + CRLF.length);
-    this.put(head);
+  message(head: string, payload: Uint8Array): void {
+    this.reserve(head.length * bytesPerCharMax + payload.length + CRLF.length);
+    this.end += this.slab.write(head, this.end);
     this.put(payload);
     this.put(CRLF);
   }
@@ -149,13 +159,9 @@ class Outbound {
     this.start = this.end = 0;
   }
 
-  private put(part: Payload): void {
-    if (typeof part === 'string') {
-      this.end += this.slab.write(part, this.end);
-    } else {
-      this.slab.set(part, this.end);
-      this.end += part.length;
-    }
+  private put(part: Uint8Array): void {
+    this.slab.set(part, this.end);
+    this.end += part.length;
   }
 
   private reserve(bytes: number): void {
