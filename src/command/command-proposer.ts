@@ -69,7 +69,7 @@ export class CommandProposer {
     work: number,
   ): Promise<ApplyResult> {
     const { command, request, partition } = routed;
-    const { bytes, trace } = submission;
+    const { bytes, trace, replyEncoder } = submission;
     const { provedBy } = submission.request;
     trace?.proposed(command, request.commandId, partition);
     const driven = toDrivenCommand(routed, provedBy, () => this.leaveFairQueue(submission));
@@ -79,7 +79,7 @@ export class CommandProposer {
       if (command === RENEWALS) return this.renew(routed, bytes, work, hasWaited);
       // Attach the parsed request to the proposal, so that the leader need not parse the body again
       // when it applies the entry.
-      return this.append(routed, bytes, provedBy, { request, trace });
+      return this.append(routed, bytes, provedBy, { request, trace, replyEncoder });
     });
   }
 

@@ -9,6 +9,7 @@ import {
 import { hasSteps, type KindRegistry } from '@metad/kinds/rules';
 import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
+import type { CommandReplyEncoder } from './command-reply-encoder.js';
 import type { RoutedCommand } from './command-router.js';
 import type { WorkTicket } from './work-queue.js';
 
@@ -28,6 +29,8 @@ export class InFlightCommand {
    * partition's leader.
    */
   routed: RoutedCommand | null = null;
+  /** Set before the command is proposed. */
+  replyEncoder: CommandReplyEncoder | null = null;
   /** True if the command was forwarded and the leader has replied. */
   isAnsweredByLeader = false;
   /** True once the command has entered the `FairQueue`, which it must then leave. */

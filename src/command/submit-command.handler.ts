@@ -13,7 +13,7 @@ import { MetadError } from '@metad/contract';
 import { requireSingleNamespaceForCommand } from '@metad/contract/requests';
 import type { PartitionId } from '@metad/foundation';
 import { evaluatesExpressions } from '@metad/kinds/rules';
-import { replyOutcomeName, resultToJson } from '@metad/state-machine';
+import { replyOutcomeName } from '@metad/state-machine';
 import { TRACING_TOKEN } from '../common/tokens.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
@@ -27,6 +27,7 @@ import { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
 import { CommandForwarder } from './command-forwarder.js';
 import { CommandProposer } from './command-proposer.js';
 import { CommandRejectionEmitter } from './command-rejection-emitter.js';
+import { CommandReplyEncoder } from './command-reply-encoder.js';
 import { CommandRouter, type RoutedCommand } from './command-router.js';
 import { InFlightCommand } from './in-flight-command.js';
 import { FairQueue } from './fair-queue.js';
@@ -109,9 +110,13 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
   ): Promise<PreEncodedJsonReply> {
     const { namespace, command, envelope } = submission;
     if (!hasWaited) submission.attempts += 1;
-    const routed = await this.kinds.withRefresh(() =>
-      this.router.route(namespace, command, envelope),
-    );
+    let routed: RoutedCommand;
+    try {
+      routed = this.router.route(namespace, command, envelope);
+    } catch (refusal) {
+      await this.kinds.refreshOrRethrow(refusal);
+      routed = this.router.route(namespace, command, envelope);
+    }
     if (partition !== null) this.router.mustBelongTo(partition, routed);
     else if (!this.consensus.serves(routed.partition)) return this.forward(routed, submission);
 
@@ -127,13 +132,14 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
       this.count(submission, reply.outcome);
       return encodeReply(JSON.stringify(reply), routed);
     }
-    const scope = this.proposer.scopeOf(routed);
+    const encoder = new CommandReplyEncoder(this.proposer.scopeOf(routed), envelope.brief === true);
+    submission.replyEncoder = encoder;
     const result = await (isLockCommand(command)
       ? this.lockQueueService.propose(routed, submission, this.releaseSlots)
       : this.proposer.propose(routed, submission));
     const { outcome, duplicate } = result;
     if (outcome.accepted) this.count(submission, replyOutcomeName(outcome, duplicate));
-    return encodeReply(resultToJson(result, scope, envelope.brief), routed);
+    return encodeReply(encoder.encode(result), routed);
   }
 
   /** Puts a command with expressions into the work queue, once. Returns null if it need not wait. */

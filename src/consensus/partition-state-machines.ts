@@ -16,6 +16,7 @@ import {
   FEATURE_LEVELS,
   PartitionStateMachine,
   SystemStateMachine,
+  type CommandResult,
   type DigestCheckedStateMachine,
   type DryRunResult,
   type FeatureLevels,
@@ -186,11 +187,10 @@ export class PartitionStateMachines {
   }
 }
 
-/**
- * The tracing data that a leader keeps in memory with a Raft proposal until the entry is applied.
- */
-interface Traced {
+/** What a leader keeps in memory with a command's Raft proposal until the entry is applied. */
+interface CommandAttachment {
   readonly trace?: CommandTrace | null;
+  readonly replyEncoder?: { prepare(result: CommandResult): void } | null;
 }
 
 /** Estimated memory overhead of an applied entry, in addition to its data. */
@@ -198,7 +198,7 @@ const ENTRY_BYTES = 1_024;
 
 /**
  * A partition state machine that notifies a listener of applied entries and restored snapshots, and
- * updates the traces of commands.
+ * updates the traces and prepares the replies of commands.
  */
 class NotifyingMachine extends PartitionStateMachine {
   /** Estimated memory size of the entry that is being applied. */
@@ -221,16 +221,17 @@ class NotifyingMachine extends PartitionStateMachine {
   }
 
   override apply(entry: Entry, attachment: unknown): ReturnType<PartitionStateMachine['apply']> {
-    const trace = (attachment as Traced | undefined)?.trace ?? null;
+    const attached = attachment as CommandAttachment | undefined;
     const { kinds } = this;
-    trace?.committed(entry.index);
+    attached?.trace?.committed(entry.index);
     this.entryBytes = ENTRY_BYTES + entry.data.length;
     this.droppedBefore = this.records.dropped;
     const result =
       this.hooks.onWork === null
         ? super.apply(entry, attachment)
         : this.applyMeasured(entry, attachment);
-    trace?.applied();
+    attached?.trace?.applied();
+    attached?.replyEncoder?.prepare(result as CommandResult);
     this.hooks.onApplied(this.id);
     if (entry.kind === 'command') this.hooks.onTimestamp(this.id);
     if (this.kinds !== kinds) this.listener.kindsTakenUp(this.kinds);

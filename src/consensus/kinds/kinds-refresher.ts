@@ -53,14 +53,19 @@ export class KindsRefresher {
   }
 
   /**
-   * Runs `ask`. If `ask` fails with an error that outdated kind declarations could have caused,
-   * refreshes the declarations. If they have changed, runs `ask` once more.
+   * Refreshes the kind declarations if outdated ones could have caused `refusal`. Rethrows it unless
+   * they have changed.
    */
+  async refreshOrRethrow(refusal: unknown): Promise<void> {
+    if (!mayBeCausedByStaleKinds(refusal) || !(await this.refresh())) throw refusal;
+  }
+
+  /** Runs `ask`, and runs it once more if `refreshOrRethrow` does not rethrow its error. */
   async withRefresh<Answer>(ask: () => Answer | Promise<Answer>): Promise<Answer> {
     try {
       return await ask();
     } catch (refusal) {
-      if (!mayBeCausedByStaleKinds(refusal) || !(await this.refresh())) throw refusal;
+      await this.refreshOrRethrow(refusal);
       return ask();
     }
   }
