@@ -3,7 +3,12 @@ import { join } from 'node:path';
 import type { DiskFile, FileSystem } from '../file-system-port.js';
 import { describeLockHolder, acquireLockFile } from './lock-file.js';
 
-const ZEROS = new Uint8Array(1024 * 1024);
+/**
+ * The unit in which files are preallocated. Linux sizes the page cache's folios by the write that
+ * creates them, and a later small write and its fsync cost more in a larger folio. A smaller unit
+ * would slow the preallocation, which takes a turn of the event loop per write.
+ */
+const ZEROS = new Uint8Array(256 * 1024);
 const OPEN_FLAGS = { create: 'w+', write: 'r+', read: 'r' } as const;
 
 /** Wraps one callback-style call of `node:fs` in a promise. */
