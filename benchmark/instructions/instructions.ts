@@ -20,6 +20,10 @@ const V8_FLAGS = [
   '--random-seed=1',
   '--min-semi-space-size=16',
   '--max-semi-space-size=16',
+  // A full collection would fall into some counts and not into others.
+  '--initial-old-space-size=1024',
+  // Collections between turns of the event loop would fall into step with the rounds of a load.
+  '--no-minor-gc-task',
 ];
 
 /**
