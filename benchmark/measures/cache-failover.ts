@@ -111,5 +111,7 @@ export async function measureRound(
 export async function writeOtherRecords(side: SystemUnderTest, perSecond: number): Promise<number> {
   const arrival = { kind: 'open', perSecond, outstandingMax: 4_096 } as const;
   const plan = { records, valueBytes: 256, seconds: loadSeconds, warmupSeconds: 0 };
-  return (await side.run({ ...plan, operation: 'put', arrival })).perSecond;
+  const { completed } = await side.run({ ...plan, operation: 'put', arrival });
+  // The run's own rate also counts the time that it waits for the requests that a node has lost.
+  return Math.round(completed / loadSeconds);
 }
