@@ -19,6 +19,20 @@ const adapters: (readonly [string, FileSystem])[] = [
   ['simulated', simulated],
 ];
 
+it.each([
+  ['nothing unused', undefined, 4_100],
+  ['unused bytes to the end of the file', 10_000, 8_192],
+  ['fewer unused bytes than the rest of its block', 5_000, 5_000],
+  ['more bytes than are unused', 4_095, 4_100],
+])('a real write with %s fills its last block only where it may', async (_what, unused, end) => {
+  const file = realFileSystem.open(`${directory}/file`, 'create');
+  file.write(Buffer.alloc(10_000, 7), 0);
+  file.write(Buffer.alloc(10, 1), 4_090, unused);
+  file.close();
+  const expected = Buffer.alloc(10_000, 7).fill(1, 4_090, 4_100).fill(0, 4_100, end);
+  expect(await readFile(`${directory}/file`)).toEqual(expected);
+});
+
 describe.each(adapters)('a file of the %s file system', (_name, fileSystem) => {
   it('can be closed twice without affecting a file opened later', () => {
     const first = fileSystem.open(`${directory}/first`, 'create');

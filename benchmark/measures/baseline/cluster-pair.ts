@@ -28,7 +28,7 @@ export class ClusterPair {
 
   /**
    * Starts both clusters, and kills them when `work` has ended. They start at the same time, because
-   * the writes to the log of a cluster that started first took ten times as long as the other's.
+   * the page cache may otherwise have evicted the log segments of only the older one.
    */
   static async use<T>(
     builds: Builds,

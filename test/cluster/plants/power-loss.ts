@@ -39,6 +39,11 @@ fs.writeSync = ((...args: Written) => {
   noteWrite(args);
   return (real.writeSync as (...all: Written) => number)(...args);
 }) as typeof fs.writeSync;
+fs.writevSync = (descriptor, buffers, position) => {
+  const size = buffers.reduce((sum, { byteLength }) => sum + byteLength, 0);
+  writes.writing(descriptor, size, position ?? null);
+  return real.writevSync(descriptor, buffers, position);
+};
 fs.write = ((...args: unknown[]) => {
   noteWrite(args as Written);
   (real.write as (...all: unknown[]) => void)(...args);

@@ -34,8 +34,11 @@ export interface FileSystem {
 }
 
 export interface DiskFile {
-  /** Writes all of `bytes` at `position`, or throws. The data is durable only after a sync. */
-  write(bytes: Uint8Array, position: number): void;
+  /**
+   * Writes all of `bytes` at `position`, or throws. The data is durable only after a sync. The write
+   * may also put zeros after `bytes`, up to the offset `unusedUntil`.
+   */
+  write(bytes: Uint8Array, position: number, unusedUntil?: number): void;
   /** Reads into `target` from `position`. Returns the bytes read, fewer at the end of the file. */
   read(target: Uint8Array, position: number): number;
   size(): number;

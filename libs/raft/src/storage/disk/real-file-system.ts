@@ -3,12 +3,9 @@ import { join } from 'node:path';
 import type { DiskFile, FileSystem } from '../file-system-port.js';
 import { describeLockHolder, acquireLockFile } from './lock-file.js';
 
-/**
- * The unit in which files are preallocated. Linux sizes the page cache's folios by the write that
- * creates them, and a later small write and its fsync cost more in a larger folio. A smaller unit
- * would slow the preallocation, which takes a turn of the event loop per write.
- */
-const ZEROS = new Uint8Array(256 * 1024);
+const ZEROS = new Uint8Array(1024 * 1024);
+/** The usual block size of a file system. */
+const BLOCK_BYTES = 4_096;
 const OPEN_FLAGS = { create: 'w+', write: 'r+', read: 'r' } as const;
 
 /** Wraps one callback-style call of `node:fs` in a promise. */
@@ -31,8 +28,17 @@ class RealFile implements DiskFile {
     throw Object.assign(new Error('EBADF: the file was closed'), { code: 'EBADF' });
   }
 
-  write(bytes: Uint8Array, position: number): void {
-    let written = 0;
+  /**
+   * If a write ends inside a block that the page cache has evicted, the kernel first reads that block
+   * from the disk, and the event loop waits. The write therefore fills the block where it may.
+   */
+  write(bytes: Uint8Array, position: number, unusedUntil = 0): void {
+    const end = position + bytes.length;
+    const padding = Math.min(Math.ceil(end / BLOCK_BYTES) * BLOCK_BYTES, unusedUntil) - end;
+    let written =
+      padding > 0
+        ? fs.writevSync(this.descriptor, [bytes, ZEROS.subarray(0, padding)], position)
+        : 0;
     while (written < bytes.length) {
       const left = bytes.length - written;
       written += fs.writeSync(this.descriptor, bytes, written, left, position + written);

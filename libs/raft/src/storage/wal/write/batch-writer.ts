@@ -304,7 +304,7 @@ export class BatchWriter {
     claim.forgivenLife = forgiven.by === batch.number ? forgiven.life : 0;
     claim.forgivenBatch = forgiven.by === batch.number ? forgiven.from : 0;
     writeBatchHeader(writer, claim, batch.seed);
-    active.file.write(writer.view(), batch.offset);
+    active.file.write(writer.view(), batch.offset, this.segments.bytesPerSegment);
     active.end = batch.end;
     this.dirty = true;
     this.bytesWritten += writer.length;
