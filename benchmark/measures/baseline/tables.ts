@@ -6,6 +6,8 @@ import type { Builds } from './builds.js';
 import { ClusterPair, type Comparison, type Side } from './cluster-pair.js';
 
 const round = { seconds: 1, warmupSeconds: 0.2 };
+/** The tables lag more behind transactions, so the time to catch up would distort a short round. */
+const transactionRound = { seconds: 4, warmupSeconds: 0 };
 const compileSeconds = 12;
 const steady = { kind: 'open', perSecond: 1_000, outstandingMax: 1_000 } as const;
 
@@ -16,12 +18,14 @@ const steady = { kind: 'open', perSecond: 1_000, outstandingMax: 1_000 } as cons
 export async function compareTables(builds: Builds, options: VersusOptions): Promise<string[]> {
   await loadKeyHashFunction();
   const { writes, transactions } = planLoads(options.partitions);
-  const rateOf = (plan: typeof writes) => async (side: Side) => {
-    const { completed, seconds } = await side.run({ ...plan, ...round });
-    const endedAt = performance.now();
-    await side.servers.settled?.();
-    return completed / (seconds + (performance.now() - endedAt) / 1_000);
-  };
+  const rateOf =
+    (plan: typeof writes, times = round) =>
+    async (side: Side) => {
+      const { completed, seconds } = await side.run({ ...plan, ...times });
+      const endedAt = performance.now();
+      await side.servers.settled?.();
+      return completed / (seconds + (performance.now() - endedAt) / 1_000);
+    };
   const meanLag = async (side: Side): Promise<number> => {
     const sample = await lagSampler(side.servers);
     const [, lags] = await sampleDuring(side.run({ ...writes, ...round, arrival: steady }), sample);
@@ -41,7 +45,7 @@ export async function compareTables(builds: Builds, options: VersusOptions): Pro
       await compare({ name: 'steady writes', quantity: 'lag', unit: 'ms', measure: meanLag }),
     ];
     await runOnBoth(transactions, compileSeconds);
-    const measure = rateOf(transactions);
+    const measure = rateOf(transactions, transactionRound);
     return [...lines, await compare({ name: 'transactions with tables', ...rate, measure })];
   });
 }
