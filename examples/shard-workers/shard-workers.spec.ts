@@ -1,9 +1,10 @@
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { runMetactl } from '../../test/fixtures/cli/metactl.js';
 import { eventually } from '../../test/fixtures/eventually.js';
+import { copyExample } from '../../test/fixtures/example-copy.js';
 import { ProcessUnderTest } from '../../test/fixtures/process-under-test.js';
 import { startOwnBroker } from '../../test/fixtures/broker/test-broker.js';
 import { TestCluster } from '../../test/fixtures/cluster/test-cluster.js';
@@ -15,16 +16,7 @@ const started: ProcessUnderTest[] = [];
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  // The copy of the example imports the built client, which is faster than installing the package.
-  cpSync(import.meta.dirname, folder, {
-    recursive: true,
-    filter: (path) => !path.endsWith('node_modules'),
-  });
-  const client = join(folder, 'node_modules/@metad/client');
-  const built = new URL('../../dist/libs/client/src/index.js', import.meta.url);
-  mkdirSync(client, { recursive: true });
-  writeFileSync(join(client, 'package.json'), '{ "type": "module", "exports": "./index.js" }');
-  writeFileSync(join(client, 'index.js'), `export * from '${built.href}';`);
+  copyExample(import.meta.dirname, folder);
   cluster = await TestCluster.start({ broker: await startOwnBroker() });
 });
 

@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
@@ -9,6 +9,7 @@ import { LinkProxy } from '../../test/cluster/topology/link-proxy.js';
 import { runMetactl } from '../../test/fixtures/cli/metactl.js';
 import { TestNode } from '../../test/fixtures/cluster/test-node.js';
 import { eventually, patienceMs, pause } from '../../test/fixtures/eventually.js';
+import { copyExample } from '../../test/fixtures/example-copy.js';
 import { HeldLink } from '../../test/fixtures/held-link.js';
 import { describeWith, missingNatsServer } from '../../test/fixtures/needs.js';
 import { testPort } from '../../test/fixtures/ports.js';
@@ -142,16 +143,7 @@ describeWith(missingNatsServer(), 'tenants that move', () => {
   }
 
   beforeAll(async () => {
-    // The copy of the example imports the built client, which is faster than installing the package.
-    cpSync(import.meta.dirname, folder, {
-      recursive: true,
-      filter: (path) => !path.endsWith('node_modules'),
-    });
-    const client = join(folder, 'node_modules/@metad/client');
-    const built = new URL('../../dist/libs/client/src/index.js', import.meta.url);
-    mkdirSync(client, { recursive: true });
-    writeFileSync(join(client, 'package.json'), '{ "type": "module", "exports": "./index.js" }');
-    writeFileSync(join(client, 'index.js'), `export * from '${built.href}';`);
+    copyExample(import.meta.dirname, folder);
     writeFileSync(join(folder, 'planted.mjs'), PLANTED_BUG);
 
     const [zonePort, majorityPort] = [await testPort(), await testPort()];
