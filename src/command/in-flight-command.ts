@@ -29,7 +29,7 @@ export class InFlightCommand {
    * partition's leader.
    */
   routed: RoutedCommand | null = null;
-  /** Set before the command is proposed. */
+  /** Encodes the command's reply. Null until this node, as the leader, proposes the command. */
   replyEncoder: CommandReplyEncoder | null = null;
   /** True if the command was forwarded and the leader has replied. */
   isAnsweredByLeader = false;

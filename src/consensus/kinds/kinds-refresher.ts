@@ -60,7 +60,10 @@ export class KindsRefresher {
     if (!mayBeCausedByStaleKinds(refusal) || !(await this.refresh())) throw refusal;
   }
 
-  /** Runs `ask`, and runs it once more if `refreshOrRethrow` does not rethrow its error. */
+  /**
+   * Runs `ask`. If outdated kind declarations could have caused its error, refreshes them, and runs
+   * `ask` once more if they have changed.
+   */
   async withRefresh<Answer>(ask: () => Answer | Promise<Answer>): Promise<Answer> {
     try {
       return await ask();

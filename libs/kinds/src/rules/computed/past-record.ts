@@ -3,7 +3,7 @@
 //
 // The kind's field history says which field replaced a dropped one. If a version has a dropped
 // field that the history does not mention, any field that the version lacks may be its replacement.
-// The missing fields then get no defaults.
+// A default could hide that value, so the fields that such a version lacks get no defaults.
 import type { JsonRecordData } from '@metad/eventsourcing';
 import type { KindDeclaration } from '../../declaration.js';
 import { withDefaults } from '../field-values.js';
