@@ -21,7 +21,9 @@ const projectionStatus = z
       .boolean()
       .optional()
       .describe('True if the tables show every transaction completely or not at all'),
-    viewWait: text.optional().describe('Names the database sessions for which the view waits'),
+    viewWait: text
+      .optional()
+      .describe('Says why the view cannot be replaced, such as an open transaction'),
     lagEntries: z.int(),
     lagMs: z.int(),
     heartbeatAgeMs: z.int().optional().describe('Time since the projection was last active'),

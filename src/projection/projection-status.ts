@@ -66,7 +66,7 @@ export interface ProjectionStatus {
   readonly reason?: string;
   /** True if the node cannot open the database until an operator removes `reason`. */
   readonly isMisconfigured?: boolean;
-  /** Present while the view cannot be replaced. It names the database sessions that prevent it. */
+  /** Present while the view cannot be replaced. It gives the reason, such as an open transaction. */
   readonly viewWait?: string;
   readonly failure: ProjectionFailure | null;
 }

@@ -253,7 +253,7 @@ export class ProjectionService {
     });
   }
 
-  /** Names the database sessions for which a projection's view waits, or returns null. */
+  /** Says why a projection's view cannot be replaced, or returns null. */
   viewWaitOf(projection: string): string | null {
     return this.running?.kinds.viewWaits.warningOf(projection) ?? null;
   }

@@ -1,6 +1,8 @@
 import { PeriodicTask, type Clock } from '@metad/foundation';
 import {
+  describeFailure,
   findViewReaders,
+  isLockTimeout,
   listProjectionVersions,
   type ProjectionDefinition,
   type SqlSession,
@@ -37,6 +39,8 @@ export class ViewWaitMonitor {
     string,
     { readonly readers: readonly ViewReader[]; readonly warning: string | null }
   >();
+  /** The warnings about views whose last replacement failed for another reason than a lock. */
+  private failures = new Map<string, string>();
 
   constructor(private readonly ports: ViewWaitMonitorDependencies) {
     // The processor and the supervisor report an unusable database.
@@ -48,9 +52,9 @@ export class ViewWaitMonitor {
     return this.task.stop();
   }
 
-  /** Names the sessions for which a projection's view waits, or returns null. */
+  /** Says why a projection's view cannot be replaced, or returns null. */
   warningOf(projection: string): string | null {
-    return this.checked.get(projection)?.warning ?? null;
+    return this.checked.get(projection)?.warning ?? this.failures.get(projection) ?? null;
   }
 
   private async check(): Promise<void> {
@@ -83,6 +87,19 @@ export class ViewWaitMonitor {
       if (sessions.length === 0 && ports.isBehind(name)) retries.push(definition);
     }
     this.checked = checked;
-    await Promise.allSettled(retries.map((definition) => ports.retry(definition)));
+    await this.retry(retries);
+  }
+
+  private async retry(definitions: readonly ProjectionDefinition[]): Promise<void> {
+    const failures = new Map<string, string>();
+    const attempts = definitions.map((definition) =>
+      this.ports.retry(definition).catch((error: unknown) => {
+        if (isLockTimeout(error)) return;
+        const { name } = definition;
+        failures.set(name, `the view ${name} cannot be replaced: ${describeFailure(error)}`);
+      }),
+    );
+    await Promise.all(attempts);
+    this.failures = failures;
   }
 }

@@ -6,7 +6,7 @@ export interface ProjectionStatusReply {
   /** `live` while the tables are being updated. Otherwise `reason` says why they are not. */
   readonly state: string;
   readonly reason?: string | undefined;
-  /** Present while the view cannot be replaced. It names the database sessions that prevent it. */
+  /** Present while the view cannot be replaced. It gives the reason, such as an open transaction. */
   readonly viewWait?: string | undefined;
   readonly lagEntries: number;
   readonly lagMs: number;

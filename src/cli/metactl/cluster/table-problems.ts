@@ -36,7 +36,7 @@ export async function fetchTableReports(
   return { projections, verifications, errors: [...errors].sort() };
 }
 
-/** Names the database sessions for which views wait. Nodes that share tables report the same ones. */
+/** Says why views cannot be replaced. Nodes that share tables report the same reasons. */
 export const findViewWaits = ({ projections }: TableReports): string[] => [
   ...new Set(projections.flatMap(({ viewWait }) => viewWait ?? [])),
 ];
