@@ -231,7 +231,7 @@ export class QueueGroupAgreement {
     return group + (isNumbered(group) ? 2 : 1);
   }
 
-  /** Keeps its lease while it leaves, so that it can still act on the requests that have arrived. */
+  /** The node keeps its lease while it leaves, so that it can act on the requests that have arrived. */
   private async moveTo(next: number): Promise<void> {
     const { self } = this.ports;
     this.isLeaving = true;
