@@ -106,14 +106,14 @@ export class RecordStore {
     }
     const row = this.find(kind, namespace, key);
     if (row < 0) return null;
-    return this.keepRecent(row, this.read(row));
+    return this.keepRecent(row, this.read(row, key));
   }
 
   /** Returns a record with its value as JSON text. Must not be called while writes are deferred. */
   getUnparsed(kind: string, namespace: string, key: string): RecordWithValue<string> | null {
     invariant(this.late === null, 'deferred writes have no JSON text yet');
     const row = this.find(kind, namespace, key);
-    return row < 0 ? null : this.decode(row, String);
+    return row < 0 ? null : this.decode(row, String, key);
   }
 
   /** Returns a record's size in bytes, or 0 if the record does not exist. */
@@ -349,16 +349,21 @@ export class RecordStore {
     return -1;
   }
 
-  private read(row: number): StoredRecord {
+  private read(row: number, key?: string): StoredRecord {
     const late = this.late?.get(row);
     if (late !== undefined) return late.record;
-    return this.decode<StoredRecord['value']>(row, JSON.parse);
+    return this.decode<StoredRecord['value']>(row, JSON.parse, key);
   }
 
-  private decode<Value>(row: number, decode: (json: string) => Value): RecordWithValue<Value> {
+  private decode<Value>(
+    row: number,
+    decode: (json: string) => Value,
+    key?: string,
+  ): RecordWithValue<Value> {
     const { rows } = this;
     const chunk = this.heap.chunk(rows.chunkOf(row));
-    return decodeRecord(chunk, rows.offsetOf(row), this.names.nameOf(rows.nameOf(row)), decode);
+    const name = this.names.nameOf(rows.nameOf(row));
+    return decodeRecord(chunk, rows.offsetOf(row), name, decode, key);
   }
 
   private bytesOfRow(row: number): number {

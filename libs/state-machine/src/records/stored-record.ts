@@ -159,12 +159,16 @@ export const readRecord = (
   name: KindAndNamespace,
 ): StoredRecord => decodeRecord<StoredRecord['value']>(from, start, name, JSON.parse);
 
-/** Decodes the record at offset `start`. `decode` converts the JSON text of its value. */
+/**
+ * Decodes the record at offset `start`. `decode` converts the JSON text of its value. A caller that
+ * has found the record by its key passes `key`, which saves decoding it.
+ */
 export function decodeRecord<Value>(
   { bytes, view }: RecordBytes,
   start: number,
   { kind, namespace }: KindAndNamespace,
   decode: (json: string) => Value,
+  key?: string,
 ): RecordWithValue<Value> {
   const at = versionAt(view, start);
   const keyEnd = at + FIXED_BYTES + view.getUint16(at + KEY_BYTES, true);
@@ -180,7 +184,7 @@ export function decodeRecord<Value>(
   return {
     kind,
     namespace,
-    key: textAt(bytes, at + FIXED_BYTES, keyEnd, (flags & PLAIN_KEY) !== 0),
+    key: key ?? textAt(bytes, at + FIXED_BYTES, keyEnd, (flags & PLAIN_KEY) !== 0),
     version: view.getFloat64(at, true),
     value: decode(text),
     ownership,
