@@ -231,7 +231,10 @@ export class QueueGroupAgreement {
     return group + (isNumbered(group) ? 2 : 1);
   }
 
-  /** The node keeps its lease while it leaves, so that it can act on the requests that have arrived. */
+  /**
+   * Moves this node to the queue group `next`. The node keeps its lease while it leaves the old group,
+   * so that it can still act on the requests that have arrived there.
+   */
   private async moveTo(next: number): Promise<void> {
     const { self } = this.ports;
     this.isLeaving = true;
