@@ -1,4 +1,5 @@
 import { isObject } from '@metad/foundation';
+import { detachText } from '../common/detach-text.js';
 
 /**
  * The kinds of audit event.
@@ -64,7 +65,8 @@ const unstorable = /[\p{Cc}\p{Cs}]/gu;
 const storable = (text: string): string => text.replace(unstorable, '\u{fffd}');
 
 /** Truncates a client's string and replaces its control characters, so that it can be stored. */
-const auditText = (text: string): string => storable(text.slice(0, textCharsMax));
+const auditText = (text: string, charsMax = textCharsMax): string =>
+  storable(detachText(text.slice(0, charsMax)));
 
 /** Returns the event with all client-supplied fields truncated and made safe to store. */
 export function sanitizeAuditEvent(event: AuditEvent): AuditEvent {
@@ -81,7 +83,7 @@ export function sanitizeAuditEvent(event: AuditEvent): AuditEvent {
 function boundedDetails(details: AuditEvent['details']): AuditEvent['details'] {
   const json = JSON.stringify(details, (_key, value: unknown) => cleaned(value));
   if (json.length <= detailsCharsMax) return JSON.parse(json) as AuditEvent['details'];
-  return { shortened: storable(json.slice(0, detailsCharsMax / 2)) };
+  return { shortened: auditText(json, detailsCharsMax / 2) };
 }
 
 function cleaned(value: unknown): unknown {

@@ -101,6 +101,12 @@ it('a node with full memory rejects only commands that add data', async () => {
   expect(peakMib()).toBeLessThan(MEMORY_MIB);
 });
 
+it('a full node does not keep the requests that it rejects', async () => {
+  // A node remembers its latest 256 rejections for the dashboard.
+  for (let rejected = 0; rejected < 300; rejected += clients) await fill();
+  expect(peakMib()).toBeLessThan(MEMORY_MIB);
+});
+
 it('a full node serves after a restart, and accepts records again once others are removed', async () => {
   node.signal('SIGKILL');
   await node.exited();

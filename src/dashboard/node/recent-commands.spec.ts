@@ -3,7 +3,7 @@ import { MetadError } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, asLogTime, asPartitionId, asRaftTerm } from '@metad/foundation';
 import { CommandRejectionEmitter } from '../../command/command-rejection-emitter.js';
-import { RecentRejections, type RecentCommandRejection } from '../../command/recent-rejections.js';
+import { RecentRejections, summarizeRejection } from '../../command/recent-rejections.js';
 import { EntryRing } from '../../events/entry-ring.js';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { isShownInRecentCommands, recentCommands } from './recent-commands.js';
@@ -25,12 +25,12 @@ const entry = (partition: number, index: number, rest: Partial<AppliedEntry> = {
   rejected: null,
   ...rest,
 });
-const refusal = (details: object, at = 50): RecentCommandRejection => ({
-  at,
+const rejectionWith = (details: object) => ({
   namespace: 'prod',
   command: 'AssignResource',
   error: new MetadError('VERSION_CONFLICT', 'it is 8', { ...details }),
 });
+const refusal = (details: object) => summarizeRejection(rejectionWith(details), 50);
 
 describe('recent commands', () => {
   it('list applied and rejected commands, newest first', () => {
@@ -86,7 +86,7 @@ describe('refused commands', () => {
     const rejections = new CommandRejectionEmitter({ error: () => undefined });
     let now = 0;
     const recentRejections = new RecentRejections(rejections, { now: () => (now += 1) });
-    const rejection = { ...refusal({}, 0), body: null, via: 'nats', provedBy: null } as const;
+    const rejection = { ...rejectionWith({}), body: null, via: 'nats', provedBy: null } as const;
     for (let count = 0; count < 300; count += 1) rejections.report(rejection);
     const kept = recentRejections.newest();
     expect([kept.length, kept[0]?.at, kept.at(-1)?.at]).toEqual([256, 300, 45]);

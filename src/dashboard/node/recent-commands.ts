@@ -59,37 +59,23 @@ function factOf(entry: AppliedEntry): CommandSummary {
 }
 
 function factOfRefusal(refusal: RecentCommandRejection, kinds: KindRegistry): CommandSummary {
-  const { at: time, namespace, command, error } = refusal;
-  const { position } = error.details;
-  /** If the state machine rejected the command, the error includes the command's log position. */
-  const [at] = typeof position === 'string' ? parseLogPosition(position).indexes : [];
+  const { at: time, namespace, command, code, message, position, recordId } = refusal;
+  const [at] = position === null ? [] : parseLogPosition(position).indexes;
   const [partition, index] = at ?? [null, null];
+  // A `kind` property in the error's details is not reliable, because it could be a data field.
+  const kind = kinds.command(command)?.kind.kind;
   return {
-    key: partition === null ? `${time}/${command}/${error.code}` : `${partition}/${index}`,
+    key: partition === null ? `${time}/${command}/${code}` : `${partition}/${index}`,
     at: time,
     command,
     namespace,
     partition,
     index,
     outcome: 'refused',
-    record: recordOf(error.details, kinds.command(command)?.kind.kind),
+    record: kind === undefined || recordId === null ? null : { kind, id: recordId },
     changes: 0,
     actor: null,
-    code: error.code,
-    message: error.message,
+    code,
+    message,
   };
-}
-
-/**
- * Returns the kind and id of the record that a command's error refers to, or null if there is none.
- * The caller passes in the command's record kind. A `kind` property in the error details is not
- * reliable, because it could be a data field of the record.
- */
-function recordOf(
-  details: Readonly<Record<string, unknown>>,
-  kind: string | undefined,
-): CommandSummary['record'] {
-  const record = details['record'] as { id?: unknown } | null | undefined;
-  if (kind === undefined || typeof record?.id !== 'string') return null;
-  return { kind, id: record.id };
 }
