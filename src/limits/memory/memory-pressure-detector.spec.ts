@@ -77,6 +77,14 @@ describe('the memory of a process', () => {
     expect(node.collections).toBe(1);
   });
 
+  it('does not stay full because garbage filled it between two collections', () => {
+    [node.records, node.garbage] = [750, 100];
+    expect(node.after(250)).toBe(false);
+    node.garbage = 100;
+    expect(node.after(250)).toBe(true);
+    expect(node.after(5_000)).toBe(false);
+  });
+
   it('is measured at most a few times per second', () => {
     expect(node.after(250)).toBe(false);
     node.records = 900;

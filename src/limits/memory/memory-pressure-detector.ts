@@ -42,7 +42,8 @@ const RESERVE = 0.2;
 const RESERVE_BYTES_MIN = 128 * 1_024 ** 2;
 /**
  * Additional fraction of memory that must be freed before a node that ran short of memory accepts
- * writes again. This hysteresis prevents rapid switching.
+ * writes again. This hysteresis prevents rapid switching. It outlasts the next garbage collection only
+ * if a collection has confirmed the shortage, because garbage must not keep a node full.
  */
 const HYSTERESIS = 0.08;
 const retryAfterMs = 5_000;
@@ -54,6 +55,8 @@ const retryAfterMs = 5_000;
 @Injectable()
 export class MemoryPressureDetector {
   private full = false;
+  /** True if memory has been full without interruption since the last forced collection. */
+  private isConfirmed = false;
   private reading: MemoryUsageAndLimits;
   private measuredAt = -Infinity;
   private admitted = 0;
@@ -82,8 +85,13 @@ export class MemoryPressureDetector {
     this.reading = this.memory.read();
     // Force a garbage collection before reporting that memory is full. V8 does not know the
     // process's memory limit, so much of the used memory may be garbage.
-    if (this.isShort() && now >= this.collectFrom) this.collect(now);
-    const isFull = this.isShort();
+    let isFull = this.isShort(this.full);
+    if (isFull && now >= this.collectFrom) {
+      this.collect(now);
+      isFull = this.isShort(this.isConfirmed);
+      this.isConfirmed = isFull;
+    }
+    if (!isFull) this.isConfirmed = false;
     if (isFull !== this.full) {
       this.full = isFull;
       const { use } = this;
@@ -132,9 +140,9 @@ export class MemoryPressureDetector {
     return new MetadError('STORAGE_FULL', message, details);
   }
 
-  private isShort(): boolean {
+  private isShort(wasShort: boolean): boolean {
     const { usedBytes, maxBytes, heapUsedBytes, heapMaxBytes } = this.reading;
-    const relief = this.full ? HYSTERESIS : 0;
+    const relief = wasShort ? HYSTERESIS : 0;
     const reserve = reserveOf(maxBytes) + maxBytes * relief;
     return (
       usedBytes >= maxBytes - reserve || heapUsedBytes >= heapMaxBytes * (1 - RESERVE - relief)
