@@ -4,6 +4,9 @@ import { summarize, type RunSummary, type SuiteResult } from './summary.js';
 
 const suite = (name: string, ...statuses: string[]): SuiteResult => ({
   name: `${process.cwd()}/test/${name}.spec.ts`,
+  message: statuses.includes('failed')
+    ? '  \u001b[1m● test 1\u001b[22m\n\n    never happened\n'
+    : '',
   startTime: 0,
   endTime: 1_500,
   cpuSeconds: 1,
@@ -28,7 +31,11 @@ describe('the summary of test runs', () => {
       run({ set: 'quick', seed: 1, suites: [suite('c', 'passed')] }),
     ]);
     expect(isGreen).toBe(false);
-    expect(lines).toContain('  METAD_SEED=7 npm run test:system -- test/a.spec.ts');
+    expect(lines.slice(-5, -2)).toEqual([
+      '  METAD_SEED=7 npm run test:system -- test/a.spec.ts',
+      '    ● test 1',
+      '      never happened',
+    ]);
     expect(lines.at(-1)).toBe('3 passed, 1 failed');
   });
 

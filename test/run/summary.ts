@@ -1,9 +1,12 @@
 import { relative } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 
 /** The fields of Jest's JSON result for one suite that the summary uses, and its CPU time. */
 export interface SuiteResult {
   readonly name: string;
   readonly status: string;
+  /** Jest's report of the suite's failures. */
+  readonly message: string;
   readonly startTime: number;
   readonly endTime: number;
   /** The CPU time of the suite and of the processes that it started. */
@@ -28,6 +31,7 @@ export interface RunSummary {
 }
 
 const costliestShown = 10;
+const failureLinesShown = 6;
 
 const countOf = ({ assertionResults }: SuiteResult, status: string): number =>
   assertionResults.filter((test) => test.status === status).length;
@@ -90,8 +94,18 @@ function repeatCommands({ set, seed, suites }: RunSummary): string[] {
   const command = set === 'quick' ? 'npm test' : 'npm run test:system';
   return suites
     .filter((suite) => failuresOf(suite) > 0)
-    .map((suite) => `METAD_SEED=${seed} ${command} -- ${nameOf(suite)}`);
+    .flatMap((suite) => [
+      `METAD_SEED=${seed} ${command} -- ${nameOf(suite)}`,
+      ...firstFailureLines(suite),
+    ]);
 }
+
+/** A CI system may keep only the end of the output, so the summary repeats how a failure begins. */
+const firstFailureLines = ({ message }: SuiteResult): string[] =>
+  stripVTControlCharacters(message)
+    .split('\n')
+    .filter((line) => line.trim() !== '')
+    .slice(0, failureLinesShown);
 
 /** A run without suites is an error, so that another run's passed tests cannot hide it. */
 function errorsOf({ set, suites, error }: RunSummary): string[] {
