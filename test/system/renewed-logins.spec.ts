@@ -51,6 +51,11 @@ async function start(): Promise<void> {
 async function stop(): Promise<void> {
   await node.stop();
   await broker.stop();
+  // A statement of the stopped node may still be creating objects that its role owns.
+  await eventually(
+    'the connections of the node have ended',
+    async () => (await users()).length === 0,
+  );
   const roles = `${role}_first, ${role}_second`;
   await execute(database.url, `DROP OWNED BY ${roles}; DROP ROLE ${roles}`);
   await database.close();
@@ -72,8 +77,12 @@ describeWith(missingNatsServer(), 'a node whose logins are renewed', () => {
   afterAll(stop);
 
   it('uses the new credentials as soon as the old ones stop working', async () => {
-    await eventually('tables are written', async () => (await users()).length > 0);
-    expect(await users()).toEqual([`${role}_first`]);
+    // The connection of the migrations may close before another opens, so look only once.
+    const before = await eventually('tables are written', async () => {
+      const connected = await users();
+      return connected.length > 0 && connected;
+    });
+    expect(before).toEqual([`${role}_first`]);
     writeLogins('second');
     await broker.stop();
     broker = await openBroker('second');
