@@ -20,7 +20,6 @@ export interface ContentHash {
 const TAG = { string: 1, integer: 2, real: 3, true: 4, false: 5, null: 6, array: 7, object: 8 };
 const NUMBER_BYTES = 8;
 
-// `Math.imul` is cached because Jest's sandbox makes every lookup of a global slow.
 const { imul } = Math;
 
 // Working state of the hash function. `high` and `low` are the two halves of the hash of the last
