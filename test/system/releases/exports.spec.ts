@@ -28,8 +28,14 @@ function entryPoints({ root }: Build, paths: object): string[] {
   return [...server, ...client];
 }
 
-/** Returns one line for each exported type and value, such as `@metad/client: type Commands`. */
-function exportedNames(build: Build): string[] {
+interface Exports {
+  /** One line for each exported type and value, such as `@metad/client: type Commands`. */
+  readonly names: string[];
+  /** The required members of each exported interface, by its line in `names`. */
+  readonly requiredMembers: Map<string, string[]>;
+}
+
+function readExports(build: Build): Exports {
   const { root } = build;
   const json = ts.readConfigFile(join(root, 'tsconfig.json'), ts.sys.readFile).config as {
     compilerOptions: { paths: Record<string, string[]> };
@@ -49,22 +55,34 @@ function exportedNames(build: Build): string[] {
   const sources = entries.map(({ source }) => source);
   const program = ts.createProgram(sources, { ...options, noLib: true, types: [] }, host);
   const checker = program.getTypeChecker();
+  const targetOf = (symbol: ts.Symbol): ts.Symbol =>
+    symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
   const isType = (symbol: ts.Symbol): boolean => {
-    const target = symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
+    const target = targetOf(symbol);
     return checker.isUnknownSymbol(target) || (target.flags & ts.SymbolFlags.Type) !== 0;
   };
 
   const values = exportedValues(entries.map(({ built }) => built));
-  return entries.flatMap(({ specifier, source }, index) => {
+  const requiredMembers = new Map<string, string[]>();
+  const names = entries.flatMap(({ specifier, source }, index) => {
     const file = program.getSourceFile(source);
     const module = file && checker.getSymbolAtLocation(file);
     if (module === undefined) throw new Error(`${source} is not a module`);
     const types = checker.getExportsOfModule(module).filter(isType);
+    for (const type of types.filter((one) => targetOf(one).flags & ts.SymbolFlags.Interface)) {
+      const members = checker.getDeclaredTypeOfSymbol(targetOf(type)).getProperties();
+      const required = members.filter(({ flags }) => !(flags & ts.SymbolFlags.Optional));
+      requiredMembers.set(
+        `${specifier}: type ${type.name}`,
+        required.map(({ name }) => name),
+      );
+    }
     return [
       ...types.map(({ name }) => `${specifier}: type ${name}`),
       ...(values[index] ?? []).map((name) => `${specifier}: value ${name}`),
     ];
   });
+  return { names, requiredMembers };
 }
 
 /** Imports the built modules in plain Node.js, as an application does. */
@@ -79,19 +97,22 @@ function exportedValues(files: readonly string[]): string[][] {
   return JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' })) as string[][];
 }
 
-let currentNames: Set<string>;
+/** These interfaces only map names to types, so no program creates an object of them. */
+const CATALOGS = /type (Commands|Queries|Events|KindRecords|AdminOperations)$/;
+
+let current: Exports;
 
 // The newest release has passed this test, so it exports the names of all earlier ones.
 for (const { name, commit, upgrade } of isFullRun ? releases : [newestRelease]) {
   describeWith(missingHistory(commit), `the exports of release ${name}`, () => {
-    let release: Build;
+    let released: Exports;
 
     beforeAll(async () => {
-      release = await buildRelease(commit);
+      released = readExports(await buildRelease(commit));
+      current ??= readExports(currentBuild);
     }, buildTimeoutMs);
 
     it('are all still exported', () => {
-      const released = exportedNames(release);
       // These samples show that both ways of listing names work.
       const samples =
         upgrade === 'in-place'
@@ -101,11 +122,23 @@ for (const { name, commit, upgrade } of isFullRun ? releases : [newestRelease]) 
               '@metad/client/testing: value MemoryMetad',
             ]
           : ['@metad/client: value commandPoint', '@metad/client/nest: type MetadataClientOptions'];
-      expect(released).toEqual(
+      expect(released.names).toEqual(
         expect.arrayContaining(['@metad/client: type MetadClient', ...samples]),
       );
-      currentNames ??= new Set(exportedNames(currentBuild));
-      expect(released.filter((line) => !currentNames.has(line))).toEqual([]);
+      expect(released.names.filter((line) => !current.names.includes(line))).toEqual([]);
+    });
+
+    // A program that creates such an object, for example as a mock, cannot know a new member.
+    it('have no interface that requires a new member', () => {
+      expect(released.requiredMembers.get('@metad/client: type WatchStanding')).toContain('live');
+      const added = [...released.requiredMembers]
+        .filter(([type]) => !CATALOGS.test(type))
+        .flatMap(([type, before]) =>
+          (current.requiredMembers.get(type) ?? [])
+            .filter((member) => !before.includes(member))
+            .map((member) => `${type}.${member}`),
+        );
+      expect(added).toEqual([]);
     });
   });
 }

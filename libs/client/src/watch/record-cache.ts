@@ -214,7 +214,7 @@ export class RecordCache<R extends RecordBody> {
   }
 
   standing(): CacheStatus {
-    const { live, staleMs, position } = this.watch.standing();
+    const { live, staleMs = null, position } = this.watch.standing();
     return {
       ready: this.isReady,
       live,
