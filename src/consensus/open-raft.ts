@@ -10,6 +10,7 @@ import {
 } from '@metad/foundation';
 import { CpuUsageMeter } from '../limits/cpu-usage-meter.js';
 import { processMemoryLimit } from '../limits/memory/process-memory-meter.js';
+import { youngGenerationGrowth } from '../limits/memory/semi-space.js';
 import { createNodeInboxPrefix } from '../transport/nats/reply-subject-policy.js';
 import { UnknownLevel } from '@metad/state-machine';
 import {
@@ -236,7 +237,8 @@ function replayerOf(
     entriesMin: configuration.replayEntries,
     program: new URL('./log/replay-program.js', import.meta.url),
     takes: (partition) => isOwn && partition !== SYSTEM_PARTITION,
-    room: () => Math.min(bytesMax - process.memoryUsage.rss(), freemem()),
+    room: () =>
+      Math.min(bytesMax - process.memoryUsage.rss(), freemem()) - youngGenerationGrowth(bytesMax),
   });
 }
 

@@ -38,6 +38,31 @@ it('with less memory, the sizes are those of a process whose semi-space cannot b
   expect(await sizesUnderLoad(['--max-semi-space-size=16'], 2_047)).toEqual(expected);
 });
 
+it.each([2_047, 2_048])('the growth of a worker thread is known with %i MiB', async (limitMib) => {
+  const load = `
+    const kept = [];
+    let largest = 0;
+    for (let round = 0; round < 30; round += 1) {
+      for (let at = 0; at < 200_000; at += 1) kept[at] = { at, list: [round] };
+      const young = require('v8').getHeapSpaceStatistics().find((one) => one.space_name === 'new_space');
+      largest = Math.max(largest, young.space_size / 2);
+    }
+    require('worker_threads').parentPort.postMessage(3 * largest);`;
+  const program = `
+    import { once } from 'node:events';
+    import { Worker } from 'node:worker_threads';
+    import { keepSemiSpaceSmall, fitSemiSpaceTo, youngGenerationGrowth } from '${built}semi-space.js';
+    keepSemiSpaceSmall();
+    fitSemiSpaceTo(${limitMib * MIB});
+    const resourceLimits = { maxYoungGenerationSizeMb: 48 };
+    const worker = new Worker(${JSON.stringify(load)}, { eval: true, execArgv: [], resourceLimits });
+    const [bytes] = await once(worker, 'message');
+    console.log(String((bytes - youngGenerationGrowth(${limitMib * MIB})) / ${MIB}));`;
+  const flags = [...NODE_PROCESS_V8_FLAGS, '--no-allocation-site-pretenuring'];
+  const args = [...flags, '--input-type=module', '-e', program];
+  expect(await promisify(execFile)(process.execPath, args)).toEqual({ stdout: '48\n', stderr: '' });
+});
+
 describe('a worker thread keeps the size of its young generation', () => {
   /** Returns the size in MiB before the samples and after them. */
   async function sizesAround(samples: number[], flags: string[], collector = {}) {

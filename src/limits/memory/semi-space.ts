@@ -14,6 +14,8 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 const MIB = 1_024 ** 2;
 const smallMib = 16;
 const largeMib = 64;
+/** V8 limits the young generation to three times the largest semi-space. */
+const growthBytes = 3 * (largeMib - smallMib) * MIB;
 /** The lowest memory limit at which the semi-space may grow. Growth takes under 5% of that limit. */
 const largeFromBytes = 2_048 * MIB;
 
@@ -27,17 +29,25 @@ export function keepSemiSpaceSmall(): void {
   if (hasOurBounds) setFlagsFromString('--semi-space-growth-factor=1');
 }
 
+/**
+ * Returns the number of bytes by which the young generation of one thread may grow. The bounds also
+ * apply to worker threads, where they override `resourceLimits`.
+ */
+export function youngGenerationGrowth(memoryLimitBytes: number): number {
+  return hasOurBounds && memoryLimitBytes >= largeFromBytes ? growthBytes : 0;
+}
+
 /** Lets the semi-space grow under load if the memory limit has room for it. */
 export function fitSemiSpaceTo(memoryLimitBytes: number): void {
-  if (hasOurBounds && memoryLimitBytes >= largeFromBytes) {
+  if (youngGenerationGrowth(memoryLimitBytes) > 0) {
     setFlagsFromString('--semi-space-growth-factor=2');
   }
 }
 
 /**
- * Returns the heap limit in bytes as if the semi-space were small. V8's limit includes three times
- * the largest semi-space, but a larger semi-space holds no more records.
+ * Returns the heap limit in bytes as if the semi-space were small. V8's limit includes the young
+ * generation, but a larger semi-space holds no more records.
  */
 export function heapLimit(): number {
-  return getHeapStatistics().heap_size_limit - (hasOurBounds ? 3 * (largeMib - smallMib) * MIB : 0);
+  return getHeapStatistics().heap_size_limit - (hasOurBounds ? growthBytes : 0);
 }
