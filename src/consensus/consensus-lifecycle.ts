@@ -7,6 +7,7 @@ import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
 import { NatsConnectionMonitor } from '../transport/nats/nats-connection-monitor.js';
 import { BackgroundTasks } from './background-tasks.js';
+import { catchUpTimeoutMs } from './catch-up-timeout.js';
 import { ConsensusService } from './consensus.service.js';
 import { LocalReplicas } from './local-replicas.js';
 import { RaftNodeResources } from './raft-node-resources.js';
@@ -18,7 +19,6 @@ import { RulesAgreement } from './membership/rules-agreement.js';
 import { RulesChangeGuard } from './rules/rules-change-guard.js';
 
 const pollMs = 50;
-const catchUpTimeoutMs = 1_000;
 /**
  * Maximum number of partitions that catch up concurrently at startup. Thousands at once would only
  * delay each other.

@@ -6,6 +6,7 @@ import { initialPartitionReplicas, placementOf } from '@metad/state-machine';
 import { FatalErrorReporter } from '../common/fatal-error-reporter.js';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
+import { catchUpTimeoutMs } from './catch-up-timeout.js';
 import { ConsensusService } from './consensus.service.js';
 import { RulesAgreement } from './membership/rules-agreement.js';
 import { RaftNodeResources } from './raft-node-resources.js';
@@ -13,7 +14,6 @@ import { PartitionDirectory } from './partition-directory.js';
 import { isHolder, isSteadyHolder } from './replica-holders.js';
 import { SYSTEM_PARTITION } from './system-partition.js';
 
-const catchUpTimeoutMs = 1_000;
 const catchUpRetryMs = 50;
 const deletionRetryMs = 5_000;
 

@@ -18,13 +18,13 @@ import {
 } from '../../common/tokens.js';
 import type { Configuration } from '../../config/configuration.js';
 import { RunsInBackground, type BackgroundTask } from '../background-tasks.js';
+import { catchUpTimeoutMs } from '../catch-up-timeout.js';
 import { ConsensusService } from '../consensus.service.js';
 import { createLogEntryHeaderFields } from '../entry-stamp.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 import { PeerAdminClient } from './peer-admin-client.js';
 
 const roundMs = 200;
-const catchUpTimeoutMs = 1_000;
 
 /**
  * What a node reports to the system partition's leader: its failure zone, and a fingerprint of the

@@ -1,13 +1,14 @@
 import type { Clock, PartitionId } from '@metad/foundation';
 import type { RaftNode } from '@metad/raft';
 import { desiredReplicas, settledReplicas } from '@metad/state-machine';
+import { catchUpTimeoutMs } from '../catch-up-timeout.js';
 import type { ClusterState, PartitionDirectory } from '../partition-directory.js';
 import { SYSTEM_PARTITION } from '../system-partition.js';
 
 /** Interval between checks of a replica that is placed on this node but cannot serve reads yet. */
 const pendingCheckMs = 100;
-/** Time limit for each of the two steps of a check that a new replica has caught up. */
-const catchUpStepMs = 1_000;
+/** A new replica has caught up if it applies the leader's commit index within this time. */
+const applyMsMax = 1_000;
 
 export type LocalChangeListener = (partition: PartitionId, isLocal: boolean) => void;
 
@@ -107,8 +108,8 @@ export class LocalReplicaTracker {
     const { node } = this;
     if (node.leaderOf(partition) === null) return;
     this.checking.add(partition);
-    const hasCaughtUp = await node.readIndex(partition, catchUpStepMs).then(
-      (index) => node.waitApplied(partition, index, catchUpStepMs),
+    const hasCaughtUp = await node.readIndex(partition, catchUpTimeoutMs).then(
+      (index) => node.waitApplied(partition, index, applyMsMax),
       () => false,
     );
     this.checking.delete(partition);

@@ -7,10 +7,12 @@ interface ReadWaiter {
   readonly reject: (error: Error) => void;
   /** The time at which the read expires, in monotonic milliseconds. */
   readonly deadline: number;
+  /** The id of the first ReadIndex request that was sent for this read, or Infinity until then. */
+  firstContext: number;
 }
 
 interface ReadRound {
-  readonly waiters: ReadWaiter[];
+  waiters: ReadWaiter[];
   /** The time at which to retry the ReadIndex request, in case it was lost or rejected. */
   readonly retryAt: number;
 }
@@ -32,6 +34,8 @@ const roundsMax = 4;
 export class ReadIndexBatcher {
   private queue = NOBODY;
   private readonly rounds = new Map<number, ReadRound>();
+  /** The id of the latest ReadIndex request. The ids of one process increase. */
+  private lastContext = 0;
 
   constructor(private readonly waitersMax: number) {}
 
@@ -53,7 +57,7 @@ export class ReadIndexBatcher {
     }
     return new Promise((resolve, reject) => {
       if (this.queue === NOBODY) this.queue = [];
-      this.queue.push({ resolve, reject, deadline });
+      this.queue.push({ resolve, reject, deadline, firstContext: Infinity });
     });
   }
 
@@ -61,6 +65,8 @@ export class ReadIndexBatcher {
   begin(replica: Replica, nextContext: () => number, retryAt: number): void {
     if (this.queue.length === 0 || this.rounds.size >= roundsMax) return;
     const context = nextContext();
+    this.lastContext = context;
+    for (const waiter of this.queue) waiter.firstContext = Math.min(waiter.firstContext, context);
     this.rounds.set(context, { waiters: this.queue, retryAt });
     this.queue = NOBODY;
     replica.readIndex(context);
@@ -71,11 +77,10 @@ export class ReadIndexBatcher {
    * reads with `index`. An index of 0 means that the request was rejected; the reads then wait for
    * a retry.
    */
-  answered(context: number, index: LogIndex): void {
+  resolveReads(context: number, index: LogIndex): void {
+    if (index === 0) return;
     const round = this.rounds.get(context);
-    // An index of 0 means that the ReadIndex request was rejected. Keep its reads waiting, because
-    // the request is sent again at `retryAt`.
-    if (round === undefined || index === 0) return;
+    if (round === undefined) return this.resolveRetriedReads(context, index);
     this.rounds.delete(context);
     for (const waiter of round.waiters) waiter.resolve(index);
   }
@@ -99,5 +104,23 @@ export class ReadIndexBatcher {
     this.rounds.clear();
     this.queue = NOBODY;
     for (const waiter of all) waiter.reject(new NoLeaderError(reason));
+  }
+
+  /**
+   * Handles an answer that arrives after its request became due for a retry. The answer is still
+   * valid for the reads that arrived before that request. If it were ignored, no read would succeed
+   * while answers take longer than the interval between retries.
+   */
+  private resolveRetriedReads(context: number, index: LogIndex): void {
+    if (context > this.lastContext) return; // The request was sent before this node restarted.
+    const resolveEarlier = (waiters: ReadWaiter[]): ReadWaiter[] => {
+      for (const waiter of waiters) if (waiter.firstContext <= context) waiter.resolve(index);
+      return waiters.filter((waiter) => waiter.firstContext > context);
+    };
+    this.queue = resolveEarlier(this.queue);
+    for (const [retryContext, round] of this.rounds) {
+      round.waiters = resolveEarlier(round.waiters);
+      if (round.waiters.length === 0) this.rounds.delete(retryContext);
+    }
   }
 }

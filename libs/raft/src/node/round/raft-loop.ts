@@ -288,7 +288,7 @@ export class RaftLoop {
 }
 
 function answerReads(partition: Partition, state: ReadState): void {
-  partition.reads.answered(state.context, state.index);
+  partition.reads.resolveReads(state.context, state.index);
 }
 
 /**
