@@ -86,6 +86,25 @@ describe('leadership, on nodes in virtual time', () => {
     expect(moved).toHaveLength(1);
   }, 300_000);
 
+  // The heartbeats of thousands of partitions can be the very load that delays the ticks.
+  it.each([100, 300])('pauses idle partitions while each turn takes %i ms', async (turnMs) => {
+    await start({ partitions: 9 });
+    await spread();
+    const before = terms();
+    const states = () =>
+      cluster.names.flatMap((name) =>
+        cluster.partitions.map((id) => cluster.member(name).node.status(id)?.state),
+      );
+    await load(0.1, () => 10);
+    expect(states()).not.toContain('quiet');
+    for (let turn = 0; turn < 30; turn += 1) {
+      for (const loop of loops.values()) loop.blockUntil(hub.clock.monotonic() + turnMs);
+      await cluster.pass(turnMs + 1);
+    }
+    expect(new Set(states())).toEqual(new Set(['quiet']));
+    expect(terms()).toEqual(before);
+  });
+
   it('does not move when the event loop of a leader or follower is blocked for 700 ms', async () => {
     await start({ partitions: 9 });
     const dice = seededRandom(5);

@@ -73,10 +73,11 @@ export class QuiescenceTracker {
 
   /**
    * Stops the ticks and heartbeats of a partition that this node leads, if the partition has been
-   * idle for long enough. Called on every tick.
+   * idle for long enough. Called once per heartbeat interval.
    */
   maybeQuiesce(partition: Partition): void {
     if (partition.role !== 'leader' || partition.state !== 'running') return;
+    if (partition.replica.hasReady()) return;
     partition.idleTicks += 1;
     if (partition.idleTicks < this.quietAfterTicks || !this.canQuiesce(partition)) return;
     partition.idleTicks = 0;

@@ -351,12 +351,17 @@ export class RaftEngine {
   private tickPartition(partition: Partition, stalled: boolean): void {
     try {
       const { replica } = partition;
+      const isStalledLeader = stalled && partition.role === 'leader';
+      // A stalled leader sends a heartbeat on every tick, so it must check for idleness first.
+      // Otherwise the heartbeats of many idle partitions could keep the node stalled for ever.
+      if (isStalledLeader) this.activity.maybeQuiesce(partition);
+      if (partition.state === 'quiet') return;
       let hasWork = this.failover.tick(partition) || replica.tick();
       // After an event loop stall, the leader must send a heartbeat at once. A heartbeat is due
       // every two ticks, so tick the leader a second time.
-      if (stalled && partition.role === 'leader') hasWork = replica.tick() || hasWork;
+      if (isStalledLeader) hasWork = replica.tick() || hasWork;
       if (hasWork && replica.hasReady()) this.rounds.touch(partition);
-      else if (!partition.dirty) this.activity.maybeQuiesce(partition);
+      else this.activity.maybeQuiesce(partition);
     } catch (error) {
       this.fail(partition, error);
     }
