@@ -88,5 +88,8 @@ export const SHARED = [
 /** The folders in which Jest looks for suites. */
 export const ROOTS = ['src', 'libs', 'tools', 'test', 'examples', 'benchmark'];
 
-/** The number of suites that run at once. System suites spend much of their time waiting. */
-export const WORKERS = { quick: 2, system: 4 };
+/**
+ * The number of suites that run at once. System suites spend some of their time waiting, but three
+ * keep two cores busy. With more, the nodes starve and spend CPU time on elections and retries.
+ */
+export const WORKERS = { quick: 2, system: 3 };
