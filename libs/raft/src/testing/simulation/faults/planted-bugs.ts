@@ -230,7 +230,8 @@ const SERVICE: readonly PlantedBug[] = [
     bug: 'a leader serves reads without confirming its leadership with a quorum',
     focus: {
       mischief: ['splits', 'deadLeaderSignals'],
-      settings: { leaderHunt: 0.9, clients: 8, thinkMs: 4, keys: 1 },
+      // Busy clients soon wait for a write to the deposed leader. Slow ones still read from it later.
+      settings: { leaderHunt: 0.9, clients: 32, thinkMs: 400, keys: 1 },
     },
     levels: ['core', 'whole'],
     plant(replica, raft) {
