@@ -47,7 +47,8 @@ it.each([2_047, 2_048])('the growth of a worker thread is known with %i MiB', as
       const young = require('v8').getHeapSpaceStatistics().find((one) => one.space_name === 'new_space');
       largest = Math.max(largest, young.space_size / 2);
     }
-    require('worker_threads').parentPort.postMessage(3 * largest);`;
+    // A semi-space grows by doubling, but its reported size can include a few more pages.
+    require('worker_threads').parentPort.postMessage(3 * 2 ** Math.round(Math.log2(largest)));`;
   const program = `
     import { once } from 'node:events';
     import { Worker } from 'node:worker_threads';
