@@ -2,9 +2,11 @@
  * The Jest configuration for all suites. `npm test` and `npm run test:system` each select a set
  * with METAD_TEST_SET (see jest.sets.mjs); `npm run jest -- <path>` runs any suite in full.
  */
-import { ROOTS, SHARED, SYSTEM_ONLY, WORKERS } from './jest.sets.mjs';
+import { OUTSIDE_GATE, ROOTS, SHARED, SYSTEM_ONLY, WORKERS } from './jest.sets.mjs';
 
 const set = process.env.METAD_TEST_SET;
+const isGate = process.env.METAD_TEST_GATE === '1';
+const leftOut = { quick: SYSTEM_ONLY, system: isGate ? OUTSIDE_GATE : [] }[set] ?? [];
 
 const suitesIn = (path) => `<rootDir>/${path}${path.endsWith('/') ? '**/*.spec.ts' : ''}`;
 
@@ -16,7 +18,7 @@ export default {
   testPathIgnorePatterns: [
     '/node_modules/',
     '<rootDir>/(.*/)?dist/',
-    ...(set === 'quick' ? SYSTEM_ONLY.map((path) => `<rootDir>/${path}`) : []),
+    ...leftOut.map((path) => `<rootDir>/${path}`),
   ],
   transform: {
     '^.+\\.ts$': [

@@ -85,6 +85,80 @@ export const SHARED = [
   'test/simulation/seeds.spec.ts',
 ];
 
+/**
+ * Suites of the system set that the gate leaves out. `.ci/run --all` runs them. A suite belongs here
+ * if it would take the gate over `GATE_SECONDS_MAX`, unless it is worth more than one that it displaces.
+ */
+export const OUTSIDE_GATE = [
+  // These pack or install packages.
+  'examples/control-plane/control-plane.spec.ts',
+  'examples/event-handlers/',
+  'examples/managed-databases/',
+  'examples/own-kinds/',
+  'test/system/cli-prepare.spec.ts',
+  'test/system/client-package.spec.ts',
+  'test/system/guides.spec.ts',
+  'test/system/installed-root.spec.ts',
+  'test/system/installed.spec.ts',
+  // These need programs that the gate does not install.
+  'examples/go-router/',
+  'test/system/backup-s3.spec.ts',
+  'test/system/browser/',
+  'test/system/mirror-sources.spec.ts',
+  'test/system/mirror.spec.ts',
+  'test/system/node-versions.spec.ts',
+  'test/system/openapi-clients.spec.ts',
+  // These build an earlier release or test the support for release 0.1.
+  'test/system/changing-kinds/',
+  'test/system/first-release-directory.spec.ts',
+  'test/system/first-release-protocol.spec.ts',
+  'test/system/first-release-source.spec.ts',
+  'test/system/first-release-tables.spec.ts',
+  'test/system/flat-tools.spec.ts',
+  'test/system/migrate-random-logs.spec.ts',
+  'test/system/migrate-reader.spec.ts',
+  'test/system/migrate.spec.ts',
+  'test/system/releases/build.spec.ts',
+  'test/system/releases/compatibility.spec.ts',
+  'test/system/releases/migration/',
+  'test/system/releases/placement.spec.ts',
+  'test/system/rules-change.spec.ts',
+  // These take too long.
+  'src/backup/restore/restored-kinds-resolver.spec.ts',
+  'test/property/kinds.spec.ts',
+  'test/simulation/planted-bugs.spec.ts',
+  'test/simulation/transactions.spec.ts',
+  'test/system/application-modules.spec.ts',
+  'test/system/backup-retention.spec.ts',
+  'test/system/cascades.spec.ts',
+  'test/system/cli-launcher.spec.ts',
+  'test/system/conformance/without-replicas.spec.ts',
+  'test/system/control-plane-trace.spec.ts',
+  'test/system/coordination.spec.ts',
+  'test/system/going-away.spec.ts',
+  'test/system/largest-cluster.spec.ts',
+  'test/system/leader-moves.spec.ts',
+  'test/system/members.spec.ts',
+  'test/system/operators.spec.ts',
+  'test/system/pglite-cluster.spec.ts',
+  'test/system/placed-history.spec.ts',
+  'test/system/placed-watches.spec.ts',
+  'test/system/projection-behind-its-back.spec.ts',
+  'test/system/projection-changing-kinds.spec.ts',
+  'test/system/projection-kills.spec.ts',
+  'test/system/reference-races.spec.ts',
+  'test/system/replica-moves.spec.ts',
+  'test/system/restore-twice.spec.ts',
+  'test/system/restore.spec.ts',
+  'test/system/whole-reads.spec.ts',
+];
+
+/**
+ * The limits for the sum of the times in `test/run/durations.json` of the gate's suites, by set. They
+ * keep `npm test` under three minutes and `.ci/run` under 25 minutes on two cores.
+ */
+export const GATE_SECONDS_MAX = { quick: 700, system: 5_000 };
+
 /** The folders in which Jest looks for suites. */
 export const ROOTS = ['src', 'libs', 'tools', 'test', 'examples', 'benchmark'];
 

@@ -1,16 +1,14 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
-import { selectSuites, SUITES_BY_FOLDER } from './affected-suites.js';
+import { affectedSuites, SUITES_BY_FOLDER } from './affected-suites.js';
 
 const backup = 'test/system/backup.spec.ts';
 const restore = 'test/system/restore.spec.ts';
 const verbs = 'test/system/cli-verbs.spec.ts';
 const start = 'test/system/node-start.spec.ts';
 const example = 'examples/own-kinds/own-kinds.spec.ts';
-const seconds = new Map(
-  Object.entries({ [backup]: 10, [restore]: 30, [verbs]: 20, [start]: 5, [example]: 9 }),
-);
+const suites = [backup, restore, verbs, start, example];
 
 describe('the system suites for a change', () => {
   it.each([
@@ -21,15 +19,12 @@ describe('the system suites for a change', () => {
     ['src/app.module.ts', [start]],
     ['src/backup/manifest.spec.ts', []],
     ['CHANGELOG.md', []],
-  ])('are found for %s', (file, selected) => {
-    expect(selectSuites([file], seconds, Infinity)).toEqual({ selected, omitted: [] });
+  ])('are found for %s', (file, affected) => {
+    expect(affectedSuites([file], suites)).toEqual(affected);
   });
 
-  it('prefer changed suites, and name those for which there is no time', () => {
-    expect(selectSuites(['src/backup/manifest.ts', restore], seconds, 35)).toEqual({
-      selected: [restore],
-      omitted: [backup],
-    });
+  it('are each named once', () => {
+    expect(affectedSuites([restore, 'src/backup/manifest.ts'], suites)).toEqual([backup, restore]);
   });
 
   it.each(['src', 'libs', 'tools'])('are listed for every folder of %s', (parent) => {

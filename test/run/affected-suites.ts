@@ -71,40 +71,8 @@ function suitesFor(file: string, suites: readonly string[]): string[] {
   return suites.filter((suite) => GENERAL_SUITES.test(suite));
 }
 
-/**
- * Selects affected suites whose times add up to at most `secondsMax`. Changed suites come first,
- * and then those that cover the most changed files per second.
- */
-export function selectSuites(
-  changed: readonly string[],
-  secondsBySuite: ReadonlyMap<string, number>,
-  secondsMax: number,
-): { selected: string[]; omitted: string[] } {
-  const suites = [...secondsBySuite.keys()];
-  const fileCounts = new Map<string, number>();
-  for (const suite of changed.flatMap((file) => suitesFor(file, suites))) {
-    fileCounts.set(suite, (fileCounts.get(suite) ?? 0) + 1);
-  }
-  const candidates = [...fileCounts]
-    .map(([suite, files]) => ({
-      suite,
-      files,
-      seconds: secondsBySuite.get(suite) ?? 1,
-      isChanged: changed.includes(suite),
-    }))
-    .sort(
-      (a, b) =>
-        Number(b.isChanged) - Number(a.isChanged) || b.files / b.seconds - a.files / a.seconds,
-    );
-  const selected: string[] = [];
-  const omitted: string[] = [];
-  let secondsLeft = secondsMax;
-  for (const { suite, seconds } of candidates) {
-    if (seconds > secondsLeft) omitted.push(suite);
-    else {
-      selected.push(suite);
-      secondsLeft -= seconds;
-    }
-  }
-  return { selected, omitted };
+/** Returns those of `suites` that test at least one of the changed files. */
+export function affectedSuites(changed: readonly string[], suites: readonly string[]): string[] {
+  const affected = new Set(changed.flatMap((file) => suitesFor(file, suites)));
+  return suites.filter((suite) => affected.has(suite));
 }

@@ -7,13 +7,14 @@ import { totalCpuSeconds } from '../../benchmark/load/processor-use.js';
 import { packageRoot } from '../cluster/process/metad-node.js';
 import { recordDurations } from './durations.js';
 import { runJest } from './jest.js';
-import { readOptions } from './options.js';
+import { readOptions, type RunOptions } from './options.js';
+import { repeatFailedSuites } from './repeat.js';
 import { startServers } from './servers.js';
 import { Staller } from './staller.js';
 import { summarize, type RunSummary } from './summary.js';
 
 /**
- * Runs one of the two test sets and prints a summary. Every suite runs exactly once.
+ * Runs one of the two test sets and prints a summary.
  *
  *     main.js quick [options]     the quick set (`npm test`)
  *     main.js system [options]    the system set (`npm run test:system`)
@@ -21,6 +22,7 @@ import { summarize, type RunSummary } from './summary.js';
  *
  *     --stall [seed]    suspends random test processes for a few seconds at a time
  *     --no-skips        counts a skipped test as a failure
+ *     --gate            runs only the suites of the gate, and a failed suite once more, alone
  *     --all             adds the tests that only a release has to pass
  *     --keep <file>     saves the results for `main.js report`
  *     --record          saves the time of each suite, by which later runs are scheduled
@@ -30,6 +32,7 @@ import { summarize, type RunSummary } from './summary.js';
 const root = packageRoot();
 /** The seed is fixed, so that no run fails by chance. METAD_SEED selects other cases. */
 const seed = Number(process.env['METAD_SEED'] ?? 1);
+const givenCompileCache = process.env['NODE_COMPILE_CACHE'];
 
 function report(runs: readonly RunSummary[]): void {
   const { lines, isGreen } = summarize(runs);
@@ -37,16 +40,27 @@ function report(runs: readonly RunSummary[]): void {
   process.exitCode = isGreen ? 0 : 1;
 }
 
-async function run(args: readonly string[]): Promise<RunSummary> {
-  const randomSeed = randomInt(1, 1_000_000);
-  const { set, stallSeed, keep, allowsSkips, isFull, recordsDurations, jest } = readOptions(
-    args,
-    randomSeed,
-  );
+async function run(options: RunOptions): Promise<RunSummary> {
+  const { isGate, keep, recordsDurations } = options;
+  const first = await runOnce(options);
+  // A suite that runs alone is faster, so only the times of the first run are recorded.
+  if (recordsDurations) recordDurations(first);
+  const summary = isGate
+    ? await repeatFailedSuites(first, (path) =>
+        runOnce({ ...options, jest: ['--runTestsByPath', path] }),
+      )
+    : first;
+  if (keep !== null) writeFileSync(keep, JSON.stringify(summary));
+  return summary;
+}
+
+/** Runs Jest with servers of its own, so that a repeated suite finds nothing of the first run. */
+async function runOnce(options: RunOptions): Promise<RunSummary> {
+  const { set, stallSeed, allowsSkips, isFull, isGate, jest } = options;
   const folder = mkdtempSync(join(tmpdir(), 'metad-test-run-'));
   chmodSync(folder, 0o711); // PostgreSQL runs as another user.
   // From Node 22 on, the many processes of a run share their compiled code through this folder.
-  process.env['NODE_COMPILE_CACHE'] ??= join(folder, 'compile-cache');
+  process.env['NODE_COMPILE_CACHE'] = givenCompileCache ?? join(folder, 'compile-cache');
   const servers = set === 'system' ? await startServers(folder) : null;
   const env = {
     ...servers?.env,
@@ -54,6 +68,7 @@ async function run(args: readonly string[]): Promise<RunSummary> {
     METAD_TEST_SET: set,
     METAD_TEST_RUN_DIR: folder,
     ...(isFull && { METAD_TEST_ALL: '1' }),
+    ...(isGate && { METAD_TEST_GATE: '1' }),
   };
   const startedAt = performance.now();
   const staller = stallSeed === null ? null : new Staller(seededRandom(stallSeed));
@@ -67,10 +82,7 @@ async function run(args: readonly string[]): Promise<RunSummary> {
     });
     const seconds = (performance.now() - startedAt) / 1_000;
     const cpuSeconds = process.platform === 'linux' ? totalCpuSeconds([process.pid]) : null;
-    const summary = { set, seed, seconds, cpuSeconds, suites, error, allowsSkips };
-    if (keep !== null) writeFileSync(keep, JSON.stringify(summary));
-    if (recordsDurations) recordDurations(summary);
-    return summary;
+    return { set, seed, seconds, cpuSeconds, suites, error, allowsSkips };
   } finally {
     staller?.end();
     if (staller) process.stdout.write(`\n${staller.stalls} stalls, seed ${stallSeed}\n`);
@@ -98,4 +110,5 @@ function readSavedRun(file: string): RunSummary {
 }
 
 const args = process.argv.slice(2);
-report(args[0] === 'report' ? args.slice(1).map(readSavedRun) : [await run(args)]);
+if (args[0] === 'report') report(args.slice(1).map(readSavedRun));
+else report([await run(readOptions(args, randomInt(1, 1_000_000)))]);

@@ -5,6 +5,8 @@ export interface RunOptions {
   readonly allowsSkips: boolean;
   /** If true, the suites also run the tests that only a release has to pass. */
   readonly isFull: boolean;
+  /** If true, the suites outside the gate are left out, and a failed suite runs once more. */
+  readonly isGate: boolean;
   /** The file in which the results are saved, or null. */
   readonly keep: string | null;
   /** If true, the times of the suites are saved in `durations.json`. */
@@ -25,11 +27,15 @@ export function readOptions([set, ...args]: readonly string[], randomSeed: numbe
     return found;
   };
   const stall = take('--stall', /^\d+$/);
+  const isFull = take('--all') !== null;
+  const isGate = take('--gate') !== null;
+  if (isFull && isGate) throw new Error('--all and --gate exclude each other');
   return {
     set,
     stallSeed: stall === null ? null : Number(stall || randomSeed),
     allowsSkips: take('--no-skips') === null,
-    isFull: take('--all') !== null,
+    isFull,
+    isGate,
     keep: take('--keep', /./),
     recordsDurations: take('--record') !== null,
     jest,

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { readOptions } from './options.js';
+import { repeatedSuitesMax, repeatFailedSuites } from './repeat.js';
 import { summarize, type RunSummary, type SuiteResult } from './summary.js';
 
 const suite = (name: string, ...statuses: string[]): SuiteResult => ({
@@ -86,6 +87,51 @@ describe('the summary of test runs', () => {
   });
 });
 
+describe('a failed suite of the gate', () => {
+  const first = run({ suites: [suite('a', 'passed', 'failed'), suite('b', 'passed')] });
+
+  async function repeat(failedRun: RunSummary, second: RunSummary) {
+    const repeated = [];
+    const merged = await repeatFailedSuites(failedRun, (path) => {
+      repeated.push(path);
+      return Promise.resolve(second);
+    });
+    return { repeated, ...summarize([merged]) };
+  }
+
+  it('is named as flaky, with its first failure, if it passes alone', async () => {
+    const second = run({ suites: [suite('a', 'passed', 'passed')] });
+    const { repeated, lines, isGreen } = await repeat(first, second);
+    expect(repeated).toEqual([suite('a').name]);
+    expect(isGreen).toBe(true);
+    expect(lines.slice(-6)).toEqual([
+      expect.stringMatching(/^flaky suites/),
+      '  METAD_SEED=7 npm run test:system -- test/a.spec.ts',
+      '    ● test 1',
+      '      never happened',
+      '',
+      '3 passed, 0 failed',
+    ]);
+  });
+
+  it.each([
+    ['fails again', run({ suites: [suite('a', 'passed', 'failed')] })],
+    ['is not found', run({})],
+    ['crashes Jest', run({ suites: [suite('a', 'passed', 'passed')], error: 'Jest crashed' })],
+  ])('fails the run if it %s', async (_, second) => {
+    const { repeated, lines, isGreen } = await repeat(first, second);
+    expect([repeated.length, isGreen, lines.at(-1)]).toEqual([1, false, '2 passed, 1 failed']);
+    expect(lines.join()).not.toContain('flaky');
+  });
+
+  it('is not repeated if many others have failed too', async () => {
+    const suites = Array.from({ length: repeatedSuitesMax + 1 }, (_, at) =>
+      suite(`${at}`, 'failed'),
+    );
+    expect(await repeat(run({ suites }), run({}))).toMatchObject({ repeated: [], isGreen: false });
+  });
+});
+
 describe('the options of a test run', () => {
   it('are removed from the arguments for Jest', () => {
     const args = ['system', '--stall', '--no-skips', '--all', 'test/a', '--keep', 'f', '-t', 'one'];
@@ -94,11 +140,14 @@ describe('the options of a test run', () => {
       stallSeed: 42,
       allowsSkips: false,
       isFull: true,
+      isGate: false,
       keep: 'f',
       recordsDurations: false,
       jest: ['test/a', '-t', 'one'],
     });
     expect(readOptions(['quick', '--stall', '5'], 42)).toMatchObject({ stallSeed: 5, jest: [] });
     expect(() => readOptions(['all'], 1)).toThrow('quick or system');
+    expect(readOptions(['quick', '--gate'], 42)).toMatchObject({ isGate: true, jest: [] });
+    expect(() => readOptions(['quick', '--gate', '--all'], 1)).toThrow('exclude each other');
   });
 });

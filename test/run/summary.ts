@@ -15,6 +15,8 @@ export interface SuiteResult {
     readonly status: string;
     readonly fullName: string;
   }[];
+  /** Jest's report of the first run, if the suite failed and was repeated. */
+  readonly firstMessage?: string;
 }
 
 /** The results of one run of one test set. */
@@ -32,6 +34,8 @@ export interface RunSummary {
 
 const costliestShown = 10;
 const failureLinesShown = 6;
+/** A flaky failure may not happen again, so the summary keeps more of it. */
+const flakyLinesShown = 40;
 
 const countOf = ({ assertionResults }: SuiteResult, status: string): number =>
   assertionResults.filter((test) => test.status === status).length;
@@ -55,7 +59,11 @@ export function summarize(runs: readonly RunSummary[]): { lines: string[]; isGre
 
   addSection('CPU time of the most expensive suites, with their processes:', listCpuTimes(runs));
   addSection('skipped:', suites.flatMap(skippedTests));
-  addSection('failed suites, each with the command that repeats it:', runs.flatMap(repeatCommands));
+  addSection(
+    'flaky suites, which failed and then passed alone; each needs an explanation:',
+    runs.flatMap(flakySuites),
+  );
+  addSection('failed suites, each with the command that repeats it:', runs.flatMap(failedSuites));
   const errors = runs.flatMap(errorsOf);
   addSection('failed runs:', errors);
 
@@ -90,22 +98,30 @@ function skippedTests(suite: SuiteResult): string[] {
     .map(({ fullName }) => `${nameOf(suite)}: ${fullName}`);
 }
 
-function repeatCommands({ set, seed, suites }: RunSummary): string[] {
-  const command = set === 'quick' ? 'npm test' : 'npm run test:system';
-  return suites
+const flakySuites = (run: RunSummary): string[] =>
+  run.suites.flatMap((suite) =>
+    suite.firstMessage === undefined || failuresOf(suite) > 0
+      ? []
+      : [repeatCommand(run, suite), ...firstLines(suite.firstMessage, flakyLinesShown)],
+  );
+
+const failedSuites = (run: RunSummary): string[] =>
+  run.suites
     .filter((suite) => failuresOf(suite) > 0)
     .flatMap((suite) => [
-      `METAD_SEED=${seed} ${command} -- ${nameOf(suite)}`,
-      ...firstFailureLines(suite),
+      repeatCommand(run, suite),
+      ...firstLines(suite.message, failureLinesShown),
     ]);
-}
+
+const repeatCommand = ({ set, seed }: RunSummary, suite: SuiteResult): string =>
+  `METAD_SEED=${seed} ${set === 'quick' ? 'npm test' : 'npm run test:system'} -- ${nameOf(suite)}`;
 
 /** A CI system may keep only the end of the output, so the summary repeats how a failure begins. */
-const firstFailureLines = ({ message }: SuiteResult): string[] =>
+const firstLines = (message: string, count: number): string[] =>
   stripVTControlCharacters(message)
     .split('\n')
     .filter((line) => line.trim() !== '')
-    .slice(0, failureLinesShown);
+    .slice(0, count);
 
 /** A run without suites is an error, so that another run's passed tests cannot hide it. */
 function errorsOf({ set, suites, error }: RunSummary): string[] {

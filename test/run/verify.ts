@@ -1,8 +1,8 @@
 /**
- * `npm run verify` runs the checks, the quick set, and the system suites for the changed files.
+ * `npm run verify` runs the checks, the quick set, and the gate's system suites for the changed files.
  *
  *     --since <commit>   compares with this commit
- *     --all              runs every affected suite, however long that takes
+ *     --all              also runs the affected suites outside the gate, as `.ci/run --all` does
  *     --list             prints the affected suites and runs nothing
  */
 import { execFileSync, spawnSync } from 'node:child_process';
@@ -10,12 +10,7 @@ import { relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { packageRoot } from '../cluster/process/metad-node.js';
 import { releases } from '../cluster/process/release-builds.js';
-import { selectSuites } from './affected-suites.js';
-import { readDurations } from './durations.js';
-
-/** The limit for the sum of the system suites' times: five minutes for each of four workers. */
-const suiteSecondsMax = 4 * 300;
-const unrecordedSuiteSeconds = 30;
+import { affectedSuites } from './affected-suites.js';
 
 const cwd = packageRoot();
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
@@ -44,12 +39,14 @@ function changedByDefault(): string[] | null {
   return changed;
 }
 
-function systemSuiteSeconds(): Map<string, number> {
-  const recorded = readDurations()['system'] ?? {};
-  const env = { ...process.env, METAD_TEST_SET: 'system' };
+function listSystemSuites(scope: 'gate' | 'all'): string[] {
+  const env = {
+    ...process.env,
+    METAD_TEST_SET: 'system',
+    METAD_TEST_GATE: scope === 'gate' ? '1' : '0',
+  };
   const paths = outputLines('npm', ['run', '-s', 'jest', '--', '--listTests'], env);
-  const suites = paths.map((path) => relative(cwd, path));
-  return new Map(suites.map((suite) => [suite, recorded[suite] ?? unrecordedSuiteSeconds]));
+  return paths.map((path) => relative(cwd, path)).sort();
 }
 
 /** Runs an npm script and returns its line of the summary. A failure sets the exit code. */
@@ -67,20 +64,22 @@ function runScript(script: string, ...args: string[]): string {
 const { since, all, list } = parseArgs({
   options: { since: { type: 'string' }, all: { type: 'boolean' }, list: { type: 'boolean' } },
 }).values;
-const seconds = systemSuiteSeconds();
+const suites = listSystemSuites('all');
 const changed = since === undefined ? changedByDefault() : changedSince(since);
-const { selected, omitted } = selectSuites(
-  changed ?? [...seconds.keys()],
-  seconds,
-  all ? Infinity : suiteSecondsMax,
-);
+const affected = affectedSuites(changed ?? suites, suites);
+const allowed = all ? suites : listSystemSuites('gate');
+const selected = affected.filter((suite) => allowed.includes(suite));
+const omitted = affected.filter((suite) => !allowed.includes(suite));
 
 if (list) {
   [...selected, ...omitted.map((suite) => `${suite} (only with --all)`)].forEach(print);
 } else {
-  const results = [runScript('check'), runScript('test')];
-  if (selected.length > 0) results.push(runScript('test:system', '--runTestsByPath', ...selected));
+  const scope = all ? '--all' : '--gate';
+  const results = [runScript('check'), runScript('test', scope)];
+  if (selected.length > 0) {
+    results.push(runScript('test:system', scope, '--runTestsByPath', ...selected));
+  }
   ['', ...results].forEach(print);
-  print(`${selected.length} of ${selected.length + omitted.length} affected system suites ran.`);
+  print(`${selected.length} of ${affected.length} affected system suites ran.`);
   if (omitted.length > 0) print('Add --list to see the others, or --all to run them too.');
 }
