@@ -214,6 +214,12 @@ describe('YAML', () => {
     ['too many escapes', `"${'\\q'.repeat(410_000)}"`, /YAML elements/],
     ['deep brackets', '['.repeat(5_000), /nested deeper/],
     ['deep lists', `${'- '.repeat(20_000)}a`, /nested deeper/],
+    [
+      'deep indentation',
+      Array.from({ length: 3_000 }, (_, depth) => `${' '.repeat(depth)}a:`).join('\n'),
+      /nested deeper/,
+    ],
+    ['a long chain of anchors', `${'&a '.repeat(30_000)}1`, /^line 1: .*one anchor/],
     ['too many elements', `[${'1,'.repeat(210_000)}]`, /more than \d+ YAML elements/],
   ])('rejects %s', (_, text, cause) => {
     expect(() => parseYamlDocument(text)).toThrow(cause);

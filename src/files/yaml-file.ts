@@ -31,6 +31,7 @@ const elementsMax = 400_000;
 const charactersPerElement = 32;
 const documentsMax = 1_000;
 const depthMax = 100;
+const TOO_DEEP = `values are nested deeper than ${depthMax} levels`;
 const problemsMax = 10;
 /** JSON would turn a value of these types into `{}` or an object of bytes. */
 const TAG_WITHOUT_JSON_FORM = /^tag:yaml\.org,2002:(binary|omap|set)$/;
@@ -163,8 +164,7 @@ function checkComplexity(text: string, { isSensitive = false }: YamlOptions): vo
     if (isSensitive && type === 'alias')
       reject('an alias is not allowed; quote a value that begins with *');
     if (documents > documentsMax) reject(`the file has more than ${documentsMax} documents`);
-    if (depth + indicatorsInLine > depthMax)
-      reject(`values are nested deeper than ${depthMax} levels`);
+    if (depth + indicatorsInLine > depthMax) reject(TOO_DEEP);
     offset += lexeme.length;
   }
 }
@@ -185,7 +185,7 @@ function compose(text: string, lineCounter: LineCounter): readonly Document.Pars
     });
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
-    throw new YamlError([{ line: 1, column: 1, reason: 'values are nested too deeply' }]);
+    throw new YamlError([{ line: 1, column: 1, reason: TOO_DEEP }]);
   } finally {
     Error.stackTraceLimit = stackTraceLimit;
   }
@@ -239,6 +239,7 @@ const ERRORS_WITHOUT_QUOTATION: readonly ErrorCode[] = [
 
 function reasonOf({ code, message }: YAMLError, { isSensitive = false }: YamlOptions): string {
   if (code === 'TAG_RESOLVE_FAILED') return 'unknown tag; quote a value that begins with !';
+  if (code === 'RESOURCE_EXHAUSTION') return TOO_DEEP;
   if (code === 'BAD_DQ_ESCAPE')
     return 'invalid escape sequence; use single quotes around a backslash';
   if (!isSensitive || ERRORS_WITHOUT_QUOTATION.includes(code)) return message.slice(0, 200);
@@ -278,9 +279,7 @@ function expandAliases(document: Document, budget: { elements: number }): void {
         anchored.add(node);
         anchors.set(node.anchor, node);
       }
-      if (ancestors.length > 2 * depthMax) {
-        throw new NodeError(node, `values are nested deeper than ${depthMax} levels`);
-      }
+      if (ancestors.length > 2 * depthMax) throw new NodeError(node, TOO_DEEP);
       if (lastAlias === undefined) return undefined;
       budget.elements -=
         1 + (isScalar(node) ? (node.source ?? '').length / charactersPerElement : 0);
