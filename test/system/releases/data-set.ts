@@ -140,6 +140,14 @@ const pageKind = {
   finalizers: ['cache'],
 };
 
+/** The declarations by which a field is renamed: before, with both fields, and after. */
+const diskKind = { kind: 'disk', about: 'Disks, whose size has been renamed', key: ['name'] };
+const diskDeclarations = [
+  { ...diskKind, fields: { gb: { type: 'integer', default: 1 } } },
+  { ...diskKind, fields: { gb: siteKind.fields.gb, mb: siteKind.fields.mb } },
+  { ...diskKind, fields: { mb: { type: 'integer', default: 1024 } }, dropped: ['gb'] },
+];
+
 export const heldLock = { group: 'nightly', name: 'held', owner: 'worker-1', ttlMs: dayMs };
 
 /**
@@ -183,6 +191,14 @@ export async function storeDataSet(
     for (const kind of [siteKind, pageKind]) await applyKind(kind);
     await cluster.nodes.settled();
     await storeLevel5Records(prod);
+  }
+  if (featureLevel >= 6) {
+    // From level 6, the cluster remembers a finished rename, and converts the earlier versions.
+    for (const [at, declaration] of diskDeclarations.entries()) {
+      await applyKind(declaration);
+      await cluster.nodes.settled();
+      if (at === 0) await prod('PutDisk', { name: 'renamed', gb: 2 });
+    }
   }
   await applyKind(firstGpuPool);
   await cluster.metactl(release, 'quota set small --records 1 --watches 7');

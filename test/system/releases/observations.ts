@@ -71,6 +71,11 @@ const level5Lists: typeof lists = [
   ['GetHistory', { kind: 'site', id: 'closing' }],
 ];
 
+const level6Lists: typeof lists = [
+  ['ListDisks', {}],
+  ['GetHistory', { kind: 'disk', id: 'renamed' }],
+];
+
 /** Reads the records, their history and the lists of every namespace through a client. */
 export async function observeQueries(root: MetadClient, data: DataSet): Promise<Observations> {
   const seen: Observations = {};
@@ -98,6 +103,8 @@ export async function observeQueries(root: MetadClient, data: DataSet): Promise<
       for (const [query, params] of level4Lists) await list(query, params);
     if (data.featureLevel >= 5)
       for (const [query, params] of level5Lists) await list(query, params);
+    if (data.featureLevel >= 6)
+      for (const [query, params] of level6Lists) await list(query, params);
     await list('ChangedSince', { since: data.midpoint, actor: `deployer-${namespace}` });
   }
   return seen;
@@ -108,6 +115,7 @@ export async function observeSql(cluster: Cluster, data: DataSet): Promise<Obser
   const recordViews = ['tenant', 'resource', 'instance', 'shard', 'route', 'gpu_pool'];
   if (data.featureLevel >= 4) recordViews.push('rack', 'blade');
   if (data.featureLevel >= 5) recordViews.push('site', 'page');
+  if (data.featureLevel >= 6) recordViews.push('disk');
   const rowsOf = (source: string) => cluster.sql(`SELECT * FROM ${source} v ORDER BY v::text`);
   const seen: Observations = {};
   const level3Views = data.featureLevel >= 3 ? ['cert', '_lock', 'history_horizon'] : [];
