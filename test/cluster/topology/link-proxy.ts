@@ -16,10 +16,12 @@ interface Pipe {
 }
 
 /**
- * A TCP proxy that injects faults into a route between two brokers. Stalled data is delivered when
- * the link heals, so nodes receive frames that are long out of date.
+ * A TCP proxy that gives a link a distance, and injects faults into it. Stalled data is delivered
+ * when the link heals, so nodes receive frames that are long out of date.
  */
 export class LinkProxy {
+  /** The time that the link adds to a round trip, half in each direction. `heal` keeps it. */
+  roundTripMs = 0;
   private readonly pipes = new Set<Pipe>();
   private stalled = new Set<Direction>();
   private refusing = false;
@@ -94,9 +96,20 @@ export class LinkProxy {
   }
 
   private forward(from: Socket, to: Socket): void {
+    // TCP keeps the order, so a chunk waits for the earlier ones even if the delay has just ended.
+    const inTransit: { readonly chunk: Buffer; readonly dueAt: number }[] = [];
+    const deliver = (): void => {
+      for (let next = inTransit[0]; next !== undefined; next = inTransit[0]) {
+        const waitMs = next.dueAt - performance.now();
+        if (waitMs > 0) return void setTimeout(deliver, waitMs);
+        inTransit.shift();
+        if (!to.destroyed) to.write(next.chunk);
+      }
+    };
     from.on('data', (chunk) => {
-      if (this.delayed) setTimeout(() => to.destroyed || to.write(chunk), delayMs);
-      else to.write(chunk);
+      const oneWayMs = this.roundTripMs / 2 + (this.delayed ? delayMs : 0);
+      const dueAt = oneWayMs === 0 ? 0 : performance.now() + oneWayMs;
+      if (inTransit.push({ chunk, dueAt }) === 1) deliver();
     });
   }
 
