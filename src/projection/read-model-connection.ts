@@ -1,6 +1,7 @@
 import {
   sleepBeforeRetry,
   describeFailure,
+  isLockTimeout,
   isMisconfiguration,
   PgDatabase,
 } from '@metad/projection';
@@ -21,12 +22,16 @@ export interface ReadModelPools {
 const writerConnectionsMax = 5;
 /** Lock timeout for queries, so that queries on a locked table cannot occupy all connections. */
 const queryLockMs = 1_000;
+/** Number of lock timeouts that are not logged, because short waits are normal. */
+const quietLockTimeouts = 3;
+/** A failure that persists is logged once in this many attempts. */
+const attemptsPerWarning = 20;
 
 /**
- * Connects to the read model, and retries for as long as the database is unreachable. The node
- * serves commands and lookups meanwhile. Returns null if `isStopped` becomes true first. Throws
- * `SchemaTooNew`, which retrying cannot fix. `onWaiting` receives the cause of every failed
- * attempt.
+ * Connects to the read model, and retries for as long as the database is unreachable or a migration
+ * lacks a lock. The node serves commands and lookups meanwhile. Returns null if `isStopped` becomes
+ * true first. Throws `SchemaTooNew`, which retrying cannot fix. `onWaiting` receives the cause of
+ * every failed attempt.
  */
 export async function connectReadModel(
   settings: ProjectionSettings,
@@ -34,13 +39,18 @@ export async function connectReadModel(
   isStopped: () => boolean,
   onWaiting: (reason: string, isMisconfigured: boolean) => void,
 ): Promise<ReadModelPools | null> {
+  let lockTimeouts = 0;
+  let otherFailures = 0;
   for (let attempt = 0; !isStopped(); attempt += 1) {
     try {
       return await open(settings, ports.node);
     } catch (error) {
       if (error instanceof SchemaTooNew) throw error;
       onWaiting(describeFailure(error), isMisconfiguration(error));
-      if (attempt % 20 === 0) ports.onTrouble(describeFailure(error), error);
+      const isDue = isLockTimeout(error)
+        ? lockTimeouts++ % attemptsPerWarning === quietLockTimeouts
+        : otherFailures++ % attemptsPerWarning === 0;
+      if (isDue) ports.onTrouble(describeFailure(error), error);
       await sleepBeforeRetry(ports.clock, attempt);
     }
   }

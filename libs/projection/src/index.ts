@@ -10,7 +10,12 @@
  */
 export { rowKeyOf } from './table/table-shape.js';
 export { SQL_JOIN_TO_MAKE_VIEW_READ_ONLY } from './table/table-view.js';
-export { findDependentViews, findViewReaders, type ViewReader } from './table/view-users.js';
+export {
+  findDependentViews,
+  findSchemaUsers,
+  findViewReaders,
+  type ViewReader,
+} from './table/view-users.js';
 export type {
   ProjectionTableDefinition,
   Column,
@@ -99,6 +104,7 @@ export {
   openLiveProjectionVersions,
   retireForeignVersions,
   serializeTableDefinitions,
+  SCHEMA_LOCK_TIMEOUT,
 } from './rebuild/version-catalog.js';
 export { isHistoryTable } from './erasure/history-rows.js';
 export type { Erasure, ErasureTarget } from './erasure/history-rows.js';

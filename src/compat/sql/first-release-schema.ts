@@ -5,7 +5,13 @@
  * the schema `<name>_first_release`. The original schema is not renamed, so it keeps its owner, its
  * privileges and any objects that users have created in it.
  */
-import { quoteIdentifier, sqlStateOf, describeFailure, type SqlSession } from '@metad/projection';
+import {
+  isLockTimeout,
+  quoteIdentifier,
+  sqlStateOf,
+  describeFailure,
+  type SqlSession,
+} from '@metad/projection';
 
 /** A schema migration that only release 0.1 has. */
 const FIRST_RELEASE_MIGRATION = 'Records1790000000002';
@@ -163,14 +169,18 @@ function findDependentViews(
   );
 }
 
-/** Redefines a user's view. Returns false if that fails, for example because another role owns it. */
+/**
+ * Redefines a user's view. Returns false if that fails, for example because another role owns it.
+ * Throws a lock timeout, after which the whole migration is retried.
+ */
 async function redirect(session: SqlSession, { redefinition }: DependentView): Promise<boolean> {
   if (redefinition === null) return false;
   await session.run({ text: 'SAVEPOINT redirect' });
   try {
     await session.run({ text: redefinition });
     return true;
-  } catch {
+  } catch (error) {
+    if (isLockTimeout(error)) throw error;
     await session.run({ text: 'ROLLBACK TO SAVEPOINT redirect' });
     return false;
   }

@@ -1,5 +1,19 @@
-import { quoteIdentifier, pgClientTimeoutOptions, sqlStateOf, PgDatabase } from '@metad/projection';
-import type { PgDatabaseOptions, SqlResult, SqlSession, SqlStatement } from '@metad/projection';
+import {
+  findSchemaUsers,
+  isLockTimeout,
+  SCHEMA_LOCK_TIMEOUT,
+  quoteIdentifier,
+  pgClientTimeoutOptions,
+  sqlStateOf,
+  PgDatabase,
+} from '@metad/projection';
+import type {
+  PgDatabaseOptions,
+  SqlResult,
+  SqlSession,
+  SqlStatement,
+  ViewReader,
+} from '@metad/projection';
 import type { Pool, PoolClient } from 'pg';
 import type { DataSource, QueryRunner, Repository } from 'typeorm';
 import { MIGRATIONS } from '../../../migrations/index.js';
@@ -52,6 +66,11 @@ type ReadModelOptions = Omit<PgDatabaseOptions, 'applicationName' | 'connections
  */
 export const MIGRATION_LOCK = 0x6d65_7461;
 
+/**
+ * Limits the wait for `MIGRATION_LOCK`. That wait blocks no query, but a node cannot stop during it.
+ */
+const migrationLockMsMax = 2_000;
+
 const INSUFFICIENT_PRIVILEGE = '42501';
 const UPGRADE_HINT =
   "this release must migrate the schema; run the output of `metad schema print --upgrade` as the schema's owner";
@@ -65,18 +84,23 @@ export const MIGRATIONS_TABLE = 'schema_migration';
  * schema that an administrator has prepared is used as it is. Rejects with `SchemaTooNew` if the
  * schema requires a newer release. Rejects with the cause if the database is unreachable or
  * unusable; the caller then retries.
+ *
+ * A migration that waits for a table's lock blocks all later statements on that table, so it does
+ * not wait for a long reader such as `pg_dump`. It rolls back and rejects with a lock timeout, whose
+ * message says what the migration waits for.
  */
 export async function migrateReadModel(
   options: ReadModelOptions,
   adapter?: ReadModelAdapter,
 ): Promise<void> {
+  const { schema } = options;
   const applicationName = 'metad schema';
   const server = await PgDatabase.findServer({ ...options, applicationName });
   // TypeORM is large, so only nodes that have a database load it.
   const { DataSource, MigrationExecutor } = await import('typeorm');
   const source = new DataSource({
     type: 'postgres',
-    schema: options.schema,
+    schema,
     entities: [SchemaRequirementEntity],
     migrations: [...MIGRATIONS],
     migrationsTableName: MIGRATIONS_TABLE,
@@ -91,19 +115,25 @@ export async function migrateReadModel(
     await source.initialize();
     ignoreConnectionErrors(source);
     const runner = source.createQueryRunner();
+    const session = sessionOf(runner);
+    const earlierUsers = await findSchemaUsers(session, schema);
     // At an isolation level above READ COMMITTED, a node that waited for the migration lock would
     // not see the migrations that ran in the meantime.
     await runner.startTransaction('READ COMMITTED');
     const settings = [
       ...server.settings,
       `statement_timeout = ${options.statementTimeoutMs}`,
-      'lock_timeout = 0',
+      `lock_timeout = ${migrationLockMsMax}`,
       'idle_in_transaction_session_timeout = 60000',
     ];
     await runner.query(settings.map((one) => `SET LOCAL ${one}`).join('; '));
-    await runner.query('SELECT pg_advisory_xact_lock($1)', [MIGRATION_LOCK]);
-    await openSchema(runner, options.schema);
-    await rejectNewerSchema(runner, options.schema);
+    await runner
+      .query('SELECT pg_advisory_xact_lock($1)', [MIGRATION_LOCK])
+      .catch((error: unknown) => {
+        throw isLockTimeout(error)
+          ? withObstacle(error, schema, 'another migration in the database')
+          : error;
+      });
     const runMigrations = async (): Promise<void> => {
       const executor = new MigrationExecutor(source, runner);
       const isUpgrade = (await executor.getPendingMigrations()).length < MIGRATIONS.length;
@@ -113,8 +143,17 @@ export async function migrateReadModel(
         throw error;
       });
     };
-    const onCommit = await (adapter?.migrate(sessionOf(runner), options.schema, runMigrations) ??
-      runMigrations());
+    const migrate = async (): Promise<(() => void) | void> => {
+      await runner.query(SCHEMA_LOCK_TIMEOUT);
+      await openSchema(runner, schema);
+      await rejectNewerSchema(runner, schema);
+      return adapter?.migrate(session, schema, runMigrations) ?? runMigrations();
+    };
+    const onCommit = await migrate().catch(async (error: unknown) => {
+      if (!isLockTimeout(error)) throw error;
+      await runner.rollbackTransaction();
+      throw withObstacle(error, schema, await describeLockWait(session, schema, earlierUsers));
+    });
     await runner.commitTransaction();
     onCommit?.();
     await runner.release();
@@ -122,6 +161,25 @@ export async function migrateReadModel(
     // Closing the connection also rolls back a failed transaction.
     if (source.isInitialized) await source.destroy();
   }
+}
+
+/** Replaces the message of a lock timeout, in which PostgreSQL does not name the lock. */
+const withObstacle = (error: unknown, schema: string, obstacle: string): Error =>
+  Object.assign(error as Error, {
+    message: `the migration of schema ${schema} waits for ${obstacle}`,
+  });
+
+/** Names the transactions that have used the schema throughout an attempt to migrate it. */
+async function describeLockWait(
+  session: SqlSession,
+  schema: string,
+  earlierUsers: readonly ViewReader[],
+): Promise<string> {
+  const sessions = (await findSchemaUsers(session, schema))
+    .filter(({ transaction }) => earlierUsers.some((one) => one.transaction === transaction))
+    .map((one) => one.session);
+  if (sessions.length === 0) return 'a lock';
+  return `a lock; a transaction on its tables is open in ${sessions.join(' and in ')}`;
 }
 
 /** Presents a TypeORM query runner as an `SqlSession`, which rejects with the driver's errors. */

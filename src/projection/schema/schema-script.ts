@@ -2,6 +2,7 @@ import { parseArgs } from 'node:util';
 import {
   openLiveProjectionVersions,
   quoteIdentifier,
+  SCHEMA_LOCK_TIMEOUT,
   type ProjectionDefinition,
   type SqlDatabase,
   type SqlResult,
@@ -63,7 +64,8 @@ export async function generateSchemaSetupScript(
 ): Promise<string> {
   const name = quoteIdentifier(schema);
   const statements = [
-    'BEGIN',
+    // At a higher isolation level, an upgrade would not see the migrations that ran while it waited.
+    upgrade ? 'BEGIN ISOLATION LEVEL READ COMMITTED' : 'BEGIN',
     ...(upgrade ? [] : [`CREATE SCHEMA IF NOT EXISTS ${name}`]),
     `SET LOCAL search_path = ${name}`,
     // Turn off the validation of function bodies, because they may refer to views that the script
@@ -91,23 +93,39 @@ async function creationStatements(
   return [...statements, ...empty.statements];
 }
 
-/** Returns statements that run each migration unless the schema has recorded it. */
+/**
+ * Returns statements that run each migration unless the schema has recorded it. Like a node, they
+ * start again after a lock timeout. The migrations share one block, so that its failure releases
+ * all their locks, including the migration lock that every starting node needs.
+ */
 async function upgradeStatements(
   definitions: readonly ProjectionDefinition[],
   schema: string,
 ): Promise<readonly string[]> {
-  const statements = [`SELECT pg_advisory_xact_lock(${MIGRATION_LOCK})`];
+  const migrations: string[] = [];
   for (const migration of MIGRATIONS.map((Migration) => new Migration())) {
     const steps = (await statementsOf(migration)).map((one) => `EXECUTE $step$${one}$step$;`);
-    statements.push(`DO $migration$ BEGIN
-IF NOT EXISTS (SELECT FROM ${MIGRATIONS_TABLE} WHERE name = '${migration.name}') THEN
+    migrations.push(`IF NOT EXISTS (SELECT FROM ${MIGRATIONS_TABLE} WHERE name = '${migration.name}') THEN
 ${steps.join('\n')}
-END IF;
-END $migration$`);
+END IF;`);
   }
   const tables = definitions.flatMap((definition) => definition.tables);
   return [
-    ...statements,
+    `DO $migration$ BEGIN
+FOR attempt IN 0..2147483647 LOOP
+BEGIN
+${SCHEMA_LOCK_TIMEOUT};
+PERFORM pg_advisory_xact_lock(${MIGRATION_LOCK});
+${migrations.join('\n')}
+EXIT;
+EXCEPTION WHEN lock_not_available THEN
+IF attempt % 20 = 0 THEN
+RAISE NOTICE 'the migration waits for a lock that another transaction holds, such as that of pg_dump';
+END IF;
+END;
+PERFORM pg_sleep(2);
+END LOOP;
+END $migration$`,
     ...tables.flatMap((one) => one.functions?.(quoteIdentifier(schema)) ?? []),
   ];
 }

@@ -79,10 +79,10 @@ export const serializeTableDefinitions = ({
   });
 
 /**
- * Limits how long a schema change waits for the lock on a view, because new queries on the view are
- * blocked during that wait. After a timeout the caller retries.
+ * Limits how long a schema change waits for the lock on a view or table, because new statements on
+ * it are blocked during that wait. After a timeout the caller retries.
  */
-const LOCK_TIMEOUT = `SET LOCAL lock_timeout = '250ms'`;
+export const SCHEMA_LOCK_TIMEOUT = `SET LOCAL lock_timeout = '250ms'`;
 /**
  * Limits how long the switch to rebuilt tables waits for running write transactions, which hold
  * locks on the checkpoint rows.
@@ -108,7 +108,7 @@ export function openLiveProjectionVersions(
 ): Promise<readonly ProjectionVersion[]> {
   const work = async (session: SqlSession): Promise<readonly ProjectionVersion[]> => {
     await session.run({ text: 'LOCK TABLE projection_version IN EXCLUSIVE MODE' });
-    await session.run({ text: LOCK_TIMEOUT });
+    await session.run({ text: SCHEMA_LOCK_TIMEOUT });
     const versions: ProjectionVersion[] = [];
     const isNewSchema = (await listProjectionVersions(session)).length === 0;
     for (const definition of definitions) {
@@ -329,7 +329,7 @@ const PROGRESS_TABLES = ['projection_checkpoint', 'projection_freshness'] as con
 
 /** Drops all versions of a projection, including any objects that depend on its views. */
 async function forgetProjection(session: SqlSession, projection: string): Promise<void> {
-  await session.run({ text: LOCK_TIMEOUT });
+  await session.run({ text: SCHEMA_LOCK_TIMEOUT });
   for (const { version, shape } of await deleteVersions(session, { projection })) {
     await dropTables(session, version, shape, 'CASCADE');
   }
@@ -442,7 +442,8 @@ export async function dropProjectionVersion(
   if (!deleted) return;
   // A view may still show this table. A DROP that waits for its lock would block the view's readers
   // and its feed.
-  if (await hasViewFeed(session, { name: projection })) await session.run({ text: LOCK_TIMEOUT });
+  if (await hasViewFeed(session, { name: projection }))
+    await session.run({ text: SCHEMA_LOCK_TIMEOUT });
   for (const table of PROGRESS_TABLES) {
     const text = `DELETE FROM ${table} WHERE projection = $1 AND version = $2`;
     await session.run({ text, values: [projection, version] });
@@ -469,7 +470,7 @@ export async function activateProjectionVersion(
   const work = async (session: SqlSession): Promise<void> => {
     await session.run({ text: WRITERS_TIMEOUT });
     await catchUp(session, await blockLiveTableWriters(session, version.name));
-    await session.run({ text: LOCK_TIMEOUT });
+    await session.run({ text: SCHEMA_LOCK_TIMEOUT });
     await makeLive(session, version.definition, version.version);
     await copyWholeMarks(session);
   };

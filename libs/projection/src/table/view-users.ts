@@ -1,4 +1,4 @@
-// Finds the sessions that block a change to a view, and the users' views that the change affects.
+// Finds the sessions that block a schema change, and the users' views that the change affects.
 import type { SqlSession } from '../postgres/sql-database.js';
 import { quoteIdentifier } from './statements.js';
 
@@ -12,10 +12,33 @@ export interface ViewReader {
   readonly session: string;
 }
 
-/** Returns the open transactions that hold a lock on a view. Any role may read these columns. */
-export async function findViewReaders(
+/** Returns the open transactions that hold a lock on a view. */
+export const findViewReaders = (
   session: SqlSession,
   views: readonly string[],
+): Promise<readonly ViewReader[]> =>
+  findLockHolders(
+    session,
+    'SELECT to_regclass(name) FROM unnest($1::text[]) name',
+    views.map(quoteIdentifier),
+  );
+
+/** Returns the open transactions that hold a lock on any table or view of a schema. */
+export const findSchemaUsers = (
+  session: SqlSession,
+  schema: string,
+): Promise<readonly ViewReader[]> =>
+  findLockHolders(
+    session,
+    'SELECT oid FROM pg_class WHERE relnamespace = to_regnamespace($1)',
+    quoteIdentifier(schema),
+  );
+
+/** `relations` is a query for OIDs, and `value` its parameter. Any role may read these columns. */
+async function findLockHolders(
+  session: SqlSession,
+  relations: string,
+  value: unknown,
 ): Promise<readonly ViewReader[]> {
   const { rows } = await session.run<ViewReader>({
     text: `SELECT DISTINCT l.virtualtransaction AS transaction, l.pid,
@@ -24,9 +47,9 @@ export async function findViewReaders(
             'application ' || nullif(a.application_name, ''))) END AS session
       FROM pg_locks l LEFT JOIN pg_stat_activity a USING (pid)
       WHERE l.granted AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())
-        AND l.relation IN (SELECT to_regclass(name) FROM unnest($1::text[]) name)
+        AND l.relation IN (${relations})
       ORDER BY l.pid LIMIT ${usersMax}`,
-    values: [views.map(quoteIdentifier)],
+    values: [value],
   });
   return rows;
 }
