@@ -63,7 +63,7 @@ import {
   type ShardWorkerOptions,
 } from './coordination/shard-worker.js';
 import { checkCloseTimeout } from './coordination/open-handles.js';
-import { copyData, copyOptions, copyOptionsDeeply } from './copy.js';
+import { copyData, copyOptions, copyOptionsDeeply, extendOptions } from './copy.js';
 import type { KindRecords, RecordOfKind } from './kinds/catalog.js';
 import type { BatchEntry } from './kinds/any-kind.js';
 import type { QueryReplyOf, CommandDataOf, QueryItemOf, QueryParamsOf } from './kinds/catalog.js';
@@ -294,10 +294,8 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
   ): AsyncGenerator<QueryItemOf<Name, Known>, void, void> {
     let cursor: string | undefined;
     do {
-      const page = (await this.query(name, params, {
-        ...options,
-        ...(cursor !== undefined && { cursor }),
-      })) as QueryReply;
+      const pageOptions = cursor === undefined ? options : extendOptions(options, { cursor });
+      const page = (await this.query(name, params, pageOptions)) as QueryReply;
       yield* (page.items ?? []) as readonly QueryItemOf<Name, Known>[];
       cursor = page.cursor;
     } while (cursor !== undefined);

@@ -1,4 +1,5 @@
 import { waitOrAbort } from '../call/abort.js';
+import { extendOptions } from '../copy.js';
 import type { Fenced } from '../transaction/transaction-types.js';
 import { checkArgument, checkOptions, checks, ttlMsDefault } from './check-options.js';
 import { readHolder, type Leader } from './claim.js';
@@ -65,12 +66,12 @@ export function elect(
   const contender: Contender = new Contender(
     context,
     lockKeyOf(name),
-    {
-      ...options,
+    extendOptions(options, {
+      owner: options.owner,
       ttlMs: options.ttlMs ?? ttlMsDefault,
       subject: `election ${name}`,
       handle: election,
-    },
+    }),
     ({ fence, held, signal }) => handler({ fence, held, signal }),
   );
   return election;

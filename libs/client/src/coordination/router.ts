@@ -7,7 +7,7 @@ import {
   type ResolvedRoute,
   type ResolvedShard,
 } from '@metad/kinds/resolution';
-import { copyData, copyRecord } from '../copy.js';
+import { copyData, copyRecord, extendOptions } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
 import type { CacheStatus, RecordCache } from '../watch/record-cache.js';
 import { checkArgument, checkOptions, checks, id, optional, type Check } from './check-options.js';
@@ -88,16 +88,19 @@ function cacheOptionsFor(
 ): RouterOptions & { readonly filter: { readonly id: string } } {
   checkArgument(method, 'namespace', namespace, isOneNamespace);
   checkOptions(method, options, { onChange: optional(checks.handler), onError: checks.onError });
-  const onChange: ((...records: unknown[]) => void) | undefined = options.onChange;
-  return {
-    ...options,
+  // `extendOptions` binds an inherited method to its object.
+  const onChange: ((...records: unknown[]) => void) | undefined = extendOptions(
+    options,
+    {},
+  ).onChange;
+  return extendOptions(options, {
     // The cache passes its records, which a JavaScript program can read although the type omits them.
     ...(onChange && {
       onChange: (...records: (RecordBody | null)[]) =>
         onChange(...records.map((record) => record && copyRecord(record))),
     }),
     filter: { id: recordId },
-  };
+  });
 }
 
 function createRouter<R extends RecordBody, Input, Result>(

@@ -1,5 +1,5 @@
 import type { Shard } from '@metad/kinds';
-import { copyData } from '../copy.js';
+import { copyData, extendOptions } from '../copy.js';
 import type { Fenced } from '../transaction/transaction-types.js';
 import { checkArgument, checkOptions, checks, id, ttlMsDefault } from './check-options.js';
 import { Contender, type ContenderOptions } from './contender.js';
@@ -85,7 +85,10 @@ export function startShardWorker(
   const { ttlMs, onError } = checks;
   checkOptions('shards', options, { map: name, service: name, instance: name, ttlMs, onError });
   checkArgument('shards', 'handler', handler, checks.handler);
-  return new Worker(context, { ...options, ttlMs: options.ttlMs ?? ttlMsDefault }, handler);
+  // The worker's identity must not change, even if getters supply it.
+  const { map, service, instance } = options;
+  const fixed = { map, service, instance, ttlMs: options.ttlMs ?? ttlMsDefault };
+  return new Worker(context, extendOptions(options, fixed), handler);
 }
 
 /**

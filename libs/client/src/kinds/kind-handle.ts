@@ -2,6 +2,7 @@ import { DEFAULT_API_LIMITS } from '@metad/contract';
 import { queryNames, type AnyKindDeclaration } from '@metad/kinds';
 import { rejectUndefined } from '../call/request-serializer.js';
 import type { CommandOptions, QueryOptions, UpdateOptions } from '../client-options.js';
+import { extendOptions } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
 import { CACHED_DECLARATION, type RecordCache } from '../watch/record-cache.js';
 import type { RecordFilter, WatchOptions } from '../watch/watch-types.js';
@@ -90,11 +91,10 @@ export class KindHandle<K extends AnyKindDeclaration> {
     let cursor: string | undefined;
     do {
       const limit = Math.min(remaining, DEFAULT_API_LIMITS.pageItemsMax);
-      const page = await this.page(filter, {
-        ...options,
-        limit,
-        ...(cursor !== undefined && { cursor }),
-      });
+      const page = await this.page(
+        filter,
+        extendOptions(options, { limit, ...(cursor !== undefined && { cursor }) }),
+      );
       yield* page.items;
       remaining -= page.items.length;
       cursor = page.cursor;
@@ -166,7 +166,7 @@ export class KindHandle<K extends AnyKindDeclaration> {
   watch(filter?: KindWatchFilter<K>, options?: WatchOptions): KindWatch<K> {
     const watch = this.client.watch(
       { ...checkFilter(filter), kind: this.kind.kind },
-      { declaration: this.kind, ...options },
+      extendOptions(options, {}, { declaration: this.kind }),
     );
     return watch as unknown as KindWatch<K>;
   }
@@ -175,7 +175,9 @@ export class KindHandle<K extends AnyKindDeclaration> {
   cache(options: KindCacheOptions<K> = {}): RecordCache<KindRecord<K>> {
     checkFilter(options.filter);
     const declared =
-      options.persist === undefined ? options : { ...options, [CACHED_DECLARATION]: this.kind };
+      options.persist === undefined
+        ? options
+        : extendOptions(options, { [CACHED_DECLARATION]: this.kind });
     const cache = this.client.cache(this.kind.kind as KindName, declared as object);
     return cache as unknown as RecordCache<KindRecord<K>>;
   }
@@ -184,11 +186,8 @@ export class KindHandle<K extends AnyKindDeclaration> {
     { command, data, expect, knownFields }: BatchEntry,
     options: Omit<CommandOptions, 'expect'> | undefined,
   ): Promise<KindReply<K>> {
-    const reply = this.client.command(command, data as Data, {
-      ...options,
-      ...(expect && { expect }),
-      ...(knownFields && { knownFields }),
-    });
+    const envelope = { ...(expect && { expect }), ...(knownFields && { knownFields }) };
+    const reply = this.client.command(command, data as Data, extendOptions(options, envelope));
     return reply as Promise<KindReply<K>>;
   }
 }

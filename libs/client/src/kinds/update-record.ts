@@ -6,7 +6,7 @@ import { waitOrAbort } from '../call/abort.js';
 import { timeoutMsDefault, type ClientCore } from '../client-core.js';
 import type { CommandOptions, QueryOptions, UpdateOptions } from '../client-options.js';
 import type { CommandReply } from '../compat/record-types.js';
-import { copyRecord } from '../copy.js';
+import { copyRecord, extendOptions } from '../copy.js';
 import { findCommand, toKeyFields, type RecordUpdate } from './kind-names.js';
 import { limitToKnownFields } from './known-fields.js';
 
@@ -37,7 +37,7 @@ export async function updateRecord(
     const { command, data, ...envelope } = await planUpdate(core, client, update, options);
     try {
       // The write has the full timeout, because a write that is cut short has an unknown outcome.
-      return await client.command(command, data, { ...options, ...envelope });
+      return await client.command(command, data, extendOptions(options, envelope));
     } catch (error) {
       if (!isVersionConflict(error) || !(await waitForRetry())) throw error;
     }

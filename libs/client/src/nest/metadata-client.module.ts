@@ -8,6 +8,7 @@ import {
 } from '@nestjs/common';
 import type { AnyKindDeclaration } from '@metad/kinds';
 import type { ClientOptions } from '../client-options.js';
+import { extendOptions } from '../copy.js';
 import { MetadClient } from '../metad-client.js';
 import type { OpenConnectionOptions } from '../wire/open-connection.js';
 import type { WireConnection } from '../wire/wire-connection.js';
@@ -103,6 +104,6 @@ export class MetadataClientModule implements OnApplicationShutdown {
 function open(options: MetadataClientOptions): Promise<MetadClient> {
   const { connection } = options;
   return connection === undefined
-    ? MetadClient.connect({ waitForConnection: false, ...options })
+    ? MetadClient.connect(extendOptions(options, {}, { waitForConnection: false }))
     : MetadClient.over(connection, options);
 }

@@ -2,7 +2,7 @@ import { MetadError, formatIdentity, createNatsSubjectBuilders } from '@metad/co
 import type { Clock } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import type { ClientOptions } from '../client-options.js';
-import { copyData } from '../copy.js';
+import { copyData, extendOptions } from '../copy.js';
 import { MetadClient } from '../metad-client.js';
 import type { WireConnection, WireMessage } from '../wire/wire-connection.js';
 import { applyKind } from './double/apply-kind.js';
@@ -98,11 +98,8 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   async client(options: string | ClientOptions<K>): Promise<MetadClient<K>> {
     const { connection, ...wire } = this.wire;
     const given = typeof options === 'string' ? { namespace: options } : options;
-    const client = await MetadClient.over<K>(connection, {
-      ...wire,
-      strict: this.strict,
-      ...given,
-    });
+    const defaults = { ...wire, strict: this.strict };
+    const client = await MetadClient.over<K>(connection, extendOptions(given, {}, defaults));
     this.clients.push(client);
     return client;
   }

@@ -4,6 +4,7 @@ import { rejectUndefined } from '../call/request-serializer.js';
 import type { ClientCore } from '../client-core.js';
 import { addRecordGetters } from '../compat/record-getters.js';
 import type { CommandReply } from '../compat/record-types.js';
+import { omitOption } from '../copy.js';
 import {
   createRetryWait,
   isVersionConflict,
@@ -68,7 +69,7 @@ async function sendReadOnly(
   options: TransactionOptions,
 ): Promise<CommandReply> {
   const waitForRetry = createRetryWait(core, options);
-  const { commandId: _commandId, ...withNewId } = options;
+  const withNewId = omitOption(options, 'commandId');
   let reply = await send(client, steps, options);
   while (reply.reads === undefined) {
     if (!(await waitForRetry())) {

@@ -1,6 +1,7 @@
 import 'reflect-metadata';
 import type { ElectionOptions } from '../../coordination/election.js';
 import type { ShardWorkerOptions } from '../../coordination/shard-worker.js';
+import { extendOptions, omitOption } from '../../copy.js';
 import type { MetadClient } from '../../metad-client.js';
 
 export interface NamespaceOption {
@@ -47,8 +48,8 @@ export function OnElected<Provider>(
   otherOptions: Omit<OnElectedOptions, 'name'> = {},
 ): MethodDecorator {
   return handlerDecorator<Provider, OnElectedOptions>(
-    typeof source === 'string' ? { ...otherOptions, name: source } : source,
-    (client, { name, ...options }, handler) => client.elect(name, options, handler),
+    typeof source === 'string' ? extendOptions(otherOptions, { name: source }) : source,
+    (client, options, handler) => client.elect(options.name, omitOption(options, 'name'), handler),
   );
 }
 
@@ -68,6 +69,17 @@ export function ShardHandler<Provider>(
 export const handlerStartersOf = (prototype: object, method: string): readonly HandlerStarter[] =>
   (Reflect.getMetadata(HANDLER_STARTERS, prototype, method) as HandlerStarter[] | undefined) ?? [];
 
+/** Returns a decorator's options for the client's method. `onError` is the default error handler. */
+export function toHandlerOptions<Options extends NamespaceOption & { readonly onError?: unknown }>(
+  options: Options,
+  onError: Options['onError'],
+): Omit<Options, 'namespace'> {
+  const others = omitOption(options, 'namespace');
+  return options.onError === undefined || options.onError === null
+    ? (extendOptions(others, { onError }) as Omit<Options, 'namespace'>)
+    : others;
+}
+
 function handlerDecorator<
   Provider,
   Options extends NamespaceOption & Pick<ElectionOptions, 'onError'>,
@@ -80,10 +92,10 @@ function handlerDecorator<
   ) => RunningHandler,
 ): MethodDecorator {
   const starter: HandlerStarter = ({ client, provider, handler, onError }) => {
-    const { namespace, ...options } =
-      typeof source === 'function' ? source(provider as Provider) : source;
+    const options = typeof source === 'function' ? source(provider as Provider) : source;
+    const { namespace } = options;
     const namespaced = namespace === undefined ? client : client.in(namespace);
-    return start(namespaced, { ...options, onError: options.onError ?? onError }, handler);
+    return start(namespaced, toHandlerOptions(options, onError), handler);
   };
   return (prototype, method) => {
     if (typeof prototype === 'function' || typeof method !== 'string') {

@@ -7,7 +7,7 @@ import type {
   ReconcilerOptions,
   RunningReconciler,
 } from '../../reconcile/reconciler-types.js';
-import type { NamespaceOption, OptionsSource } from './decorators.js';
+import { toHandlerOptions, type NamespaceOption, type OptionsSource } from './decorators.js';
 
 export type ReconcilerDecoratorOptions<
   Kind = string,
@@ -37,11 +37,11 @@ export function Reconciler<
   target: (abstract new (...args: never[]) => Handler) & KnownMembersOnly<ResultsOf<Handler>, Kind>,
 ) => void {
   const starter: ReconcilerStarter = (client, provider, onError) => {
-    const { namespace, ...options } =
-      typeof source === 'function' ? source(provider as Provider) : source;
+    const options = typeof source === 'function' ? source(provider as Provider) : source;
+    const { namespace } = options;
     return (namespace === undefined ? client : client.in(namespace)).reconcile<Kind, Watched>(
       kind,
-      { ...options, onError: options.onError ?? onError },
+      toHandlerOptions(options, onError),
       provider as never,
     );
   };
