@@ -58,6 +58,8 @@ export interface MirrorOptions {
   readonly store: RecordStore;
   readonly allowMassDelete?: boolean;
   readonly now?: () => number;
+  /** Receives a warning for each computed value that the source keeps, although its inputs change. */
+  readonly onPinnedValue?: (warning: string) => void;
   onProgress?(done: number, total: number): void;
   /** Called after each batch, with the number of records that the source store changed. */
   onBatch?(standing: string, changes: number): Promise<void> | void;
@@ -260,7 +262,8 @@ export class Mirror {
       try {
         const unsent = wasSent ? undefined : data;
         const correction = isComparable ? (await store.compare(expected))?.correction : unsent;
-        if (correction !== undefined) await store.write(expected, correction);
+        if (correction !== undefined)
+          await store.write(expected, correction, this.options.onPinnedValue);
         state.set(after);
       } catch (error) {
         this.reject(id, revisions, error);

@@ -1,15 +1,22 @@
 import { MetadError, uuidV7, type CommandReply, type MetadClient } from '@metad/client';
 import { DEFAULT_API_LIMITS, type RecordBody } from '@metad/contract';
 import { canonicalJson } from '@metad/foundation';
-import { createMergePatch, isBeingDeleted, queryNames, type KindDeclaration } from '@metad/kinds';
+import {
+  createMergePatch,
+  isBeingDeleted,
+  queryNames,
+  recordKeyOf,
+  type KindDeclaration,
+} from '@metad/kinds';
 import { computedFieldsOf, normalizeFieldValues } from '@metad/kinds/rules';
 import { isTransientError } from '../errors.js';
 import {
   convertedData,
   findDisagreement,
-  lacksGivenValue,
   putsToReach,
+  recomputedFieldsOf,
 } from '../metactl/declarative/computed-data.js';
+import { pinnedValueWarning } from '../metactl/declarative/pinned-values.js';
 import { sendCommand } from '../metactl/sending/send.js';
 import type { MappingRule } from './key-mapping.js';
 import type { Data, ExpectedRecord, RecordAddress, RecordMapper } from './record-mapper.js';
@@ -70,14 +77,25 @@ export class RecordStore {
   }
 
   /** Sends the put command, and checks that the record then equals `expected`. */
-  async write(expected: ExpectedRecord, correction: Data): Promise<void> {
+  async write(
+    expected: ExpectedRecord,
+    correction: Data,
+    onPinnedValue?: (warning: string) => void,
+  ): Promise<void> {
     const { put } = expected;
     const kind = this.mapper.kinds.get(put);
     const disagreement = kind && findDisagreement(kind, expected.data);
     if (disagreement) throw toRejection(disagreement);
     let { record } = await this.send(put, correction);
-    if (kind && lacksGivenValue(kind, expected.data, record?.data))
-      ({ record } = await this.send(put, correction));
+    const recomputed = kind ? recomputedFieldsOf(kind, expected.data, record?.data) : [];
+    if (kind && recomputed.length > 0) {
+      const repeated = await this.send(put, correction);
+      record = repeated.record;
+      const { namespace } = this.client;
+      const address = { kind, namespace, id: recordKeyOf(kind, expected.data) };
+      for (const field of repeated.outcome === 'applied' ? recomputed : [])
+        onPinnedValue?.(pinnedValueWarning(address, field, 'source'));
+    }
     if (!this.canCompare(put)) return;
     if (record !== null && this.mismatch(expected, record.data) === null) return;
     const left = await this.compare(expected);

@@ -6,6 +6,7 @@ import { structuredPatch } from 'diff';
 import { formatYaml } from '../../../files/yaml-text.js';
 import { formatTableCell } from '../output/table.js';
 import { convertedData, convertedDesiredState, pinnedFieldsOf } from './computed-data.js';
+import { pinnedValueWarning } from './pinned-values.js';
 import type { RecordData } from './record-document.js';
 import type { RecordChange } from './record-writer.js';
 import { formatRecordName } from './stored-record.js';
@@ -53,9 +54,7 @@ export function changeWarnings(change: RecordChange): string[] {
     );
   }
   for (const field of pinnedFieldsOf(kind, data, convertedData(kind, before.data))) {
-    warnings.push(
-      `warning: ${field} of ${name} keeps the value in the file, although its inputs change; omit it to have it computed`,
-    );
+    warnings.push(pinnedValueWarning(desired, field));
   }
   return [...warnings, ...deletionWarnings(change)];
 }

@@ -3,6 +3,7 @@ import { parseKindDeclaration } from '@metad/kinds/rules';
 import { MirrorTarget } from '../../../../test/fixtures/mirror-target.js';
 import { LineSender } from '../import/line-sender.js';
 import { changeWarnings } from './change-text.js';
+import { PinnedValueReport } from './pinned-values.js';
 import { predictChange } from './predict-change.js';
 import { commandToWrite } from './record-writer.js';
 
@@ -27,8 +28,10 @@ const name = 'a';
 const first = { name, host: 'db1', endpoint: 'db1:5432', team: 'x', crew: 'x' };
 const desiredOf = (data) => ({ kind, namespace: 'test', id: name, data });
 
-let target, client;
+let target, client, warnings;
+const warn = (text) => warnings.push(text);
 beforeEach(async () => {
+  warnings = [];
   target = new MirrorTarget([kind]);
   client = await target.client;
   await client.command('PutDb', first);
@@ -37,16 +40,18 @@ afterEach(() => target.close());
 const read = () => client.kind(kind).get(name);
 
 const send = (_namespace, command, request) => client.command(command, request.data, request);
-function importLine(line, content, command = send) {
+const sendBriefly = (namespace, command, request) =>
+  send(namespace, command, { ...request, brief: true });
+function importLine(line, content, command = send, dryRun = false, attempt = 'first') {
   const kinds = { find: async () => kind, ofCommand: async () => kind };
-  const sender = new LineSender({ command }, kinds, { label: '', dryRun: false });
+  const sender = new LineSender({ command }, kinds, { label: '', dryRun, onPinnedValue: warn });
   const numbered = { number: 1, text: JSON.stringify(content), ...line };
-  return sender.send(numbered, { namespace: 'test', ...content }, [name], 'first');
+  return sender.send(numbered, { namespace: 'test', ...content }, [name], attempt);
 }
 
 async function apply(given) {
   const before = await read();
-  predictChange(desiredOf(given), before);
+  changeWarnings(predictChange(desiredOf(given), before)).forEach(warn);
   const { command, data, ...options } = commandToWrite(desiredOf(given), before);
   await client.command(command, data, options);
 }
@@ -58,7 +63,9 @@ async function mirror(data) {
       yield { standing: '', isWhole: true, entries };
     },
   };
-  const opened = await target.open([{ keys: '/{name}', put: 'PutDb', remove: 'DeleteDb' }]);
+  const opened = await target.open([{ keys: '/{name}', put: 'PutDb', remove: 'DeleteDb' }], {
+    onPinnedValue: warn,
+  });
   await opened.run(source, new AbortController().signal);
   for (const { reason } of opened.rejected()) throw new Error(reason);
 }
@@ -67,6 +74,7 @@ describe.each([
   ['apply', apply],
   ['the import of a record', (data) => importLine({}, { kind: 'db', data })],
   ['the import of a row', (data) => importLine({ isRow: true }, { command: 'PutDb', data })],
+  ['an import with brief replies', (data) => importLine({}, { kind: 'db', data }, sendBriefly)],
   ['mirror', mirror],
 ])('%s', (_tool, write) => {
   it.each([
@@ -87,6 +95,20 @@ describe.each([
     }
   });
 
+  it('warns once of a computed value that stays although its input changes', async () => {
+    await write({ ...first, team: 'y', crew: 'y' });
+    expect(warnings).toEqual([]);
+    await write({ ...first, host: 'db2' });
+    await write({ ...first, host: 'db2', team: 'z', crew: 'z' });
+    await write({ ...first, host: 'db3', endpoint: 'pooler:6432' });
+    await write({ name, host: 'db4' });
+    expect(warnings).toEqual([
+      expect.stringMatching(
+        /^warning: endpoint of db \w+\/a keeps the value in the (file|source), /,
+      ),
+    ]);
+  });
+
   it('rejects a pair that disagrees, and leaves the record as it is', async () => {
     await expect(write({ ...first, team: 'y' })).rejects.toThrow('disagree');
     expect((await read()).data).toEqual(first);
@@ -102,6 +124,15 @@ describe('an import', () => {
     await expect(importLine({}, line, failing)).rejects.toThrow('cut');
     expect(await importLine({}, line)).toBe('applied');
     expect((await read()).data).toEqual(line.data);
+    expect(warnings).toHaveLength(1);
+  });
+
+  it('warns in a dry run, but not in a probe', async () => {
+    await importLine({}, line, send, true, 'probe');
+    expect(warnings).toEqual([]);
+    await importLine({}, line, send, true);
+    expect(warnings).toHaveLength(1);
+    expect((await read()).data).toEqual(first);
   });
 
   it('does not overwrite a later change when it is repeated', async () => {
@@ -121,6 +152,19 @@ describe('an import', () => {
     expect(await importLine({}, patch('db2'), retrying)).toBe('applied');
     expect(await importLine({}, patch('db2'))).toBe('duplicate');
   });
+});
+
+it('lists the first pinned values of each batch, and gives the total if there are more', () => {
+  const report = new PinnedValueReport(warn);
+  for (let line = 0; line < 1_000; line += 1) report.add('first batch');
+  report.end();
+  report.add('second batch');
+  report.end();
+  expect(warnings).toEqual([
+    ...Array(20).fill('first batch'),
+    expect.stringContaining('1000 computed values'),
+    'second batch',
+  ]);
 });
 
 it('warns of a computed value that the file keeps, and of a deletion without a reconciler', () => {

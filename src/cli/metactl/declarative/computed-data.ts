@@ -42,20 +42,29 @@ export const pinnedFieldsOf = (
   staleFieldsOf(kind, data, base).flatMap(({ name, partner }) => (partner === null ? [name] : []));
 
 /**
- * Returns true if a write must be repeated, because the server may have computed a field to which
- * `given` gives a value. `result` is the record after the write, if it is known.
+ * Returns the fields that the server may have computed although `given` gives them a value. The write
+ * must then be repeated. `result` is the record after the write, if it is known.
  */
-export function lacksGivenValue(
+export function recomputedFieldsOf(
   kind: KindDeclaration,
   given: RecordData,
   result: RecordData | undefined,
-): boolean {
+): string[] {
   const names = computedFieldsOf(kind).unpaired.flatMap(({ name }) =>
     name in given ? [name] : [],
   );
-  if (names.length === 0) return false;
+  if (names.length === 0) return [];
   const wanted = normalizeFieldValues(kind.fields, given);
-  return names.some((name) => !isJsonEqual(wanted[name], result?.[name]));
+  return names.filter((name) => !isJsonEqual(wanted[name], result?.[name]));
+}
+
+/** Returns `data` with the values that follow from its inputs in the computed fields outside pairs. */
+export function recomputedData(kind: KindDeclaration, data: RecordData): RecordData {
+  const names = computedFieldsOf(kind).unpaired.map(({ name }) => name);
+  const inputs = Object.entries(normalizeFieldValues(kind.fields, data)).filter(
+    ([name]) => !names.includes(name),
+  );
+  return convertedData(kind, Object.fromEntries(inputs));
 }
 
 /**

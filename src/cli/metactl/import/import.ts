@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import { subcommandWithClusterConnection } from '../action.js';
+import { PinnedValueReport } from '../declarative/pinned-values.js';
 import { UsageError } from '../../errors.js';
 import {
   enumFlag,
@@ -193,14 +194,20 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
     wantsBrief: brief,
     featureLevel,
   });
+  const progress = new ProgressBar(`import ${input.path}`, 'lines');
+  const warn = (text: string): void => {
+    progress.erase();
+    session.printer.note(text);
+  };
+  const pinnedValues = new PinnedValueReport(warn);
   const sender = new LineSender(target, session.kinds, {
     label,
     dryRun,
     ...historyMetadataOf(values),
-    warn: (text) => session.printer.note(text),
+    warn,
+    onPinnedValue: (warning) => pinnedValues.add(warning),
   });
   const report = new ImportReport(session.printer, files.rejected);
-  const progress = new ProgressBar(`import ${input.path}`, 'lines');
   let failedLine = null as ImportLine | null;
   const importer = new Importer(
     sender,
@@ -233,6 +240,7 @@ async function runImport(job: ImportJob, before: ImportState | null): Promise<vo
   const startedAt = performance.now();
   const after = await importer.run(input.open()).finally(() => {
     process.off('SIGINT', interrupt);
+    pinnedValues.end();
     progress.end();
     if (failedLine !== null) report.printFailure(failedLine, importer.counts);
   });

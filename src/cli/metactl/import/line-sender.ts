@@ -5,9 +5,11 @@ import {
   convertedData,
   droppedFieldsIn,
   findDisagreement,
-  lacksGivenValue,
+  recomputedData,
+  recomputedFieldsOf,
   withPartners,
 } from '../declarative/computed-data.js';
+import { pinnedValueWarning } from '../declarative/pinned-values.js';
 import { deriveCommandId } from '../sending/command-id.js';
 import {
   isPermissionDeniedError,
@@ -29,6 +31,8 @@ interface LineSenderOptions {
   /** The actor and reason of every command. A line's own `meta` takes precedence. */
   readonly meta?: CommandMeta;
   readonly warn?: (text: string) => void;
+  /** Receives a warning for each computed value that a line keeps, although its inputs change. */
+  readonly onPinnedValue?: (warning: string) => void;
 }
 
 interface CommandOrigin {
@@ -37,6 +41,7 @@ interface CommandOrigin {
   /** Identifies the record that the command changes. */
   readonly path: readonly string[];
   readonly dryRun: boolean;
+  readonly isProbe: boolean;
 }
 
 /**
@@ -77,6 +82,7 @@ export class LineSender {
       seed: attempt === 'first' ? seed : `${seed}\0again`,
       path,
       dryRun: this.options.dryRun || attempt === 'probe',
+      isProbe: attempt === 'probe',
     };
     if (!('command' in content)) return this.sendRecord(origin, content);
     if (line.isRow === true) return this.sendRow(origin, content);
@@ -110,18 +116,37 @@ export class LineSender {
     given: ImportCommand['data'],
   ): Promise<Outcome> {
     const { outcome, version, record } = await this.sendCommand(origin, write);
-    if (origin.dryRun || outcome === 'noop' || !lacksGivenValue(kind, given, record?.data))
+    if (outcome === 'noop' || recomputedFieldsOf(kind, given, record?.data).length === 0)
       return outcome;
+    if (origin.dryRun) {
+      if (record && !origin.isProbe) this.warnOfPinnedValues(write, kind, given, record.data);
+      return outcome;
+    }
     const seed = `${origin.seed}\0${outcome}`;
     // An earlier import may have ended between the two writes, or the record may have changed since.
     const guarded = outcome === 'duplicate' ? { ...write, expect: { version } } : write;
     try {
       const repeated = await this.sendCommand({ ...origin, seed }, guarded);
-      return repeated.outcome === 'applied' ? 'applied' : outcome;
+      if (repeated.outcome !== 'applied') return outcome;
+      // A brief reply and a duplicate lack the record.
+      this.warnOfPinnedValues(write, kind, given, record?.data ?? recomputedData(kind, given));
+      return 'applied';
     } catch (error) {
       if (hasCode(error, 'VERSION_CONFLICT')) return outcome;
       throw error;
     }
+  }
+
+  /** `computed` is the record's data with the values that follow from the new inputs. */
+  private warnOfPinnedValues(
+    { namespace }: ImportCommand,
+    kind: KindDeclaration,
+    given: ImportCommand['data'],
+    computed: ImportCommand['data'],
+  ): void {
+    const record = { kind, namespace, id: recordKeyOf(kind, given) };
+    for (const field of recomputedFieldsOf(kind, given, computed))
+      this.options.onPinnedValue?.(pinnedValueWarning(record, field));
   }
 
   private async sendRecord(origin: CommandOrigin, record: ImportRecord): Promise<Outcome> {
