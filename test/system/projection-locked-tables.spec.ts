@@ -27,7 +27,7 @@ async function expectOthersServe(): Promise<void> {
     const others = node.projections.list().filter(({ name }) => name !== 'resource');
     return others.every(({ state, lagEntries }) => state === 'live' && lagEntries === 0);
   });
-  await node.query('ListTenants', fresh);
+  await node.queryOnce('ListTenants', fresh);
 }
 
 describe('a table that another session', () => {
@@ -40,7 +40,7 @@ describe('a table that another session', () => {
       node.work(2, 300);
       const { reason } = await node.becomes('resource', { state: 'waiting' });
       expect(reason).toContain('55P03');
-      await expect(node.query('ListResources')).rejects.toMatchObject({
+      await expect(node.queryOnce('ListResources')).rejects.toMatchObject({
         code: 'RESTORING',
         message: expect.stringContaining('55P03'),
       });
@@ -57,12 +57,13 @@ describe('a table that another session', () => {
     const other = new Client({ connectionString: postgres.url });
     await other.connect();
     await other.query(`BEGIN; LOCK TABLE ${node.schema}.resource_v1`);
-    const asked = Array.from({ length: 20 }, () => node.query('ListResources'));
+    const asked = Array.from({ length: 20 }, () => node.queryOnce('ListResources'));
     const refused = await Promise.allSettled([...asked]);
     expect(new Set(refused.map(({ status }) => status))).toEqual(new Set(['rejected']));
     await expectOthersServe();
+    const repeated = node.query('ListResources', fresh);
     await other.end();
-    await eventually('its list', () => node.query('ListResources', fresh));
+    expect((await repeated).items).not.toHaveLength(0);
   });
 
   it.each([true, false])('drops is rebuilt (with concurrent writes: %s)', async (isWritten) => {
