@@ -20,11 +20,15 @@ export const batch = (...steps) => ({
 /** Returns functions that call the current target, and retry until they have a final reply. */
 export function callsThrough(target: () => { way: Way; namespace: string }) {
   const call = (type, name, body): Promise<any> =>
-    retryUntilFinalReply(name, async () => {
-      const { way, namespace } = target();
-      const answer = await way.call(type, namespace, name, body);
-      return 'reply' in answer ? answer.reply : answer;
-    });
+    retryUntilFinalReply(
+      name,
+      async () => {
+        const { way, namespace } = target();
+        const answer = await way.call(type, namespace, name, body);
+        return 'reply' in answer ? answer.reply : answer;
+      },
+      body,
+    );
   const attempt = (name, data, more = {}) =>
     call('command', name, { commandId: randomUUID(), data, ...more });
   const query = (name, params) => call('query', name, { params, consistency: 'linearizable' });

@@ -27,7 +27,7 @@ export function describeTransactions(title: string, open: () => Way | Promise<Wa
   /** Sends idempotent steps until the reply is not that of a retry, which has no reads. */
   async function fullReplyOf(...steps) {
     const reply = await commit(...steps);
-    return reply.outcome === 'duplicate' ? fullReplyOf(...steps) : reply;
+    return 'reads' in reply ? reply : fullReplyOf(...steps);
   }
   async function freeCpus() {
     const { reads } = await fullReplyOf(get('machine', home), get('machine', other));

@@ -8,6 +8,7 @@ import {
   usernamePasswordAuthenticator,
   type NatsConnection,
 } from '@nats-io/transport-node';
+import { retryUntilFinalReply } from '../fixtures/cluster/replies.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../fixtures/needs.js';
 import { ProcessUnderTest } from '../fixtures/process-under-test.js';
@@ -88,11 +89,9 @@ const place = (tenantId: string, labels = {}) =>
 
 /** Sends a request with the plain client, until the reply is not a retryable error. */
 const ask = (subject: string, body: object) =>
-  eventually(`a reply on ${subject}`, async () => {
-    const message = await nats.request(subject, JSON.stringify(body), { timeout: 3_000 });
-    const reply = message.json<Record<string, unknown> & { error?: { retryable: boolean } }>();
-    return reply.error?.retryable === true ? null : reply;
-  });
+  retryUntilFinalReply(subject, async () =>
+    (await nats.request(subject, JSON.stringify(body), { timeout: 3_000 })).json(),
+  );
 
 const labelsOf = (count: number) =>
   Object.fromEntries(Array.from({ length: count }, (_, at) => [`l${at}`, 'x'.repeat(250)]));

@@ -2,7 +2,6 @@ import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 
 import { delimiter, dirname, join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Shell } from '../fixtures/cli/console-session.js';
-import { isRetryableFailure, runMetactl } from '../fixtures/cli/metactl.js';
 import { expectGuideOutput } from '../fixtures/cli/typed-guide.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { Operator } from './cli-verbs/operator.js';
@@ -23,13 +22,7 @@ const environment = () => ({
   TMPDIR: operator.folder,
 });
 const run = (args: string[], env = {}) =>
-  eventually(`a final result of ${args.join(' ')}`, async () => {
-    const result = await runMetactl(operator.cluster.broker.url, args, {
-      ...environment(),
-      ...env,
-    });
-    return !isRetryableFailure(result) && result;
-  });
+  operator.cluster.metactl(args, { ...environment(), ...env });
 const metactl = (...args: string[]) => run(args);
 
 function file(name: string, text: string, mode = 0o600): string {

@@ -7,6 +7,7 @@ import { patienceMs } from '../fixtures/eventually.js';
 import { installTimeoutMs, repository, runIn, tarballOf } from '../fixtures/packages.js';
 import { PackedClient } from './client-package/packed-client.js';
 import { startOwnBroker } from '../fixtures/broker/test-broker.js';
+import { toFirstReply } from '../fixtures/cluster/replies.js';
 import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 import { guideSnippetsChapter } from './client-package/guide-snippets.js';
 import { nestProjectsChapter } from './client-package/nest-projects.js';
@@ -36,14 +37,14 @@ const metad = await MetadClient.connect({ servers, namespace, timeoutMs });
 const name = { tenantId: 'acme', resourceId: 'db-1' };
 const changes = metad.watch({ kind: 'resource' }, { from: 'snapshot' })[Symbol.asyncIterator]();
 const first = (await changes.next()).value.event;
-const { outcome } = await metad.command('AssignResource', { ...name, node: 'node-a' });
+const { outcome, resent } = await metad.command('AssignResource', { ...name, node: 'node-a' });
 const { item } = await metad.query('GetResource', name, { consistency: 'linearizable' });
 const seen = (await changes.next()).value.type;
 const error = await metad.query('GetTenant', { tenantId: 'nobody' }).catch((thrown) => thrown);
 const refused = error instanceof MetadError && error.code;
 await changes.return();
 await metad.close();
-console.log(JSON.stringify({ first, outcome, node: item.data.node, seen, refused }));
+console.log(JSON.stringify({ first, outcome, resent, node: item.data.node, seen, refused }));
 `;
 
 /** The same in CommonJS, which has no `await` at its top. */
@@ -92,7 +93,7 @@ describe('the package @metad/client', () => {
   ])('works in plain Node, without Nest, from %s', (_what, file, text) => {
     writeFileSync(join(folder, file), text);
     const args = [file, cluster.broker.url, String(patienceMs), file.replace('.', '-')];
-    expect(JSON.parse(runIn(folder, process.execPath, args))).toEqual({
+    expect(toFirstReply(JSON.parse(runIn(folder, process.execPath, args)))).toEqual({
       first: 'snapshot-end',
       outcome: 'applied',
       node: 'node-a',

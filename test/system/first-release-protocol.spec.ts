@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { eventually } from '../fixtures/eventually.js';
+import { retryUntilFinalReply } from '../fixtures/cluster/replies.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 const FLAT_POSITION = /^m1\.\w+\.\d+\.\d+(,m1\.\w+\.\d+\.\d+)+$/;
@@ -17,12 +18,15 @@ describe.each(['nested', 'flat'])('the protocol of release 0.1 in the %s form', 
   const query = (name, params, envelope = {}, namespace = 'prod') =>
     cluster.request(`query.${namespace}.${name}`, { params, ...envelope });
   const post = (node, path, body) =>
-    eventually(path, async () => {
-      const headers = { 'content-type': 'application/json' };
-      const request = { method: 'POST', headers, body: JSON.stringify(body) };
-      const reply = await (await fetch(`${cluster.httpOf(node)}/api/v1/${path}`, request)).json();
-      return reply.error?.retryable === true ? null : reply;
-    });
+    retryUntilFinalReply(
+      path,
+      async () => {
+        const headers = { 'content-type': 'application/json' };
+        const request = { method: 'POST', headers, body: JSON.stringify(body) };
+        return (await fetch(`${cluster.httpOf(node)}/api/v1/${path}`, request)).json();
+      },
+      body,
+    );
   const keysOf = (records) => records.map(({ data }) => `${data.tenantId}/${data.resourceId}`);
   const changes = async (filter) =>
     (await query('Catchup', { after: start, filter })).items as Record<string, never>[];
@@ -55,7 +59,7 @@ describe.each(['nested', 'flat'])('the protocol of release 0.1 in the %s form', 
     for (const node of cluster.nodes) {
       for (const body of [old, current]) {
         const again = await post(node, 'commands/retry/AssignResource', body);
-        expect(again).toEqual({ ...first, outcome: 'duplicate', resent: again.resent });
+        expect(again).toEqual({ ...first, outcome: 'duplicate' });
       }
     }
   });

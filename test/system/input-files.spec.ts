@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
-import { isRetryableFailure, runMetactl } from '../fixtures/cli/metactl.js';
+import { retryMetactl } from '../fixtures/cli/metactl-retries.js';
+import { runMetactl } from '../fixtures/cli/metactl.js';
 import { eventually } from '../fixtures/eventually.js';
 import { TestNode } from '../fixtures/cluster/test-node.js';
 import { openTestDatabase, type TestDatabase } from '../fixtures/test-database.js';
@@ -23,11 +24,7 @@ function fileWith(name: string, content: string | Buffer): string {
 
 const utf16 = (text: string) => Buffer.from(`\uFEFF${text.replaceAll('\n', '\r\n')}`, 'utf16le');
 
-const metactl = (...args: string[]) =>
-  eventually(`a final result of metactl ${args.join(' ')}`, async () => {
-    const run = await runMetactl(broker.url, args);
-    return isRetryableFailure(run) ? null : run;
-  });
+const metactl = (...args: string[]) => retryMetactl(args, (line) => runMetactl(broker.url, line));
 
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'metad-input-files-'));

@@ -5,7 +5,7 @@ import { leaderSearchTimeoutMs } from '../../src/command/leader-wait-queue.js';
 import { eventually, patienceMs, pause } from '../fixtures/eventually.js';
 import { LoadPace } from '../fixtures/load-pace.js';
 import { whileStopped } from '../fixtures/process-under-test.js';
-import type { Reply } from '../fixtures/cluster/replies.js';
+import { toFirstReply, type Reply } from '../fixtures/cluster/replies.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../fixtures/cluster/test-cluster.js';
 
 // A client that does not retry, such as `nats req` or `curl`, must see a leader change only as a
@@ -189,9 +189,10 @@ describe('a raw request whose leader never answers', () => {
     });
     await cluster.start(leader);
 
-    // The node may have sent the command to the new leader twice.
-    const outcome = expect.stringMatching(/^(applied|duplicate)$/);
-    expect(moved).toMatchObject({ outcome, record: { data: { node: 'two' } } });
+    expect(toFirstReply(moved)).toMatchObject({
+      outcome: 'applied',
+      record: { data: { node: 'two' } },
+    });
     // A query waits 2 s for a leader, and replacing a silent leader can take longer than that.
     const hasWaited = found.error?.code === 'NO_LEADER' && !isHasty(found);
     if (!hasWaited) expect(found).toMatchObject({ item: { id: 't-1/db-1' } });

@@ -46,6 +46,6 @@ describe('drained nodes', () => {
     }
     await cluster.kill('n3');
     const placed = await cluster.client.command('PlaceTenant', { tenantId: 'acme', cell: 'eu-1' });
-    expect(placed.outcome).toMatch(/applied|duplicate/);
+    expect(placed.outcome).toBe('applied');
   });
 });

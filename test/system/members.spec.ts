@@ -52,8 +52,7 @@ class Load {
       sent += 1;
       const data = { tenantId: `t${at}`, resourceId: 'r', node: `node-${sent}` };
       const { outcome } = await cluster.client.command('AssignResource', data);
-      // A retry after a lost reply returns `duplicate`, which also counts as acknowledged.
-      expect(['applied', 'duplicate']).toContain(outcome);
+      expect(outcome).toBe('applied');
       await pause(betweenMs);
     }
     return sent;

@@ -68,8 +68,7 @@ class Load {
     while (!this.isOver) {
       const data = { tenantId, resourceId, node: `node-${versions.length % 2}` };
       const reply = await cluster.client.command('AssignResource', data);
-      // A retry of an applied command returns `duplicate` with the original result.
-      expect(['applied', 'duplicate']).toContain(reply.outcome);
+      expect(reply.outcome).toBe('applied');
       versions.push(reply.version);
       this.answers += 1;
       await pause(20);

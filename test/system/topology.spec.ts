@@ -10,6 +10,7 @@ import { connectTo } from '../fixtures/broker/test-broker.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../fixtures/needs.js';
 import { testPort } from '../fixtures/ports.js';
+import { hideRetries } from '../fixtures/cluster/replies.js';
 import { TestNode } from '../fixtures/cluster/test-node.js';
 
 // Runs the topology of docker-compose.yml without Docker: three clustered brokers with their
@@ -94,7 +95,7 @@ async function start(): Promise<void> {
   const started = await Promise.all(nodeNames.map(startNode));
   for (const [at, node] of started.entries()) nodes.set(nodeNames[at] ?? '', node);
   nats = await connectTo([...brokers.values()].map(({ server }) => server.url));
-  client = await MetadClient.over(nats, { namespace: 'prod', timeoutMs: patienceMs });
+  client = hideRetries(await MetadClient.over(nats, { namespace: 'prod', timeoutMs: patienceMs }));
 }
 
 async function stop(): Promise<void> {

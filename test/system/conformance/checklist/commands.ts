@@ -199,11 +199,7 @@ export function commandsChapter(bench: () => Bench): void {
       const mine = { ...data, resourceId: 'retried' };
       const first = await done('AssignResource', mine, { commandId });
       const again = await done('AssignResource', mine, { commandId });
-      expect(again).toEqual({
-        ...first,
-        outcome: 'duplicate',
-        resent: again['resent'],
-      });
+      expect(again).toEqual({ ...first, outcome: 'duplicate' });
       const other = { ...mine, node: 'other' };
       expect(await refused('AssignResource', other, { commandId })).toMatchObject({
         code: 'COMMAND_ID_REUSED',

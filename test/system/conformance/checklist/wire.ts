@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { patienceMs } from '../../../fixtures/eventually.js';
-import { retryUntilFinalReply, withOriginalOutcome } from '../../../fixtures/cluster/replies.js';
+import { retryUntilFinalReply } from '../../../fixtures/cluster/replies.js';
 import { CONSISTENCIES, ERRORS, EXPECTATIONS } from './contract-names.js';
 import type { Ledger } from './ledger.js';
 
@@ -65,10 +65,11 @@ export class Wire {
 
   /** Sends a request, and retries while it fails with a transient error. */
   async ask(subject: string, body: Fields): Promise<Answer> {
-    const last = await retryUntilFinalReply(subject, async () => {
+    const attempt = async (): Promise<Fields> => {
       const { reply, error } = await this.askOnce(subject, body);
-      return error === null ? reply : ({ error } as Fields);
-    });
+      return error === null ? reply : { error };
+    };
+    const last = await retryUntilFinalReply(subject, attempt, body);
     const { error } = last as { readonly error?: WireError };
     return error === undefined ? { reply: last, error: null } : { reply: null, error };
   }
@@ -96,11 +97,7 @@ export class Wire {
   /** Sends a command. The envelope needs only `data`; the command id defaults to a new one. */
   async command(name: string, envelope: Fields & { data: Fields }, namespace = 'prod') {
     const body: Fields = { commandId: randomUUID(), ...envelope };
-    let answer = await this.ask(`cmd.${namespace}.${name}`, body);
-    // A new command may be a duplicate only if the node reports that it forwarded the command twice.
-    if (answer.reply?.['resent'] === true && !('commandId' in envelope)) {
-      answer = { reply: withOriginalOutcome(answer.reply), error: null };
-    }
+    const answer = await this.ask(`cmd.${namespace}.${name}`, body);
     this.noteCommand(name, body, answer);
     return answer;
   }

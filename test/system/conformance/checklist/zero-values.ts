@@ -15,16 +15,17 @@ export function zeroValuesChapter(bench: () => Bench): void {
     return reply ?? { error };
   });
 
-  describeZeroValues('over HTTP', (subject, body) =>
-    retryUntilFinalReply(subject, async () => {
+  describeZeroValues('over HTTP', (subject, body) => {
+    const post = async (): Promise<Fields> => {
       const response = await fetch(`${bench().http[1]}/api/v1/${routeOf(subject)}`, {
         method: 'POST',
         headers: { 'content-type': 'application/json' },
         body: JSON.stringify(body),
       });
       return (await response.json()) as Fields;
-    }),
-  );
+    };
+    return retryUntilFinalReply(subject, post, body);
+  });
 
   describe('zero values in requests that only a node answers', () => {
     const data = { kind: 'tenant', id: 'a', data: { tenantId: 'a', cell: 'a', labels: {} } };

@@ -91,7 +91,8 @@ async function transcriptOf(way: Way, tag: number): Promise<Transcript | null> {
       const mayPass = 'error' in each && each.error['retryable'] === true;
       return (!mayPass || codeOf(each) === 'OUTCOME_UNKNOWN') && each;
     });
-    if (codeOf(answer) === 'OUTCOME_UNKNOWN' || way.retries?.() !== before) return null;
+    const isResent = 'reply' in answer && answer.reply['resent'] === true;
+    if (codeOf(answer) === 'OUTCOME_UNKNOWN' || isResent || way.retries?.() !== before) return null;
     answers.set(`${name} ${what}`, answer);
   }
   return { tag, answers };
