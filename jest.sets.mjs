@@ -68,6 +68,7 @@ export const SYSTEM_ONLY = [
   'test/property/written-kinds.spec.ts',
   'test/simulation/planted-bugs.spec.ts',
   'test/simulation/transactions.spec.ts',
+  'test/simulation/transactions/planted-bugs.spec.ts',
   'test/simulation/whole-reads.spec.ts',
 ];
 
@@ -127,7 +128,7 @@ export const OUTSIDE_GATE = [
   'src/backup/restore/restored-kinds-resolver.spec.ts',
   'test/property/kinds.spec.ts',
   'test/simulation/planted-bugs.spec.ts',
-  'test/simulation/transactions.spec.ts',
+  'test/simulation/transactions/planted-bugs.spec.ts',
   'test/system/application-modules.spec.ts',
   'test/system/backup-retention.spec.ts',
   'test/system/cascades.spec.ts',

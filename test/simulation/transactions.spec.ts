@@ -1,14 +1,11 @@
-import { afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
+import { beforeAll, describe, expect, it } from '@jest/globals';
 import { loadKeyHashFunction } from '@metad/contract';
-import { PLANTED_BUGS } from './transactions/planted-bugs.js';
 import { runSchedule } from './transactions/run-schedule.js';
 
 // METAD_SCHEDULES sets the number of schedules. A failure names its seed.
 const schedules = Number(process.env['METAD_SCHEDULES'] ?? 20);
-const seedsPerBugMax = 100;
 
 beforeAll(loadKeyHashFunction);
-afterEach(() => void jest.restoreAllMocks());
 
 describe('the simulation of transactions', () => {
   it.each([
@@ -61,17 +58,4 @@ describe('the simulation of transactions', () => {
   it('repeats the schedule of a seed', async () => {
     expect(await runSchedule(1, 5)).toEqual(await runSchedule(1, 5));
   });
-
-  it.each(PLANTED_BUGS.map((one) => [one.bug, one] as const))(
-    'finds that %s',
-    async (_, { plant, violation, level = 4, hasReferences }) => {
-      plant();
-      let found = '';
-      for (let seed = 1; seed <= seedsPerBugMax && !violation.test(found); seed += 1) {
-        found = await runSchedule(seed, level, hasReferences).then(() => found, String);
-        jest.clearAllMocks();
-      }
-      expect(found).toMatch(violation);
-    },
-  );
 });
