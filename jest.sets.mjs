@@ -121,10 +121,11 @@ export const OUTSIDE_GATE = [
   'test/system/migrate.spec.ts',
   'test/system/releases/build.spec.ts',
   'test/system/releases/compatibility.spec.ts',
+  'test/system/releases/dropped-fields.spec.ts',
   'test/system/releases/migration/',
   'test/system/releases/placement.spec.ts',
   'test/system/rules-change.spec.ts',
-  // These take too long.
+  // These take more than a minute.
   'src/backup/restore/restored-kinds-resolver.spec.ts',
   'test/property/kinds.spec.ts',
   'test/simulation/planted-bugs.spec.ts',
@@ -152,6 +153,30 @@ export const OUTSIDE_GATE = [
   'test/system/restore-twice.spec.ts',
   'test/system/restore.spec.ts',
   'test/system/whole-reads.spec.ts',
+  // These take up to a minute, and a cheaper suite of the gate tests the same part of the product.
+  'test/contract/log-bit-flips.spec.ts',
+  'test/contract/storage-crash-matrix.spec.ts',
+  'test/contract/stored-bit-flips.spec.ts',
+  'test/contract/trimming.spec.ts',
+  'test/system/broker-outage-at-startup.spec.ts',
+  'test/system/broker-recovery.spec.ts',
+  'test/system/erasure-tables.spec.ts',
+  'test/system/full-memory.spec.ts',
+  'test/system/history-copies.spec.ts',
+  'test/system/operations-guides.spec.ts',
+  'test/system/projection-database-settings.spec.ts',
+  'test/system/projection-database.spec.ts',
+  'test/system/projection-faults.spec.ts',
+  'test/system/projection-isolation.spec.ts',
+  'test/system/projection-jobs.spec.ts',
+  'test/system/projection-own-tables.spec.ts',
+  'test/system/projection-rebuild-replays.spec.ts',
+  'test/system/projection-roll-out.spec.ts',
+  'test/system/projection-silent-database.spec.ts',
+  'test/system/projection-trim.spec.ts',
+  'test/system/replay-thread.spec.ts',
+  'test/system/semi-space.spec.ts',
+  'test/system/trim-and-erase-operations.spec.ts',
 ];
 
 /**
