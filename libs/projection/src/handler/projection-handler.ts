@@ -97,4 +97,9 @@ export interface ProjectionDefinition {
    * wait for a replay of the whole log nor stop if the tables cannot be created.
    */
   readonly isLateAddition?: boolean;
+  /**
+   * True if the `pastCondition` of the columns reflects all earlier declarations of the kind. Opening
+   * the tables then replaces the `_as_of` function, which a node that knew less may have created.
+   */
+  readonly hasCompleteFieldHistory?: boolean;
 }

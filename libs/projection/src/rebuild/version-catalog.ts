@@ -20,6 +20,7 @@ import {
   createOrReplaceView,
   extendView,
   replaceFunctions,
+  replacePointInTimeFunction,
   viewSubstituteSql,
   withSavepoint,
 } from '../table/table-view.js';
@@ -174,6 +175,9 @@ async function openLive(
   for (const table of isSame ? definition.tables : []) {
     // A missing view is reported by the next query, which also starts its repair.
     await replaceFunctions(session, table).catch(ignoreAccessRuleViolation);
+    if (definition.hasCompleteFieldHistory !== true) continue;
+    const replace = (): Promise<void> => replacePointInTimeFunction(session, table);
+    await withSavepoint(session, replace).catch(ignoreAccessRuleViolation);
   }
   return isSame ? new ProjectionVersion(definition, version) : faulty(definition, version, CHANGED);
 }

@@ -13,6 +13,7 @@ import {
   isRemovedColumn,
   keepRemovedColumns,
   readViewColumns,
+  viewHasAllColumns,
   withoutPendingColumns,
 } from './view-columns.js';
 import { dropViewFeed } from './view-feed.js';
@@ -137,10 +138,7 @@ async function createDependentObjects(
 ): Promise<void> {
   const { further, recordsOf } = shape;
   if (!further && !recordsOf) return;
-  const { rows } = await session.run<{ readonly schema: string }>({
-    text: `SELECT current_schema() AS schema, set_config('check_function_bodies', 'off', true)`,
-  });
-  const schema = rows[0]?.schema ?? '';
+  const schema = await prepareFunctions(session);
   const made = further?.(quoteIdentifier(tableName(shape, version)), quoteIdentifier(schema)) ?? [];
   for (const text of made) await session.run({ text });
   await replaceFunctions(session, shape);
@@ -151,6 +149,30 @@ async function createDependentObjects(
   await session.run({
     text: `COMMENT ON FUNCTION ${pointInTimeSqlFunctionName(shape)}(timestamptz) IS ${literal(about)}`,
   });
+}
+
+/**
+ * Replaces the `_as_of` function of a view without locking the view. Does nothing if the view lacks
+ * a declared column, because the function is replaced together with such a view.
+ */
+export async function replacePointInTimeFunction(
+  session: SqlSession,
+  table: ProjectionTableDefinition,
+): Promise<void> {
+  if (!table.recordsOf || !(await viewHasAllColumns(session, table))) return;
+  const shown = await readViewColumns(session, table);
+  const shape = withoutPendingColumns(await keepRemovedColumns(session, table, shown), shown);
+  const names = (await readViewColumns(session, table)).map(({ name }) => name);
+  const schema = await prepareFunctions(session);
+  await session.run({ text: createPointInTimeFunctionSql(shape, table.recordsOf, names, schema) });
+}
+
+/** Lets the functions of this transaction refer to objects created later. Returns the schema's name. */
+async function prepareFunctions(session: SqlSession): Promise<string> {
+  const { rows } = await session.run<{ readonly schema: string }>({
+    text: `SELECT current_schema() AS schema, set_config('check_function_bodies', 'off', true)`,
+  });
+  return rows[0]?.schema ?? '';
 }
 
 /**
