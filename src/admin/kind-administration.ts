@@ -156,12 +156,13 @@ export class KindAdministration {
     const declaration = this.declarationOf(name);
     const { kind } = declaration;
     const applied = this.kinds.now.find(kind);
+    const { fieldHistory } = this.kinds.presented.find(kind) ?? {};
     const viewWait = this.projections?.viewWaitOf(viewNameForKind(declaration));
     return {
       kind,
       declaration,
       written: applied?.written ?? null,
-      ...(applied?.fieldHistory && { fieldHistory: applied.fieldHistory }),
+      ...(fieldHistory && { fieldHistory }),
       ...(await this.statusOf(applied)),
       ...(applied?.next !== undefined && { next: applied.next }),
       ...(viewWait && { viewWait }),

@@ -9,6 +9,7 @@ import { NatsConnectionMonitor } from '../transport/nats/nats-connection-monitor
 import { BackgroundTasks } from './background-tasks.js';
 import { catchUpTimeoutMs } from './catch-up-timeout.js';
 import { ConsensusService } from './consensus.service.js';
+import { FieldHistoryTracer } from './kinds/field-history-tracer.js';
 import { LocalReplicas } from './local-replicas.js';
 import { RaftNodeResources } from './raft-node-resources.js';
 import { PartitionDirectory } from './partition-directory.js';
@@ -44,6 +45,7 @@ export class ConsensusLifecycle {
     private readonly handshake: PeerHandshake,
     private readonly rulesAgreement: RulesAgreement,
     private readonly rulesChangeGuard: RulesChangeGuard,
+    private readonly fieldHistoryTracer: FieldHistoryTracer,
     private readonly backgroundTasks: BackgroundTasks,
     private readonly natsConnectionMonitor: NatsConnectionMonitor,
     @Inject(CLOCK) private readonly clock: Clock,
@@ -103,6 +105,8 @@ export class ConsensusLifecycle {
       this.saving = Promise.all([this.saving, activated]).then(() => replicas.reconcile());
     });
     this.backgroundTasks.start();
+    // A rebuild that resumes at startup creates its `_as_of` function from the history known then.
+    await this.fieldHistoryTracer.trace();
   }
 
   /**
@@ -129,6 +133,8 @@ export class ConsensusLifecycle {
       for (const partition of waiting) await this.waitUntilCaughtUp(partition);
     };
     await Promise.all(Array.from({ length: catchUpsMax }, catchUp));
+    // Catching up may have installed a snapshot, which skips declarations.
+    await this.fieldHistoryTracer.trace();
   }
 
   private async pollUntil(isDone: () => boolean): Promise<void> {

@@ -26,6 +26,7 @@ import { ConsensusLifecycle } from './consensus-lifecycle.js';
 import { ConsensusService } from './consensus.service.js';
 import { CascadeRunner } from './kinds/cascade-runner.js';
 import { ClusterHeadroom } from './kinds/cluster-headroom.js';
+import { FieldHistoryTracer } from './kinds/field-history-tracer.js';
 import { HeadroomMeter } from './kinds/headroom-meter.js';
 import { InternalWriter } from './kinds/internal-writer.js';
 import { KindChangeCoordinator } from './kinds/kind-change-coordinator.js';
@@ -175,6 +176,7 @@ const exported: Provider[] = [
     TransactionSweepTask,
     CascadeRunner,
     ClusterHeadroom,
+    FieldHistoryTracer,
     InternalWriter,
     { provide: SUPPORTED_FEATURE_LEVELS, useValue: FEATURE_LEVELS },
     { provide: LOG_REPLAY_DEPENDENCIES, useClass: LogReplaySource },

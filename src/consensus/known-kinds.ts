@@ -1,6 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { KindDeclaration } from '@metad/kinds';
-import { ActiveKinds, BUILT_IN_KINDS, type KindRegistry } from '@metad/kinds/rules';
+import { ActiveKinds, BUILT_IN_KINDS, TracedKinds, type KindRegistry } from '@metad/kinds/rules';
 import type { SystemState } from '@metad/state-machine';
 
 /** Injection token for the `KindRegistry` of the kinds that are compiled into the application. */
@@ -15,10 +15,18 @@ export const STATIC_KIND_REGISTRY_TOKEN = Symbol('StaticKinds');
 export class KnownKinds {
   /** The newest set of kinds (record types) that this node knows. */
   now: ActiveKinds;
+  /** The kinds of `now`, with the field histories that this node has derived. */
+  traced: TracedKinds;
   private readonly listeners: ((kinds: ActiveKinds) => void)[] = [];
 
   constructor(@Inject(STATIC_KIND_REGISTRY_TOKEN) builtIn: KindRegistry = BUILT_IN_KINDS) {
     this.now = ActiveKinds.only(builtIn);
+    this.traced = TracedKinds.startingAt(this.now);
+  }
+
+  /** The kinds with which to present past versions. Nodes may differ in them, so decide with `now`. */
+  get presented(): ActiveKinds {
+    return this.traced.presented;
   }
 
   get registry(): KindRegistry {
@@ -37,11 +45,22 @@ export class KnownKinds {
     const now = this.now.following(kinds);
     if (now === this.now) return;
     this.now = now;
-    for (const listener of this.listeners) listener(this.now);
+    this.update(this.traced.following(now));
   }
 
-  /** Registers a listener that is called whenever the declared record kinds change. */
+  /** Adopts the field histories from a replay of earlier declarations. */
+  learnHistories(replayed: TracedKinds): void {
+    this.update(this.traced.including(replayed));
+  }
+
+  /** Registers a listener that is called whenever the kinds or their field histories change. */
   onChange(listener: (kinds: ActiveKinds) => void): void {
     this.listeners.push(listener);
+  }
+
+  private update(traced: TracedKinds): void {
+    if (traced === this.traced) return;
+    this.traced = traced;
+    for (const listener of this.listeners) listener(this.now);
   }
 }

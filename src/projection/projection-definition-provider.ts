@@ -1,4 +1,4 @@
-import type { DynamicKind, ActiveKinds } from '@metad/kinds/rules';
+import type { DynamicKind, ActiveKinds, TracedKinds } from '@metad/kinds/rules';
 import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
 import {
   KIND_PROJECTIONS,
@@ -45,7 +45,7 @@ export class ProjectionDefinitionProvider {
   private program: readonly ProjectionDefinition[] | null = null;
   private readonly locks = lockProjection();
   private last: {
-    readonly kinds: ActiveKinds;
+    readonly traced: TracedKinds;
     readonly hasLocks: boolean;
     readonly projected: ProjectionSet;
   } | null = null;
@@ -56,7 +56,7 @@ export class ProjectionDefinitionProvider {
      * discovery has not finished when this object is constructed.
      */
     private readonly brought: () => readonly ProjectionDefinition[],
-    private readonly known: Pick<KnownKinds, 'now'>,
+    private readonly known: Pick<KnownKinds, 'traced'>,
     /**
      * Returns true once the cluster's feature level allows locks. Until then the table of locks is
      * left out, because nodes of earlier releases may share the schema and would not update it.
@@ -65,10 +65,11 @@ export class ProjectionDefinitionProvider {
   ) {}
 
   now(): ProjectionSet {
-    const kinds = this.known.now;
+    const { traced } = this.known;
+    const { kinds } = traced;
     const hasLocks = this.hasLocks();
-    if (this.last?.kinds === kinds && this.last.hasLocks === hasLocks) return this.last.projected;
-    const applied = kinds.applied.map((one) => this.definitionOf(one, kinds));
+    if (this.last?.traced === traced && this.last.hasLocks === hasLocks) return this.last.projected;
+    const applied = kinds.applied.map((one) => this.definitionOf(one, traced));
     const brought = (this.program ??= [...this.brought(), ...customKindProjections(kinds)]);
     // If a record kind declared at runtime has the same name as a custom projection, the kind's
     // projection takes precedence.
@@ -80,15 +81,16 @@ export class ProjectionDefinitionProvider {
       ...applied,
     ]);
     const projected = { definitions, generation: kinds.generation };
-    this.last = { kinds, hasLocks, projected };
+    this.last = { traced, hasLocks, projected };
     return projected;
   }
 
-  private definitionOf(applied: DynamicKind, kinds: ActiveKinds): ProjectionDefinition {
-    const known = this.made.get(applied);
-    if (known !== undefined) return known;
+  private definitionOf(applied: DynamicKind, traced: TracedKinds): ProjectionDefinition {
     const { kind, since, generation } = applied;
-    const rules = kinds.registry.kind(kind);
+    const hasCompleteFieldHistory = traced.historyOf(kind) !== undefined;
+    const known = this.made.get(applied);
+    if (known?.hasCompleteFieldHistory === hasCompleteFieldHistory) return known;
+    const rules = traced.presented.registry.kind(kind);
     const projection =
       rules && createDynamicKindProjectionClass(rules.declaration, rules.next?.declaration);
     const definition = projection && getProjectionDefinition(new projection());
@@ -96,7 +98,7 @@ export class ProjectionDefinitionProvider {
       throw new TypeError(
         `cannot create a projection for kind ${kind}: its declaration is missing`,
       );
-    const made = { ...definition, applied: { since, generation } };
+    const made = { ...definition, applied: { since, generation }, hasCompleteFieldHistory };
     this.made.set(applied, made);
     return made;
   }

@@ -70,7 +70,7 @@ export class QueryService {
   private readonly connections: Pick<ConcurrencyLimiter, 'during'>;
 
   constructor(
-    @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now'>,
+    @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now' | 'presented'>,
     @Inject(InMemoryRecordLookup) private readonly lookup: RecordLookup,
     @Inject(LocalReadBarrier) private readonly barrier: ReadBarrier,
     /**
@@ -168,7 +168,7 @@ export class QueryService {
   }
 
   private get catalog(): QueryCatalog {
-    return queryCatalogOf(this.kinds.now);
+    return queryCatalogOf(this.kinds.presented);
   }
 
   /**

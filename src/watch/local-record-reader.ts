@@ -26,7 +26,7 @@ export class LocalRecordReader {
   constructor(
     private readonly source: ClusterEntrySource,
     private readonly directory: PartitionDirectory,
-    @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now'>,
+    @Inject(KnownKinds) private readonly kinds: Pick<KnownKinds, 'now' | 'presented'>,
     @Optional() private readonly adapter: ProtocolAdapter = new ProtocolAdapter(),
   ) {}
 
@@ -49,7 +49,7 @@ export class LocalRecordReader {
 
   /** Encodes the record before or after a change, which may be older than its kind's declaration. */
   encodeEventRecord(stored: StoredRecord): EncodedEventRecord {
-    const { record, computed } = presentEventRecord(stored, this.kinds.now.registry);
+    const { record, computed } = presentEventRecord(stored, this.kinds.presented.registry);
     return { text: this.textOf(record), computed };
   }
 

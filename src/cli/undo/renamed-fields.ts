@@ -1,6 +1,5 @@
-// A kind's field history lacks the fields that were dropped below feature level 6 or beyond its
-// limits, so their values cannot be converted. The record's history may still have the value,
-// because a rename rewrites every record.
+// The value of a dropped field cannot be converted if the kind's field history has forgotten that
+// field. The record's history may still have the value, because a rename rewrites every record.
 import { isJsonEqual } from '@metad/eventsourcing';
 import { desiredStateOf, type KindDeclaration } from '@metad/kinds';
 import { convertPastRecord } from '@metad/kinds/rules';

@@ -23,7 +23,7 @@ export const noBufferedChanges = new UnwrittenChanges(
 
 /** Creates the query service of a node that has a replica of every partition. */
 export function createQueryService(
-  kinds: Pick<KnownKinds, 'now'>,
+  kinds: Pick<KnownKinds, 'now' | 'presented'>,
   lookup: RecordLookup,
   barrier: ReadBarrier,
   model: ReadModel | null,

@@ -64,6 +64,7 @@ export {
   isInFinalRewrite,
   onlyReleasesClaims,
 } from './dynamic/active-kinds.js';
+export { TracedKinds } from './dynamic/traced-kinds.js';
 export {
   changesFieldType,
   diffKindDeclarations,

@@ -1,5 +1,6 @@
 // From feature level 6, the cluster remembers the changes of a kind that ended a computation or removed
 // a field. The current declaration alone does not say which field took over a dropped field's value.
+// `TracedKinds` derives the changes that were made below that level.
 import { memoizeByObject } from '@metad/foundation';
 import type { KindDeclaration } from '../../declaration.js';
 import { parseFields } from '../dynamic/read-fields.js';

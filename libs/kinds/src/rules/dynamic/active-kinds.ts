@@ -211,6 +211,17 @@ export class ActiveKinds implements DynamicKindSet {
     return kinds;
   }
 
+  /** Returns these kinds with other field histories, or this instance if no history differs. */
+  withFieldHistories(histories: ReadonlyMap<string, FieldHistory>): ActiveKinds {
+    const changed = this.applied.flatMap((one) => {
+      const fieldHistory = histories.get(one.kind);
+      const isSame = !fieldHistory || isJsonEqual(fieldHistory, one.fieldHistory ?? []);
+      return isSame ? [] : [{ ...one, fieldHistory }];
+    });
+    if (changed.length === 0) return this;
+    return this.changed({ generation: this.generation, changed, removed: [] });
+  }
+
   /** Throws if the binary has a compiled-in kind with the same name as an existing dynamic kind. */
   private assertNotCompiledIn(kind: string): void {
     if (this.builtIn.kind(kind) === null) return;
