@@ -97,12 +97,16 @@ describeWith(missing, 'a version that is older than a field which release 0.5 dr
     at = await moment();
     await client.command('DeletePool', { name: 'a' });
     await client.command('DeleteVolume', { name: 'a' });
+  });
+
+  beforeAll(async () => {
     await apply(release, declarationOf('pool', { note, tier }));
     await apply(release, declarationOf('volume', { ...pair, tier }));
     for (const declaration of Object.values(LAST)) await apply(release, declaration);
     await fillSystemLog();
-    await restart({ METAD_PARTITIONS: '1' });
   });
+
+  beforeAll(() => restart({ METAD_PARTITIONS: '1' }));
 
   afterAll(() => cluster?.close());
 
