@@ -132,6 +132,7 @@ describeWith(missing, 'a version that is older than a field which release 0.5 dr
       expect(await cluster.sql(`SELECT mb, tier FROM volume_as_of('${at}')`)).toEqual([
         { mb: null, tier: 'basic' },
       ]);
+      return true;
     });
   });
 
@@ -185,7 +186,7 @@ describeWith(missing, 'a version that is older than a field which release 0.5 dr
         partition: 0,
         from: 1,
       });
-      expect(entries ?? []).toEqual([]);
+      return entries.length === 0;
     });
     await restart(env);
     expect(await readAsOf('pool')).toEqual({ name: 'a', note: 'old' });
