@@ -1,5 +1,6 @@
 import { setFlagsFromString } from 'node:v8';
 import { NestFactory, type NestApplication } from '@nestjs/core';
+import { omitStacksOfRetryableErrors } from '@metad/contract';
 import type { NestExpressApplication } from '@nestjs/platform-express';
 import { AuditLog } from './audit/audit-log.js';
 import { DroppedConnectionCounter } from './http/open-connections.js';
@@ -77,6 +78,7 @@ export async function runNode(
   const droppedConnections = new DroppedConnectionCounter(logger);
   const limits = { ...HTTP_LIMITS, connectionsMax: http.connectionsMax };
   const adapter = new ConnectionLimitingExpressAdapter(http.tls, droppedConnections, limits);
+  omitStacksOfRetryableErrors();
   const app = await NestFactory.create<NestExpressApplication>(module, adapter, options).catch(
     (error) => reportStartupError(error, logger),
   );

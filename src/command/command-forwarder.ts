@@ -87,9 +87,16 @@ export class CommandForwarder {
         return isInDoubt && isCommand ? markResentDuplicate(answer) : answer;
       }
       if (outcome.kind === 'noResponders' && outcome.reason === 'closed') throw unknown();
-      await new Promise<void>((resolve) => void clock.after(retryAfterMs, resolve));
+      const waitMs = Math.min(retryDelayMs(answer), Math.ceil(dueAt - clock.monotonic()));
+      await new Promise<void>((resolve) => void clock.after(Math.max(0, waitMs), resolve));
     }
   }
+}
+
+/** An overloaded leader says how long to stay away. */
+function retryDelayMs(answer: Uint8Array | MetadError | null): number {
+  const isRefused = answer instanceof MetadError && answer.code === 'OVERLOADED';
+  return Math.max(retryAfterMs, isRefused ? Number(answer.details['retryAfterMs'] ?? 0) : 0);
 }
 
 /**

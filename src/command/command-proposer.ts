@@ -69,10 +69,12 @@ export class CommandProposer {
     work: number,
   ): Promise<ApplyResult> {
     const { command, request, partition } = routed;
-    const { bytes, trace, replyEncoder } = submission;
+    const { bytes, trace, replyEncoder, queueTicket } = submission;
     const { provedBy } = submission.request;
     trace?.proposed(command, request.commandId, partition);
-    const driven = toDrivenCommand(routed, provedBy, () => this.leaveFairQueue(submission));
+    const driven = toDrivenCommand(routed, provedBy, (awaited) => {
+      if (queueTicket !== null) this.fairQueue.standAside(queueTicket, awaited);
+    });
     return this.transactionDriver.execute(driven, (hasWaited) => {
       const remembered = this.admitInTurn(routed, bytes.length, hasWaited);
       if (remembered !== null) return Promise.resolve(remembered);
@@ -134,12 +136,6 @@ export class CommandProposer {
   ): ApplyResult | null {
     if (hasWaited) this.admit(this.router.routeAgain(routed), bytes);
     return this.reserve.check(routed, bytes);
-  }
-
-  /** A command that waits for a key or another partition must not hold up its namespace. */
-  private leaveFairQueue(submission: InFlightCommand): void {
-    if (submission.isInFairQueue) this.fairQueue.leave(submission.namespace);
-    submission.isInFairQueue = false;
   }
 
   private append(

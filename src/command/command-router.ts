@@ -43,7 +43,7 @@ export interface RoutedCommand {
 export const toDrivenCommand = (
   { namespace, command, request, partition, checked: { parts } }: RoutedCommand,
   provedBy: string | null = null,
-  onWait?: () => void,
+  onWait?: DrivenCommand['onWait'],
 ): DrivenCommand => ({ namespace, command, request, partition, parts, provedBy, onWait });
 
 /** Checks a command's data against its kind and finds the partition of its key. */

@@ -1,108 +1,233 @@
 import { Inject, Injectable } from '@nestjs/common';
+import { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
 import { CLOCK, NODE_CONFIGURATION_TOKEN } from '../common/tokens.js';
 import type { Configuration } from '../config/configuration.js';
+import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
+import { requireLocalMachine } from '../consensus/placement/local-machine.js';
+import { RetryPacer } from '../limits/retry-pacer.js';
+import type { RoutedCommand } from './command-router.js';
+import { ProgressLimit, type Period } from './progress-limit.js';
+import { WaitingCommands } from './waiting-commands.js';
 
 /** Each namespace may have this many times as many commands in Raft as the least busy one has. */
 const demandRatio = 2;
 /** How long a namespace counts as active after its last command has ended. */
 const activeMs = 1_000;
-/** Interval at which the limit on each namespace's commands in Raft is recomputed. */
+/** Interval at which the limits are recomputed. */
 const reviewMs = 100;
 /** Each recomputation multiplies a namespace's peak load by this, so that old bursts fade. */
 const peakDecay = 0.9;
+/** The log entries of a transaction over two partitions. One over more partitions counts the same. */
+const entriesPerTransaction = 4;
 
 interface NamespaceCommands {
+  /** The number of commands in the namespace's window. */
   running: number;
-  /** The functions that start the waiting commands, in order of arrival. */
-  readonly waiting: Set<() => void>;
+  /** The number of its commands that count towards the `ProgressLimit`. */
+  inProgress: number;
+  readonly waiting: WaitingCommands;
+  /** The ids of the commands that had to wait and are now in progress. */
+  readonly begunIds: Set<string>;
   /** The namespace's peak load: its highest recent number of running and waiting commands. */
   peak: number;
   /** How long the namespace has had no command, in units of `reviewMs`. */
   idleReviews: number;
 }
 
+/** What a command holds in the queue. */
+export interface QueueTicket {
+  /** Null if the command may be proposed at once. It can reject with a retryable error. */
+  turn: Promise<void> | null;
+  readonly commands: NamespaceCommands;
+  readonly entries: number;
+  isInWindow: boolean;
+  /** Set while the command counts towards the `ProgressLimit`. */
+  period: Period | null;
+  /** True from the command's turn until it leaves. */
+  hasStarted: boolean;
+  /** The command's id, if it is in `begunIds`. */
+  begunId: string | null;
+}
+
 /**
- * Keeps a namespace with many outstanding commands from delaying those of other namespaces.
+ * Decides when a leader proposes a command. A command waits here for two reasons:
  *
- * Raft processes commands in order, so a command waits for all that were proposed before it. While
- * several namespaces are active, each may therefore have only a limited number of commands in Raft,
- * which follows the least busy namespace. Further commands wait here, in order. A namespace that is
- * alone never waits, because larger batches give more throughput. The quota `commands` limits the
- * length of a namespace's queue.
+ * - Raft processes commands in order, so a command waits for all that were proposed before it. While
+ *   several namespaces are active, each therefore has a window: a limit on its commands in Raft, which
+ *   follows the least busy namespace. A namespace that is alone has none, because larger batches give
+ *   more throughput.
+ * - The node has as many commands in progress as it can finish in time; see `ProgressLimit`. A namespace
+ *   may always have one, so that it does not depend on the progress of the others.
+ *
+ * Each namespace has its own queue, and the queues are served in turn. A queue takes a burst up to the
+ * quota `commands`. If the excess lasts, it refuses at once what would wait too long; see
+ * `WaitingCommands`. A refused command has cost neither a log entry nor a lock.
  */
 @Injectable()
 export class FairQueue {
   private readonly active = new Map<string, NamespaceCommands>();
+  /** The namespaces that have waiting commands and room in their windows, in the order of their turns. */
+  private readonly startable = new Set<NamespaceCommands>();
   /** The number of commands that a namespace may always have in Raft (`METAD_FAIR_WINDOW`). */
-  private readonly window: number;
+  private readonly windowMin: number;
   /** The number of commands that each namespace may currently have in Raft on this node. */
-  private limit = Infinity;
+  private window = Infinity;
+  private readonly progressLimit = new ProgressLimit();
+  private readonly retryPacer: RetryPacer;
 
   constructor(
     @Inject(NODE_CONFIGURATION_TOKEN) configuration: Pick<Configuration, 'fairWindow'>,
-    @Inject(CLOCK) private readonly clock: Pick<Clock, 'after'>,
+    @Inject(CLOCK) private readonly clock: Pick<Clock, 'after' | 'monotonic'>,
+    private readonly machines: PartitionStateMachines,
   ) {
-    this.window = configuration.fairWindow === 0 ? Infinity : configuration.fairWindow;
+    this.windowMin = configuration.fairWindow === 0 ? Infinity : configuration.fairWindow;
+    this.retryPacer = new RetryPacer(clock);
   }
 
   /**
-   * Returns null if a command may be proposed now, or else a promise that resolves when it may. In
-   * both cases the caller must call `leave` when the command has ended.
+   * The caller must await the ticket's `turn`, and call `leave` when the command has ended. A command
+   * with `mayPass` counts like any other, but does not wait; the caller must limit their number.
    */
-  enter(namespace: string): Promise<void> | null {
-    const commands = this.active.get(namespace) ?? this.activate(namespace);
+  enter(routed: RoutedCommand, mayPass = false): QueueTicket {
+    const commands = this.active.get(routed.namespace) ?? this.activate(routed.namespace);
     const { running, waiting } = commands;
     commands.peak = Math.max(commands.peak, running + waiting.size + 1);
     commands.idleReviews = 0;
-    if (waiting.size > 0 || running >= this.limit) {
-      return new Promise((resolve) => waiting.add(resolve));
-    }
-    commands.running += 1;
-    return null;
+    const ticket: QueueTicket = {
+      turn: null,
+      commands,
+      entries: routed.checked.parts === undefined ? 1 : entriesPerTransaction,
+      isInWindow: false,
+      period: null,
+      hasStarted: false,
+      begunId: null,
+    };
+    const hasRoom = waiting.size === 0 && running < this.window && this.progressLimit.hasRoom;
+    if (hasRoom || mayPass || commands.inProgress === 0) this.start(ticket);
+    else ticket.turn = this.wait(ticket, routed);
+    return ticket;
   }
 
-  leave(namespace: string): void {
-    const commands = this.active.get(namespace) as NamespaceCommands;
-    commands.running -= 1;
-    if (commands.waiting.size > 0) startWaiting(commands, this.limit - commands.running);
+  /**
+   * Lets other commands start while this one waits. A command that waits for its other parts still
+   * takes the cluster's time. One that waits for a key or a leader does not.
+   */
+  standAside(ticket: QueueTicket, awaited?: 'parts'): void {
+    const { commands, entries, period } = ticket;
+    if (ticket.isInWindow) commands.running -= 1;
+    ticket.isInWindow = false;
+    if (period !== null && awaited !== 'parts') {
+      this.progressLimit.remove(entries, period);
+      ticket.period = null;
+      commands.inProgress -= 1;
+      if (commands.inProgress === 0) commands.waiting.startNext();
+    }
+    if (commands.waiting.size > 0) this.startable.add(commands);
+    if (this.startable.size > 0) this.startWaiting();
+  }
+
+  /** Can be called repeatedly. */
+  leave(ticket: QueueTicket): void {
+    if (!ticket.hasStarted) return;
+    ticket.hasStarted = false;
+    if (ticket.begunId !== null) ticket.commands.begunIds.delete(ticket.begunId);
+    this.progressLimit.countCompletion(ticket.entries);
+    this.retryPacer.countCompletion(ticket.entries);
+    this.standAside(ticket);
+  }
+
+  private start(ticket: QueueTicket): void {
+    ticket.commands.running += 1;
+    ticket.commands.inProgress += 1;
+    ticket.commands.waiting.countStart();
+    ticket.isInWindow = true;
+    ticket.hasStarted = true;
+    ticket.period = this.progressLimit.add(ticket.entries);
+  }
+
+  private wait(ticket: QueueTicket, { namespace, partition, request }: RoutedCommand): Promise<void> {
+    const { commands } = ticket;
+    const { waiting, begunIds } = commands;
+    const commandId = request.dryRun === true ? null : request.commandId;
+    return new Promise((resolve, fail) => {
+      const start = (): void => {
+        this.start(ticket);
+        ticket.begunId = commandId;
+        if (commandId !== null) begunIds.add(commandId);
+        resolve();
+      };
+      const waiter = { commandId, since: this.clock.monotonic(), start, fail };
+      waiting.removeAbandoned(waiter);
+      const hasBegun =
+        commandId !== null &&
+        (begunIds.has(commandId) ||
+          requireLocalMachine(this.machines, partition).outcomeOf(namespace, commandId) !== null);
+      if (!hasBegun && waiting.refuses(waiter.since)) return fail(this.refuse(namespace));
+      waiting.add(waiter, hasBegun);
+      this.startable.add(commands);
+    });
+  }
+
+  /** Starts one command of each namespace in turn, while the node has room. */
+  private startWaiting(): void {
+    for (const commands of this.startable) {
+      if (!this.progressLimit.hasRoom) return;
+      this.startable.delete(commands);
+      if (commands.running >= this.window) continue;
+      commands.waiting.startNext();
+      if (commands.waiting.size > 0) this.startable.add(commands);
+    }
   }
 
   private activate(namespace: string): NamespaceCommands {
-    if (this.active.size === 0) this.clock.after(reviewMs, this.review);
-    else this.limit = this.window;
-    const commands = { running: 0, waiting: new Set<() => void>(), peak: 0, idleReviews: 0 };
+    const now = this.clock.monotonic();
+    if (this.active.size === 0) {
+      this.progressLimit.advance(now);
+      this.clock.after(reviewMs, this.review);
+    } else {
+      this.window = this.windowMin;
+    }
+    const commands = {
+      running: 0,
+      inProgress: 0,
+      waiting: new WaitingCommands(now),
+      begunIds: new Set<string>(),
+      peak: 0,
+      idleReviews: 0,
+    };
     this.active.set(namespace, commands);
     return commands;
   }
 
   private readonly review = (): void => {
-    const { active, window } = this;
+    const { active, windowMin, progressLimit } = this;
+    const now = this.clock.monotonic();
+    progressLimit.advance(now);
     let lowestPeak = Infinity;
     for (const [namespace, commands] of active) {
+      commands.waiting.review(now, () => this.refuse(namespace));
       const demand = commands.running + commands.waiting.size;
       commands.peak = Math.max(demand, commands.peak * peakDecay);
       if (demand === 0) commands.idleReviews += 1;
       if (commands.idleReviews * reviewMs >= activeMs) active.delete(namespace);
       else lowestPeak = Math.min(lowestPeak, commands.peak);
+      if (commands.waiting.size > 0) this.startable.add(commands);
     }
-    this.limit = active.size > 1 ? Math.max(window, lowestPeak * demandRatio) : Infinity;
-    // Start at least a window of commands, so that commands that are stuck in one partition cannot
-    // block their namespace in all others.
-    for (const commands of active.values()) {
-      startWaiting(commands, Math.max(window, this.limit - commands.running));
+    this.window = active.size > 1 ? Math.max(windowMin, lowestPeak * demandRatio) : Infinity;
+    this.startWaiting();
+    // Commands that are stuck in one partition must not block their namespace in all others, so each
+    // review lets some commands start beyond the window.
+    for (const { waiting } of active.values()) {
+      for (let left = Math.min(windowMin, waiting.size); left > 0 && progressLimit.hasRoom; left -= 1)
+        waiting.startNext();
     }
     if (active.size > 0) this.clock.after(reviewMs, this.review);
   };
-}
 
-function startWaiting(commands: NamespaceCommands, count: number): void {
-  let started = 0;
-  for (const start of commands.waiting) {
-    if (started >= count) break;
-    commands.waiting.delete(start);
-    started += 1;
-    start();
+  private refuse(namespace: string): MetadError {
+    const message = `the namespace ${namespace} sends this node more commands than it can finish in time; retry later`;
+    const retryAfterMs = this.retryPacer.countRefusal();
+    return new MetadError('OVERLOADED', message, { namespace, limit: 'backlog', retryAfterMs });
   }
-  commands.running += started;
 }

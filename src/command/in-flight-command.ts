@@ -11,6 +11,7 @@ import type { CommandTrace } from '../telemetry/tracing/command-trace.js';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 import type { CommandReplyEncoder } from './command-reply-encoder.js';
 import type { RoutedCommand } from './command-router.js';
+import type { QueueTicket } from './fair-queue.js';
 import type { WorkTicket } from './work-queue.js';
 
 /** Holds the state of one command while the node handles it. */
@@ -33,12 +34,14 @@ export class InFlightCommand {
   replyEncoder: CommandReplyEncoder | null = null;
   /** True if the command was forwarded and the leader has replied. */
   isAnsweredByLeader = false;
-  /** True once the command has entered the `FairQueue`, which it must then leave. */
-  isInFairQueue = false;
+  /** Set once the command has entered the `FairQueue`, which it must then leave. */
+  queueTicket: QueueTicket | null = null;
   /** Set once the command has entered the `WorkQueue`, which it must then leave. */
   workTicket: WorkTicket | null = null;
   /** The number of its namespace's in-flight slots that the command holds. */
   slots = 0;
+  /** True if the slots belong to the namespace's share for renewals. */
+  isInRenewalShare = false;
   /** The number of attempts to reach the partition's leader, including the current one. */
   attempts = 0;
 

@@ -1,4 +1,4 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { ManualClock } from '@metad/client/testing';
 import { MetadError } from '@metad/contract';
 import { asLogIndex, asPartitionId, type PartitionId } from '@metad/foundation';
@@ -6,8 +6,7 @@ import { DEFAULT_NAMESPACE_QUOTA } from '@metad/state-machine';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { applyTestKind, GPU_POOL_TEST_KIND } from '../consensus/kinds/testing/applied.js';
 import { KnownKinds } from '../consensus/known-kinds.js';
-import { RateLimiter } from '../limits/rate-limiter.js';
-import { ConcurrencyLimiter } from '../limits/concurrency-limiter.js';
+import { NamespaceLimiters } from '../limits/namespace-limiters.js';
 import { TestRequest } from '../transport/testing/test-request.js';
 import { CommandRejectionEmitter, type CommandRejection } from './command-rejection-emitter.js';
 import { CommandRouter, type RoutedCommand } from './command-router.js';
@@ -23,6 +22,8 @@ const placement = { commandId, data: { tenantId: 'acme', cell: 'eu-1' } };
 const accepted = { accepted: true, changed: true, version: 1, fence: null, index: 5, events: [] };
 const applied = { duplicate: false, outcome: { ...accepted, record: null } };
 
+const machines = { has: () => true, user: () => ({ outcomeOf: () => null }) } as never;
+
 interface NodeOptions {
   /** Changes the known kinds when the node reads partition 0. */
   readonly learn?: (known: KnownKinds) => void;
@@ -30,11 +31,11 @@ interface NodeOptions {
   readonly propose?: () => unknown;
   /** The leader's reply. If it is set, the node under test is a follower. */
   readonly forward?: () => Uint8Array | MetadError;
-  readonly slots?: number;
+  readonly quota?: object;
 }
 
 /** Returns a handler with test doubles for consensus, and a record of its calls. */
-function node({ learn, propose = () => applied, forward, slots: max = 100 }: NodeOptions = {}) {
+function node({ learn, propose = () => applied, forward, quota }: NodeOptions = {}) {
   const clock = new ManualClock();
   const proposed: string[] = [];
   const reads: unknown[] = [];
@@ -58,15 +59,8 @@ function node({ learn, propose = () => applied, forward, slots: max = 100 }: Nod
     error: (fields: unknown) => void logged.push(fields),
   });
   rejections.onRejected((rejection) => rejected.push(rejection));
-  const slots = new ConcurrencyLimiter(
-    { name: 'commands', quota: 'commands', of: () => max, max },
-    clock,
-  );
-  const rate = {
-    name: 'commands',
-    quota: 'rate',
-    of: () => DEFAULT_NAMESPACE_QUOTA.commandsPerSecond,
-  };
+  const limits = new NamespaceLimiters({ of: () => ({ ...DEFAULT_NAMESPACE_QUOTA, ...quota }) }, clock);
+  const open = jest.spyOn(limits, 'open');
   const leaderWaitQueue = new LeaderWaitQueue(clock);
   const handler = new SubmitCommandHandler(
     new CommandRouter(known, {
@@ -78,14 +72,15 @@ function node({ learn, propose = () => applied, forward, slots: max = 100 }: Nod
     proposer as never,
     { forward: async () => forward?.() } as never,
     leaderWaitQueue,
-    new FairQueue({ fairWindow }, clock),
+    new FairQueue({ fairWindow }, clock, machines),
     new WorkQueue({ fairWindow }, clock, { onWork: null }),
     proposer as never,
     rejections,
     { commandAnswered: (_command: string, outcome: string) => counted.push(outcome) } as never,
-    { open: () => slots, createRateLimiter: () => new RateLimiter(rate, clock) } as never,
+    limits,
     null,
   );
+  const slots = open.mock.results[0].value;
   /** Resolves with the reply, or with the error. */
   const execute = (request: TestRequest, partition: PartitionId | null = null) =>
     handler.execute(new SubmitCommand(request, partition)).then(
@@ -329,10 +324,40 @@ describe('the in-flight slot of a command', () => {
   });
 
   it('is not released by a command that was denied one', async () => {
-    const { send, slots } = node({ slots: 2, propose: () => new Promise(() => undefined) });
+    const { send, slots } = node({ quota: { commands: 2 }, propose: () => new Promise(() => undefined) });
     void send();
     void send();
     expect(await send()).toMatchObject({ code: 'OVERLOADED' });
     expect(slots.inUse()).toEqual([['prod', 2]]);
+  });
+});
+
+describe('a renewal', () => {
+  const renewal = { ...placement, data: { service: 'api', instanceIds: ['a'] } };
+  const never = () => new Promise(() => undefined);
+
+  it('is proposed although other commands have used up the rate', async () => {
+    const { send, proposed, clock } = node({ quota: { commandsPerSecond: 20 } });
+    const others = Array.from({ length: 200 }, () => send());
+    await send(['prod', 'RenewInstances'], renewal);
+    expect(proposed.at(-1)).toBe('prod/RenewInstances');
+    await clock.advance(2_000);
+    expect(await others.at(-1)).toMatchObject({ code: 'RATE_LIMITED' });
+  });
+
+  it('has a rate limit of its own', async () => {
+    const { send, clock } = node({ quota: { commandsPerSecond: 20 } });
+    const renewals = Array.from({ length: 200 }, () => send(['prod', 'RenewInstances'], renewal));
+    await clock.advance(2_000);
+    expect(await renewals.at(-1)).toMatchObject({ code: 'RATE_LIMITED' });
+  });
+
+  it('passes a full queue and a full quota, until 256 renewals are in flight', async () => {
+    const { send, proposed } = node({ quota: { commands: 300 }, propose: never });
+    for (let nth = 0; nth < 300; nth += 1) void send();
+    expect(await send()).toMatchObject({ code: 'OVERLOADED' });
+    for (let nth = 0; nth < 256; nth += 1) void send(['prod', 'RenewInstances'], renewal);
+    expect(await send(['prod', 'RenewInstances'], renewal)).toMatchObject({ code: 'OVERLOADED' });
+    expect(proposed.filter((name) => name === 'prod/RenewInstances')).toHaveLength(256);
   });
 });

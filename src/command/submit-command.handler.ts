@@ -9,7 +9,7 @@
  */
 import { Inject } from '@nestjs/common';
 import { CommandHandler, type ICommandHandler } from '@nestjs/cqrs';
-import { MetadError } from '@metad/contract';
+import { isRenewal, MetadError } from '@metad/contract';
 import { requireSingleNamespaceForCommand } from '@metad/contract/requests';
 import type { PartitionId } from '@metad/foundation';
 import { evaluatesExpressions } from '@metad/kinds/rules';
@@ -41,11 +41,20 @@ import { WorkQueue } from './work-queue.js';
  * large command takes several slots, because its body stays in memory until the reply is sent.
  */
 const bytesPerSlot = 16 * 1024;
+/** A namespace has this many further slots for renewals. More renewals count as ordinary commands. */
+const renewalSlotsMax = 256;
+
+/** The limits on one class of a namespace's commands. */
+interface Share {
+  readonly slots: ConcurrencyLimiter;
+  readonly rateLimit: RateLimiter;
+}
 
 @CommandHandler(SubmitCommand)
 export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
-  private readonly slots: ConcurrencyLimiter;
-  private readonly rateLimit: RateLimiter;
+  private readonly commands: Share;
+  /** Renewals have their own limits and pass the fair queue, so that no other work ends a lease. */
+  private readonly renewals: Share;
 
   constructor(
     private readonly router: CommandRouter,
@@ -62,10 +71,15 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     limits: NamespaceLimiters,
     @Inject(TRACING_TOKEN) private readonly tracer: CommandTracer | null,
   ) {
-    // Limit concurrent commands only per namespace. The Raft node already limits the total number
-    // of commands in flight.
-    this.slots = limits.open('commands', 'commands', Infinity);
-    this.rateLimit = limits.createRateLimiter('commands', 'commandsPerSecond');
+    // The slots limit each namespace. The fair queue limits what all of them have in progress.
+    this.commands = {
+      slots: limits.open('commands', 'commands', Infinity),
+      rateLimit: limits.createRateLimiter('commands', 'commandsPerSecond'),
+    };
+    this.renewals = {
+      slots: limits.open('renewals', 'commands', Infinity, renewalSlotsMax),
+      rateLimit: limits.createRateLimiter('renewals', 'commandsPerSecond'),
+    };
   }
 
   async execute({ request, partition }: SubmitCommand): Promise<PreEncodedJsonReply> {
@@ -73,11 +87,9 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     const submission = new InFlightCommand(request, partition !== null, trace);
     try {
       submission.read(this.router.registry);
-      const { namespace, envelope, bytes } = submission;
+      const { namespace, envelope } = submission;
       requireSingleNamespaceForCommand(namespace);
-      const needed = Math.ceil(bytes.length / bytesPerSlot);
-      this.slots.take(namespace, needed);
-      submission.slots = needed;
+      this.takeSlots(submission);
       const reply = await (partition === null
         ? this.leaderWaitQueue.withRetries(() => this.attempt(submission, null), envelope.deadline)
         : this.attempt(submission, partition));
@@ -90,13 +102,26 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     }
   }
 
+  private takeSlots(submission: InFlightCommand): void {
+    const { namespace, command, envelope, bytes } = submission;
+    submission.isInRenewalShare =
+      isRenewal(command, envelope.data, envelope.expect) && this.renewals.slots.hasRoom(namespace);
+    const needed = Math.ceil(bytes.length / bytesPerSlot);
+    this.shareOf(submission).slots.take(namespace, needed);
+    submission.slots = needed;
+  }
+
+  private shareOf({ isInRenewalShare }: InFlightCommand): Share {
+    return isInRenewalShare ? this.renewals : this.commands;
+  }
+
   /** Frees a command's in-flight slots and its places in the queues. Can be called repeatedly. */
   private readonly releaseSlots = (submission: InFlightCommand): void => {
-    if (submission.slots > 0) this.slots.release(submission.namespace, submission.slots);
-    if (submission.isInFairQueue) this.fairQueue.leave(submission.namespace);
-    if (submission.workTicket !== null) this.workQueue.leave(submission.workTicket);
+    const { namespace, slots, queueTicket, workTicket } = submission;
+    if (slots > 0) this.shareOf(submission).slots.release(namespace, slots);
+    if (queueTicket !== null) this.fairQueue.leave(queueTicket);
+    if (workTicket !== null) this.workQueue.leave(workTicket);
     submission.slots = 0;
-    submission.isInFairQueue = false;
   };
 
   /**
@@ -121,9 +146,9 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
     else if (!this.consensus.serves(routed.partition)) return this.forward(routed, submission);
 
     const turn =
-      (hasWaited ? null : this.rateLimit.wait(namespace)) ??
+      (hasWaited ? null : this.shareOf(submission).rateLimit.wait(namespace)) ??
       this.enqueueWork(submission, routed) ??
-      this.enqueue(submission);
+      this.enqueue(submission, routed);
     if (turn !== null) return turn.then(() => this.attempt(submission, partition, true));
 
     submission.routed = routed;
@@ -153,17 +178,19 @@ export class SubmitCommandHandler implements ICommandHandler<SubmitCommand> {
   }
 
   /** Puts a command into the fair queue, once. Returns null if the command need not wait. */
-  private enqueue(submission: InFlightCommand): Promise<void> | null {
-    if (submission.isInFairQueue) return null;
-    submission.isInFairQueue = true;
-    return this.fairQueue.enter(submission.namespace);
+  private enqueue(submission: InFlightCommand, routed: RoutedCommand): Promise<void> | null {
+    if (submission.queueTicket !== null) return null;
+    submission.queueTicket = this.fairQueue.enter(routed, submission.isInRenewalShare);
+    return submission.queueTicket.turn;
   }
 
   private async forward(
     { partition, namespace, command }: RoutedCommand,
     submission: InFlightCommand,
   ): Promise<PreEncodedJsonReply> {
-    const { bytes, request } = submission;
+    const { bytes, request, queueTicket } = submission;
+    // This node may have lost the leadership while the command waited for its turn.
+    if (queueTicket !== null) this.fairQueue.standAside(queueTicket);
     const names = { namespace, command };
     const send = (body: Uint8Array): Promise<Uint8Array | MetadError> =>
       this.forwarder.forward(partition, 'command', names, body, request.provedBy);

@@ -1,5 +1,6 @@
 import { MetadError } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
+import { RetryPacer } from './retry-pacer.js';
 
 /**
  * Maximum number of requests per namespace that may wait for a slot. `waitMsMax` limits how long
@@ -7,7 +8,6 @@ import type { Clock } from '@metad/foundation';
  */
 const waitingMax = 1_024;
 const waitMsMax = 2_000;
-const retryAfterMs = 250;
 /**
  * Maximum number of namespaces that get their own metric label. The rest are summed under `OTHERS`.
  */
@@ -36,11 +36,14 @@ export class ConcurrencyLimiter {
   /** Wait queues by namespace, in the order in which they are served. Empty queues are removed. */
   private readonly queues = new Map<string, Set<() => void>>();
   private readonly refusals = new Map<string, number>();
+  private readonly retryPacer: RetryPacer;
 
   constructor(
     private readonly limits: ConcurrencyLimiterOptions,
-    private readonly clock: Pick<Clock, 'after'>,
-  ) {}
+    private readonly clock: Pick<Clock, 'after' | 'monotonic'>,
+  ) {
+    this.retryPacer = new RetryPacer(clock);
+  }
 
   get name(): string {
     return this.limits.name;
@@ -64,6 +67,7 @@ export class ConcurrencyLimiter {
 
   release(namespace: string, count = 1): void {
     this.add(namespace, -count);
+    this.retryPacer.countCompletion();
     if (this.queues.size > 0) this.grant();
   }
 
@@ -138,7 +142,7 @@ export class ConcurrencyLimiter {
     }
   }
 
-  private hasRoom(namespace: string): boolean {
+  hasRoom(namespace: string): boolean {
     const { of, max } = this.limits;
     return this.total < max && (this.taken.get(namespace) ?? 0) < of(namespace);
   }
@@ -156,6 +160,7 @@ export class ConcurrencyLimiter {
     const shown = refusals.has(namespace) || refusals.size < shownMax ? namespace : OTHERS;
     refusals.set(shown, (refusals.get(shown) ?? 0) + 1);
     const share = of(namespace);
+    const retryAfterMs = this.retryPacer.countRefusal();
     if ((this.taken.get(namespace) ?? 0) < share) {
       const message = `this node has reached its limit of ${max} ${name}; try another node`;
       return new MetadError('OVERLOADED', message, { limit: `${name}Max`, max, retryAfterMs });

@@ -29,10 +29,11 @@ export class NamespaceLimiters {
 
   /**
    * Creates a concurrency limiter. The quota field `quota` limits each namespace, and `max` limits
-   * all of them together.
+   * all of them together. No namespace gets more than `shareMax`, whatever its quota.
    */
-  open(name: string, quota: keyof NamespaceQuota, max: number): ConcurrencyLimiter {
-    const limiter = new ConcurrencyLimiter({ name, quota, of: this.limit(quota), max }, this.clock);
+  open(name: string, quota: keyof NamespaceQuota, max: number, shareMax = Infinity): ConcurrencyLimiter {
+    const of = (namespace: string): number => Math.min(shareMax, this.quotas.of(namespace)[quota]);
+    const limiter = new ConcurrencyLimiter({ name, quota, of, max }, this.clock);
     this.opened.push(limiter);
     return limiter;
   }
@@ -42,11 +43,8 @@ export class NamespaceLimiters {
    * namespace may start.
    */
   createRateLimiter(name: string, quota: keyof NamespaceQuota): RateLimiter {
-    return new RateLimiter({ name, quota, of: this.limit(quota) }, this.clock);
-  }
-
-  private limit(quota: keyof NamespaceQuota): (namespace: string) => number {
-    return (namespace) => this.quotas.of(namespace)[quota];
+    const of = (namespace: string): number => this.quotas.of(namespace)[quota];
+    return new RateLimiter({ name, quota, of }, this.clock);
   }
 
   get metrics(): MetricDefinitions {

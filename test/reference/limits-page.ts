@@ -576,7 +576,12 @@ function quotaRows(): Row[] {
       error('OVERLOADED', 'commands'),
     ],
     [
-      'Commands per second per node',
+      'Further [renewals](reference/nodes.md#renewals) in flight per node',
+      count(sourceConstant('src/command/submit-command.handler.ts', 'renewalSlotsMax')),
+      'They count as other commands',
+    ],
+    [
+      'Commands per second per node, and as many renewals',
       count(DEFAULT_NAMESPACE_QUOTA.commandsPerSecond),
       `Waits up to ${seconds(paceMs)}, then ${error('RATE_LIMITED', 'commandsPerSecond')}`,
     ],
@@ -605,6 +610,8 @@ function quotaRows(): Row[] {
 }
 
 function nodeRows(): Row[] {
+  const progress = 'src/command/progress-limit.ts';
+  const waiting = 'src/command/waiting-commands.ts';
   const planner = 'libs/projection/src/cut/cut-planner.ts';
   const search = 'src/command/leader-wait-queue.ts';
   const renewals = 'src/command/renewal-batcher.ts';
@@ -631,6 +638,16 @@ function nodeRows(): Row[] {
       'Commands of a busy namespace in Raft beside a quiet one (`METAD_FAIR_WINDOW`)',
       count(parseEnvironmentVariables({}).values.METAD_FAIR_WINDOW ?? 0),
       'Further commands wait',
+    ],
+    [
+      'Log entries of the commands [in progress](reference/nodes.md#overload)',
+      `those of one second, from ${count(sourceConstant(progress, 'entriesMin'))} to ${count(sourceConstant(progress, 'entriesMax'))}`,
+      'Further commands wait',
+    ],
+    [
+      'Wait of a command for its turn',
+      `${seconds(sourceConstant(waiting, 'waitMsMax'))}; about ${seconds(sourceConstant(waiting, 'standingWaitMs'))} under overload`,
+      error('OVERLOADED', 'backlog'),
     ],
     [
       'Wait of a command with costly expressions beside other namespaces',

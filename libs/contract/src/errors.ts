@@ -47,6 +47,16 @@ export interface ErrorBody {
   };
 }
 
+let omitsRetryableStacks = false;
+
+/**
+ * Lets this process create retryable errors without stack traces. An overloaded node creates thousands
+ * of them per second, and capturing their stacks would take a fifth of its time.
+ */
+export function omitStacksOfRetryableErrors(): void {
+  omitsRetryableStacks = true;
+}
+
 /** An error that can be returned to a client. Its `message` should say what to do next. */
 export class MetadError extends Error {
   override readonly name = 'MetadError';
@@ -56,7 +66,11 @@ export class MetadError extends Error {
     message: string,
     readonly details: Readonly<Record<string, unknown>> = {},
   ) {
+    const { stackTraceLimit } = Error;
+    const omitsStack = omitsRetryableStacks && ERROR_CODES[code]?.retryable;
+    if (omitsStack) Error.stackTraceLimit = 0;
     super(message);
+    if (omitsStack) Error.stackTraceLimit = stackTraceLimit;
   }
 
   get status(): number {

@@ -5,7 +5,7 @@
  * Released clients depend on the error codes, JSON keys, subjects and key hashes defined here, so
  * none of them may change.
  */
-export { ERROR_CODES, MetadError } from './errors.js';
+export { ERROR_CODES, MetadError, omitStacksOfRetryableErrors } from './errors.js';
 export type { ErrorCode, ErrorBody } from './errors.js';
 export {
   MAX_FIELD_ERRORS,
@@ -16,6 +16,7 @@ export {
   unknownNameError,
 } from './field-errors.js';
 export type { FieldError } from './field-errors.js';
+export { isRenewal } from './renewals.js';
 export { withErrorLimit } from './error-limit.js';
 export { collectFieldErrors, parseWithSchema } from './schema-errors.js';
 export type {

@@ -115,7 +115,7 @@ export class TransactionCoordinator {
   ): Promise<Result> {
     const { partition: home, namespace, request, parts } = driven;
     if (parts === undefined || !result.outcome.accepted) return result;
-    driven.onWait?.();
+    driven.onWait?.('parts');
     let awaited = home;
     try {
       const id = request.commandId.toLowerCase();
@@ -169,7 +169,7 @@ export class TransactionCoordinator {
     dueAt: number,
   ): Promise<Agreed | Rejected | Interruption> {
     try {
-      driven.onWait?.();
+      driven.onWait?.('parts');
       for (const { partition, payload } of planOtherParts(
         driven,
         parts[0].part,

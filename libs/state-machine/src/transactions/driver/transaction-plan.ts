@@ -25,8 +25,11 @@ export interface DrivenCommand extends NamespacedCommandRequest {
   /** `ValidatedCommand.parts`. */
   readonly parts?: readonly ValidatedPart[] | undefined;
   readonly provedBy?: string | null;
-  /** Called, possibly more than once, when the command begins to wait for a key or a partition. */
-  readonly onWait?: (() => void) | undefined;
+  /**
+   * Called, possibly more than once, when the command begins to wait for a key or a partition.
+   * `awaited` is `parts` if the command is making progress in other partitions.
+   */
+  readonly onWait?: ((awaited?: 'parts') => void) | undefined;
 }
 
 export interface PlannedPart {

@@ -1,0 +1,23 @@
+import { isObject } from '@metad/foundation';
+
+/**
+ * Returns true for a command that can only prolong leases: `RenewInstances`, a claim of a lock or a
+ * record that expects its fence, or a batch of such claims. Clients and nodes keep a share of their
+ * limits for these commands, so that other work cannot make a lease expire.
+ *
+ * The answer follows from the request alone, so it is known before validation and on any node.
+ */
+export function isRenewal(command: string, data: unknown, expect: unknown): boolean {
+  if (command !== 'Batch') return command === 'RenewInstances' || isFencedClaim(command, expect);
+  const steps = isObject(data) ? data['commands'] : null;
+  return Array.isArray(steps) && steps.length > 0 && steps.every(isRenewingStep);
+}
+
+const isRenewingStep = (step: unknown): boolean =>
+  isObject(step) && isFencedClaim(step['command'], step['expect']);
+
+const isFencedClaim = (command: unknown, expect: unknown): boolean =>
+  isObject(expect) &&
+  typeof expect['fence'] === 'number' &&
+  typeof command === 'string' &&
+  (command === '_AcquireLock' || command.startsWith('Claim'));

@@ -1,0 +1,103 @@
+import { MetadError } from '@metad/contract';
+
+/** A command fails after waiting for this long. A node that forwarded it waits two seconds longer. */
+const waitMsMax = 10_000;
+/** A queue that has not been empty for this long holds more than a burst. */
+const burstMsMax = 5_000;
+/** Under overload, a queue is kept as short as the number of commands that start in this time. */
+const standingWaitMs = 1_000;
+/** An overload ends this long after the last refusal, when the refused callers have come back. */
+const overloadMs = 15_000;
+/** If a command is sent again after this time, its caller no longer expects a reply to the first. */
+const abandonedAfterMs = 1_000;
+
+const ABANDONED = new MetadError(
+  'OUTCOME_UNKNOWN',
+  'this request was removed from the queue, because a later one has the same commandId',
+);
+
+export interface Waiter {
+  /** Null for a dry run, which no other request repeats. */
+  readonly commandId: string | null;
+  readonly since: number;
+  readonly start: () => void;
+  readonly fail: (error: MetadError) => void;
+}
+
+/**
+ * The commands of one namespace that wait for their turn, in order of arrival.
+ *
+ * The node does not know how long a caller will wait, so it takes a whole burst. A burst becomes an
+ * overload when it lasts too long, or when a retry shows that callers have begun to time out. The queue
+ * then takes only what it can start soon.
+ */
+export class WaitingCommands {
+  /** Retries of commands that have begun. They go first, because most of their work is done. */
+  private readonly repeated = new Set<Waiter>();
+  private readonly others = new Set<Waiter>();
+  private readonly byCommandId = new Map<string, Waiter>();
+  private occupiedSince = 0;
+  private overloadedUntil = -Infinity;
+  private startsPerMs = 0;
+  private startsSinceReview = 0;
+
+  constructor(private reviewedAt: number) {}
+
+  get size(): number {
+    return this.repeated.size + this.others.size;
+  }
+
+  /** Returns true if a further command must be refused, because it would wait too long. */
+  refuses(now: number): boolean {
+    if (this.size <= this.startsPerMs * standingWaitMs) return false;
+    if (now >= this.overloadedUntil && now - this.occupiedSince < burstMsMax) return false;
+    this.overloadedUntil = now + overloadMs;
+    return true;
+  }
+
+  /** Counts a command of the namespace that has started, whether or not it has waited. */
+  countStart(): void {
+    this.startsSinceReview += 1;
+  }
+
+  /** Removes the earlier attempt that `retry` repeats, so that nothing runs whose caller has left. */
+  removeAbandoned({ commandId, since }: Waiter): void {
+    const earlier = commandId === null ? undefined : this.byCommandId.get(commandId);
+    if (earlier === undefined || since - earlier.since < abandonedAfterMs) return;
+    this.remove(earlier).fail(ABANDONED);
+    this.overloadedUntil = since + overloadMs;
+  }
+
+  /** `hasBegun` is true if an earlier attempt of the command is in progress or has ended. */
+  add(waiter: Waiter, hasBegun: boolean): void {
+    if (this.size === 0) this.occupiedSince = waiter.since;
+    (hasBegun ? this.repeated : this.others).add(waiter);
+    if (waiter.commandId !== null) this.byCommandId.set(waiter.commandId, waiter);
+  }
+
+  startNext(): void {
+    const [waiter] = this.repeated.size > 0 ? this.repeated : this.others;
+    if (waiter !== undefined) this.remove(waiter).start();
+  }
+
+  /** Measures the rate of starts, and fails the commands that have waited for too long. */
+  review(now: number, overdueError: () => MetadError): void {
+    const elapsedMs = Math.max(1, now - this.reviewedAt);
+    const weight = Math.min(1, elapsedMs / standingWaitMs);
+    this.startsPerMs += (this.startsSinceReview / elapsedMs - this.startsPerMs) * weight;
+    this.startsSinceReview = 0;
+    this.reviewedAt = now;
+    for (const waiters of [this.repeated, this.others]) {
+      for (const waiter of waiters) {
+        if (now - waiter.since < waitMsMax) break;
+        this.remove(waiter).fail(overdueError());
+      }
+    }
+  }
+
+  private remove(waiter: Waiter): Waiter {
+    if (!this.repeated.delete(waiter)) this.others.delete(waiter);
+    if (waiter.commandId !== null) this.byCommandId.delete(waiter.commandId);
+    return waiter;
+  }
+}
