@@ -43,6 +43,8 @@ export class ClientCore {
   readonly kinds: readonly KindDeclaration[];
   readonly subjects: NatsSubjectBuilders;
   readonly requester: NatsRequester;
+  /** Renewals have their own limit on calls in flight, and share no message with other calls. */
+  private readonly renewalRequester: NatsRequester;
   readonly routes: PartitionMapCache;
   readonly points: PartitionKeyHashResolver;
   readonly follower: ConnectionStatusTracker;
@@ -65,6 +67,7 @@ export class ClientCore {
     this.handles = new OpenHandles(this.clock, options.closeTimeoutMs);
     this.subjects = createNatsSubjectBuilders(options.subjectPrefix ?? 'metad.v1');
     this.requester = new NatsRequester(connection, this.clock, this.newInboxToken(), options);
+    this.renewalRequester = new NatsRequester(connection, this.clock, this.newInboxToken(), options);
     this.backoff = copyOptions(options.backoff ?? backoffDefault);
     this.kinds = copyData([
       ...BUILT_IN_DECLARATIONS,
@@ -77,12 +80,16 @@ export class ClientCore {
       lost: () => {
         this.disconnects += 1;
         this.requester.interrupt();
+        this.renewalRequester.interrupt();
       },
       restored: () => {
         this.routes.reconsider();
         for (const listener of this.restoredListeners) listener();
       },
-      refused: (subject) => this.requester.refuse(subject),
+      refused: (subject) => {
+        this.requester.refuse(subject);
+        this.renewalRequester.refuse(subject);
+      },
     });
     this.requestSerializer = new RequestSerializer(
       options.strict === true,
@@ -146,20 +153,21 @@ export class ClientCore {
     for (const closing of this.closers) closing();
     this.follower.stop();
     this.requester.close();
+    this.renewalRequester.close();
   }
 
   statistics(): ClientStatistics {
     const { calls, failed, retries, timeouts, noResponders } = this.caller;
     const { disconnects } = this;
     const counted = { calls, failed, retries, timeouts, noResponders, disconnects };
-    const pending = this.requester.size + this.follower.waiting;
+    const pending = this.caller.pending + this.renewalRequester.size;
     return { ...counted, mapRefreshes: this.routes.refreshes, pending };
   }
 
   private newCaller(options: ClientOptions): RetryingCaller {
-    const { requester, follower, routes, subjects, clock, random } = this;
+    const { requester, renewalRequester, follower, routes, subjects, clock, random } = this;
     return new RetryingCaller(
-      { requester, connection: follower, routes, subjects, clock, random },
+      { requester, renewalRequester, connection: follower, routes, subjects, clock, random },
       {
         attemptTimeoutMs: options.attemptTimeoutMs ?? attemptTimeoutMsDefault,
         backoff: this.backoff,

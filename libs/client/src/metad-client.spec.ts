@@ -475,3 +475,82 @@ describe('waitForJob', () => {
     expect(await wait([job('running'), job('done')], options)).toMatchObject({ message: 'enough' });
   });
 });
+
+describe('a client that is being refused', () => {
+  const backlog = refusal('OVERLOADED', { limit: 'backlog', retryAfterMs: 250 });
+  const many = (client: MetadClient, count: number, options = {}) =>
+    Array.from({ length: count }, (_, at) =>
+      client.command('AssignResource', { ...assign, resourceId: `r${at}` }, options),
+    );
+
+  /** Returns a client whose first command was refused once. Later attempts get no reply. */
+  async function refusedClient(first = backlog, options = {}) {
+    const heard = scripted(first, applied(), null);
+    const client = await clientWith(options);
+    const call = client.command('AssignResource', assign);
+    await clock.advance(300);
+    await call;
+    heard.length = 2;
+    return { client, sent: () => heard.length - 2 };
+  }
+
+  it('sends only a window of that command, and other calls as before', async () => {
+    const { client, sent } = await refusedClient();
+    many(client, 200).forEach(failure);
+    await clock.advance(0);
+    expect([sent(), client.statistics().pending]).toEqual([64, 200]);
+    many(client.in('other'), 100).forEach(failure);
+    void failure(client.command('PlaceTenant', { tenantId: 'acme', cell: 'eu-1' }));
+    await clock.advance(0);
+    expect(sent()).toBe(165);
+  });
+
+  it('completes every call in order', async () => {
+    const heard = scripted(backlog, applied());
+    const client = await clientWith();
+    void client.command('AssignResource', assign);
+    await clock.advance(300);
+    await Promise.all(many(client, 1_000));
+    const ids = heard.slice(2).map(({ data }) => data.resourceId);
+    expect(ids).toEqual(Array.from({ length: 1_000 }, (_, at) => `r${at}`));
+  });
+
+  it('sends freely again ten seconds after the last refusal', async () => {
+    const { client, sent } = await refusedClient();
+    await clock.advance(10_000);
+    many(client, 200).forEach(failure);
+    await clock.advance(0);
+    expect(sent()).toBe(200);
+  });
+
+  it('does not hold back calls because a key is locked', async () => {
+    const { client, sent } = await refusedClient(refusal('OVERLOADED', { limit: 'transactionWait' }));
+    many(client, 200).forEach(failure);
+    await clock.advance(0);
+    expect(sent()).toBe(200);
+  });
+
+  it('fails a call that was never sent with an error that says so', async () => {
+    const { client, sent } = await refusedClient();
+    many(client, 64).forEach(failure);
+    const stop = new AbortController();
+    const [late, aborted] = [{ timeoutMs: 500 }, { signal: stop.signal }].map((options) =>
+      failure(many(client, 1, options)[0]),
+    );
+    await clock.advance(500);
+    stop.abort(new Error('stopped'));
+    expect(await late).toMatchObject({ code: 'OVERLOADED', definite: true });
+    expect(await aborted).toMatchObject({ message: 'stopped' });
+    expect([sent(), client.statistics().pending]).toEqual([64, 64]);
+  });
+
+  it('sends a renewal although its limit on calls is reached', async () => {
+    const { client, sent } = await refusedClient(backlog, { pendingMax: 10 });
+    many(client, 20).forEach(failure);
+    await clock.advance(0);
+    expect(sent()).toBe(10);
+    void failure(client.command('RenewInstances', { service: 'api', instanceIds: ['a'] }));
+    await clock.advance(0);
+    expect(sent()).toBe(11);
+  });
+});

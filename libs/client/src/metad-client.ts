@@ -1,5 +1,6 @@
 import {
   ALL_NAMESPACES,
+  isRenewal,
   MetadError,
   requireValidName,
   type QueryReply,
@@ -8,7 +9,7 @@ import {
 } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
-import { noReplyError, toDryRunError, type SerializedRequest } from './call/call.js';
+import { noReplyError, PART_OF_RENEWAL, toDryRunError, type SerializedRequest } from './call/call.js';
 import type { ClientStatistics } from './call/call-statistics.js';
 import { SessionPositions } from './call/session-positions.js';
 import { uuidV7 } from './call/uuid-v7.js';
@@ -585,6 +586,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       isBrief: brief,
       // Most locks are free, so a first claim may share a message, where it only gets a ticket.
       isSentAlone: name === 'Transaction' || wait?.ticket !== undefined,
+      isRenewal: isRenewal(name, data, expect),
       parkedMsMax: wait?.ms ?? 0,
       subject:
         user === undefined
@@ -617,6 +619,7 @@ export class MetadClient<out K extends KindDeclaration = KindDeclaration> {
       namespace,
       name,
       payload: core.requestSerializer.serialize(name, body),
+      isRenewal: PART_OF_RENEWAL in options,
       subject: core.subjects.query(namespace, name),
       // Only a linearizable read needs the partition leader. Queries with weaker consistency go to
       // an arbitrary node, which spreads the load.

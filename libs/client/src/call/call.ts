@@ -1,6 +1,9 @@
 import { ERROR_CODES, MetadError, type RoutingKeyHash } from '@metad/contract';
 import type { RequestOutcome } from '../wire/nats-requester.js';
 
+/** The internal option of a query that is part of a renewal. See `SerializedRequest.isRenewal`. */
+export const PART_OF_RENEWAL = Symbol('part of a renewal');
+
 /** A serialized command or query. Every attempt sends the same payload. */
 export interface SerializedRequest {
   readonly kind: 'command' | 'query';
@@ -14,6 +17,8 @@ export interface SerializedRequest {
    * request, and may be shortened.
    */
   readonly isSentAlone?: boolean;
+  /** True if a lease depends on the call, which therefore neither waits for other calls nor shares their limits. */
+  readonly isRenewal?: boolean;
   /** The time for which the leader may park the request, which extends the call's timeouts. */
   readonly parkedMsMax?: number;
   /** The NATS subject on which any node accepts this call. */

@@ -9,10 +9,12 @@ import { abortReason, rejectOnAbort, waitOrAbort } from './abort.js';
 import { retryBackoffMs, type BackoffOptions } from './backoff.js';
 import { errorAfterLastAttempt, noReplyError, type SerializedRequest } from './call.js';
 import type { CallReport, RetryReport } from './call-statistics.js';
+import { isRefusalOfExcess, SendWindows, type SendWindow } from './send-windows.js';
 
 /** The dependencies of the class that sends calls and retries them. Created once per client. */
 export interface RetryingCallerDependencies {
   readonly requester: NatsRequester;
+  readonly renewalRequester: NatsRequester;
   readonly connection: ConnectionStatusTracker;
   readonly routes: PartitionMapCache;
   readonly subjects: NatsSubjectBuilders;
@@ -68,11 +70,20 @@ export class RetryingCaller {
   noResponders = 0;
   /** Caches each leader's subjects, because a new string is hashed again when used as a map key. */
   private readonly leaderSubjects = new Map<PartitionId, LeaderSubjects>();
+  private readonly windows: SendWindows;
 
   constructor(
     private readonly parts: RetryingCallerDependencies,
     private readonly options: RetryingCallerOptions,
-  ) {}
+  ) {
+    this.windows = new SendWindows(parts.clock);
+  }
+
+  /** The number of calls that wait for a reply, a connection or a window, apart from sent renewals. */
+  get pending(): number {
+    const { requester, connection } = this.parts;
+    return requester.size + connection.waiting + this.windows.waitingCount;
+  }
 
   /** Sends the call with retries. Throws a MetadError, or the abort signal's reason. */
   async run(call: SerializedRequest): Promise<ParsedReplyBody> {
@@ -100,11 +111,21 @@ export class RetryingCaller {
   private async attemptAll(call: SerializedRequest, progress: Progress): Promise<ParsedReplyBody> {
     for (;;) {
       if (call.signal?.aborted) throw abortReason(call.signal);
-      const outcome = await this.attempt(call, progress);
-      const reply =
-        outcome.kind === 'reply'
-          ? readReply(outcome.message.data)
-          : this.unanswered(call, outcome, progress);
+      const window = mayWait(call) ? this.windows.find(call.subject) : undefined;
+      const hasEntered = window !== undefined && (await this.enter(window, call, progress));
+      let outcome = FULL;
+      let reply: ParsedReplyBody | MetadError | undefined;
+      try {
+        if (window === undefined || hasEntered) outcome = await this.attempt(call, progress);
+        reply =
+          outcome.kind === 'reply'
+            ? readReply(outcome.message.data)
+            : this.unanswered(call, outcome, progress);
+      } finally {
+        const isRefused = reply instanceof MetadError && isRefusalOfExcess(reply);
+        if (hasEntered) window.leave(isRefused);
+        else if (isRefused) this.windows.open(call.subject);
+      }
       if (!(reply instanceof MetadError)) {
         if (progress.inDoubt && reply['outcome'] === 'duplicate') return { ...reply, resent: true };
         const isWhole =
@@ -125,6 +146,22 @@ export class RetryingCaller {
       });
       await waitOrAbort(this.parts.clock, waitMs, call.signal);
     }
+  }
+
+  /** Waits for room in the window. Returns false if the client has too many calls or the time is up. */
+  private async enter(
+    window: SendWindow,
+    { signal }: SerializedRequest,
+    { dueAt }: Progress,
+  ): Promise<boolean> {
+    const { requester, clock } = this.parts;
+    if (this.pending >= requester.pendingMax) return false;
+    // In a long queue, every call would otherwise be sent just as its time ends, and be in vain.
+    const leftMs = dueAt - clock.monotonic();
+    const reservedMs = Math.min(leftMs / 2, this.options.attemptTimeoutMs);
+    const hasEntered = await window.enter(leftMs - reservedMs, signal);
+    if (!hasEntered && signal?.aborted) throw abortReason(signal);
+    return hasEntered;
   }
 
   /**
@@ -166,7 +203,8 @@ export class RetryingCaller {
   }
 
   private send(call: SerializedRequest, progress: Progress): Promise<RequestOutcome> {
-    const { requester, routes, clock } = this.parts;
+    const { routes, clock } = this.parts;
+    const requester = call.isRenewal === true ? this.parts.renewalRequester : this.parts.requester;
     const { point, parkedMsMax = 0 } = call;
     const mayBeParked = parkedMsMax > 0;
     const partition = point === null || progress.avoidsLeader ? null : routes.partitionOf(point);
@@ -255,6 +293,10 @@ export class RetryingCaller {
  */
 const isShortenedReply = (reply: ParsedReplyBody): boolean =>
   reply['brief'] === true && reply['outcome'] !== 'duplicate';
+
+/** A claim that the leader may park would keep its room in a window for as long as it is parked. */
+const mayWait = ({ isRenewal = false, parkedMsMax = 0 }: SerializedRequest): boolean =>
+  !isRenewal && parkedMsMax === 0;
 
 const nameOf = ({ kind, namespace, name }: SerializedRequest) => ({ kind, namespace, name });
 

@@ -1,6 +1,7 @@
 import { MetadError } from '@metad/contract';
 import { isObject } from '@metad/foundation';
 import { waitOrAbort } from '../call/abort.js';
+import { PART_OF_RENEWAL } from '../call/call.js';
 import { copyOptions } from '../copy.js';
 import {
   checkOptions,
@@ -149,7 +150,7 @@ class RenewedRegistration {
     const { client } = this.context;
     const { service, instanceId, address, port } = this.data;
     const timeoutMs = Math.max(this.periodMs, renewalTimeoutMsMin);
-    const options = { timeoutMs, signal: this.stopping.signal };
+    const options = { timeoutMs, signal: this.stopping.signal, [PART_OF_RENEWAL]: true };
     const found = (await client.find('GetInstance', this.key, options))?.item.data;
     if (found !== undefined) {
       if (found.address !== address || found.port !== port) {

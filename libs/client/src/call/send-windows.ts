@@ -1,0 +1,106 @@
+import type { MetadError } from '@metad/contract';
+import type { Clock } from '@metad/foundation';
+
+/** A window opens with this many attempts in flight, and never allows fewer. */
+const sizeMin = 64;
+/** A window grows by one for this many attempts that were not refused, and shrinks by one for each that was. */
+const attemptsPerStep = 8;
+/** A window is removed once no call waits for it and none has been refused for this long. */
+const keptMs = 10_000;
+
+/**
+ * Returns true if a node refused a request because it gets too many. A locked key does not count,
+ * because calls on other keys would succeed.
+ */
+export const isRefusalOfExcess = ({ code, details }: MetadError): boolean =>
+  (code === 'OVERLOADED' || code === 'RATE_LIMITED') &&
+  'limit' in details &&
+  details['limit'] !== 'transactionWait';
+
+/** Limits the attempts in flight. Further attempts wait in order. */
+export class SendWindow {
+  private size = sizeMin;
+  private inFlight = 0;
+  private readonly waiting = new Set<() => void>();
+
+  constructor(
+    private readonly clock: Clock,
+    private refusedAt: number,
+  ) {}
+
+  get waitingCount(): number {
+    return this.waiting.size;
+  }
+
+  get isExpired(): boolean {
+    return this.waiting.size === 0 && this.clock.monotonic() - this.refusedAt >= keptMs;
+  }
+
+  /**
+   * Resolves with true when an attempt may be sent; the caller must then call `leave`. Resolves with
+   * false after `waitMs`, or when the signal is aborted.
+   */
+  enter(waitMs: number, signal: AbortSignal | undefined): Promise<boolean> {
+    if (this.waiting.size === 0 && this.inFlight < this.size) {
+      this.inFlight += 1;
+      return Promise.resolve(true);
+    }
+    return new Promise((resolve) => {
+      const end = (hasEntered: boolean): void => {
+        this.waiting.delete(start);
+        cancelTimer();
+        signal?.removeEventListener('abort', giveUp);
+        resolve(hasEntered);
+      };
+      const start = (): void => end(true);
+      const giveUp = (): void => end(false);
+      const cancelTimer = this.clock.after(Math.ceil(waitMs), giveUp);
+      signal?.addEventListener('abort', giveUp);
+      this.waiting.add(start);
+    });
+  }
+
+  leave(wasRefused: boolean): void {
+    this.inFlight -= 1;
+    if (wasRefused) {
+      this.size = Math.max(sizeMin, this.size - 1);
+      this.refusedAt = this.clock.monotonic();
+    } else if (this.waiting.size > 0) {
+      this.size += 1 / attemptsPerStep;
+    }
+    for (const start of this.waiting) {
+      if (this.inFlight >= this.size) return;
+      this.inFlight += 1;
+      start();
+    }
+  }
+}
+
+/**
+ * Lets a client send less while it is being refused. After a refusal, the calls of the same command
+ * or query in the same namespace share a window, and wait in the client instead of costing a node
+ * time. Other calls are not affected.
+ */
+export class SendWindows {
+  private readonly bySubject = new Map<string, SendWindow>();
+
+  constructor(private readonly clock: Clock) {}
+
+  get waitingCount(): number {
+    let count = 0;
+    for (const window of this.bySubject.values()) count += window.waitingCount;
+    return count;
+  }
+
+  find(subject: string): SendWindow | undefined {
+    if (this.bySubject.size === 0) return undefined;
+    if (this.bySubject.get(subject)?.isExpired === true) this.bySubject.delete(subject);
+    return this.bySubject.get(subject);
+  }
+
+  open(subject: string): void {
+    if (this.bySubject.has(subject)) return;
+    for (const [other, window] of this.bySubject) if (window.isExpired) this.bySubject.delete(other);
+    this.bySubject.set(subject, new SendWindow(this.clock, this.clock.monotonic()));
+  }
+}
