@@ -20,6 +20,7 @@ import { idle } from './measures/idle.js';
 import { idleBoundedCaches, idleWatches } from './measures/idle-watches.js';
 import { importRecords } from './measures/import.js';
 import { lookUps } from './measures/look-ups.js';
+import { overload } from './measures/overload.js';
 import { ownKind } from './measures/own-kind.js';
 import { manyPartitions } from './measures/partitions.js';
 import { placement } from './measures/placement.js';
@@ -81,6 +82,9 @@ const usage = `usage: npm run bench -- <what> [options]
   members                 latency while growing to five nodes, shrinking to three and killing nodes
   tenants                 one tenant's commands while another floods the same nodes
   tenants checks          the same while the other sends the costliest checks, also as dry runs
+  overload [operation]    200, 2,000 and 20,000 callers, with this client and that of 0.6; the
+                          operations are writes, transactions, lookups, lists and snapshots;
+                          a single operation is not saved
   coordination            handover of locks and shards, and lock throughput compared with etcd
   take-over               lag of shared tables when their writer is killed, and list latency
   versus all              one workload on metad without and with tables, on etcd, ZooKeeper and
@@ -154,6 +158,8 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   import: importRecords,
   members,
   tenants: (options, load) => (load === 'checks' ? tenantsBesideChecks : tenants)(options),
+  overload: (options, operation) =>
+    operation ? nothing(overload(options, operation).then(printFigures)) : overload(options, ''),
   coordination,
   'take-over': takeOver,
   versus,

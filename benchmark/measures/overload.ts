@@ -1,0 +1,153 @@
+import { fork, type ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MetadClient } from '@metad/client';
+import type { Build } from '../../test/cluster/process/release-builds.js';
+import type { CallerCounts, CallerOperation, CallerRequest } from '../client/caller-process.js';
+import { ensureFolder } from '../load/system-under-test.js';
+import { namespace } from '../peers/metad/records.js';
+import { startMetad, type MetadServers } from '../peers/metad/servers.js';
+import { CannotStart } from '../peers/packages.js';
+import { describeMachine } from '../report/machine.js';
+import type { Figure, FigureReport } from '../report/report.js';
+import { buildsToCompare } from './baseline/builds.js';
+import type { VersusOptions } from './versus.js';
+
+const OPERATIONS: readonly CallerOperation[] = [
+  'writes',
+  'transactions',
+  'lookups',
+  'lists',
+  'snapshots',
+];
+const releaseOfOldClient = '0.6';
+const clientCount = 4;
+const normalCallers = 200;
+const excessCallers = [2_000, 20_000];
+/** The number of records that a snapshot contains. */
+const tenantCount = 200;
+const SECONDS = { warmUp: 5, normal: 5, excess: 20, recovery: 5 };
+
+interface Phase extends CallerCounts {
+  readonly perSecond: number;
+}
+
+/** Measures how the completed rate changes when far more callers wait than the cluster can serve. */
+export async function overload(options: VersusOptions, selected: string): Promise<FigureReport> {
+  const operations = OPERATIONS.filter((operation) => selected === '' || selected === operation);
+  if (operations.length === 0) {
+    throw new CannotStart(`overload has no operation ${selected}; use ${OPERATIONS.join(', ')}`);
+  }
+  const { current, baseline } = await buildsToCompare(releaseOfOldClient);
+  const clients = { 'this client': current, [`client of ${releaseOfOldClient}`]: baseline };
+  const rows: Figure[] = [];
+  for (const operation of operations) {
+    for (const [client, build] of Object.entries(clients)) {
+      const label = `${operation}, ${client}`;
+      const directory = ensureFolder(options, `${operation}-${rows.length}`);
+      // Leaders that are kept apart do not move with the load, so every change of a leader is an election.
+      const environment = { METAD_LEADERS: 'apart' };
+      const projections = operation === 'lists';
+      const servers = await startMetad({ ...options, projections, directory, environment });
+      try {
+        console.log(label);
+        const figures = await measureOverload(servers, operation, build);
+        rows.push(...figures.map((row) => ({ ...row, name: `${label}: ${row.name}` })));
+      } finally {
+        await servers.stop();
+      }
+    }
+  }
+  return { what: 'overload', machine: describeMachine(), note: `${clientCount} clients`, rows };
+}
+
+export async function measureOverload(
+  servers: MetadServers,
+  operation: CallerOperation,
+  { client }: Build,
+): Promise<Figure[]> {
+  await placeTenants(servers);
+  const program = new URL('../client/caller-process.js', import.meta.url);
+  const children = Array.from({ length: clientCount }, (_, at) =>
+    fork(program, [servers.natsUrl, client, operation, `c${at}`]),
+  );
+  try {
+    await Promise.all(children.map((child) => once(child, 'message')));
+    const run = (callers: number, seconds: number, skipped = 0): Promise<Phase> =>
+      runPhase(children, callers, seconds, skipped);
+    const before = await run(normalCallers, SECONDS.normal, SECONDS.warmUp);
+    const termsBefore = await sumOfTerms(servers);
+    const excess: Phase[] = [];
+    for (const callers of excessCallers) excess.push(await run(callers, SECONDS.excess));
+    const after = await run(normalCallers, SECONDS.normal, SECONDS.recovery);
+    const ratio = (name: string, { perSecond }: Phase): Figure => ({
+      name,
+      unit: 'ratio',
+      value: Number((perSecond / before.perSecond).toFixed(2)),
+    });
+    const lostLocks = [before, ...excess, after].reduce((sum, one) => sum + one.lostLocks, 0);
+    return [
+      { name: `${normalCallers} callers`, unit: 'per second', value: Math.round(before.perSecond) },
+      ...excess.map((phase, at) => ratio(`${excessCallers[at]} callers`, phase)),
+      ratio('afterwards', after),
+      { name: 'lost locks', unit: 'locks', value: lostLocks },
+      { name: 'elections', unit: 'terms', value: (await sumOfTerms(servers)) - termsBefore },
+    ];
+  } finally {
+    for (const child of children) child.disconnect();
+  }
+}
+
+async function runPhase(
+  children: readonly ChildProcess[],
+  callers: number,
+  seconds: number,
+  skippedSeconds: number,
+): Promise<Phase> {
+  const started = await askAll(children, { callers: callers / children.length });
+  await sleep(skippedSeconds * 1_000);
+  const skipped = skippedSeconds > 0 ? await askAll(children, 'count') : null;
+  const startedAt = performance.now();
+  await sleep(seconds * 1_000);
+  const counts = await askAll(children, 'count');
+  const perSecond = (counts.completed / (performance.now() - startedAt)) * 1_000;
+  const lostLocks = started.lostLocks + (skipped?.lostLocks ?? 0) + counts.lostLocks;
+  const retriesPerCall = (counts.retries / counts.completed).toFixed(2);
+  console.log(
+    `  ${callers} callers: ${perSecond.toFixed(0)} per second, ${retriesPerCall} retries per call, ` +
+      `${counts.failed} failed, ${lostLocks} locks lost`,
+  );
+  return { ...counts, perSecond, lostLocks };
+}
+
+async function askAll(
+  children: readonly ChildProcess[],
+  request: CallerRequest,
+): Promise<CallerCounts> {
+  const replies = await Promise.all(
+    children.map(async (child) => {
+      child.send(request);
+      return (await once(child, 'message'))[0] as CallerCounts;
+    }),
+  );
+  const sum = (name: keyof CallerCounts): number =>
+    replies.reduce((total, reply) => total + reply[name], 0);
+  return {
+    completed: sum('completed'),
+    failed: sum('failed'),
+    retries: sum('retries'),
+    lostLocks: sum('lostLocks'),
+  };
+}
+
+async function placeTenants({ natsUrl }: MetadServers): Promise<void> {
+  const client = await MetadClient.connect({ servers: natsUrl, namespace });
+  const place = (_: unknown, at: number): Promise<unknown> =>
+    client.command('PlaceTenant', { tenantId: `tenant-${at}`, cell: 'listed' });
+  await Promise.all(Array.from({ length: tenantCount }, place)).finally(() => client.close());
+}
+
+async function sumOfTerms(servers: MetadServers): Promise<number> {
+  const reply = await servers.admin('n1', 'partition', 'describe');
+  return (reply as { items: { term: number }[] }).items.reduce((sum, { term }) => sum + term, 0);
+}
