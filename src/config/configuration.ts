@@ -122,6 +122,7 @@ export const environmentSchema = z.object({
   METAD_LEADERS: z
     .enum(['together', 'apart'], { error: 'must be "together" or "apart"' })
     .default('together'),
+  METAD_LEADER_ZONES: list.pipe(z.array(token).max(15)).optional(),
   METAD_AVOID_SLOW_NODE: onOrOff.default('on'),
   METAD_HEARTBEAT_MS: integer(10, 60_000).default(100),
   METAD_ELECTION_MS: integer(50, 600_000).default(1000),
@@ -364,6 +365,8 @@ function toConfiguration(env: Environment) {
     hasEventFeed: env.METAD_EVENT_FEED === 'on',
     servesKindWatches: env.METAD_WATCH_KINDS === 'on',
     leaders: env.METAD_LEADERS,
+    /** The zones whose nodes lead while they can, or null if all nodes are equal. */
+    leaderZones: env.METAD_LEADER_ZONES ?? null,
     avoidsSlowNode: env.METAD_AVOID_SLOW_NODE === 'on',
     hasWholeReads: env.METAD_WHOLE_READS === 'on',
     heartbeatMs: env.METAD_HEARTBEAT_MS,

@@ -139,6 +139,7 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
     members,
     coreUse: coreUseOf(options),
     leaderPlacement: createLeaderPlacementReader(() => machines.system.state()),
+    isStandby: isOutsideLeaderZones(options),
     avoidsSlowNode: configuration.avoidsSlowNode,
     isStarting: () => options.nodeInfo.state === 'starting',
     onSlownessChange: (slowness) => {
@@ -217,6 +218,14 @@ function coreUseOf({ configuration, clock }: OpenRaftOptions): (() => number) | 
   if (configuration.leaders === 'apart') return undefined;
   const use = new CpuUsageMeter(clock);
   return () => use.read();
+}
+
+function isOutsideLeaderZones({ configuration, logger }: OpenRaftOptions): boolean {
+  const { zone, leaderZones } = configuration;
+  if (leaderZones === null || (zone !== null && leaderZones.includes(zone))) return false;
+  const message = 'this node is outside METAD_LEADER_ZONES, and leads only if no node in them can';
+  logger[zone === null ? 'warn' : 'info']({ zone, leaderZones }, message);
+  return true;
 }
 
 /**

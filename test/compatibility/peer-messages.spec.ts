@@ -44,6 +44,21 @@ it('keeps the frames and the report about slow nodes', async () => {
   expect(facts.parse(golden.facts)).toEqual(golden.facts);
 });
 
+it('keeps the flags that release 0.7 adds to the header of a round frame', async () => {
+  const mark = new Uint8Array(DURABILITY_MARK_BYTES);
+  const plain = { boot: 1, slow: false, draining: false, diskSpace: 'enough', leaders: 2, load: 3 };
+  const beats = [{ standby: true }].map((flags) => ({ ...plain, ...flags }));
+  const current = beats.map((beat) => {
+    const header = new ByteWriter();
+    writeFrameHeader(header, { ...beat, mark }, { kept: null, checked: 0 });
+    return { beat, header: toHex(header.view()) };
+  });
+  const golden = await readGoldenJson('node-status', 7, () => current);
+  expect(current).toEqual(golden);
+  for (const { beat, header } of golden)
+    expect(readFrameHeader(new ByteReader(fromHex(header))).beat).toMatchObject(beat);
+});
+
 it('answers the calls about headroom and forwarded lists', async () => {
   const memory = { isFull: () => false, left: 1_000 };
   const raft = { log: { diskHeadroom: () => 2_000 } };

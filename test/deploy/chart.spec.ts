@@ -244,7 +244,15 @@ describeWith(isHere ? null : 'no helm here; install it, or name one in HELM', 'h
     expect(template('replicationFactor=3', 'form=flat')).toContain('needs shared tables');
   });
 
+  it('passes the leader zones to the nodes, unless the nodes have no zones', () => {
+    expect(template()).not.toContain('METAD_LEADER_ZONES');
+    const text = template('leaderZones={eu-1a,eu-1b}');
+    expect(settingsIn(manifestsIn(text))).toMatchObject({ leaderZones: ['eu-1a', 'eu-1b'] });
+    expect(template('leaderZones={eu-1a}', 'zoneLabel=')).toContain('needs zoneLabel');
+  });
+
   it.each([
+    ['leaderZones=eu-1a', /leaderZones/],
     ['replicationFactor=4', /replicationFactor/],
     ['partitions=5000', /partitions.*maximum/],
     ['replica=3', /'replica' not allowed/],

@@ -186,6 +186,11 @@ const SETTINGS: Readonly<Record<Exclude<EnvironmentVariable, SecretFileVariable>
     meaning:
       '`together`: one node leads all partitions until it is busy, which takes less CPU time. `apart`: leaderships are always spread, even if only one node has this value. It has no effect with a replication factor.',
   },
+  METAD_LEADER_ZONES: {
+    meaning:
+      'Comma-separated zones (`METAD_ZONE`) whose nodes [lead while they can](nodes.md#leader-zones). Use the same value on all nodes.',
+    otherwise: 'all zones',
+  },
   METAD_AVOID_SLOW_NODE: {
     meaning:
       '`off`: this node keeps its leaderships and its share of the requests while it is [slow](nodes.md#slow-nodes). It still reports that it is slow. It also does not [withdraw from its database](postgresql.md#when-one-node-loses-the-database).',

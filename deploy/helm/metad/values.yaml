@@ -68,6 +68,10 @@ form: nested
 # nodes have no zone.
 zoneLabel: topology.kubernetes.io/zone
 
+# Zones whose nodes lead while they can (METAD_LEADER_ZONES), such as [eu-west-1a, eu-west-1b]. Leave
+# out a distant zone. If the list is empty, all zones lead.
+leaderZones: []
+
 # Further environment variables; see docs/reference/configuration.md.
 settings: {}
 

@@ -54,6 +54,7 @@ export interface ClusterOptions {
   /** Returns the nodes that hold a partition. By default every node holds every partition. */
   votersOf?(partition: PartitionId): readonly NodeName[];
   readonly leaderPlacement?: () => LeaderPlacement | null;
+  isStandby?(self: NodeName): boolean;
   readonly avoidsSlowNode?: boolean;
   readonly isStarting?: () => boolean;
   /** Creates a node's log. The default is an in-memory log. */
@@ -123,6 +124,7 @@ export class RaftCluster {
       onPartitionStopped: (partition) => stopped.push(partition),
       members: () => this.running,
       coreUse: coreUse && (() => coreUse(name)),
+      isStandby: this.options.isStandby?.(name),
       avoidsSlowNode: this.options.avoidsSlowNode,
       isStarting: this.options.isStarting,
       leaderPlacement: this.options.leaderPlacement,

@@ -32,6 +32,12 @@ METAD_TABLES: {{ $tables }}
 {{- end }}
 METAD_REPLICAS: '{{ $factor }}'
 {{- end }}
+{{- with .Values.leaderZones }}
+{{- if not $.Values.zoneLabel }}
+{{- fail "leaderZones needs zoneLabel, from which each node learns its zone" }}
+{{- end }}
+METAD_LEADER_ZONES: {{ join "," . | quote }}
+{{- end }}
 {{- if include "metad.authority" (list .Values "databaseCa") }}
 PGSSLROOTCERT: /etc/metad-database-ca/ca.crt
 {{- /* With the default mode, a node would first try to connect without TLS. */}}

@@ -53,6 +53,11 @@ export interface RaftNodeOptions {
    */
   readonly leaderPlacement?: (() => LeaderPlacement | null) | undefined;
   /**
+   * If true, this node leads only the partitions that no node without this option can lead. Each
+   * node reports its own value, so the nodes need no common setting.
+   */
+  readonly isStandby?: boolean | undefined;
+  /**
    * If false, this node keeps its leaderships while it is much slower than its peers, and only
    * reports that it is slow. The default is true.
    */

@@ -86,7 +86,7 @@ export class RaftEngine {
     private readonly options: RaftNodeOptions,
     private readonly limits: NodeLimits,
   ) {
-    const { random, log, coreUse = null, leaderPlacement } = options;
+    const { random, log, isStandby = false, coreUse = null, leaderPlacement } = options;
     const { tickMs } = computeTickTiming(limits);
     this.tickMs = tickMs;
     this.ticker = new Ticker(options.clock, options.turns, tickMs, {
@@ -95,7 +95,13 @@ export class RaftEngine {
     });
     this.retryMs = Math.max(tickMs, limits.electionMs / 4);
     const boot = random.below(0x1_0000_0000);
-    this.heartbeatBuilder = new HeartbeatBuilder(boot, log.mark(), coreUse, leaderPlacement);
+    this.heartbeatBuilder = new HeartbeatBuilder(
+      boot,
+      log.mark(),
+      isStandby,
+      coreUse,
+      leaderPlacement,
+    );
     // ReadIndex request ids start at a random value, so that a late response to a request from
     // before a restart cannot match a new request.
     this.readContext = random.below(0x1_0000_0000) * 0x10_0000;

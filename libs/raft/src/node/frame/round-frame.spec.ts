@@ -109,6 +109,7 @@ const beat: NodeHeartbeat = {
   boot: 0xdeadbeef,
   draining: true,
   slow: false,
+  standby: false,
   gathers: true,
   diskSpace: 'low',
   leaders: 3,

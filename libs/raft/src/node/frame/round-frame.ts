@@ -39,6 +39,11 @@ export interface NodeHeartbeat {
   /** True if the node is much slower than its peers and wants no leadership. False while it drains. */
   readonly slow: boolean;
   /**
+   * True if the node should lead only the partitions that no other node can, because it is outside
+   * the leader zones. False while it drains or is slow.
+   */
+  readonly standby: boolean;
+  /**
    * True if the node has spare CPU and therefore agrees that a single node should lead all
    * partitions. See `LoadMonitor`.
    */
@@ -87,9 +92,10 @@ const TAG = { message: 1, quiet: 2, awake: 3, stopped: 4 } as const;
 
 /**
  * The flags of a frame header. Every release ignores the flags that it does not know. A slow node
- * sets both `draining` and `slow`, so that releases before 0.6 give it no leadership either.
+ * sets both `draining` and `slow`, so that releases before 0.6 give it no leadership either. A
+ * standby node sets `standby` in addition to both, so that release 0.6 treats it as slow.
  */
-const FLAG = { draining: 1, marked: 2, gathers: 4, slow: 8 } as const;
+const FLAG = { draining: 1, marked: 2, gathers: 4, slow: 8, standby: 16 } as const;
 const DISK_FLAG: Readonly<Record<DiskSpace, number>> = { enough: 0, low: 64, exhausted: 128 };
 
 function diskSpaceOf(flags: number): DiskSpace {
@@ -107,6 +113,7 @@ export function writeFrameHeader(
   writer.u8(
     (beat.draining ? FLAG.draining : 0) |
       (beat.slow ? FLAG.draining | FLAG.slow : 0) |
+      (beat.standby ? FLAG.draining | FLAG.slow | FLAG.standby : 0) |
       (beat.gathers ? FLAG.gathers : 0) |
       DISK_FLAG[beat.diskSpace] |
       (kept === null ? 0 : FLAG.marked),
@@ -170,8 +177,9 @@ export function readFrameHeader(reader: ByteReader): {
   if (reader.u8() !== FRAME_KIND.round) reader.fail('not a round frame');
   if (reader.u8() !== FRAME_VERSION) reader.fail('unsupported frame version');
   const flags = reader.u8();
-  const slow = (flags & FLAG.slow) !== 0;
-  const draining = (flags & FLAG.draining) !== 0 && !slow;
+  const standby = (flags & FLAG.standby) !== 0;
+  const slow = (flags & FLAG.slow) !== 0 && !standby;
+  const draining = (flags & FLAG.draining) !== 0 && !slow && !standby;
   const gathers = (flags & FLAG.gathers) !== 0;
   const diskSpace = diskSpaceOf(flags);
   const boot = reader.u32();
@@ -181,7 +189,7 @@ export function readFrameHeader(reader: ByteReader): {
   const checked = reader.u32();
   const kept = (flags & FLAG.marked) === 0 ? null : reader.rawCopy(DURABILITY_MARK_BYTES);
   return {
-    beat: { boot, draining, slow, gathers, diskSpace, leaders, load, mark },
+    beat: { boot, draining, slow, standby, gathers, diskSpace, leaders, load, mark },
     witness: { kept, checked },
   };
 }

@@ -188,14 +188,16 @@ export class FastFailover {
     const { voters } = partition.replica.status().confInForce;
     const left = voters.filter((voter) => voter !== lost && !this.peers.isDown(voter));
     if (!left.includes(this.peers.self)) return;
-    const fast = left.filter((voter) => !this.peers.isSlow(voter));
-    const own = fast.indexOf(this.peers.self);
+    const first = left.filter((voter) => !this.peers.isSlow(voter) && !this.peers.isStandby(voter));
+    const own = first.indexOf(this.peers.self);
     // Use a different election order for each partition, so that the failed node's leaderships are
     // spread over the remaining nodes. If one node should lead all partitions, use the same order
     // for all of them.
-    const turn = this.peers.mayGather ? own : (own + partition.id) % fast.length;
-    // A slow node campaigns last.
-    const rank = own < 0 ? fast.length + left.indexOf(this.peers.self) : turn;
+    const turn = this.peers.mayGather ? own : (own + partition.id) % first.length;
+    // The standby nodes campaign after the others, and the slow nodes last.
+    const standby = left.filter((voter) => this.peers.isStandby(voter));
+    const slow = left.filter((voter) => this.peers.isSlow(voter));
+    const rank = own < 0 ? [...first, ...standby, ...slow].indexOf(this.peers.self) : turn;
     partition.campaignRank = rank;
     partition.campaignIn = afterTicks + rank * staggerTicks;
     partition.campaignEvery = left.length * staggerTicks;

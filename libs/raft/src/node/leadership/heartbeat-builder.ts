@@ -22,6 +22,7 @@ export class HeartbeatBuilder {
   constructor(
     boot: number,
     mark: Uint8Array,
+    private readonly isStandby: boolean,
     private readonly coreUse: (() => number) | null,
     private readonly placement: () => LeaderPlacement | null = () => null,
   ) {
@@ -30,6 +31,7 @@ export class HeartbeatBuilder {
       boot,
       draining: false,
       slow: false,
+      standby: isStandby,
       gathers,
       diskSpace: 'enough',
       leaders: 0,
@@ -72,6 +74,7 @@ export class HeartbeatBuilder {
   declineLeadership(draining: boolean, isSlow: boolean): void {
     const slow = isSlow && !draining;
     if (draining === this.current.draining && slow === this.current.slow) return;
-    this.current = { ...this.current, draining, slow };
+    const standby = this.isStandby && !draining && !slow;
+    this.current = { ...this.current, draining, slow, standby };
   }
 }

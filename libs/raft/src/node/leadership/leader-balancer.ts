@@ -11,6 +11,7 @@ import {
 } from './leadership-plan.js';
 import { PlacedLeaderPlanner } from './placed-leader-planner.js';
 import type { LeaderPlacement } from './preferred-leaders.js';
+import { TransferBackoff } from './transfer-backoff.js';
 import type { Partition } from '../partition/partition.js';
 import type { PeerLinks } from '../peer/peer-links.js';
 
@@ -51,11 +52,17 @@ const loadGapMin = 200;
  *
  * In a cluster with a replication factor, `PlacedLeaderPlanner` plans the transfers instead. Leaders
  * are then never gathered on one node and never moved for load.
+ *
+ * A standby node, which is outside the leader zones, hands each partition to a voter that is not
+ * standby, if one can take over. Apart from that, each of the two groups balances only within itself.
+ * A node's own report decides its group, so all nodes see the same groups whatever their settings are,
+ * and no leadership moves back to a standby node.
  */
 export class LeaderBalancer {
   private patience = 0;
   private rest = 0;
   private readonly placedPlanner: PlacedLeaderPlanner;
+  private readonly standbyBackoff = new TransferBackoff();
   /** The term in which this node last tried to hand over a partition before its own removal. */
   private readonly handOverTerms = new WeakMap<Partition, Term>();
 
@@ -78,11 +85,16 @@ export class LeaderBalancer {
       if (serving) led.push(partition);
       if (leader !== null && placement?.voters.has(id) === false) unlistedLeaders.push(leader);
     }
-    const shares = this.shares(led);
     const { self, mayGather } = this.peers;
+    const isStandby = this.peers.isStandby(self);
+    const available = this.shares(led);
+    const shares = available.filter(({ node }) => this.peers.isStandby(node) === isStandby);
+    const preceding = isStandby ? available.filter((share) => !shares.includes(share)) : [];
+    if (isStandby && this.handOverToLeaderZones(led, preceding)) return;
     if (placement !== null) {
       const movable = led.map((partition) => this.asLed(partition));
-      const view = { placement, shares, led: movable, unlistedLeaders };
+      const precedingNodes = preceding.map(({ node }) => node);
+      const view = { placement, shares, precedingNodes, led: movable, unlistedLeaders };
       for (const plan of this.placedPlanner.plan(view, transfersPerStep(led))) this.give(led, plan);
     } else if (mayGather) {
       if (nodesLeadingMorePartitions(self, shares).length > 0)
@@ -106,13 +118,34 @@ export class LeaderBalancer {
     if (role !== 'leader' || transferTarget !== null) return true;
     if (this.handOverTerms.get(partition) === term) return false;
     const { candidates } = this.asLed(partition);
-    const [successor] = this.shares([])
+    const staying = this.shares([])
       .filter(({ node }) => candidates.includes(node) && !isLeaving(node))
       .sort((a, b) => a.leaders - b.leaders);
+    const [successor] = this.peers.bestSuited(staying.map(({ node }) => node));
     if (successor === undefined) return false;
     this.handOverTerms.set(partition, term);
-    this.transfer(partition, successor.node);
+    this.transfer(partition, successor);
     return true;
+  }
+
+  /** Starts transfers from this standby node to `receivers`, and returns true if it started any. */
+  private handOverToLeaderZones(led: readonly Partition[], receivers: readonly Share[]): boolean {
+    const { self, mayGather } = this.peers;
+    const shares = receivers.map((share) => ({ ...share }));
+    const wanted = led.flatMap((one) => {
+      const { partition, candidates } = this.asLed(one);
+      const fit = shares
+        .filter(({ node }) => candidates.includes(node))
+        .sort((a, b) => (mayGather ? b.leaders - a.leaders : a.leaders - b.leaders));
+      // After a failed transfer, the next voter gets its turn.
+      const receiver = fit[this.standbyBackoff.attemptsOf(partition) % fit.length];
+      if (receiver === undefined) return [];
+      account(shares, self, receiver.node, 0);
+      return [{ partition, to: receiver.node }];
+    });
+    const transfers = this.standbyBackoff.admit(wanted, transfersPerStep(led));
+    for (const plan of transfers) this.give(led, plan);
+    return transfers.length > 0;
   }
 
   private moveSome(

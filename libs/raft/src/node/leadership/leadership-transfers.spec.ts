@@ -29,7 +29,12 @@ class Stage {
     draining: true,
     tickListeners: [] as (() => void)[],
     partitions: new Map([[1, this.partition]]),
-    peers: { self: n1, mayLead: () => true, mayReturn: () => false },
+    peers: {
+      self: n1,
+      mayLead: () => true,
+      bestSuited: (nodes: NodeName[]) => nodes,
+      mayReturn: () => false,
+    },
     giveTo: (_partition: unknown, to: NodeName) => this.given.push(to),
   };
   readonly transfers = new LeadershipTransfers(

@@ -196,26 +196,18 @@ export class LeadershipTransfers {
 
   /** Returns the voter that should take over. A slow voter is the last resort. */
   private successorOf(partition: Partition): NodeName | null {
-    const { peers } = this.engine;
-    const fast = this.mostUpToDate(partition, (voter) => peers.mayLead(voter));
-    if (fast !== null || !this.mustHandOver) return fast;
-    return this.mostUpToDate(partition, (voter) => peers.acceptsLeadership(voter));
-  }
-
-  private mostUpToDate(partition: Partition, isFit: (voter: NodeName) => boolean): NodeName | null {
+    const { peers, draining } = this.engine;
     const { progress, confInForce } = partition.replica.status();
-    let best: NodeName | null = null;
-    let bestMatch = -1;
-    for (const voter of confInForce.voters) {
+    const isFit = (voter: NodeName): boolean => {
       const peer = progress.get(voter);
-      if (voter === this.engine.peers.self || !isFit(voter)) continue;
-      if (peer === undefined || peer.match <= bestMatch) continue;
+      if (voter === peers.self || peer === undefined) return false;
       // A transfer pauses the partition, so a slow node tries none to a replica that does not answer.
-      if (!peer.recentActive && !this.engine.draining) continue;
-      best = voter;
-      bestMatch = peer.match;
-    }
-    return best;
+      if (!peer.recentActive && !draining) return false;
+      return peers.mayLead(voter) || (this.mustHandOver && peers.acceptsLeadership(voter));
+    };
+    const matchOf = (voter: NodeName): number => progress.get(voter)?.match ?? 0;
+    const voters = peers.bestSuited(confInForce.voters.filter(isFit));
+    return voters.sort((a, b) => matchOf(b) - matchOf(a))[0] ?? null;
   }
 }
 

@@ -10,22 +10,24 @@ import {
   choosePreferredLeaders,
   type LeaderPlacement,
 } from './preferred-leaders.js';
+import { TransferBackoff } from './transfer-backoff.js';
 
 /**
  * Number of consecutive balancing steps in which leaders must be unevenly spread before one is
  * transferred. The leader counts that peers report can be a second old.
  */
 const unevenStepsMin = 2;
-/** Maximum number of balancing steps between two transfers of one partition by the same node. */
-const backoffStepsMax = 256;
-/** A partition's backoff is reset if no transfer is needed for this many steps after its end. */
-const backoffResetSteps = 30;
 
 /** What a node knows about the cluster's leaders in one balancing step. */
 export interface LeadershipView {
   readonly placement: LeaderPlacement;
   /** The leader counts of the nodes that can accept leaderships, including the planning node. */
   readonly shares: readonly NodeLeaderLoad[];
+  /**
+   * If the planning node is a standby node, the available nodes that are not. They lead every
+   * partition that they can, and are not listed in `shares`.
+   */
+  readonly precedingNodes: readonly NodeName[];
   readonly led: readonly LocallyLedPartition[];
   /** The leader of each local partition that `placement` does not list. */
   readonly unlistedLeaders: readonly NodeName[];
@@ -37,13 +39,11 @@ export interface LeadershipView {
  * partitions to their preferred leaders, which all nodes compute alike, so the process ends.
  *
  * Nodes can disagree about which peers are reachable, and a preferred leader can be unable to take
- * over. Every transfer pauses its partition, so repeated transfers of one partition back off
- * exponentially.
+ * over. Repeated transfers of one partition therefore back off.
  */
 export class PlacedLeaderPlanner {
-  private steps = 0;
   private unevenSteps = 0;
-  private readonly backoffs = new Map<PartitionId, { steps: number; until: number }>();
+  private readonly backoff = new TransferBackoff();
   private cached: {
     readonly placement: LeaderPlacement;
     readonly available: string;
@@ -54,18 +54,7 @@ export class PlacedLeaderPlanner {
 
   /** Runs one balancing step and returns at most `transfersMax` transfers to start. */
   plan(view: LeadershipView, transfersMax: number): LeadershipTransfer[] {
-    this.steps += 1;
-    for (const [partition, { until }] of this.backoffs) {
-      if (this.steps > until + backoffResetSteps) this.backoffs.delete(partition);
-    }
-    const transfers = this.findTransfers(view)
-      .filter(({ partition }) => this.steps >= (this.backoffs.get(partition)?.until ?? 0))
-      .slice(0, transfersMax);
-    for (const { partition } of transfers) {
-      const steps = Math.min(backoffStepsMax, 2 * (this.backoffs.get(partition)?.steps ?? 1));
-      this.backoffs.set(partition, { steps, until: this.steps + steps });
-    }
-    return transfers;
+    return this.backoff.admit(this.findTransfers(view), transfersMax);
   }
 
   private findTransfers(view: LeadershipView): LeadershipTransfer[] {
@@ -94,11 +83,15 @@ export class PlacedLeaderPlanner {
   private preferredLeaders({
     placement,
     shares,
+    precedingNodes,
   }: LeadershipView): ReadonlyMap<PartitionId, NodeName> {
     const nodes = shares.map(({ node }) => node).sort();
-    const available = nodes.join();
+    const available = `${nodes.join()} ${precedingNodes.join()}`;
     if (this.cached?.placement !== placement || this.cached.available !== available) {
-      const leaders = choosePreferredLeaders(placement, new Set(nodes));
+      const voters = new Map(
+        [...placement.voters].filter(([, all]) => !precedingNodes.some((one) => all.includes(one))),
+      );
+      const leaders = choosePreferredLeaders({ ...placement, voters }, new Set(nodes));
       this.cached = { placement, available, leaders };
     }
     return this.cached.leaders;

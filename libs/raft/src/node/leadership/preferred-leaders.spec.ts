@@ -75,6 +75,7 @@ describe('PlacedLeaderPlanner', () => {
       led: [...placement.voters]
         .filter(([partition]) => leaders[partition - 1] === self)
         .map(([partition, candidates]) => ({ partition, load: 0, candidates })),
+      precedingNodes: [],
       unlistedLeaders: [],
     };
   }

@@ -94,7 +94,7 @@ export class ClusterDiskSpace {
       this.rankOf(voter) >= needed &&
       this.peers.mayLead(voter) &&
       (progress.get(voter)?.match ?? 0) + lagEntriesMax >= lastIndex;
-    return confInForce.voters.find(isFit) ?? null;
+    return this.peers.bestSuited(confInForce.voters.filter(isFit))[0] ?? null;
   }
 
   private findShortage(conf: ConfState): DiskShortage | null {

@@ -156,8 +156,20 @@ export class PeerLinks {
 
   /** Returns true if the node, which may be this one, reports that it is slow. */
   isSlow(node: NodeName): boolean {
-    const beat = node === this.self ? this.events.beat() : this.links.get(node)?.liveness.beat;
-    return beat?.slow === true;
+    return this.beatOf(node)?.slow === true;
+  }
+
+  /** Returns true if the node, which may be this one, reports that it is a standby node. */
+  isStandby(node: NodeName): boolean {
+    return this.beatOf(node)?.standby === true;
+  }
+
+  /** Returns those of `nodes` that are best suited to take over a leadership. */
+  bestSuited(nodes: readonly NodeName[]): NodeName[] {
+    const rankOf = (node: NodeName): number =>
+      this.isSlow(node) ? 2 : this.isStandby(node) ? 1 : 0;
+    const best = Math.min(...nodes.map(rankOf));
+    return nodes.filter((node) => rankOf(node) === best);
   }
 
   /** Returns true if the live peers are a majority of `members`, and one of them may lead. */
@@ -213,6 +225,10 @@ export class PeerLinks {
       this.changed(link.peer, link.liveness.tick());
       link.tick(probeTicks);
     }
+  }
+
+  private beatOf(node: NodeName): NodeHeartbeat | null | undefined {
+    return node === this.self ? this.events.beat() : this.links.get(node)?.liveness.beat;
   }
 
   private onRequest(from: NodeName, frame: Uint8Array, respond: (reply: Uint8Array) => void): void {
