@@ -4,7 +4,6 @@ import { MetadError } from '@metad/contract';
 import { asLogIndex, asNodeName, asPartitionId } from '@metad/foundation';
 import type { RaftNode } from '@metad/raft';
 import { z } from 'zod';
-import { PeerMemoryPressure } from '../command/peer-memory-pressure.js';
 import { RAFT_NODE } from '../consensus/raft-node-resources.js';
 import { LookUpForPeerQuery } from '../consensus/placement/look-up-for-peer.query.js';
 import { ReplicaLagEstimator } from '../consensus/placement/replica-lag-estimator.js';
@@ -51,7 +50,6 @@ export class ReplicaOperations {
     private readonly lag: ReplicaLagEstimator,
     @Inject(ProjectionTableReader) private readonly tableReader: ProjectionTableReader | null,
     private readonly queryBus: QueryBus,
-    private readonly peerMemory: PeerMemoryPressure,
     private readonly transactionBarrier: TransactionBarrier,
   ) {}
 
@@ -80,9 +78,10 @@ export class ReplicaOperations {
     return this.queryBus.execute(new LookUpForPeerQuery(partition, namespace, name, request));
   }
 
+  /** Receives the report of a node of release 0.6, whose Raft heartbeats omit its memory. */
   @PeerOperation('replica.memory-full', memoryFullBody)
   memoryFull({ node }: z.infer<typeof memoryFullBody>): object {
-    this.peerMemory.noteFull(node);
+    this.node.recordFullMemory(node);
     return {};
   }
 

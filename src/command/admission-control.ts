@@ -7,7 +7,9 @@ import {
   netClaimCount,
   type PartitionStateMachine,
 } from '@metad/state-machine';
-import type { Clock } from '@metad/foundation';
+import { MetadError } from '@metad/contract';
+import type { Clock, NodeName, PartitionId } from '@metad/foundation';
+import type { RaftNode } from '@metad/raft';
 import { MemoryPressureDetector } from '../limits/memory/memory-pressure-detector.js';
 import { CLOCK } from '../common/tokens.js';
 import { createLogEntryHeaderFields } from '../consensus/entry-stamp.js';
@@ -15,16 +17,17 @@ import { PartitionDirectory } from '../consensus/partition-directory.js';
 import { PartitionStateMachines } from '../consensus/partition-state-machines.js';
 import { requireLocalMachine } from '../consensus/placement/local-machine.js';
 import { QuotaCache } from '../consensus/quota-cache.js';
+import { RAFT_NODE } from '../consensus/raft-node-resources.js';
 import { renewsOrRemoves, type DryRunResult } from './command-effect.js';
 import type { RoutedCommand } from './command-router.js';
-import { PeerMemoryPressure, replicaMemoryFullError } from './peer-memory-pressure.js';
 
 /**
  * Checks a command against the node's limits and quotas before it enters the log.
  *
  * These checks are not replicated, so a quota can change without affecting replay, and commands in
  * flight can exceed it. Growth stops while a reserve of memory remains, because a node that ran out
- * of memory would do so again on replay. Nodes therefore need equal memory.
+ * of memory would do so again on replay. Nodes therefore need equal memory: a follower in a
+ * minority must apply what the others have accepted.
  */
 @Injectable()
 export class AdmissionControl {
@@ -34,8 +37,7 @@ export class AdmissionControl {
     @Inject(CLOCK) private readonly clock: Clock,
     private readonly memory: MemoryPressureDetector,
     private readonly quotas: QuotaCache,
-    @Inject(PeerMemoryPressure)
-    private readonly peerMemory: Pick<PeerMemoryPressure, 'fullReplicaOf'>,
+    @Inject(RAFT_NODE) private readonly raft: Pick<RaftNode, 'memoryShortage'>,
   ) {}
 
   /**
@@ -51,8 +53,8 @@ export class AdmissionControl {
     if (!checked.grows || request.dryRun === true) return work;
     const grownBytes = this.growthOf(routed);
     if (this.memory.isFull(bytes) && grownBytes() > 0) throw this.memory.fullError();
-    const fullNode = this.peerMemory.fullReplicaOf(partition);
-    if (fullNode !== null && grownBytes() > 0) throw replicaMemoryFullError(fullNode, partition);
+    const fullPeers = this.raft.memoryShortage(partition);
+    if (fullPeers !== null && grownBytes() > 0) throw peerMemoryFullError(fullPeers, partition);
     const claims = addedClaims(records, routed);
     // Claims that only replace others do not make the namespace larger.
     if (claims !== null && claims <= 0) return work;
@@ -91,6 +93,12 @@ export class AdmissionControl {
   private readonly room = new NamespaceMemoryLimiter(() =>
     this.machines.localPartitions().map((id) => this.machines.user(id).records),
   );
+}
+
+function peerMemoryFullError(nodes: readonly NodeName[], partition: PartitionId): MetadError {
+  const message = `the memory of node ${nodes.join(' and of node ')} is nearly full: cannot add or enlarge records in partition ${partition}`;
+  const details = { limit: 'memory', node: nodes[0], nodes, partition, retryAfterMs: 3_000 };
+  return new MetadError('STORAGE_FULL', message, details);
 }
 
 /** Returns null unless the command is a part of claims. */

@@ -22,6 +22,7 @@ function leader() {
     isMemoryFull: false,
     recordBytes: DEFAULT_NAMESPACE_QUOTA.recordBytes,
     loggedBytes: 0,
+    fullPeers: null as string[] | null,
     predictions: 0,
     /** Entries commit once this promise has resolved. */
     quorum: Promise.resolve(),
@@ -55,7 +56,7 @@ function leader() {
     clock,
     memory as never,
     quotas as never,
-    { fullReplicaOf: () => null },
+    { memoryShortage: () => state.fullPeers as never },
   );
   const predict = admission.predict.bind(admission);
   admission.predict = (routed) => {
@@ -138,6 +139,7 @@ const RENEWALS: [string, string, object][] = [
 describe.each([
   ['a nearly full disk', { space: 'low' }],
   ['full memory', { isMemoryFull: true }],
+  ['full memory on the followers', { fullPeers: ['n2', 'n3'] }],
   ['an exceeded quota', { recordBytes: 1 }],
 ])('%s', (_shortage, shortage) => {
   it.each(RENEWALS)('does not stop %s', async (_what, command, data) => {
@@ -145,6 +147,17 @@ describe.each([
     Object.assign(state, shortage);
     expect(await send(command, data)).toBe('applied');
   });
+});
+
+it('rejects growth while the followers have no memory, and names them', async () => {
+  const { state, errorOf } = leader();
+  state.fullPeers = ['n2', 'n3'];
+  expect(await errorOf('AssignResource', large('r'))).toMatchObject({
+    code: 'STORAGE_FULL',
+    retryable: true,
+    details: { limit: 'memory', node: 'n2', nodes: ['n2', 'n3'], partition: 1 },
+  });
+  expect(state.loggedBytes).toBe(0);
 });
 
 describe('on a nearly full disk', () => {

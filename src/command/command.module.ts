@@ -10,7 +10,6 @@ import { FairQueue } from './fair-queue.js';
 import { LeaderWaitQueue } from './leader-wait-queue.js';
 import { LockQueueService } from './lock-queue.service.js';
 import { PartAdmission } from './part-admission.js';
-import { PeerMemoryPressure } from './peer-memory-pressure.js';
 import { SetRecordService } from './set-record.service.js';
 import { RecentRejections } from './recent-rejections.js';
 import { RejectedBytesQuota } from './rejected-bytes-quota.js';
@@ -30,7 +29,6 @@ import { WorkQueue } from './work-queue.js';
     CommandProposer,
     AdmissionControl,
     PartAdmission,
-    PeerMemoryPressure,
     DiskReserveGuard,
     RejectedBytesQuota,
     LeaderWaitQueue,
@@ -42,7 +40,6 @@ import { WorkQueue } from './work-queue.js';
     RecentRejections,
   ],
   exports: [
-    PeerMemoryPressure,
     SetRecordService,
     CommandForwarder,
     LeaderWaitQueue,

@@ -25,6 +25,8 @@ import { ReplicaDivergenceDetector } from './comparison/replica-divergence-detec
 import { ConsensusLifecycle } from './consensus-lifecycle.js';
 import { ConsensusService } from './consensus.service.js';
 import { CascadeRunner } from './kinds/cascade-runner.js';
+import { MemoryPressureDetector } from '../limits/memory/memory-pressure-detector.js';
+import { FullMemoryReporter } from './full-memory-reporter.js';
 import { ClusterHeadroom } from './kinds/cluster-headroom.js';
 import { FieldHistoryTracer } from './kinds/field-history-tracer.js';
 import { HeadroomMeter } from './kinds/headroom-meter.js';
@@ -79,6 +81,7 @@ const openedRaftProvider: Provider = {
     NATS_CONNECTION,
     PartitionStateMachines,
     PeerAdminClient,
+    MemoryPressureDetector,
     LocalNodeInfo,
     FatalErrorReporter,
     CLOCK,
@@ -89,6 +92,7 @@ const openedRaftProvider: Provider = {
     connection: NatsConnection,
     machines: PartitionStateMachines,
     peers: PeerAdminClient,
+    memory: MemoryPressureDetector,
     nodeInfo: LocalNodeInfo,
     fatalErrors: FatalErrorReporter,
     clock: Clock,
@@ -102,6 +106,7 @@ const openedRaftProvider: Provider = {
       clock,
       logger,
       peers,
+      memory,
       nodeInfo,
       onFatal,
     });
@@ -177,6 +182,7 @@ const exported: Provider[] = [
     CascadeRunner,
     ClusterHeadroom,
     FieldHistoryTracer,
+    FullMemoryReporter,
     InternalWriter,
     { provide: SUPPORTED_FEATURE_LEVELS, useValue: FEATURE_LEVELS },
     { provide: LOG_REPLAY_DEPENDENCIES, useClass: LogReplaySource },

@@ -35,6 +35,7 @@ import type { LocalNodeInfo } from '../common/local-node-info.js';
 import type { Logger } from '../common/logger.js';
 import { watchNodeSecretFile } from '../common/node-secret-file.js';
 import { createLeaderPlacementReader } from './leader-placement.js';
+import type { MemoryPressureDetector } from '../limits/memory/memory-pressure-detector.js';
 import { ArchiveReader } from './log/archive-reader.js';
 import type { RaftNodeResources } from './raft-node-resources.js';
 import type { PeerAdminClient } from './membership/peer-admin-client.js';
@@ -59,6 +60,7 @@ interface OpenRaftOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly peers: PeerAdminClient;
+  readonly memory: Pick<MemoryPressureDetector, 'wasFull'>;
   readonly nodeInfo: Pick<LocalNodeInfo, 'state'>;
   /**
    * Called when the process must exit because the log has failed or was written by a newer binary.
@@ -141,6 +143,7 @@ export async function openRaftNode(options: OpenRaftOptions): Promise<RaftNodeRe
     leaderPlacement: createLeaderPlacementReader(() => machines.system.state()),
     isStandby: isOutsideLeaderZones(options),
     avoidsSlowNode: configuration.avoidsSlowNode,
+    isMemoryFull: () => options.memory.wasFull,
     isStarting: () => options.nodeInfo.state === 'starting',
     onSlownessChange: (slowness) => {
       if (slowness === null) logger.info('this node is no longer slow');

@@ -45,7 +45,7 @@ async function answer({ operation, body }) {
   const locator = { isLocal: () => true, requireStarted: () => undefined };
   const barrier = new TransactionBarrier(consensus, log.machines, locator, null, clock);
   const router = new AdminRouter();
-  router.register(new ReplicaOperations(node, locator, null, null, null, null, barrier));
+  router.register(new ReplicaOperations(node, locator, null, null, null, barrier));
   router.register(new HistoryInspector(log.machines, consensus, locator, null, null, clock));
 
   const [reply] = await Promise.all([

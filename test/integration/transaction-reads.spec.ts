@@ -42,7 +42,7 @@ function createNode(isLocal = true, featureLevel = 5) {
   };
   const atReplica = { isLocal: () => true };
   const local = new TransactionBarrier(consensus, machines, atReplica, null, clock);
-  const peer = new ReplicaOperations(node, atReplica, null, null, null, null, local);
+  const peer = new ReplicaOperations(node, atReplica, null, null, null, local);
   const router = new AdminRouter();
   router.register(peer);
   const peerCalls = [];

@@ -1,20 +1,18 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { formatByteSize, type Clock } from '@metad/foundation';
+import { asPartitionId, formatByteSize, type Clock, type NodeName } from '@metad/foundation';
+import type { RaftNode } from '@metad/raft';
 import type { KindChangeGrowth } from '@metad/state-machine';
-import { CLOCK, NODE_NAME } from '../../common/tokens.js';
+import { CLOCK } from '../../common/tokens.js';
 import { PeerAdminClient } from '../membership/peer-admin-client.js';
 import { PartitionDirectory } from '../partition-directory.js';
+import { RAFT_NODE } from '../raft-node-resources.js';
+import { isHolder } from '../replica-holders.js';
 import { HeadroomMeter, type Headroom } from './headroom-meter.js';
 
-const refreshMs = 250;
+const askEveryMs = 250;
 const replyMsMax = 1_000;
-/**
- * Callers wait for a refresh only if the reports are this old, so a silent node delays only the
- * first call.
- */
-const awaitedAfterMs = 2_000;
-/** A node that is short of memory may answer late, so its last report counts for this long. */
-const validMs = 60_000;
+/** After a pause of this length, the earlier replies are too old to be used. */
+const pauseMs = 2_000;
 /** The record heap holds up to one byte of garbage for every two bytes of records. */
 const memoryPerByte = 1.5;
 /** A new snapshot is written before the previous one is removed. */
@@ -26,21 +24,22 @@ export interface Shortage {
 }
 
 /**
- * Knows how much memory and disk space each member has left. Every replica must apply what a leader
- * writes, so the leader's own headroom does not suffice. The members are asked only while a change
- * of a kind needs the answer. A member that does not reply, such as one of release 0.5, sets no limit.
+ * Checks the memory and disk space of the members for the cluster's own writes. Every replica must
+ * apply what a leader writes, so the leader's own headroom does not suffice. Shortages come from the
+ * Raft node's record of its peers. Exact amounts are requested when they are needed, and not kept.
  */
 @Injectable()
 export class ClusterHeadroom {
-  private readonly reports = new Map<string, { headroom: Headroom; at: number }>();
-  private refreshing: Promise<void> | null = null;
-  private refreshedAt = -Infinity;
+  private askedAt = -Infinity;
+  private firstReplies: Promise<unknown> | null = null;
 
   constructor(
     @Inject(HeadroomMeter) private readonly meter: Pick<HeadroomMeter, 'read'>,
-    @Inject(PartitionDirectory) private readonly directory: Pick<PartitionDirectory, 'members'>,
+    @Inject(PartitionDirectory)
+    private readonly directory: Pick<PartitionDirectory, 'members' | 'cluster' | 'map'>,
     @Inject(PeerAdminClient) private readonly peers: Pick<PeerAdminClient, 'askOrNull'>,
-    @Inject(NODE_NAME) private readonly self: string,
+    @Inject(RAFT_NODE)
+    private readonly raft: Pick<RaftNode, 'self' | 'resourcesOf' | 'recordFullMemory'>,
     @Inject(CLOCK) private readonly clock: Pick<Clock, 'monotonic'>,
   ) {}
 
@@ -49,13 +48,15 @@ export class ClusterHeadroom {
    * null.
    */
   async shortagesOf(partition: number | null): Promise<Shortage[]> {
-    const shortages: Shortage[] = [];
-    for (const [node, { memoryBytes, diskBytes, partitions }] of await this.read()) {
-      if (partition === null ? partitions.length === 0 : !partitions.includes(partition)) continue;
-      if (diskBytes <= 0) shortages.push({ node, limit: 'disk' });
-      if (memoryBytes <= 0) shortages.push({ node, limit: 'memory' });
-    }
-    return shortages;
+    await this.pollOlderMembers();
+    const holds = (node: NodeName): boolean =>
+      partition === null
+        ? this.partitionsOf(node).length > 0
+        : isHolder(this.directory.cluster(), asPartitionId(partition), node);
+    return this.directory
+      .members()
+      .flatMap((node) => this.limitsReachedBy(node).map((limit) => ({ node, limit })))
+      .filter(({ node }) => holds(node));
   }
 
   /** Returns the reason why the growth of some partitions does not fit a member, or null if it fits all. */
@@ -66,7 +67,7 @@ export class ClusterHeadroom {
     const sum = (partitions: readonly number[], of: keyof KindChangeGrowth): number =>
       partitions.reduce((total, one) => total + (growths.get(one)?.[of] ?? 0), 0);
     const claimBytesPerPartition = sum([...growths.keys()], 'claimBytes') / partitionCount;
-    for (const [node, { memoryBytes, diskBytes, partitions }] of await this.read()) {
+    for (const [node, { memoryBytes, diskBytes, partitions }] of await this.askAll()) {
       const bytes = sum(partitions, 'recordBytes') + claimBytesPerPartition * partitions.length;
       const needs = [
         ['memory', bytes * memoryPerByte, memoryBytes],
@@ -80,34 +81,51 @@ export class ClusterHeadroom {
     return null;
   }
 
-  private async read(): Promise<[string, Headroom][]> {
-    const ageMs = this.clock.monotonic() - this.refreshedAt;
-    if (ageMs >= refreshMs) this.refreshing ??= this.refresh();
-    if (ageMs >= awaitedAfterMs) await this.refreshing;
-    const members: readonly string[] = this.directory.members();
-    const known: [string, Headroom][] = [[this.self, this.meter.read()]];
-    for (const [node, { headroom, at }] of this.reports) {
-      if (members.includes(node) && this.clock.monotonic() - at < validMs)
-        known.push([node, headroom]);
-      else this.reports.delete(node);
-    }
-    return known;
+  /**
+   * A member of release 0.6 reports its memory only on request. Callers wait only for the first
+   * replies after a pause, so a silent member delays only the first call.
+   */
+  private async pollOlderMembers(): Promise<void> {
+    const ageMs = this.clock.monotonic() - this.askedAt;
+    if (ageMs >= pauseMs) this.firstReplies = this.askAll();
+    else if (ageMs >= askEveryMs) void this.askAll();
+    await this.firstReplies;
   }
 
-  private async refresh(): Promise<void> {
-    const ask = async (node: string): Promise<void> => {
-      const headroom = await this.peers.askOrNull<Headroom>(
-        node,
-        'kind',
-        'headroom',
-        {},
-        replyMsMax,
-      );
-      if (headroom !== null) this.reports.set(node, { headroom, at: this.clock.monotonic() });
-    };
-    const others = this.directory.members().filter((node) => node !== this.self);
-    await Promise.allSettled(others.map(ask));
-    this.refreshedAt = this.clock.monotonic();
-    this.refreshing = null;
+  private limitsReachedBy(node: NodeName): Shortage['limit'][] {
+    const { diskSpace = 'enough', isMemoryFull = false } = this.raft.resourcesOf(node) ?? {};
+    const limits: Shortage['limit'][] = diskSpace === 'enough' ? [] : ['disk'];
+    return isMemoryFull ? [...limits, 'memory'] : limits;
+  }
+
+  private partitionsOf(node: NodeName): number[] {
+    const { directory } = this;
+    return directory
+      .map()
+      .partitions()
+      .filter((partition) => isHolder(directory.cluster(), partition, node));
+  }
+
+  private askAll(): Promise<(readonly [NodeName, Headroom])[]> {
+    this.askedAt = this.clock.monotonic();
+    const ask = async (node: NodeName) => [node, await this.headroomOf(node)] as const;
+    return Promise.all(this.directory.members().map(ask));
+  }
+
+  /** A member that does not reply is limited only by the shortages that it reported last. */
+  private async headroomOf(node: NodeName): Promise<Headroom> {
+    if (node === this.raft.self) return this.meter.read();
+    const reply = await this.peers
+      .askOrNull<Headroom>(node, 'kind', 'headroom', {}, replyMsMax)
+      .catch(() => null);
+    if (reply?.memoryBytes === 0) this.raft.recordFullMemory(node);
+    const limits = this.limitsReachedBy(node);
+    return (
+      reply ?? {
+        memoryBytes: limits.includes('memory') ? 0 : Infinity,
+        diskBytes: limits.includes('disk') ? 0 : Infinity,
+        partitions: this.partitionsOf(node),
+      }
+    );
   }
 }

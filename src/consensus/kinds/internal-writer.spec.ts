@@ -25,7 +25,7 @@ const renamed = {
 const unique = { uniqueInNamespace: ['body'] };
 const plenty = { memoryBytes: 1e9, diskBytes: 1e9, partitions: [1] };
 
-let log, clock, rooms, cluster, writer, coordinator;
+let log, clock, rooms, follower, cluster, writer, coordinator;
 const kind = () => log.machine.kinds.find('note');
 const count = (field) =>
   [...log.machine.records.records('note')].filter(({ value }) => field in value).length;
@@ -52,6 +52,7 @@ async function rewrite(options) {
 beforeEach(() => {
   [log, clock] = [new StateMachineHarness(BUILT_IN_KINDS), new ManualClock()];
   [rooms, cluster] = [{ n1: { ...plenty }, n2: { ...plenty } }, { featureLevel: 5 }];
+  follower = { isOld: false, isSilent: false, fullUntil: 0 };
   log.level = 5;
   for (const written of [shelf, note]) log.kinds({ type: 'ApplyKind', written });
   log.send('PutShelf', { shelf: 's' });
@@ -75,7 +76,7 @@ beforeEach(() => {
   };
   const peers = {
     askOrNull: async (node, _noun, verb) =>
-      verb === 'headroom' ? structuredClone(rooms[node]) : null,
+      verb === 'headroom' && !follower.isSilent ? structuredClone(rooms[node]) : null,
   };
   const kinds = {
     get now() {
@@ -83,7 +84,18 @@ beforeEach(() => {
     },
   };
   const logger = { warn: () => undefined };
-  const headroom = new ClusterHeadroom({ read: () => rooms.n1 }, directory, peers, 'n1', clock);
+  const raft = {
+    self: 'n1',
+    resourcesOf: (node) => ({
+      diskSpace: rooms[node]?.diskBytes === 0 ? 'low' : 'enough',
+      isMemoryFull:
+        node === 'n2' && follower.isOld
+          ? clock.monotonic() < follower.fullUntil
+          : rooms[node]?.memoryBytes === 0,
+    }),
+    recordFullMemory: () => (follower.fullUntil = clock.monotonic() + 3_000),
+  };
+  const headroom = new ClusterHeadroom({ read: () => rooms.n1 }, directory, peers, raft, clock);
   const ports = { machine: () => log.machine, stamp: () => log.stamp() };
   writer = new InternalWriter(createSinglePartitionDriver(log, 5, clock), ports, headroom);
   const machines = { has: () => true, user: () => log.machine };
@@ -183,8 +195,24 @@ describe('a change of a kind', () => {
     ['does not know the request', null],
   ])('is not limited by a node that %s', async (_what, room) => {
     rooms.n2 = room;
+    if (room !== null) cluster.placement = { partitions: [{ holders: ['n1'] }] };
     await change(renamed);
     expect(count('copy')).toBe(total);
+  });
+
+  it('is refused if a node reported full memory before it stopped answering', async () => {
+    rooms.n2.memoryBytes = 0;
+    follower.isSilent = true;
+    await change(renamed);
+    expect(kind().refused.reason).toContain('of memory on node n2');
+  });
+
+  it('pauses for the memory of a node of release 0.6', async () => {
+    rooms.n2.memoryBytes = 0;
+    follower.isOld = true;
+    await rewrite(renamed);
+    await clock.advance(10_000);
+    expect(count('copy')).toBe(0);
   });
 
   it('only warns of an exceeded quota', async () => {

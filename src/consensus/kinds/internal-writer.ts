@@ -17,7 +17,7 @@ const bytesOf = (record: StoredRecord | null): number => (record ? recordHash(re
  * Admits and sends the commands that the cluster writes by itself: rewrites, claims and cascades.
  *
  * These commands are not urgent, so they stop as soon as any replica lacks memory or disk space. A
- * client's command, in contrast, needs only a majority with disk space. In both cases, deletions may
+ * client's command, in contrast, needs only a majority that has both. In both cases, deletions may
  * use the reserves, and a write that enlarges nothing needs no memory. Quotas do not apply to a
  * rewrite, because it cannot be cancelled.
  */

@@ -109,6 +109,11 @@ export class MemoryPressureDetector {
     return isFull;
   }
 
+  /** The most recent result of `isFull`. Reading it causes no measurement or garbage collection. */
+  get wasFull(): boolean {
+    return this.full;
+  }
+
   /** The most recent memory measurement. */
   get latest(): MemoryUsageAndLimits {
     return this.reading;

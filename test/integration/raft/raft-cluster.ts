@@ -55,6 +55,7 @@ export interface ClusterOptions {
   votersOf?(partition: PartitionId): readonly NodeName[];
   readonly leaderPlacement?: () => LeaderPlacement | null;
   isStandby?(self: NodeName): boolean;
+  isMemoryFull?(self: NodeName): boolean;
   readonly avoidsSlowNode?: boolean;
   readonly isStarting?: () => boolean;
   /** Creates a node's log. The default is an in-memory log. */
@@ -125,6 +126,7 @@ export class RaftCluster {
       members: () => this.running,
       coreUse: coreUse && (() => coreUse(name)),
       isStandby: this.options.isStandby?.(name),
+      isMemoryFull: () => this.options.isMemoryFull?.(name) ?? false,
       avoidsSlowNode: this.options.avoidsSlowNode,
       isStarting: this.options.isStarting,
       leaderPlacement: this.options.leaderPlacement,

@@ -62,6 +62,8 @@ export interface RaftNodeOptions {
    * reports that it is slow. The default is true.
    */
   readonly avoidsSlowNode?: boolean | undefined;
+  /** Returns true while this node has no memory for more data. It is called at every tick. */
+  readonly isMemoryFull?: () => boolean;
   /** While this returns true, the node does not count as slow, because a start is much work. */
   readonly isStarting?: () => boolean;
   /** Called when this node becomes slow, and with null when it is no longer slow. */

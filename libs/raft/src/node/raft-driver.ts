@@ -19,6 +19,7 @@ import {
   NoLeaderError,
   type DiskShortage,
   type LeaderChange,
+  type NodeResources,
   type PartitionStatus,
   type RaftNode,
   type RetentionStatus,
@@ -112,6 +113,19 @@ class RaftDriver implements RaftNode {
   diskShortage(id: PartitionId): DiskShortage | null {
     const partition = this.engine.partitions.get(id);
     return partition === undefined ? null : this.engine.disks.shortageOf(partition);
+  }
+
+  memoryShortage(id: PartitionId): readonly NodeName[] | null {
+    const partition = this.engine.partitions.get(id);
+    return partition === undefined ? null : this.engine.memory.shortageOf(partition);
+  }
+
+  resourcesOf(node: NodeName): NodeResources | null {
+    return this.engine.peers.resourcesOf(node);
+  }
+
+  recordFullMemory(peer: NodeName): void {
+    this.engine.peers.recordFullMemory(peer);
   }
 
   isLeftBehind(): boolean {

@@ -16,6 +16,7 @@ import type { Partition } from './partition/partition.js';
 import { RecoveryManager } from './partition/recovery-manager.js';
 import { DeadlineSweeper } from './partition/deadline-sweeper.js';
 import { ClusterDiskSpace } from './peer/cluster-disk-space.js';
+import { ClusterMemory } from './peer/cluster-memory.js';
 import type { LivenessChange } from './peer/peer-liveness.js';
 import { PeerMarks } from './peer/peer-marks.js';
 import { PeerLinks } from './peer/peer-links.js';
@@ -48,6 +49,7 @@ export class RaftEngine {
   readonly peers: PeerLinks;
   readonly marks: PeerMarks;
   readonly disks: ClusterDiskSpace;
+  readonly memory: ClusterMemory;
   readonly rounds: RaftLoop;
   readonly activity: QuiescenceTracker;
   readonly watched = new DeadlineSweeper();
@@ -107,6 +109,7 @@ export class RaftEngine {
     this.readContext = random.below(0x1_0000_0000) * 0x10_0000;
     this.peers = new PeerLinks(options, limits, this.peerEvents());
     this.disks = new ClusterDiskSpace(log, this.peers);
+    this.memory = new ClusterMemory(this.peers, leaderPlacement);
     const keepTicks = Math.ceil(limits.keepMarksMs / tickMs);
     this.marks = new PeerMarks(options.log, this.peers, this.heartbeatBuilder, keepTicks);
     this.applier = new Applier({
@@ -168,7 +171,7 @@ export class RaftEngine {
   }
 
   async start(): Promise<void> {
-    this.measureDisks();
+    this.measureResources();
     await this.peers.listen(this.options.members?.() ?? []);
     this.ticker.start();
   }
@@ -341,7 +344,7 @@ export class RaftEngine {
     this.failover.endTick();
     // A node that is short of space needs current reports of its peers to decide who should lead.
     this.peers.tick(this.activity.isIdle && this.disks.own === 'enough');
-    this.measureDisks();
+    this.measureResources();
     this.measureSlowness(lateMs);
     this.maybeHandOverForDiskSpace();
     this.watched.sweep(this.options.clock.monotonic(), this.rounds);
@@ -380,9 +383,10 @@ export class RaftEngine {
     this.heartbeatBuilder.measure(this.partitions.values(), seconds, this.peers.mayGather);
   }
 
-  private measureDisks(): void {
+  private measureResources(): void {
     this.disks.tick();
-    this.heartbeatBuilder.setDiskSpace(this.disks.own);
+    this.memory.tick();
+    this.heartbeatBuilder.setResources(this.disks.own, this.options.isMemoryFull?.() ?? false);
   }
 
   private measureSlowness(lateMs: number): void {

@@ -30,6 +30,12 @@ export interface DiskShortage {
   readonly nodes: readonly NodeName[];
 }
 
+/** What a node reports about its disk and its memory. */
+export interface NodeResources {
+  readonly diskSpace: DiskSpace;
+  readonly isMemoryFull: boolean;
+}
+
 /** How far this node has removed the history of one partition. */
 export interface RetentionStatus {
   /** The horizon that this node's replica has applied, or 0 if there is none. */
@@ -103,6 +109,16 @@ export interface RaftNode {
    * except in an urgent partition. The call is cheap enough to make for every command.
    */
   diskShortage(partition: PartitionId): DiskShortage | null;
+  /**
+   * Returns the peers whose full memory forbids adding data to the partition, or null if there are
+   * none. The caller checks this node's own memory. The call is cheap enough to make for every
+   * command.
+   */
+  memoryShortage(partition: PartitionId): readonly NodeName[] | null;
+  /** Returns the latest report of a peer or of this node, or null if there was none for a minute. */
+  resourcesOf(node: NodeName): NodeResources | null;
+  /** Counts a peer's memory as full for three seconds. Release 0.6 omits it from its heartbeats. */
+  recordFullMemory(peer: NodeName): void;
   /**
    * Returns true if this node has no space for further commands while a quorum of some partition
    * has. The node then falls behind, and should not serve clients.

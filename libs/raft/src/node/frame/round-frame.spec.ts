@@ -112,6 +112,7 @@ const beat: NodeHeartbeat = {
   standby: false,
   gathers: true,
   diskSpace: 'low',
+  memoryFull: false,
   leaders: 3,
   load: 1200,
   mark: new Uint8Array(DURABILITY_MARK_BYTES).fill(7),

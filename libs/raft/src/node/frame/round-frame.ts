@@ -49,6 +49,8 @@ export interface NodeHeartbeat {
    */
   readonly gathers: boolean;
   readonly diskSpace: DiskSpace;
+  /** True if the node has no memory for more data. Releases before 0.7 never set it. */
+  readonly memoryFull: boolean;
   /** Number of partitions that the node leads. `load` is their total entries per second. */
   readonly leaders: number;
   readonly load: number;
@@ -95,7 +97,7 @@ const TAG = { message: 1, quiet: 2, awake: 3, stopped: 4 } as const;
  * sets both `draining` and `slow`, so that releases before 0.6 give it no leadership either. A
  * standby node sets `standby` in addition to both, so that release 0.6 treats it as slow.
  */
-const FLAG = { draining: 1, marked: 2, gathers: 4, slow: 8, standby: 16 } as const;
+const FLAG = { draining: 1, marked: 2, gathers: 4, slow: 8, standby: 16, memoryFull: 32 } as const;
 const DISK_FLAG: Readonly<Record<DiskSpace, number>> = { enough: 0, low: 64, exhausted: 128 };
 
 function diskSpaceOf(flags: number): DiskSpace {
@@ -115,6 +117,7 @@ export function writeFrameHeader(
       (beat.slow ? FLAG.draining | FLAG.slow : 0) |
       (beat.standby ? FLAG.draining | FLAG.slow | FLAG.standby : 0) |
       (beat.gathers ? FLAG.gathers : 0) |
+      (beat.memoryFull ? FLAG.memoryFull : 0) |
       DISK_FLAG[beat.diskSpace] |
       (kept === null ? 0 : FLAG.marked),
   );
@@ -182,6 +185,7 @@ export function readFrameHeader(reader: ByteReader): {
   const draining = (flags & FLAG.draining) !== 0 && !slow && !standby;
   const gathers = (flags & FLAG.gathers) !== 0;
   const diskSpace = diskSpaceOf(flags);
+  const memoryFull = (flags & FLAG.memoryFull) !== 0;
   const boot = reader.u32();
   const leaders = reader.varint();
   const load = reader.varint();
@@ -189,7 +193,7 @@ export function readFrameHeader(reader: ByteReader): {
   const checked = reader.u32();
   const kept = (flags & FLAG.marked) === 0 ? null : reader.rawCopy(DURABILITY_MARK_BYTES);
   return {
-    beat: { boot, draining, slow, standby, gathers, diskSpace, leaders, load, mark },
+    beat: { boot, draining, slow, standby, gathers, diskSpace, memoryFull, leaders, load, mark },
     witness: { kept, checked },
   };
 }

@@ -34,6 +34,7 @@ export class HeartbeatBuilder {
       standby: isStandby,
       gathers,
       diskSpace: 'enough',
+      memoryFull: false,
       leaders: 0,
       load: 0,
       mark,
@@ -48,8 +49,9 @@ export class HeartbeatBuilder {
     if (mark !== this.current.mark) this.current = { ...this.current, mark };
   }
 
-  setDiskSpace(diskSpace: NodeHeartbeat['diskSpace']): void {
-    if (diskSpace !== this.current.diskSpace) this.current = { ...this.current, diskSpace };
+  setResources(diskSpace: NodeHeartbeat['diskSpace'], memoryFull: boolean): void {
+    if (diskSpace === this.current.diskSpace && memoryFull === this.current.memoryFull) return;
+    this.current = { ...this.current, diskSpace, memoryFull };
   }
 
   /** Recomputes the partition loads and the leader count at the end of a measurement interval. */

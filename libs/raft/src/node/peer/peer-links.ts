@@ -6,6 +6,7 @@ import type { SendFailure, Transport } from '../../transport/transport-port.js';
 import { FRAME_KIND, readFrameHeader, readFrameItems } from '../frame/round-frame.js';
 import type { NodeHeartbeat, QuiesceNotice } from '../frame/round-frame.js';
 import { computeTickTiming, type NodeLimits, type RaftNodeOptions } from '../node-options.js';
+import type { NodeResources } from '../raft-node-port.js';
 import type { AppendBatch } from '../round/append-batch.js';
 import type { LivenessChange } from './peer-liveness.js';
 import type { PartitionsInSentFrame } from './outbox.js';
@@ -16,6 +17,10 @@ import type { PeerLinkDependencies } from './peer-link.js';
 const busyProbeTicks = 2;
 /** Number of liveness probes that an idle node sends to a silent peer before declaring it down. */
 const idleProbesPerSilence = 4;
+/** A node that is short of memory may answer late or restart, so its last report counts this long. */
+const resourcesValidMs = 60_000;
+/** How long a report of full memory counts if it did not arrive in a heartbeat. */
+const separateReportValidMs = 3_000;
 
 /** Callbacks through which peer traffic reaches the rest of the node. */
 interface PeerEvents {
@@ -134,6 +139,20 @@ export class PeerLinks {
   diskSpaceOf(peer: NodeName): DiskSpace | null {
     const liveness = this.links.get(peer)?.liveness;
     return liveness?.state === 'alive' ? (liveness.beat?.diskSpace ?? null) : null;
+  }
+
+  /** See `RaftNode.resourcesOf`. */
+  resourcesOf(node: NodeName): NodeResources | null {
+    const beat = this.beatOf(node);
+    const liveness = this.links.get(node)?.liveness;
+    if (!beat || (liveness?.ticksSinceHeard ?? 0) * this.tickMs >= resourcesValidMs) return null;
+    return { diskSpace: beat.diskSpace, isMemoryFull: liveness?.isMemoryFull ?? beat.memoryFull };
+  }
+
+  /** See `RaftNode.recordFullMemory`. */
+  recordFullMemory(peer: NodeName): void {
+    const liveness = this.links.get(peer)?.liveness;
+    if (liveness) liveness.memoryFullTicks = Math.ceil(separateReportValidMs / this.tickMs);
   }
 
   /** True if all live nodes agree to place all leaders on one node. */
